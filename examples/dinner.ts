@@ -24,8 +24,8 @@ async function main(): Promise<void> {
 }
 
 /** Suggests a place and waits for the suggestions of all guests. The last one in the common order is the decision. */
-async function decide(raft: Raft, place: string): Promise<string> {
-  await raft.broadcast(new TextEncoder().encode(place));
+async function decide(raft: Raft, restaurant: string): Promise<string> {
+  await raft.broadcast(new TextEncoder().encode(restaurant));
   for await (const { position, payload } of raft.deliveries()) {
     if (position === dinnerOptions.length) return new TextDecoder().decode(payload);
   }

@@ -56,7 +56,7 @@ const compaction = { snapshotEvery: 100, keptEntries: 20 };
 async function main(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'kv-'));
   const addresses = await freeAddresses(names.length);
-  const peers = Object.fromEntries(names.map((name, place) => [name, addresses[place] ?? '']));
+  const peers = Object.fromEntries(names.map((name, index) => [name, addresses[index] ?? '']));
   const start = async (name: string): Promise<Node> => {
     const values = new Values();
     const raft = new Raft({ peers, self: name, path: join(directory, name), stateMachine: values, compaction });
@@ -66,34 +66,32 @@ async function main(): Promise<void> {
 
   const nodes = await Promise.all(names.map(start));
   const leader = await leaderOf(nodes);
-  const [one, other] = nodes.filter((node) => node !== leader) as [Node, Node];
-  console.log(`${leader.name} leads; ${one.name} and ${other.name} follow`);
+  const [follower, other] = nodes.filter((node) => node !== leader) as [Node, Node];
+  console.log(`${leader.name} is the leader; ${follower.name} and ${other.name} are followers`);
 
-  const { result } = await one.raft.apply(encode({ set: 'x', to: 1 }));
+  const { result } = await follower.raft.apply(encode({ set: 'x', to: 1 }));
   assert.equal(result, 1);
   assert.equal(await read(other, 'x'), 1);
-  console.log(`x was set on ${one.name}, and ${other.name} has it`);
+  console.log(`x was set on ${follower.name}, and ${other.name} has it`);
 
-  const session = await one.raft.openSession();
+  const session = await follower.raft.openSession();
   const add = () => session.broadcast(encode({ add: 1, to: 'count' }));
-  for (let time = 0; time < 50; time++) await add();
-  const meanwhile = Promise.all(Array.from({ length: 50 }, add));
+  for (let i = 0; i < 50; i++) await add();
+  const inFlight = Promise.all(Array.from({ length: 50 }, add));
   await leader.raft.stop();
-  await meanwhile;
-  const successor = await leaderOf([one, other]);
-  console.log(`${leader.name} was stopped while 50 changes were under way; ${successor.name} leads now`);
-  for (let time = 0; time < 400; time++) await add();
+  await inFlight;
+  const successor = await leaderOf([follower, other]);
+  console.log(`${leader.name} was stopped while 50 changes were in flight; ${successor.name} is the new leader`);
+  for (let i = 0; i < 400; i++) await add();
   assert.equal(await read(other, 'count'), 500);
-  console.log('500 times 1 was added, each exactly once');
+  console.log('500 increments were applied, each exactly once');
 
-  const returned = await start(leader.name);
-  assert.equal(await read(returned, 'count'), 500);
-  assert.ok(returned.values.snapshotsRestored > 0);
-  console.log(
-    `${returned.name} has come back, and caught up by a snapshot: ${returned.raft.status().position} changes`,
-  );
+  const restarted = await start(leader.name);
+  assert.equal(await read(restarted, 'count'), 500);
+  assert.ok(restarted.values.snapshotsRestored > 0);
+  console.log(`${restarted.name} restarted and caught up from a snapshot: ${restarted.raft.status().position} changes`);
 
-  await Promise.all([one, other, returned].map(({ raft }) => raft.stop()));
+  await Promise.all([follower, other, restarted].map(({ raft }) => raft.stop()));
   rmSync(directory, { recursive: true });
 }
 

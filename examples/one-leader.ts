@@ -1,5 +1,5 @@
 import { defineWorkload, readAt } from 'raft-chaos';
-import { type ClientCall, ownPromise } from 'raft-chaos/checker';
+import { type ClientCall, defineInvariant } from 'raft-chaos/checker';
 
 interface LeaderClient {
   leads(): Promise<boolean>;
@@ -11,7 +11,7 @@ function leaderships(calls: readonly ClientCall[]): readonly (readonly ClientCal
   const found: ClientCall[][] = [];
   for (const call of calls) {
     if (call.outcome !== 'ok') continue;
-    if (call.answer !== true) rows.delete(call.node);
+    if (call.output !== true) rows.delete(call.node);
     else if (rows.get(call.node)?.push(call) === undefined) {
       const row = [call];
       rows.set(call.node, row);
@@ -22,11 +22,11 @@ function leaderships(calls: readonly ClientCall[]): readonly (readonly ClientCal
 }
 
 /** Finds nodes that said that they lead, while another one said so before and after. */
-const oneLeader = ownPromise((calls) => {
+const oneLeader = defineInvariant((calls) => {
   const rows = leaderships(calls);
   return rows.flatMap((row) => {
     const [first, last] = [row[0], row.at(-1)] as [ClientCall, ClientCall];
-    const during = ({ beganMs, endedMs }: ClientCall) => beganMs > first.endedMs && endedMs < last.beganMs;
+    const during = ({ startMs, endMs }: ClientCall) => startMs > first.endMs && endMs < last.startMs;
     const other = rows
       .filter((each) => each[0]?.node !== first.node)
       .flat()

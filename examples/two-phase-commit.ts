@@ -29,7 +29,7 @@ export interface TwoPhaseParameters {
 }
 
 export function twoPhaseCommit({ managers, symmetry }: TwoPhaseParameters): Model<TwoPhaseState, TwoPhaseAction> {
-  const places = Array.from({ length: managers }, (_, manager) => manager);
+  const managerIds = Array.from({ length: managers }, (_, manager) => manager);
   return plainModel<TwoPhaseState, TwoPhaseAction>({
     name: `two-phase commit, ${managers} resource managers`,
     properties: [
@@ -51,17 +51,17 @@ export function twoPhaseCommit({ managers, symmetry }: TwoPhaseParameters): Mode
     ],
     initialStates: () => [
       {
-        managers: places.map(() => 'working'),
+        managers: managerIds.map(() => 'working'),
         coordinator: 'waiting',
-        prepared: places.map(() => false),
-        sentPrepared: places.map(() => false),
+        prepared: managerIds.map(() => false),
+        sentPrepared: managerIds.map(() => false),
         sentDecision: 'none',
       },
     ],
     actions: () => [
       { kind: 'commit' },
       { kind: 'abort' },
-      ...places.flatMap((manager) =>
+      ...managerIds.flatMap((manager) =>
         (['prepare', 'hear-prepared', 'abort-alone', 'hear-decision'] as const).map((kind) => ({ kind, manager })),
       ),
     ],
@@ -79,9 +79,13 @@ function describeState({ managers, coordinator, prepared, sentPrepared, sentDeci
   const decision = sentDecision === 'none' ? 'has sent no decision' : `has sent ${sentDecision}`;
   return [
     `coordinator: ${coordinator}, ${decision}`,
-    ...managers.map((manager, at) => {
-      const told = prepared[at] ? ', has told the coordinator' : sentPrepared[at] ? ', its message is on its way' : '';
-      return `manager ${at + 1}: ${manager}${told}`;
+    ...managers.map((manager, index) => {
+      const progress = prepared[index]
+        ? ', has notified the coordinator'
+        : sentPrepared[index]
+          ? ', its message is in flight'
+          : '';
+      return `manager ${index + 1}: ${manager}${progress}`;
     }),
   ];
 }
@@ -120,12 +124,16 @@ function next(state: TwoPhaseState, action: TwoPhaseAction): TwoPhaseState | nul
 /** The same state with the managers sorted, so that equivalent states become identical. */
 function representative(state: TwoPhaseState): TwoPhaseState {
   const { managers, prepared, sentPrepared } = state;
-  const described = managers.map((manager, at) => ({ manager, prepared: prepared[at], sent: sentPrepared[at] }));
+  const described = managers.map((manager, index) => ({
+    manager,
+    prepared: prepared[index],
+    sent: sentPrepared[index],
+  }));
   const order = described
-    .map((description, at) => ({ at, text: JSON.stringify(description) }))
+    .map((description, index) => ({ at: index, text: JSON.stringify(description) }))
     .sort((a, b) => (a.text < b.text ? -1 : 1))
-    .map(({ at }) => at);
-  const permuted = <T>(items: readonly T[]): T[] => order.map((at) => items[at] as T);
+    .map(({ at: index }) => index);
+  const permuted = <T>(items: readonly T[]): T[] => order.map((index) => items[index] as T);
   return { ...state, managers: permuted(managers), prepared: permuted(prepared), sentPrepared: permuted(sentPrepared) };
 }
 

@@ -1,5 +1,5 @@
 import { defineWorkload, mix, readAt } from 'raft-chaos';
-import { ownPromise } from 'raft-chaos/checker';
+import { defineInvariant } from 'raft-chaos/checker';
 
 interface NotesClient {
   save(note: string): Promise<unknown>;
@@ -7,11 +7,11 @@ interface NotesClient {
 }
 
 /** Finds notes that nobody has saved. Notes may be lost: the workload `set` is for services that promise more. */
-const wholeNotes = ownPromise((calls) => {
-  const saved = new Set(calls.filter(({ f }) => f === 'save').map(({ asked }) => asked));
+const wholeNotes = defineInvariant((calls) => {
+  const saved = new Set(calls.filter(({ f }) => f === 'save').map(({ input }) => input));
   return calls.flatMap((call) => {
     if (call.f !== 'read' || call.outcome !== 'ok') return [];
-    const damaged = (call.answer as readonly string[]).find((note) => !saved.has(note));
+    const damaged = (call.output as readonly string[]).find((note) => !saved.has(note));
     if (damaged === undefined) return [];
     return [{ kind: 'damaged-note', sentence: `Nobody saved the note ${JSON.stringify(damaged)}.`, calls: [call] }];
   });

@@ -17,7 +17,7 @@ const parts = {
 };
 
 // Makes the files of an empty PostgreSQL server, which are published because that takes seconds.
-const { keepEmptyServer } = await import('../dist/simulator/databases/postgres/data.js');
+const { cacheEmptyServer: keepEmptyServer } = await import('../dist/simulator/databases/postgres/data.js');
 await keepEmptyServer();
 
 const target = resolve(process.argv[2] ?? join(root, 'packages'));

@@ -23,13 +23,13 @@ const layers = [
   'report',
   'api',
   'cli',
-  // The scripts of pages. Their tsconfig.json knows no Node, so what they import cannot need it.
+  // Browser scripts. Their tsconfig.json has no Node types, so their imports cannot depend on Node.
   'browser',
 ];
 
-/** Folders whose code has no world: it is given everything and returns everything. */
+/** Folders with pure code: no I/O, clocks or randomness. */
 const pure = ['raft/protocol', 'checker', 'node/rules', 'model', 'base/*', 'base/ports', 'history'];
-/** Threads are the world's; so is whoever serves a page. */
+/** Threads and HTTP servers count as side effects. */
 const impure = ['history/source.ts', 'history/file-sink.ts', 'model/parallel/', 'model/explorer/'];
 
 const files = readdirSync(source, { recursive: true, encoding: 'utf8' })
@@ -43,8 +43,8 @@ function isPure(file: string): boolean {
   );
 }
 
-/** Test files share their helpers: a hook of one would be that of the first file alone. */
-it('no helper of tests has hooks', () => {
+/** Test files share helper modules, so a hook in a helper would be registered for the first file only. */
+it('test helpers register no hooks', () => {
   const helpers = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' }).filter(
     (name) => name.endsWith('.ts') && !name.endsWith('.test.ts'),
   );
@@ -96,7 +96,7 @@ describe('layers', () => {
     expect(others.filter((file) => importedFiles(file).some((name) => name.startsWith('cli/')))).toEqual([]);
   });
 
-  it('gives the container of our own node nothing else', () => {
+  it('limits what the container of the built-in node imports', () => {
     const program = files.filter((file) => file.startsWith('node/program/'));
     const others = program.flatMap((file) => importedFiles(file)).filter((file) => !/^(base|raft|node)\//.test(file));
     expect(others).toEqual([]);
@@ -118,7 +118,7 @@ describe('names', () => {
   /** Each module of a command has its `configure`. */
   const sharedByPurpose = ['configure'];
 
-  it('has one meaning for the name of each exported type and function', () => {
+  it('exported type and function names are unique', () => {
     const homes = new Map<string, string[]>();
     for (const file of files) {
       for (const [, name = ''] of sourceOf(file).matchAll(
@@ -135,12 +135,12 @@ describe('names', () => {
 });
 
 describe('language', () => {
-  it('has `#` for private members; only constructors cannot have it', () => {
+  it('uses `#` for private members, except constructors', () => {
     const isPrivate = /^\s+private (?!constructor)/m;
     expect(files.filter((file) => isPrivate.test(sourceOf(file)))).toEqual([]);
   });
 
-  it('writes constants like all other names', () => {
+  it('uses camelCase for constants', () => {
     const loud = /^(?:export )?const [A-Z][A-Z\d_]+\b/m;
     expect(files.filter((file) => loud.test(sourceOf(file)))).toEqual([]);
   });
@@ -155,7 +155,7 @@ describe('language', () => {
     expect(found).toEqual([]);
   });
 
-  it('sees such a clause, and lets questions be', () => {
+  it('detects such a clause, and allows questions', () => {
     const sentences = [
       'What is dropped stays.',
       'What is dropped?',
@@ -181,7 +181,7 @@ describe('purity', () => {
     expect(banned.filter(([, pattern]) => pattern.test(text)).map(([what]) => what)).toEqual([]);
   });
 
-  it('sees each ban when it is broken', () => {
+  it('detects each kind of violation', () => {
     const samples = ["import x from 'node:fs'", 'Date.now()', 'setTimeout(f)', 'Math.random()', 'await x'];
     for (const sample of samples) {
       expect([...bans, promises].filter(([, pattern]) => pattern.test(sample))).toHaveLength(1);

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { exitStatus } from '../src/api/status.ts';
 import { anomalyNames, sessionAnomalies, snapshotAnomalies } from '../src/checker/elle/anomalies.ts';
 import { consistencyModelNames } from '../src/checker/elle/models.ts';
-import { invariants } from '../src/checker/invariants/named.ts';
+import { invariants } from '../src/checker/invariants/registry.ts';
 import { models } from '../src/checker/linearizability/check.ts';
 import { protocolRules } from '../src/checker/protocol.ts';
 import { addScopeOptions } from '../src/cli/model-scope.ts';
@@ -121,7 +121,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
     'fields of the status': [among(statusFields), statusFields],
     errors: [
       (page) => table('| code |')(page).filter((code) => !raftErrors.includes(code)),
-      inSources('node/program', /(?:refusal\(\d+,|code:) '([\w-]+)'/g),
+      inSources('node/program', /(?:rejection\(\d+,|code:) '([\w-]+)'/g),
     ],
     'events of the trace': [
       table('| event |'),

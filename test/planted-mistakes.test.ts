@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 interface Replacement {
   readonly file: string;
   readonly from: string;
-  readonly places?: number;
+  readonly occurrences?: number;
 }
 
 const root = join(import.meta.dirname, '..');
@@ -15,7 +15,7 @@ const { mistakes } = (await import(join(root, 'bench/sim/planted.mjs'))) as {
 
 // The benchmark that plants these mistakes takes an hour, so nothing else would notice that the library's text has changed.
 it.each(mistakes)('the mistake $name can be planted in the compiled library', (mistake) => {
-  for (const { file, from, places = 1 } of [mistake, mistake.also ?? mistake]) {
-    expect(readFileSync(join(root, 'dist/raft', `${file}.js`), 'utf8').split(from)).toHaveLength(places + 1);
+  for (const { file, from, occurrences = 1 } of [mistake, mistake.also ?? mistake]) {
+    expect(readFileSync(join(root, 'dist/raft', `${file}.js`), 'utf8').split(from)).toHaveLength(occurrences + 1);
   }
 });

@@ -6,12 +6,12 @@
 import { resolve } from 'node:path';
 
 const [name, dist] = process.argv.slice(2);
-const { checkLinearizability, modelNamed } = await import(resolve(dist, 'checker/linearizability/check.js'));
+const { checkLinearizability, getModel } = await import(resolve(dist, 'checker/linearizability/check.js'));
 
-/** A check that takes longer is given up. */
-const longestMs = 10_000;
+/** The timeout for one check. */
+const timeoutMs = 10_000;
 
-/** A small generator of random numbers, so that every run judges the same history. */
+/** A seeded random number generator, so that every run checks the same history. */
 let seed = 1;
 function random(below) {
   seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0;
@@ -45,7 +45,7 @@ function simulate({ clients, operations, plan, apply }) {
 
 /** Registers with `cas`, by key. `values`: number of different values. */
 function casOn(keys, { values = 5, ...options }) {
-  const held = new Map();
+  const stored = new Map();
   return simulate({
     ...options,
     plan: () => {
@@ -53,10 +53,10 @@ function casOn(keys, { values = 5, ...options }) {
       return { f, key, value: f === 'read' ? null : f === 'write' ? random(values) : [random(values), random(values)] };
     },
     apply: ({ f, key, value }) => {
-      const now = held.get(key) ?? null;
+      const now = stored.get(key) ?? null;
       if (f === 'read') return { type: 'ok', value: now };
       if (f === 'cas' && now !== value[0]) return { type: 'fail', error: { code: 'cas-mismatch', message: 'differs' } };
-      held.set(key, f === 'cas' ? value[1] : value);
+      stored.set(key, f === 'cas' ? value[1] : value);
       return { type: 'ok' };
     },
   });
@@ -64,14 +64,14 @@ function casOn(keys, { values = 5, ...options }) {
 
 /** A queue. `choose` returns the value of each element. */
 function queue(choose, operations) {
-  const inside = [];
+  const contents = [];
   return simulate({
     clients: 10,
     operations,
     plan: (number) => (random(2) === 0 ? { f: 'enqueue', value: choose(number) } : { f: 'dequeue', value: null }),
     apply: ({ f, value }) => {
-      if (f === 'dequeue') return { type: 'ok', value: inside.shift() ?? null };
-      inside.push(value);
+      if (f === 'dequeue') return { type: 'ok', value: contents.shift() ?? null };
+      contents.push(value);
       return { type: 'ok' };
     },
   });
@@ -79,40 +79,40 @@ function queue(choose, operations) {
 
 /** An object that only grows: a log, a set or a string. `show` returns what a read finds. */
 function growing(add, read, operations, show) {
-  const inside = [];
+  const contents = [];
   return simulate({
     clients: 10,
     operations,
     plan: (number) => (random(2) === 0 ? { f: add, value: `${number}` } : { f: read, value: null }),
     apply: ({ f, value }) => {
-      if (f === read) return { type: 'ok', value: show(inside) };
-      inside.push(value);
+      if (f === read) return { type: 'ok', value: show(contents) };
+      contents.push(value);
       return { type: 'ok' };
     },
   });
 }
 
 const benchmarks = {
-  appends: () => ['kv-append', growing('append', 'get', 1000, (inside) => inside.join(''))],
+  appends: () => ['kv-append', growing('append', 'get', 1000, (contents) => contents.join(''))],
   'many-keys': () => ['cas-register', casOn(5000, { clients: 20, operations: 30_000 })],
   'many-clients': () => ['cas-register', casOn(1, { clients: 50, operations: 3000, values: 1000 })],
   'unique-writes': () => {
-    let held = null;
+    let stored = null;
     const history = simulate({
       clients: 30,
       operations: 50_000,
       plan: (value) => (random(2) === 0 ? { f: 'write', value } : { f: 'read', value: null }),
       apply: ({ f, value }) => {
-        if (f === 'write') held = value;
-        return { type: 'ok', value: held };
+        if (f === 'write') stored = value;
+        return { type: 'ok', value: stored };
       },
     });
     return ['register', history];
   },
   'unique-queue': () => ['fifo-queue', queue((number) => number, 10_000)],
   'equal-queue': () => ['fifo-queue', queue(() => random(5), 5000)],
-  log: () => ['log', growing('append', 'read', 2000, (inside) => [...inside])],
-  set: () => ['set', growing('add', 'read', 2000, (inside) => [...inside])],
+  log: () => ['log', growing('append', 'read', 2000, (contents) => [...contents])],
+  set: () => ['set', growing('add', 'read', 2000, (contents) => [...contents])],
 };
 
 const [model, history] = benchmarks[name]();
@@ -121,8 +121,8 @@ const usedMs = () => {
   const { user, system } = process.cpuUsage(start);
   return (user + system) / 1000;
 };
-const isOver = () => usedMs() > longestMs;
-const budget = { memoryBytes: 1 << 30, deadlineReached: isOver, workDone: isOver };
-const { valid, reason } = checkLinearizability(history, modelNamed(model), { budget });
+const isOver = () => usedMs() > timeoutMs;
+const budget = { memoryBytes: 1 << 30, deadlineReached: isOver, workLimitReached: isOver };
+const { valid, reason } = checkLinearizability(history, getModel(model), { budget });
 if (valid === false) throw new Error(`the history must be linearizable: ${reason}`);
 process.stdout.write(`${usedMs()}\n`);

@@ -1,5 +1,5 @@
 /**
- * How fast list-append histories are judged, witnesses included, beside what Elle needs of the same histories.
+ * Benchmarks the list-append checker, including witnesses, against Elle on the same histories.
  *
  *   npm run build && node bench/checker/append.mjs [--large] [--rounds 5]
  *
@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { checkListAppend } from '../../dist/checker/index.js';
-import { readHistory, takeHistory } from '../../dist/history/read-file.js';
+import { readHistory, streamHistory } from '../../dist/history/read-file.js';
 
 const generator = join(import.meta.dirname, 'generate-append.mjs');
 
@@ -26,10 +26,10 @@ const elle = {
   million: { first: 94, later: null, found: 'valid; 15.7 GB' },
 };
 
-const say = (line) => process.stdout.write(`${line}\n`);
+const log = (line) => process.stdout.write(`${line}\n`);
 const seconds = (ms) => (ms / 1000).toFixed(2);
 
-/** Times the work, on the clock and on the processors, garbage collection included. */
+/** Measures wall-clock and CPU time, including garbage collection. */
 function timed(work) {
   const [cpu, start] = [process.cpuUsage(), performance.now()];
   const result = work();
@@ -37,25 +37,25 @@ function timed(work) {
   return { result, wallMs: performance.now() - start, cpuMs: (user + system) / 1000 };
 }
 
-/** A component of so many transactions, each of which did not see the next one's append. */
+/** Builds a cycle of `count` transactions, each of which misses the next one's append. */
 function ring(count) {
-  return Array.from({ length: count }, (_, at) => {
+  return Array.from({ length: count }, (_, i) => {
     const value = (read) => [
-      ['append', at, 1],
-      ['r', (at + 1) % count, read],
+      ['append', i, 1],
+      ['r', (i + 1) % count, read],
     ];
-    const operation = { process: at % 20, f: 'txn' };
+    const operation = { process: i % 20, f: 'txn' };
     return [
-      { ...operation, index: 2 * at, type: 'invoke', value: value(null) },
-      { ...operation, index: 2 * at + 1, type: 'ok', value: value([]) },
+      { ...operation, index: 2 * i, type: 'invoke', value: value(null) },
+      { ...operation, index: 2 * i + 1, type: 'ok', value: value([]) },
     ];
   }).flat();
 }
 
-/** Takes a history and keeps none of it. */
+/** Consumes a history without retaining it. */
 function passOver(path) {
   let count = 0;
-  takeHistory(path, 'auto', say, ({ operations }) => {
+  streamHistory(path, 'auto', log, ({ operations }) => {
     for (const _ of operations) count++;
   });
   return count;
@@ -78,10 +78,10 @@ async function measure({ kind, path, rounds, count }) {
     last = timed(() => checkListAppend(read.result));
     checks.push({ wallMs: last.wallMs, cpuMs: last.cpuMs });
   }
-  return { readMs: read.wallMs, checks, ...told(last.result) };
+  return { readMs: read.wallMs, checks, ...summary(last.result) };
 }
 
-function told({ valid, reason, stats }) {
+function summary({ valid, reason, stats }) {
   const peakMb = Math.round(process.resourceUsage().maxRSS / 1000);
   return { valid, reason, largest: stats.largestComponent, peakMb };
 }
@@ -101,17 +101,17 @@ function print(name, { readMs, checks, valid, reason, peakMb, largest }, referen
   const [first] = checks;
   const later = checks.slice(1).toSorted((a, b) => a.wallMs - b.wallMs);
   const best = later[0] ?? first;
-  say(`\n${name}: ${valid === true ? 'valid' : reason}; largest component ${largest}`);
-  say(
+  log(`\n${name}: ${valid === true ? 'valid' : reason}; largest component ${largest}`);
+  log(
     `  reading ${seconds(readMs)} s; first check ${seconds(first.wallMs)} s (processors ${seconds(first.cpuMs)} s); peak memory ${peakMb} MB`,
   );
   if (later.length > 0)
-    say(`  later checks, the best of ${later.length}: ${seconds(best.wallMs)} s (processors ${seconds(best.cpuMs)} s)`);
+    log(`  later checks, the best of ${later.length}: ${seconds(best.wallMs)} s (processors ${seconds(best.cpuMs)} s)`);
   if (reference === undefined) return;
   const theirs = reference.later ?? reference.first;
   const runs =
     reference.later === null ? `${reference.first} s` : `first ${reference.first} s, later ${reference.later} s`;
-  say(
+  log(
     `  Elle: ${runs} (${reference.found}): ${(theirs / (best.wallMs / 1000)).toFixed(1)} times as long as the best here`,
   );
 }
@@ -122,9 +122,9 @@ async function main() {
   });
   const rounds = Number(values.rounds) + 1;
   const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-append-'));
-  const generated = (name, ...words) => {
+  const generated = (name, ...args) => {
     const path = join(directory, name);
-    execFileSync('sh', ['-c', `"$@" > "${path}"`, 'sh', process.execPath, generator, ...words], {
+    execFileSync('sh', ['-c', `"$@" > "${path}"`, 'sh', process.execPath, generator, ...args], {
       stdio: ['ignore', 'ignore', 'inherit'],
     });
     return path;
@@ -140,7 +140,7 @@ async function main() {
     print('1,000,000 transactions, serializable', await inOwnProcess({ path: million, rounds: 2 }), elle.million);
     const reading = await inOwnProcess({ kind: 'reading', path: million });
     const command = await inOwnProcess({ kind: 'command', path: million });
-    say(
+    log(
       `\nraft-chaos check of the same, in all: exit status ${command.status} after ${seconds(command.wallMs)} s ` +
         `(processors ${seconds(command.cpuMs)} s, of which reading alone takes ${seconds(reading.cpuMs)} s); peak memory ${command.peakMb} MB`,
     );

@@ -1,12 +1,11 @@
 /**
- * How long the linearizability checker takes, beside Porcupine on the same histories in the same run.
+ * Benchmarks the linearizability checker against Porcupine, on the same histories in the same run.
  *
  *   npm run build && node bench/checker/linearizability.mjs [--rounds 5] [--only WORD] [--corpus ../shared/corpus]
  *
- * Each history is checked in a process of its own, some times over: `first` includes compiling the code, `best` is what a
- * program that judges many histories gets. Reading the file is not counted, and stands in a column of its own. Porcupine
- * (`bench/checker/porcupine`, built here with Go where there is one, over the Go module proxy) is given the same operations
- * and 20 seconds (where it gave up on a tenth of the operations, it is not asked). Without Go its figures are those that the corpus's README reports of another day: worth a glance only.
+ * Each history is checked several times in a separate process: `first` includes JIT compilation, and `best` is the warm time. Parsing is
+ * timed separately. Porcupine (`bench/checker/porcupine`, built with Go if it is installed) gets the same operations and a 20 s timeout. It
+ * is skipped if it timed out on a history a tenth the size. Without Go, the figures from the corpus's README are shown as a rough guide.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
@@ -47,22 +46,22 @@ const generated = [
 if (values.child === undefined) compare();
 else await check(values.child, values.model);
 
-/** In a process of its own: prints the figures of one history. */
+/** Runs in a child process and prints the measurements for one history. */
 async function check(path, modelName) {
   const { readHistory } = await import(join(root, 'dist/history/read-file.js'));
   const { checkLinearizability } = await import(join(root, 'dist/checker/linearizability/check.js'));
-  const { modelNamed } = await import(join(root, 'dist/checker/linearizability/check.js'));
+  const { getModel } = await import(join(root, 'dist/checker/linearizability/check.js'));
   const readMs = performance.now();
   const { operations } = readHistory(path);
-  const begunMs = performance.now();
+  const readStartMs = performance.now();
   const times = [];
   let valid;
   for (let round = 0; round < rounds; round++) {
     const startedMs = performance.now();
-    ({ valid } = checkLinearizability(operations, modelNamed(modelName)));
+    ({ valid } = checkLinearizability(operations, getModel(modelName)));
     times.push(performance.now() - startedMs);
   }
-  const figures = { read: begunMs - readMs, first: times[0], best: Math.min(...times), verdict: String(valid) };
+  const figures = { read: readStartMs - readMs, first: times[0], best: Math.min(...times), verdict: String(valid) };
   process.stdout.write(`${JSON.stringify(figures)}\n`);
 }
 
@@ -72,16 +71,16 @@ function compare() {
   print(`load of the machine: ${loadavg()[0].toFixed(1)}; Node ${process.version}; milliseconds`);
   if (porcupine === null) print('no Go toolchain: of Porcupine only what the corpus reports of another day (*)');
   print(row('history', 'verdict', 'read', 'first', 'best', 'Porcupine first', 'best', 'ours/its first', 'best/best'));
-  for (const one of generated.filter(({ words }) => words.includes(values.only))) {
-    const path = join(folder, `${one.words.replaceAll(' ', '_')}.jsonl`);
+  for (const benchmark of generated.filter(({ words: args }) => args.includes(values.only))) {
+    const path = join(folder, `${benchmark.words.replaceAll(' ', '_')}.jsonl`);
     run(
       process.execPath,
-      ['--max-old-space-size=8000', join(import.meta.dirname, 'generate.mjs'), ...one.words.split(' ')],
+      ['--max-old-space-size=8000', join(import.meta.dirname, 'generate.mjs'), ...benchmark.words.split(' ')],
       path,
     );
-    const ours = measure(path, one.model, one.rounds ?? rounds);
-    const its = one.unaided ? { gaveUp: true } : theirs(porcupine, path, one);
-    print(rowOf(one.words, ours, its));
+    const ours = measure(path, benchmark.model, benchmark.rounds ?? rounds);
+    const porcupineResult = benchmark.unaided ? { gaveUp: true } : theirs(porcupine, path, benchmark);
+    print(rowOf(benchmark.words, ours, porcupineResult));
     rmSync(path);
   }
   if (!existsSync(`${values.corpus}/manifest.jsonl`))
@@ -90,7 +89,7 @@ function compare() {
   rmSync(folder, { recursive: true });
 }
 
-/** Porcupine's own histories: the sum over all, each judged in one process after the others as in its tests. */
+/** Benchmarks Porcupine's test histories: the total time to check them all in one process, as its tests do. */
 function compareCorpus(porcupine, folder) {
   const entries = readFileSync(`${values.corpus}/manifest.jsonl`, 'utf8')
     .split('\n')
@@ -99,7 +98,7 @@ function compareCorpus(porcupine, folder) {
   const script = `
     const { readHistory } = await import(${JSON.stringify(join(root, 'dist/history/read-file.js'))});
     const { checkLinearizability } = await import(${JSON.stringify(join(root, 'dist/checker/linearizability/check.js'))});
-    const { modelNamed } = await import(${JSON.stringify(join(root, 'dist/checker/linearizability/check.js'))});
+    const { getModel } = await import(${JSON.stringify(join(root, 'dist/checker/linearizability/check.js'))});
     const { writeFileSync } = await import('node:fs');
     for (const [number, { file, format, model }] of ${JSON.stringify(entries)}.entries()) {
       const { operations } = readHistory(${JSON.stringify(values.corpus)} + '/' + file, format);
@@ -107,34 +106,37 @@ function compareCorpus(porcupine, folder) {
       let valid;
       for (let round = 0; round < ${rounds}; round++) {
         const startedMs = performance.now();
-        ({ valid } = checkLinearizability(operations, modelNamed(model)));
+        ({ valid } = checkLinearizability(operations, getModel(model)));
         times.push(performance.now() - startedMs);
       }
       console.log(JSON.stringify({ first: times[0], best: Math.min(...times), verdict: String(valid) }));
       writeFileSync(${JSON.stringify(folder)} + '/' + number + '.jsonl', operations.map((one) => JSON.stringify(one)).join('\\n'));
     }`;
   const ours = lines(run(process.execPath, ['--input-type=module', '-e', script]));
-  const its = entries.map(({ model }, number) =>
+  const porcupineResult = entries.map(({ model }, number) =>
     theirs(porcupine, join(folder, `${number}.jsonl`), { model, published: null }),
   );
   for (const model of ['cas-register', 'kv-append']) {
     const chosen = entries.flatMap((entry, number) => (entry.model === model ? [number] : []));
     const sum = (figures, which) => chosen.reduce((total, number) => total + (figures[number][which] ?? Number.NaN), 0);
-    const most = Math.max(...chosen.map((number) => ours[number].first));
+    const max = Math.max(...chosen.map((number) => ours[number].first));
     const total = {
       read: Number.NaN,
       first: sum(ours, 'first'),
       best: sum(ours, 'best'),
-      verdict: `at most ${most.toFixed(0)}`,
+      verdict: `at most ${max.toFixed(0)}`,
     };
     print(
-      rowOf(`${chosen.length} of Porcupine's, ${model}`, total, { first: sum(its, 'first'), best: sum(its, 'best') }),
+      rowOf(`${chosen.length} of Porcupine's, ${model}`, total, {
+        first: sum(porcupineResult, 'first'),
+        best: sum(porcupineResult, 'best'),
+      }),
     );
   }
 }
 
 function measure(path, model, times) {
-  const words = [
+  const args = [
     '--max-old-space-size=8000',
     import.meta.filename,
     '--child',
@@ -144,7 +146,7 @@ function measure(path, model, times) {
     '--rounds',
     `${times}`,
   ];
-  return lines(run(process.execPath, words))[0];
+  return lines(run(process.execPath, args))[0];
 }
 
 function buildPorcupine(folder) {
@@ -159,10 +161,10 @@ function theirs(porcupine, path, { model, published }) {
   return { ...figures, gaveUp: figures.verdict === 'Unknown' };
 }
 
-function run(command, words, into) {
+function run(command, args, into) {
   const stdout = into === undefined ? 'pipe' : openSync(into, 'w');
-  const done = spawnSync(command, words, { encoding: 'utf8', stdio: ['ignore', stdout, 'pipe'], maxBuffer: 1 << 28 });
-  if (done.status !== 0) throw new Error(`${command} ${words.join(' ').slice(0, 200)}: ${done.stderr}`);
+  const done = spawnSync(command, args, { encoding: 'utf8', stdio: ['ignore', stdout, 'pipe'], maxBuffer: 1 << 28 });
+  if (done.status !== 0) throw new Error(`${command} ${args.join(' ').slice(0, 200)}: ${done.stderr}`);
   return done.stdout ?? '';
 }
 
@@ -173,11 +175,11 @@ function lines(text) {
     .map((line) => JSON.parse(line));
 }
 
-function rowOf(name, ours, its) {
-  const first = its.gaveUp
+function rowOf(name, ours, porcupineResult) {
+  const first = porcupineResult.gaveUp
     ? `over ${timeoutSeconds} s`
-    : number(its.first ?? its.published, its.first === undefined ? '*' : '');
-  const ratio = (mine, other) => (its.gaveUp || !(other > 0) ? '' : (mine / other).toFixed(2));
+    : number(porcupineResult.first ?? porcupineResult.published, porcupineResult.first === undefined ? '*' : '');
+  const ratio = (mine, other) => (porcupineResult.gaveUp || !(other > 0) ? '' : (mine / other).toFixed(2));
   return row(
     name,
     ours.verdict,
@@ -185,9 +187,9 @@ function rowOf(name, ours, its) {
     number(ours.first),
     number(ours.best),
     first,
-    its.gaveUp ? '' : number(its.best),
-    ratio(ours.first, its.first ?? its.published),
-    ratio(ours.best, its.best),
+    porcupineResult.gaveUp ? '' : number(porcupineResult.best),
+    ratio(ours.first, porcupineResult.first ?? porcupineResult.published),
+    ratio(ours.best, porcupineResult.best),
   );
 }
 

@@ -1,20 +1,20 @@
 /**
- * How fast histories of register transactions are judged.
+ * Benchmarks the rw-register checker.
  *
  *   npm run build && node bench/checker/registers.mjs [--transactions 100000] [--rounds 3] [--dist FOLDER]
  *
  * The strict store runs each transaction at one moment within its call. The causal store has five replicas, each with ten
  * sessions; they exchange transactions now and then, and the last writer wins. `--dist` names the build of another commit,
- * to compare the two on the same histories. Each history is judged in a process of its own.
+ * to compare the two on the same histories. Each history is checked in a separate process.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 
-const say = (line) => process.stdout.write(`${line}\n`);
+const log = (line) => process.stdout.write(`${line}\n`);
 
-/** A small generator of random numbers, so that every run judges the same histories. */
+/** A seeded random number generator, so that every run checks the same histories. */
 function numbers(seed) {
   let state = seed;
   return (below) => {
@@ -29,11 +29,11 @@ function planner(random) {
   let keys = active.length;
   return () =>
     Array.from({ length: 1 + random(4) }, () => {
-      const place = random(active.length);
-      const used = active[place];
+      const index = random(active.length);
+      const used = active[index];
       if (random(2) === 0) return ['r', used.key, null];
       used.writes++;
-      if (used.writes === 50) active[place] = { key: keys++, writes: 0 };
+      if (used.writes === 50) active[index] = { key: keys++, writes: 0 };
       return ['w', used.key, used.writes];
     });
 }
@@ -96,12 +96,12 @@ function causalHistory(count) {
   };
   for (let id = 0; id < count; id++) {
     const session = random(50);
-    const at = session % replicas.length;
-    const [replica, other] = [replicas[at], random(replicas.length)];
-    if (random(4) === 0 && other !== at) {
+    const i = session % replicas.length;
+    const [replica, other] = [replicas[i], random(replicas.length)];
+    if (random(4) === 0 && other !== i) {
       const { log } = replicas[other];
       for (let from = replica.read[other] ?? 0; from < log.length; from++) {
-        if (known[at][log[from].id] === 0) apply(at, log[from]);
+        if (known[i][log[from].id] === 0) apply(i, log[from]);
       }
       replica.read[other] = log.length;
     }
@@ -109,8 +109,8 @@ function causalHistory(count) {
     const view = new Map(plan.map(([, key]) => [key, replica.store.get(key)]));
     const value = run(plan, view);
     const writes = new Map(plan.filter(([f]) => f === 'w').map(([, key, written]) => [key, written]));
-    // The replica's number tells apart what two of them write at the same count.
-    apply(at, { id, stamp: (Math.floor(replica.clock / 8) + 1) * 8 + at, writes });
+    // The replica ID keeps values unique when two replicas have the same counter.
+    apply(i, { id, stamp: (Math.floor(replica.clock / 8) + 1) * 8 + i, writes });
     history.push({ index: 2 * id, type: 'invoke', process: session, f: 'txn', value: plan });
     history.push({ index: 2 * id + 1, type: 'ok', process: session, f: 'txn', value });
   }
@@ -164,7 +164,7 @@ async function main() {
     const figures = times
       .map(({ wallMs, cpuMs }) => `${seconds(wallMs)} s (processors ${seconds(cpuMs)} s)`)
       .join(', ');
-    say(`${store} store, ${model}: ${figures}; ${valid}: ${reason.slice(0, 160)}`);
+    log(`${store} store, ${model}: ${figures}; ${valid}: ${reason.slice(0, 160)}`);
   }
 }
 

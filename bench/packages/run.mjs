@@ -80,7 +80,13 @@ async function runSimulated(file, server) {
     trace.push(`${world.clock.nowNs()} ${line}`);
   };
   const environment = server ? { [server.variable]: server.url.replace('PLACE', `db:${server.simulated.port}`) } : {};
-  const program = new Program(machineOf('n1', log), { file, environment, arguments: [], start: 1, endsWhenIdle: true });
+  const program = new Program(machineOf('n1', log), {
+    file,
+    environment,
+    arguments: [],
+    start: 1,
+    exitsWhenIdle: true,
+  });
   const serves = Promise.resolve(server?.simulated.simulate(machineOf('db', () => undefined)));
   const started = serves.then(() => void program.run());
   await Promise.all([started, world.clock.run(10e9)]);

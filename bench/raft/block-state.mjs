@@ -8,7 +8,7 @@ const pageBytes = 4096;
 export function blockState(megabytes) {
   const pageCount = megabytes * 256;
   let pages = newPages(pageCount);
-  /** By place: whether a snapshot has still to read the page. */
+  /** For each page, whether a snapshot still has to read it. */
   const held = new Uint8Array(pageCount);
   const spare = [];
   const state = {
@@ -34,12 +34,12 @@ export function blockState(megabytes) {
         if (pages[at] !== page) spare.push(page);
       }
     },
-    restoreFrom: async (pieces, position) => {
+    restoreFrom: async (chunks, position) => {
       const restored = newPages(pageCount);
       let at = 0;
-      for await (const piece of pieces) {
-        for (let taken = 0; taken < piece.length; ) {
-          const part = piece.subarray(taken, taken + pageBytes - (at % pageBytes));
+      for await (const chunk of chunks) {
+        for (let taken = 0; taken < chunk.length; ) {
+          const part = chunk.subarray(taken, taken + pageBytes - (at % pageBytes));
           restored[Math.floor(at / pageBytes)].set(part, at % pageBytes);
           taken += part.length;
           at += part.length;

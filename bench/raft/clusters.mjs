@@ -35,17 +35,17 @@ export async function startEtcd(directory) {
     ),
   );
   const status = async ({ clientPort }) => {
-    const answer = await fetch(`http://${host}:${clientPort}/v3/maintenance/status`, { method: 'POST', body: '{}' });
-    return await answer.json();
+    const response = await fetch(`http://${host}:${clientPort}/v3/maintenance/status`, { method: 'POST', body: '{}' });
+    return await response.json();
   };
   try {
-    const leaderAt = await until('etcd has a leader', async () => {
+    const leaderIndex = await until('etcd has a leader', async () => {
       const found = await Promise.all(members.map(status));
       const at = found.findIndex(({ header, leader }) => header.member_id === leader);
       return at < 0 ? null : at;
     });
-    const term = async () => Number((await status(members[leaderAt])).raftTerm);
-    return cluster(members, processes, leaderAt, term);
+    const term = async () => Number((await status(members[leaderIndex])).raftTerm);
+    return cluster(members, processes, leaderIndex, term);
   } catch (error) {
     await Promise.all(processes.map(stopProcess));
     throw error;
@@ -55,12 +55,12 @@ export async function startEtcd(directory) {
 /** Compacts as often as etcd does by default (`--snapshot-count` 100000, of which 5000 entries are kept). */
 export async function startRaft(directory) {
   const members = await startMembers(directory, ['n1', 'n2', 'n3'], { snapshotEvery: 100_000, keptEntries: 5000 });
-  const leaderAt = await leaderOf(members);
+  const leaderIndex = await leaderOf(members);
   return cluster(
     members,
     members.map(({ process }) => process),
-    leaderAt,
-    async () => (await members[leaderAt].status()).term,
+    leaderIndex,
+    async () => (await members[leaderIndex].status()).term,
   );
 }
 
@@ -93,8 +93,8 @@ async function startMember(settings) {
     /** `collected`: with its memory after a collection. `measures`: how long it was blocked is measured anew from now on. */
     status: async ({ collected = false, measures = false } = {}) => {
       child.send({ collected, measures });
-      const [answer] = await once(child, 'message');
-      return answer;
+      const [response] = await once(child, 'message');
+      return response;
     },
     stop: () => stopProcess(child),
     restart: () => startMember(settings),
@@ -110,13 +110,13 @@ export function leaderOf(members) {
 }
 
 /** `spread`: clients in turn at each node, from a follower on, so that a single client is one of a follower. */
-function cluster(members, processes, leaderAt, term) {
+function cluster(members, processes, leaderIndex, term) {
   const addresses = members.map(({ clientPort }) => ({ host, port: clientPort }));
-  const followers = addresses.filter((_, at) => at !== leaderAt);
+  const followers = addresses.filter((_, at) => at !== leaderIndex);
   return {
     pids: processes.map(({ pid }) => pid),
     term,
-    placements: { leader: [addresses[leaderAt]], spread: [...followers, addresses[leaderAt]] },
+    placements: { leader: [addresses[leaderIndex]], spread: [...followers, addresses[leaderIndex]] },
     stop: () => Promise.all(processes.map(stopProcess)),
   };
 }
@@ -130,12 +130,12 @@ async function stopProcess(process) {
   clearTimeout(kill);
 }
 
-export async function until(what, ask, withinMs = 30_000) {
+export async function until(description, probe, withinMs = 30_000) {
   const deadlineMs = performance.now() + withinMs;
   for (;;) {
-    const answer = await ask().catch(() => null);
-    if (answer !== null) return answer;
-    if (performance.now() > deadlineMs) throw new Error(`not within ${withinMs / 1000} s: ${what}`);
+    const response = await probe().catch(() => null);
+    if (response !== null) return response;
+    if (performance.now() > deadlineMs) throw new Error(`not within ${withinMs / 1000} s: ${description}`);
     await sleep(100);
   }
 }

@@ -6,7 +6,7 @@
  *   npm run build && node bench/raft/compare.mjs [--rounds 3] [--seconds 5] [--clients 1,64]
  *     [--bytes 100,10000,100000] [--placements leader,spread] [--warm-up 4]
  *
- * Both are reached over sockets, by a generator in a process of its own, whose share of the processors is told: etcd by gRPC
+ * Both are reached over sockets, by a generator in a process of its own, whose share of the CPUs is told: etcd by gRPC
  * (Put of a value, etcd-client.mjs), ours by a length-prefixed protocol (broadcast of as many bytes, server.mjs). Each
  * client has one connection and one request in flight. All clients are at the leader, or they are spread over the nodes.
  * etcd also keeps its keys in a B+ tree on the disk, which it syncs ten times a second; our state machine counts and hashes.
@@ -20,7 +20,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startEtcd, startRaft } from './clusters.mjs';
-import { bareDisk, machineSeconds, median, processorSeconds } from './machine.mjs';
+import { cpuSeconds, measureRawDisk, median, systemCpuSeconds } from './machine.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -56,8 +56,8 @@ const measured = [];
 const disk = { appendMs: [], overwriteMs: [] };
 try {
   for (let round = 0; round < rounds; round++) {
-    const bare = bareDisk(directory, 300);
-    for (const way of ['appendMs', 'overwriteMs']) disk[way].push(...bare[way]);
+    const bare = measureRawDisk(directory, 300);
+    for (const variant of ['appendMs', 'overwriteMs']) disk[variant].push(...bare[variant]);
     for (const system of round % 2 === 0 ? systems : systems.toReversed()) await measureSystem(system, round);
   }
 } finally {
@@ -66,11 +66,11 @@ try {
 report();
 
 async function measureSystem({ name, start }, round) {
-  const own = join(directory, `${name}-${round}`);
-  mkdirSync(own);
-  const cluster = await start(own);
+  const systemDirectory = join(directory, `${name}-${round}`);
+  mkdirSync(systemDirectory);
+  const cluster = await start(systemDirectory);
   try {
-    // Both as they are when they have run for a while: the first seconds of ours would be those of a compiler.
+    // Warm up both systems, or the first seconds would measure the JIT compiler.
     const warmUp = { bytes: 100, clients: Math.max(...clientCounts), placement: 'spread' };
     await measure(name, cluster, warmUp, { warmUpSeconds, seconds: 0 });
     for (const load of cases) {
@@ -80,18 +80,18 @@ async function measureSystem({ name, start }, round) {
     }
   } finally {
     await cluster.stop();
-    rmSync(own, { recursive: true, force: true });
+    rmSync(systemDirectory, { recursive: true, force: true });
   }
 }
 
-/** One run of the generator, with the processor time of it, of the servers and of all else on the machine meanwhile. */
-async function measure(system, { pids, placements, term }, { bytes, clients, placement }, lasting) {
-  const settings = { system, addresses: placements[placement], clients, bytes, ...lasting };
+/** One run of the generator, with the CPU time of it, of the servers and of all else on the machine meanwhile. */
+async function measure(system, { pids, placements, term }, { bytes, clients, placement }, durationSeconds) {
+  const settings = { system, addresses: placements[placement], clients, bytes, ...durationSeconds };
   const firstTerm = await term();
   const generator = fork(join(import.meta.dirname, 'generator.mjs'), [JSON.stringify(settings)]);
   const spent = () => {
-    const ofServers = pids.map(processorSeconds).reduce((sum, each) => sum + each, 0);
-    return { servers: ofServers, generator: processorSeconds(generator.pid), machine: machineSeconds() };
+    const ofServers = pids.map(cpuSeconds).reduce((sum, item) => sum + item, 0);
+    return { servers: ofServers, generator: cpuSeconds(generator.pid), machine: systemCpuSeconds() };
   };
   const result = await new Promise((resolve, reject) => {
     let before = null;
@@ -115,13 +115,13 @@ async function measure(system, { pids, placements, term }, { bytes, clients, pla
 
 function report() {
   print(`${availableParallelism()} processors, the median of ${rounds} rounds of ${seconds} s, in turns\n`);
-  for (const [way, timesMs] of [
+  for (const [variant, timesMs] of [
     ['at the end of a growing file', disk.appendMs],
     ['inside a file', disk.overwriteMs],
   ]) {
     const sorted = timesMs.toSorted((a, b) => a - b);
     const p99 = sorted[Math.floor(0.99 * sorted.length)];
-    print(`bare disk: write and fdatasync ${way}: p50 ${median(sorted).toFixed(2)} ms, p99 ${p99.toFixed(2)} ms`);
+    print(`bare disk: write and fdatasync ${variant}: p50 ${median(sorted).toFixed(2)} ms, p99 ${p99.toFixed(2)} ms`);
   }
   print(
     '\n| bytes | clients | at | system | operations/s | p50, ms | p99, ms | servers, processor s | a message, µs | generator, s | others, s | failed | elections |',
@@ -134,7 +134,7 @@ function report() {
 
 function reportCase(load) {
   for (const { name } of systems) {
-    const of = (figure) => medianOf(name, load, figure);
+    const of = (metric) => medianOf(name, load, metric);
     const latencies = [of('p50Ms'), of('p99Ms')].map((ms) => ms.toFixed(2));
     const [servers, generator, others] = [of('serversS'), of('generatorS'), of('othersS')].map((s) => s.toFixed(2));
     const processors = [servers, Math.round(of('serversUs')), generator, others];
@@ -146,17 +146,17 @@ function reportCase(load) {
 }
 
 function reportRatio(load) {
-  const ratio = (figure) => {
-    const [etcd, ours] = systems.map(({ name }) => medianOf(name, load, figure));
+  const ratio = (metric) => {
+    const [etcd, ours] = systems.map(({ name }) => medianOf(name, load, metric));
     return (ours / etcd).toFixed(2);
   };
-  const figures = `operations/s ${ratio('rate')}, p50 ${ratio('p50Ms')}, p99 ${ratio('p99Ms')}`;
-  print(`ours to etcd's, ${caseName(load)}: ${figures}, processor time a message ${ratio('serversUs')}`);
+  const metrics = `operations/s ${ratio('rate')}, p50 ${ratio('p50Ms')}, p99 ${ratio('p99Ms')}`;
+  print(`ours to etcd's, ${caseName(load)}: ${metrics}, processor time a message ${ratio('serversUs')}`);
 }
 
-function medianOf(name, load, figure) {
+function medianOf(name, load, metric) {
   const found = measured.filter((it) => it.name === name && it.load === load);
-  return median(found.map((it) => it[figure]));
+  return median(found.map((it) => it[metric]));
 }
 
 function caseName({ bytes, clients, placement }) {

@@ -3,9 +3,9 @@ import { connect } from 'node:net';
 /**
  * A client of etcd with one connection and one Put in flight: etcdserverpb.KV/Put by gRPC, on HTTP/2 frames (RFC 9113) that
  * are written here, and headers (RFC 7541) as every gRPC client sends them: whole the first time, by their index afterwards.
- * A client library would cost more of the processors than the servers can spare: with @grpc/grpc-js etcd shows less than a
- * third of these operations at 64 clients on two processors. This one costs about 60 µs a Put where ours costs 30 a message:
- * etcd sends a ping before each answer (grpc-go, to learn the bandwidth), which is one read more. Its acknowledgement leaves
+ * A client library would cost more of the CPUs than the servers can spare: with @grpc/grpc-js etcd shows less than a
+ * third of these operations at 64 clients on two CPUs. This one costs about 60 µs a Put where ours costs 30 a message:
+ * etcd sends a ping before each response (grpc-go, to learn the bandwidth), which is one read more. Its acknowledgement leaves
  * with the next Put.
  */
 const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
@@ -14,10 +14,10 @@ const flags = { ack: 1, endStream: 1, endHeaders: 4 };
 const frameHeaderBytes = 9;
 /** The window of a server that has not said otherwise (RFC 9113, section 6.5.2). */
 const firstWindowBytes = 65_535;
-const mostFrameBytes = 16_384;
+const maxFrameBytes = 16_384;
 const initialWindowSetting = 4;
 
-export function etcdClient({ host, port }, name, value, { opened, answered, broken }) {
+export function etcdClient({ host, port }, name, value, { opened, onResponse, broken }) {
   const socket = connect({ host, port, noDelay: true });
   const put = putRequest(name, value);
   const shortHeaders = Buffer.from([0x83, 0x86, 0xc1, 0xc0, 0xbf, 0xbe]);
@@ -35,7 +35,7 @@ export function etcdClient({ host, port }, name, value, { opened, answered, brok
   const nextFrames = () => {
     const frames = [];
     while (sent < put.length && Math.min(window, connectionWindow) > 0) {
-      const length = Math.min(mostFrameBytes, put.length - sent, window, connectionWindow);
+      const length = Math.min(maxFrameBytes, put.length - sent, window, connectionWindow);
       const isLast = sent + length === put.length;
       frames.push(frame(frameTypes.data, isLast ? flags.endStream : 0, stream, put.subarray(sent, sent + length)));
       sent += length;
@@ -62,7 +62,7 @@ export function etcdClient({ host, port }, name, value, { opened, answered, brok
           return;
         case frameTypes.headers:
           if ((flag & flags.endStream) === 0) return;
-          answered(succeeded);
+          onResponse(succeeded);
           return;
         case frameTypes.settings:
           if ((flag & flags.ack) !== 0) return;
@@ -140,8 +140,8 @@ function frame(type, flag, stream, body) {
 
 function frameReader(take) {
   let left = Buffer.alloc(0);
-  return (piece) => {
-    const bytes = left.length === 0 ? piece : Buffer.concat([left, piece]);
+  return (chunk) => {
+    const bytes = left.length === 0 ? chunk : Buffer.concat([left, chunk]);
     let at = 0;
     while (bytes.length - at >= frameHeaderBytes) {
       const end = at + frameHeaderBytes + bytes.readUIntBE(at, 3);

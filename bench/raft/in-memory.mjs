@@ -5,7 +5,7 @@
  *
  * Prints one JSON line with figures for each operation:
  * - `virtualMs`: simulated time. It is the same in each run, because only disk and network latencies count.
- * - `processorUs`: processor time of all nodes and of the simulated world. It needs several runs in turns.
+ * - `cpuUs`: CPU time of all nodes and of the simulated world. It needs several runs in turns.
  *
  * So two builds can be compared on a busy machine: give the directory of the other build as `dist`.
  */
@@ -61,11 +61,11 @@ async function lead(rafts, which) {
 }
 
 async function hasMostOfSnapshot(rafts) {
-  const takenBytes = () => {
+  const receivedBytes = () => {
     const followers = rafts.flatMap((raft) => raft.status().followers ?? []);
-    return followers.find(({ id }) => id === 'n3')?.snapshot?.takenBytes ?? 0;
+    return followers.find(({ id }) => id === 'n3')?.snapshot?.receivedBytes ?? 0;
   };
-  while (takenBytes() < 0.7 * load.stateBytes) {
+  while (receivedBytes() < 0.7 * load.stateBytes) {
     await world.clock.promise((resolve) => void world.clock.setTimer(2, resolve));
   }
 }
@@ -75,7 +75,7 @@ async function measured(operations, work) {
   await work();
   const { user, system } = process.cpuUsage(before);
   const virtualMs = (world.clock.nowNs() - beforeNs) / 1e6 / operations;
-  process.stdout.write(`${JSON.stringify({ load: name, virtualMs, processorUs: (user + system) / operations })}\n`);
+  process.stdout.write(`${JSON.stringify({ load: name, virtualMs, cpuUs: (user + system) / operations })}\n`);
 }
 
 await world.clock.drive(

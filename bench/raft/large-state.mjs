@@ -43,8 +43,8 @@ try {
 
 async function measured(title, compaction) {
   const members = await startMembers(join(directory, title), ids, compaction, megabytes);
-  const leaderAt = await leaderOf(members);
-  const leader = members[leaderAt];
+  const leaderIndex = await leaderOf(members);
+  const leader = members[leaderIndex];
   const address = { host: '127.0.0.1', port: leader.clientPort };
   const load = await startLoad(raftClient, [address], clients, Buffer.alloc(bytes, 'x'));
   const during = (work) => Promise.race([work, load.broken]);
@@ -53,19 +53,19 @@ async function measured(title, compaction) {
   load.begin();
   await during(sleep(seconds * 1000));
   const result = load.end();
-  say(title, result, before, await statusOf(members));
-  if (compaction !== never) await catchUp(members, leaderAt, load, during);
+  log(title, result, before, await statusOf(members));
+  if (compaction !== never) await catchUp(members, leaderIndex, load, during);
   await load.stop();
   await Promise.all(members.map(({ stop }) => stop()));
   return result;
 }
 
-/** A follower is away until the log does not go back far enough for it. */
-async function catchUp(members, leaderAt, load, during) {
-  const awayAt = (leaderAt + 1) % members.length;
-  const leader = members[leaderAt];
-  const { count } = await members[awayAt].status();
-  await members[awayAt].stop();
+/** A follower is stopped until the entries that it needs are compacted. */
+async function catchUp(members, leaderIndex, load, during) {
+  const stoppedIndex = (leaderIndex + 1) % members.length;
+  const leader = members[leaderIndex];
+  const { count } = await members[stoppedIndex].status();
+  await members[stoppedIndex].stop();
   await during(
     until(
       'the log has gone on',
@@ -76,24 +76,24 @@ async function catchUp(members, leaderAt, load, during) {
   const before = await statusOf([leader]);
   load.begin();
   const startedMs = performance.now();
-  members[awayAt] = await members[awayAt].restart();
+  members[stoppedIndex] = await members[stoppedIndex].restart();
   const caughtUp = async () => {
-    const [own, leaders] = [await members[awayAt].status(), await leader.status()];
-    return leaders.commitIndex - own.commitIndex < 1000 ? true : null;
+    const [systemDirectory, leaders] = [await members[stoppedIndex].status(), await leader.status()];
+    return leaders.commitIndex - systemDirectory.commitIndex < 1000 ? true : null;
   };
   await during(until('the follower has caught up', caughtUp, 300_000));
   const tookS = (performance.now() - startedMs) / 1000;
-  say(`a follower catches up, in ${tookS.toFixed(1)} s`, load.end(), before, await statusOf([leader]));
+  log(`a follower catches up, in ${tookS.toFixed(1)} s`, load.end(), before, await statusOf([leader]));
 }
 
 function statusOf(members) {
   return Promise.all(members.map(({ status }) => status({ measures: true })));
 }
 
-function say(title, { rate, p50Ms, p99Ms, failed }, before, after) {
+function log(title, { rate, p50Ms, p99Ms, failed }, before, after) {
   const latencies = `p50 ${p50Ms.toFixed(1)} ms, p99 ${p99Ms.toFixed(1)} ms`;
-  const blocked = after.map(({ mostBlockedMs }) => mostBlockedMs.toFixed(0)).join(', ');
-  const collecting = after.map(({ mostCollectingMs }) => mostCollectingMs.toFixed(0)).join(', ');
+  const blocked = after.map(({ maxBlockedMs }) => maxBlockedMs.toFixed(0)).join(', ');
+  const collecting = after.map(({ maxGcPauseMs }) => maxGcPauseMs.toFixed(0)).join(', ');
   const snapshots = after.map(({ snapshotIndex }) => snapshotIndex).join(', ');
   const elections = Math.max(...after.map(({ term }) => term)) - Math.max(...before.map(({ term }) => term));
   print(`${title}: ${Math.round(rate)}/s, ${latencies}, ${failed} failed, ${elections} elections`);

@@ -20,7 +20,7 @@ export async function startLoad(connect, addresses, clientCount, payload) {
         sentMs = performance.now();
         client.send();
       };
-      const answered = (ok) => {
+      const onResponse = (ok) => {
         if (measured.measuring) {
           if (ok) measured.latenciesMs.push(performance.now() - sentMs);
           else measured.failed += 1;
@@ -35,7 +35,7 @@ export async function startLoad(connect, addresses, clientCount, payload) {
       const name = `client${String(at).padStart(2, '0')}`;
       const client = connect(addresses[at % addresses.length], name, payload, {
         opened,
-        answered,
+        onResponse,
         broken: reportBroken,
       });
       leaving.push(new Promise((leave) => (left = leave)));
@@ -65,7 +65,7 @@ export async function startLoad(connect, addresses, clientCount, payload) {
   };
 }
 
-/** If there is no leader for a while, clients ask again at the pace of people, not as fast as they can. */
+/** If there is no leader for a while, clients retry after a delay instead of spinning. */
 const retryMs = 10;
 
 function summary(latenciesMs, seconds) {

@@ -95,9 +95,9 @@ async function restartOfWholeLog() {
 
 async function catchingUp() {
   const members = await startMembers(join(directory, 'catch-up'), ids, compaction);
-  const leaderAt = await leaderOf(members);
-  const leader = members[leaderAt];
-  const followers = members.filter((_, at) => at !== leaderAt);
+  const leaderIndex = await leaderOf(members);
+  const leader = members[leaderIndex];
+  const followers = members.filter((_, at) => at !== leaderIndex);
   const load = await startLoad(raftClient, [addressOf(leader)], 64, Buffer.alloc(100, 'x'));
   const during = (work) => Promise.race([work, load.broken]);
   await during(sleep(3000));

@@ -1,17 +1,17 @@
 import { closeSync, fdatasyncSync, openSync, readFileSync, unlinkSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The work of the machine itself: the processors of each process, and the bare disk. */
+/** Machine measurements: CPU time per process, and raw disk latency. */
 const ticksPerSecond = 100;
 
-/** The processor seconds of a process until now, its children not included. */
-export function processorSeconds(pid) {
+/** The CPU seconds of a process until now, its children not included. */
+export function cpuSeconds(pid) {
   const afterName = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1).split(' ');
   return (Number(afterName[11]) + Number(afterName[12])) / ticksPerSecond;
 }
 
-/** Those of the whole machine. Time that another guest of the host took of them counts too. */
-export function machineSeconds() {
+/** The CPU seconds of the whole machine, including steal time. */
+export function systemCpuSeconds() {
   const [user, nice, system, , , irq, softirq, steal] = readFileSync('/proc/stat', 'utf8')
     .split('\n')[0]
     .split(/ +/)
@@ -23,7 +23,7 @@ export function machineSeconds() {
  * Times of a small write and its fdatasync, with nothing else at work: at the end of a growing file, whose new size must
  * become durable too, and inside of one that has its blocks already.
  */
-export function bareDisk(directory, times) {
+export function measureRawDisk(directory, times) {
   const path = join(directory, 'bare-disk');
   const file = openSync(path, 'w');
   const bytes = Buffer.alloc(128, 'x');

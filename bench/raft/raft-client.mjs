@@ -6,9 +6,9 @@ import { connect } from 'node:net';
  *   request: its number (u32) | length (u32) | payload        answer: the request's number (u32) | ok (u8) | position (f64)
  */
 export const requestHeaderBytes = 8;
-export const answerBytes = 13;
+export const responseBytes = 13;
 
-export function raftClient({ host, port }, _name, payload, { opened, answered, broken }) {
+export function raftClient({ host, port }, _name, payload, { opened, onResponse, broken }) {
   const socket = connect({ host, port, noDelay: true });
   const request = Buffer.alloc(requestHeaderBytes + payload.length);
   request.writeUInt32BE(payload.length, 4);
@@ -19,21 +19,21 @@ export function raftClient({ host, port }, _name, payload, { opened, answered, b
   socket.on('connect', opened);
   socket.on('error', broken);
   socket.on('close', () => broken(new Error(`the server at ${port} has ended the connection`)));
-  socket.on('data', (piece) => {
-    const bytes = left.length === 0 ? piece : Buffer.concat([left, piece]);
-    if (bytes.length < answerBytes) {
+  socket.on('data', (chunk) => {
+    const bytes = left.length === 0 ? chunk : Buffer.concat([left, chunk]);
+    if (bytes.length < responseBytes) {
       left = bytes;
       return;
     }
-    left = bytes.subarray(answerBytes);
+    left = bytes.subarray(responseBytes);
     if (bytes.readUInt32BE(0) !== number) broken(new Error('an answer to another request'));
-    else answered(bytes[4] === 1);
+    else onResponse(bytes[4] === 1);
   });
   return {
     send: () => {
       number += 1;
       request.writeUInt32BE(number, 0);
-      // Nobody reads the bytes after the write: with one request in flight they have left before the answer comes.
+      // Nobody reads the bytes after the write: with one request in flight they have left before the response comes.
       socket.write(request);
     },
     close: () => {

@@ -8,7 +8,7 @@ import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 import { crc32 } from 'node:zlib';
 import { Raft } from '../../dist/raft/index.js';
 import { blockState } from './block-state.mjs';
-import { answerBytes, requestHeaderBytes } from './raft-client.mjs';
+import { requestHeaderBytes, responseBytes } from './raft-client.mjs';
 
 const { id, peers, path, clientPort, compaction, stateMegabytes = 0 } = JSON.parse(process.argv[2]);
 
@@ -35,12 +35,12 @@ const counter = {
 };
 
 const stateMachine = stateMegabytes === 0 ? counter : blockState(stateMegabytes);
-/** How long anything kept the event loop from its work. */
+/** Measures event loop delay. */
 const delay = monitorEventLoopDelay({ resolution: 5 });
 /** The longest pause of the garbage collector, which is part of that. Its length follows from the objects that the state machine has. */
-let mostCollectingMs = 0;
+let maxGcPauseMs = 0;
 new PerformanceObserver((list) => {
-  for (const { duration } of list.getEntries()) mostCollectingMs = Math.max(mostCollectingMs, duration);
+  for (const { duration } of list.getEntries()) maxGcPauseMs = Math.max(maxGcPauseMs, duration);
 }).observe({ entryTypes: ['gc'] });
 
 const startedMs = performance.now();
@@ -56,46 +56,54 @@ process.on('message', ({ collected, measures }) => {
   const { role, leader, term, commitIndex, snapshotIndex } = raft.status();
   const memory = process.memoryUsage();
   const { count, hash } = stateMachine;
-  const pauses = { mostBlockedMs: delay.max / 1e6, mostCollectingMs };
+  const pauses = { maxBlockedMs: delay.max / 1e6, maxGcPauseMs };
   if (measures) {
-    mostCollectingMs = 0;
+    maxGcPauseMs = 0;
     delay.enable();
     delay.reset();
   }
   process.send({
-    ...{ kind: 'status', role, leader, term, commitIndex, snapshotIndex },
-    ...{ count, hash, memory, ...pauses },
+    kind: 'status',
+    role,
+    leader,
+    term,
+    commitIndex,
+    snapshotIndex,
+    count,
+    hash,
+    memory,
+    ...pauses,
   });
 });
 process.on('disconnect', () => process.exit());
 process.once('SIGTERM', () => raft.stop().then(() => process.exit()));
 
 function serve(socket) {
-  let pieces = [];
+  let chunks = [];
   let length = 0;
   let needed = requestHeaderBytes;
   socket.on('error', () => socket.destroy());
-  socket.on('data', (piece) => {
-    pieces.push(piece);
-    length += piece.length;
+  socket.on('data', (chunk) => {
+    chunks.push(chunk);
+    length += chunk.length;
     if (length < needed) return;
-    const bytes = pieces.length === 1 ? piece : Buffer.concat(pieces);
+    const bytes = chunks.length === 1 ? chunk : Buffer.concat(chunks);
     let at = 0;
     for (;;) {
       needed = requestHeaderBytes;
       if (bytes.length - at >= needed) needed += bytes.readUInt32BE(at + 4);
       if (bytes.length - at < needed) break;
-      answer(socket, bytes.readUInt32BE(at), bytes.subarray(at + requestHeaderBytes, at + needed));
+      respond(socket, bytes.readUInt32BE(at), bytes.subarray(at + requestHeaderBytes, at + needed));
       at += needed;
     }
-    pieces = at === bytes.length ? [] : [bytes.subarray(at)];
+    chunks = at === bytes.length ? [] : [bytes.subarray(at)];
     length = bytes.length - at;
   });
 }
 
-function answer(socket, number, payload) {
+function respond(socket, number, payload) {
   const reply = (ok, position) => {
-    const bytes = Buffer.allocUnsafe(answerBytes);
+    const bytes = Buffer.allocUnsafe(responseBytes);
     bytes.writeUInt32BE(number, 0);
     bytes[4] = ok ? 1 : 0;
     bytes.writeDoubleBE(position, 5);

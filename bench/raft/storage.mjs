@@ -19,7 +19,7 @@ const root = mkdtempSync(join(process.argv[2] ?? tmpdir(), 'raft-chaos-storage-'
 const payload = new Uint8Array(100).fill(120);
 const entry = () => ({ kind: 'message', term: 1, payload, stamp: null });
 
-const say = (line) => process.stdout.write(`${line}\n`);
+const log = (line) => process.stdout.write(`${line}\n`);
 
 const promised = (call) =>
   new Promise((resolve, reject) => call((outcome) => (outcome.ok ? resolve(outcome.value) : reject(outcome.error))));
@@ -29,7 +29,9 @@ async function opened(directory, durable = () => {}) {
   const failed = (error) => {
     throw error;
   };
-  const recovered = await promised((done) => storage.open({ durable: (number) => durable(number), failed }, done));
+  const recovered = await promised((done) =>
+    storage.open({ onDurable: (number) => durable(number), onFailure: failed }, done),
+  );
   return { storage, recovered };
 }
 
@@ -61,7 +63,7 @@ async function startUp(title, writes, entriesPerWrite) {
   const seconds = await fill(title, writes, entriesPerWrite);
   const names = readdirSync(join(root, title)).filter((name) => name.endsWith('.wal'));
   const megabytes = names.reduce((sum, name) => sum + statSync(join(root, title, name)).size, 0) / 1e6;
-  say(`written, ${title}: ${megabytes.toFixed(0)} MB in ${names.length} files, ${seconds.toFixed(2)} s`);
+  log(`written, ${title}: ${megabytes.toFixed(0)} MB in ${names.length} files, ${seconds.toFixed(2)} s`);
   for (let round = 0; round < 3; round++) {
     globalThis.gc?.();
     let found;
@@ -71,7 +73,7 @@ async function startUp(title, writes, entriesPerWrite) {
     globalThis.gc?.();
     const { heapUsed, arrayBuffers } = process.memoryUsage();
     const memory = `heap ${(heapUsed / 1e6).toFixed(0)} MB, buffers ${(arrayBuffers / 1e6).toFixed(0)} MB`;
-    say(`started, ${title}: ${found.recovered.durable.entries.length} entries in ${took.toFixed(2)} s (${memory})`);
+    log(`started, ${title}: ${found.recovered.durable.entries.length} entries in ${took.toFixed(2)} s (${memory})`);
     await promised((done) => found.storage.close(done));
   }
 }
@@ -79,13 +81,13 @@ async function startUp(title, writes, entriesPerWrite) {
 async function commits(count) {
   let durable = () => {};
   const { storage } = await opened('commits', () => durable());
-  const each = (number) =>
+  const item = (number) =>
     new Promise((resolve) => {
       durable = resolve;
       storage.append(writeOf(number, 1));
     });
   const seconds = await secondsOf(async () => {
-    for (let number = 1; number <= count; number++) await each(number);
+    for (let number = 1; number <= count; number++) await item(number);
   });
   await promised((done) => storage.close(done));
   return count / seconds;
@@ -94,10 +96,10 @@ async function commits(count) {
 async function bareSyncs(count) {
   const file = openSync(join(root, 'bare'), 'w');
   const bytes = new Uint8Array(180).fill(1);
-  const each = (at) =>
+  const item = (at) =>
     new Promise((resolve) => write(file, bytes, 0, bytes.length, at * bytes.length, () => fdatasync(file, resolve)));
   const seconds = await secondsOf(async () => {
-    for (let at = 0; at < count; at++) await each(at);
+    for (let at = 0; at < count; at++) await item(at);
   });
   closeSync(file);
   return count / seconds;
@@ -115,10 +117,10 @@ function checksumRate() {
 }
 
 try {
-  say(`checksum: ${checksumRate().toFixed(0)} MB/s, in pieces of 496 bytes`);
+  log(`checksum: ${checksumRate().toFixed(0)} MB/s, in pieces of 496 bytes`);
   for (let round = 0; round < 3; round++) {
     const [bare, logged] = [await bareSyncs(2000), await commits(2000)];
-    say(`group commits: ${logged.toFixed(0)}/s; bare write and fdatasync: ${bare.toFixed(0)}/s`);
+    log(`group commits: ${logged.toFixed(0)}/s; bare write and fdatasync: ${bare.toFixed(0)}/s`);
   }
   await startUp('a-million-writes', 1_000_000, 1);
   await startUp('writes-of-512', 1954, 512);

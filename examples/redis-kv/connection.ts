@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { type Command, commandOf, type Read } from './commands.ts';
+import { type Command, parseCommand, type Read } from './commands.ts';
 import type { Replica } from './replica.ts';
 import { failure, RequestParser } from './resp.ts';
 
@@ -16,8 +16,8 @@ const batchBytes = 256 * 1024;
  * Limits for a client that sends commands faster than they are answered, or does not read the replies. The node stops reading from it for
  * a while.
  */
-const mostQueued = 10_000;
-const mostUnsentBytes = 16 * 1024 * 1024;
+const maxQueuedCommands = 10_000;
+const maxUnsentBytes = 16 * 1024 * 1024;
 
 /**
  * Serves one client. Its commands are executed in order. Successive writes are combined into one message of the log, and successive reads
@@ -39,21 +39,21 @@ export function serveClient(socket: Socket, service: Service): void {
         socket.end();
         return;
       }
-      if (socket.writableLength > mostUnsentBytes) await drained(socket);
+      if (socket.writableLength > maxUnsentBytes) await drained(socket);
     }
     working = false;
     socket.resume();
   };
 
-  socket.on('data', (piece: Buffer) => {
+  socket.on('data', (chunk: Buffer) => {
     if (ended) return;
-    const { commands, error } = parser.take(piece);
-    queue.push(...commands.map(commandOf));
+    const { commands, error } = parser.parse(chunk);
+    queue.push(...commands.map(parseCommand));
     if (error !== null) {
       ended = true;
       queue.push({ kind: 'quit', reply: failure(error) });
     }
-    if (queue.length > mostQueued) socket.pause();
+    if (queue.length > maxQueuedCommands) socket.pause();
     // A rejection here would be a bug, and ends the process.
     if (!working) void work();
   });
@@ -82,22 +82,22 @@ async function replyToNext(queue: Command[], service: Service): Promise<string> 
 }
 
 function takeWrites(queue: Command[]): readonly (readonly string[])[] {
-  const taken: (readonly string[])[] = [];
+  const batch: (readonly string[])[] = [];
   let bytes = 0;
   for (const command of queue) {
     if (command.kind !== 'write') break;
     bytes += command.text.reduce((sum, argument) => sum + argument.length, 0);
-    if (taken.length > 0 && bytes > batchBytes) break;
-    taken.push(command.text);
+    if (batch.length > 0 && bytes > batchBytes) break;
+    batch.push(command.text);
   }
-  queue.splice(0, taken.length);
-  return taken;
+  queue.splice(0, batch.length);
+  return batch;
 }
 
 function takeReads(queue: Command[]): readonly Read[] {
   const end = queue.findIndex(({ kind }) => kind !== 'read');
-  const taken = queue.splice(0, end < 0 ? queue.length : end);
-  return taken.flatMap((command) => (command.kind === 'read' ? [command.read] : []));
+  const batch = queue.splice(0, end < 0 ? queue.length : end);
+  return batch.flatMap((command) => (command.kind === 'read' ? [command.read] : []));
 }
 
 function drained(socket: Socket): Promise<void> {

@@ -12,16 +12,16 @@ export class Deadlines {
   }
 
   add(key: string, atMs: number): void {
-    let at = this.#heap.length;
-    for (let parent = (at - 1) >> 1; at > 0 && this.#at(parent) > atMs; parent = (at - 1) >> 1) {
-      this.#heap[at] = this.#heap[parent] as Deadline;
-      at = parent;
+    let index = this.#heap.length;
+    for (let parent = (index - 1) >> 1; index > 0 && this.#deadlineAt(parent) > atMs; parent = (index - 1) >> 1) {
+      this.#heap[index] = this.#heap[parent] as Deadline;
+      index = parent;
     }
-    this.#heap[at] = { key, atMs };
+    this.#heap[index] = { key, atMs };
   }
 
   isDue(nowMs: number): boolean {
-    return this.#at(0) <= nowMs;
+    return this.#deadlineAt(0) <= nowMs;
   }
 
   /** Removes and returns the earliest deadline, if it is not later than `nowMs`. */
@@ -29,7 +29,7 @@ export class Deadlines {
     const [first] = this.#heap;
     if (first === undefined || first.atMs > nowMs) return null;
     const last = this.#heap.pop() as Deadline;
-    if (this.#heap.length > 0) this.#sink(last);
+    if (this.#heap.length > 0) this.#siftDown(last);
     return first;
   }
 
@@ -38,19 +38,19 @@ export class Deadlines {
   }
 
   /** Inserts a deadline at the top of the heap, and moves it down to its place. */
-  #sink(deadline: Deadline): void {
-    let at = 0;
+  #siftDown(deadline: Deadline): void {
+    let index = 0;
     for (;;) {
-      const left = 2 * at + 1;
-      const child = this.#at(left + 1) < this.#at(left) ? left + 1 : left;
-      if (this.#at(child) >= deadline.atMs) break;
-      this.#heap[at] = this.#heap[child] as Deadline;
-      at = child;
+      const left = 2 * index + 1;
+      const child = this.#deadlineAt(left + 1) < this.#deadlineAt(left) ? left + 1 : left;
+      if (this.#deadlineAt(child) >= deadline.atMs) break;
+      this.#heap[index] = this.#heap[child] as Deadline;
+      index = child;
     }
-    this.#heap[at] = deadline;
+    this.#heap[index] = deadline;
   }
 
-  #at(place: number): number {
-    return this.#heap[place]?.atMs ?? Number.POSITIVE_INFINITY;
+  #deadlineAt(index: number): number {
+    return this.#heap[index]?.atMs ?? Number.POSITIVE_INFINITY;
   }
 }

@@ -4,7 +4,7 @@ import type { Store } from './store.ts';
 
 /** The reply to INFO, in the same format as Redis. The section `raft` is specific to this program. */
 export function infoReply(status: RaftStatus, store: Store, section: string | null): string {
-  const leads = status.role === 'leader';
+  const isLeader = status.role === 'leader';
   const sections: Readonly<Record<string, Readonly<Record<string, string | number>>>> = {
     server: {
       redis_version: '7.0.0',
@@ -13,7 +13,7 @@ export function infoReply(status: RaftStatus, store: Store, section: string | nu
       uptime_in_seconds: Math.floor(process.uptime()),
       server_time_usec: Date.now() * 1000,
     },
-    replication: { role: leads ? 'master' : 'slave' },
+    replication: { role: isLeader ? 'master' : 'slave' },
     raft: {
       raft_node: status.self,
       raft_boot: status.boot,
@@ -29,12 +29,12 @@ export function infoReply(status: RaftStatus, store: Store, section: string | nu
     },
     keyspace: store.size === 0 ? {} : { db0: `keys=${store.size},expires=${store.volatile},avg_ttl=0` },
   };
-  const wanted =
+  const selected =
     section !== null && !['all', 'everything', 'default'].includes(section) ? [section] : Object.keys(sections);
-  const texts = wanted.flatMap((name) => {
+  const texts = selected.flatMap((name) => {
     const fields = Object.hasOwn(sections, name) ? sections[name] : undefined;
     if (fields === undefined) return [];
-    const lines = Object.entries(fields).map(([field, fact]) => `${field}:${fact}\r\n`);
+    const lines = Object.entries(fields).map(([field, value]) => `${field}:${value}\r\n`);
     return [`# ${name.charAt(0).toUpperCase()}${name.slice(1)}\r\n${lines.join('')}`];
   });
   return bulk(texts.join('\r\n'));

@@ -1,5 +1,5 @@
 import type { DeliveredMessage, StateMachine } from 'raft-chaos/raft';
-import { commandOf } from './commands.ts';
+import { parseCommand } from './commands.ts';
 import { decodeMessage } from './message.ts';
 import { readSnapshot, writeSnapshot } from './snapshot.ts';
 import { Store } from './store.ts';
@@ -23,8 +23,8 @@ export class StoreMachine implements StateMachine<string> {
   }
 
   #execute(text: readonly string[]): string {
-    const command = commandOf(text);
-    if (command.kind !== 'write') throw new Error(`a message that no node would write: ${text[0]}`);
+    const command = parseCommand(text);
+    if (command.kind !== 'write') throw new Error(`invalid log message: ${text[0]}`);
     return this.store.execute(command.write);
   }
 }

@@ -45,12 +45,12 @@ export class Replica {
     try {
       await this.#raft.read();
       const nowMs = Date.now();
-      if (reads.some((read) => store.shows(read, nowMs))) await this.#apply([]);
-      return reads.map((read) => store.answer(read, nowMs)).join('');
+      if (reads.some((read) => store.touchesExpiredKey(read, nowMs))) await this.#apply([]);
+      return reads.map((read) => store.query(read, nowMs)).join('');
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
       // A read changes nothing, so it is safe to say that it was not executed.
-      return notDone(error.message).repeat(reads.length);
+      return notExecutedReply(error.message).repeat(reads.length);
     }
   }
 
@@ -78,9 +78,11 @@ export class Replica {
  */
 function errorReply(error: unknown): string {
   if (!(error instanceof RaftError)) throw error;
-  return error.definite ? notDone(error.message) : failure(`UNKNOWN whether the command is executed: ${error.message}`);
+  return error.definite
+    ? notExecutedReply(error.message)
+    : failure(`UNKNOWN whether the command is executed: ${error.message}`);
 }
 
-function notDone(why: string): string {
-  return failure(`CLUSTERDOWN the command was not executed: ${why}`);
+function notExecutedReply(reason: string): string {
+  return failure(`CLUSTERDOWN the command was not executed: ${reason}`);
 }

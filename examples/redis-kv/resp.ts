@@ -20,28 +20,28 @@ export interface Parsed {
 
 class ProtocolError extends Error {}
 
-/** Parses commands from a stream. The pieces of the stream may contain several commands or only a part of one. */
+/** Parses commands from a stream. The chunks of the stream may contain several commands or only a part of one. */
 export class RequestParser {
   #input = Buffer.alloc(0);
-  #at = 0;
+  #offset = 0;
   /**
-   * Received pieces that are not in `#input` yet. They are only joined when there are enough bytes for the next step, because large
-   * values arrive in many pieces.
+   * Received chunks that are not in `#input` yet. They are only joined when there are enough bytes for the next step, because large
+   * values arrive in many chunks.
    */
-  #pieces: Buffer[] = [];
-  #unread = 0;
-  #wanted = 1;
+  #chunks: Buffer[] = [];
+  #unreadBytes = 0;
+  #neededBytes = 1;
   /** The command that is being parsed: its arguments so far, the number of missing ones, and the length of the next one if known. */
   #arguments: string[] = [];
   #missing = 0;
   #nextLength: number | null = null;
   #commandBytes = 0;
 
-  take(piece: Buffer): Parsed {
-    this.#pieces.push(piece);
-    this.#unread += piece.length;
+  parse(chunk: Buffer): Parsed {
+    this.#chunks.push(chunk);
+    this.#unreadBytes += chunk.length;
     const commands: (readonly string[])[] = [];
-    if (this.#unread < this.#wanted) return { commands, error: null };
+    if (this.#unreadBytes < this.#neededBytes) return { commands, error: null };
     this.#join();
     try {
       for (let command = this.#command(); command !== null; command = this.#command()) {
@@ -55,9 +55,9 @@ export class RequestParser {
   }
 
   #join(): void {
-    this.#input = Buffer.concat([this.#input.subarray(this.#at), ...this.#pieces]);
-    this.#at = 0;
-    this.#pieces = [];
+    this.#input = Buffer.concat([this.#input.subarray(this.#offset), ...this.#chunks]);
+    this.#offset = 0;
+    this.#chunks = [];
   }
 
   /** Parses the next command. Empty for an empty line or array; null if it is not complete yet. */
@@ -86,9 +86,9 @@ export class RequestParser {
   #argument(): string | null {
     this.#nextLength ??= this.#argumentLength();
     if (this.#nextLength === null) return null;
-    const end = this.#at + this.#nextLength;
+    const end = this.#offset + this.#nextLength;
     if (end + 2 > this.#input.length) return this.#wait(this.#nextLength + 2);
-    const argument = this.#input.toString('latin1', this.#at, end);
+    const argument = this.#input.toString('latin1', this.#offset, end);
     this.#skip(this.#nextLength + 2);
     this.#nextLength = null;
     return argument;
@@ -106,23 +106,23 @@ export class RequestParser {
   }
 
   #line(tooLong: string): string | null {
-    const end = this.#input.indexOf(lineFeed, this.#at);
-    const length = (end < 0 ? this.#input.length : end) - this.#at;
+    const end = this.#input.indexOf(lineFeed, this.#offset);
+    const length = (end < 0 ? this.#input.length : end) - this.#offset;
     if (length > limits.lineBytes) throw new ProtocolError(tooLong);
     if (end < 0) return this.#wait(length + 1);
-    const line = this.#input.toString('latin1', this.#at, end);
+    const line = this.#input.toString('latin1', this.#offset, end);
     this.#skip(length + 1);
     return line.endsWith('\r') ? line.slice(0, -1) : line;
   }
 
   #wait(bytes: number): null {
-    this.#wanted = bytes;
+    this.#neededBytes = bytes;
     return null;
   }
 
   #skip(bytes: number): void {
-    this.#at += bytes;
-    this.#unread -= bytes;
+    this.#offset += bytes;
+    this.#unreadBytes -= bytes;
   }
 }
 
@@ -137,17 +137,17 @@ const inlineArgument = /"((?:\\.|[^"\\])*)"(?=\s|$)|'((?:\\'|[^'])*)'(?=\s|$)|([
 
 /** Splits a line typed by a person into arguments, which may be quoted. */
 function inlineArguments(line: string): readonly string[] {
-  const found: string[] = [];
-  for (let at = line.search(/\S/); at >= 0 && at < line.length; ) {
-    inlineArgument.lastIndex = at;
+  const args: string[] = [];
+  for (let offset = line.search(/\S/); offset >= 0 && offset < line.length; ) {
+    inlineArgument.lastIndex = offset;
     const match = inlineArgument.exec(line);
     if (match === null) throw new ProtocolError('unbalanced quotes in request');
     const [whole, quoted, literal, plain] = match;
-    found.push(plain ?? literal?.replaceAll("\\'", "'") ?? unescaped(quoted ?? ''));
-    at += whole.length;
-    while (/\s/.test(line.charAt(at))) at++;
+    args.push(plain ?? literal?.replaceAll("\\'", "'") ?? unescaped(quoted ?? ''));
+    offset += whole.length;
+    while (/\s/.test(line.charAt(offset))) offset++;
   }
-  return found;
+  return args;
 }
 
 function unescaped(text: string): string {

@@ -13,12 +13,12 @@ import { type Service, serveClient } from './connection.ts';
 import { infoReply } from './info.ts';
 import { StoreMachine } from './machine.ts';
 import { Replica } from './replica.ts';
-import { BadSettings, type Settings, settingsFrom, usage } from './settings.ts';
+import { parseSettings, type Settings, UsageError, usage } from './settings.ts';
 
 async function main(): Promise<void> {
-  const settings = settingsFrom(process.argv.slice(2), process.env);
+  const settings = parseSettings(process.argv.slice(2), process.env);
   const machine = new StoreMachine();
-  const raft = new Raft<string>(configOf(settings, machine));
+  const raft = new Raft<string>(toRaftConfig(settings, machine));
   await raft.start();
   const replica = new Replica(raft, machine, 250);
   const service: Service = { replica, info: (section) => infoReply(raft.status(), machine.store, section) };
@@ -28,7 +28,7 @@ async function main(): Promise<void> {
     server.once('error', reject);
     server.listen(port, host, resolve);
   });
-  say(`${settings.id} is ready: clients on ${host}:${port}, peers on ${settings.peers[settings.id]}`);
+  log(`${settings.id} is ready: clients on ${host}:${port}, peers on ${settings.peers[settings.id]}`);
   const stop = (): void => {
     server.close();
     replica.stop();
@@ -38,7 +38,7 @@ async function main(): Promise<void> {
   process.once('SIGINT', stop);
 }
 
-function configOf(settings: Settings, machine: StoreMachine): RaftConfig<string> {
+function toRaftConfig(settings: Settings, machine: StoreMachine): RaftConfig<string> {
   const { id, peers, dataDirectory, electionTimeoutMs, heartbeatIntervalMs, snapshotEvery, commandTimeoutMs } =
     settings;
   return {
@@ -53,7 +53,7 @@ function configOf(settings: Settings, machine: StoreMachine): RaftConfig<string>
     },
     ...(commandTimeoutMs === null ? {} : { requestTimeoutMs: commandTimeoutMs }),
     ...(snapshotEvery === null ? {} : { compaction: compactionOf(snapshotEvery) }),
-    onNotice: say,
+    onNotice: log,
     onFailure: fail,
   };
 }
@@ -63,14 +63,14 @@ function compactionOf(snapshotEvery: number | 'never'): Compaction | null {
   return { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) };
 }
 
-function say(line: string): void {
+function log(line: string): void {
   console.log(`${new Date().toISOString()} ${line}`);
 }
 
 function fail(error: unknown): void {
-  if (error instanceof BadSettings) console.error(`${error.message}\n${usage}`);
-  else say(`stopped: ${error instanceof Error ? error.message : error}`);
-  process.exit(error instanceof BadSettings ? 2 : 1);
+  if (error instanceof UsageError) console.error(`${error.message}\n${usage}`);
+  else log(`stopped: ${error instanceof Error ? error.message : error}`);
+  process.exit(error instanceof UsageError ? 2 : 1);
 }
 
 main().catch(fail);

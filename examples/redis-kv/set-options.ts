@@ -3,11 +3,11 @@ import type { Condition, Expiry, Write } from './commands.ts';
 /** A malformed command. The messages are the same as in Redis. */
 export class CommandError extends Error {}
 
-export function wrongTime(command: string): CommandError {
+export function invalidExpireError(command: string): CommandError {
   return new CommandError(`invalid expire time in '${command}' command`);
 }
 
-const largest = 2n ** 63n - 1n;
+const maxInt64 = 2n ** 63n - 1n;
 
 /** Parses a 64-bit integer like Redis: without spaces, plus sign or leading zeros. Null for anything else. */
 export function parseInteger(text: string): bigint | null {
@@ -17,10 +17,10 @@ export function parseInteger(text: string): bigint | null {
 }
 
 export function isInt64(value: bigint): boolean {
-  return value >= -largest - 1n && value <= largest;
+  return value >= -maxInt64 - 1n && value <= maxInt64;
 }
 
-export function numberIn(text: string): bigint {
+export function requireInteger(text: string): bigint {
   const value = parseInteger(text);
   if (value === null) throw new CommandError('value is not an integer or out of range');
   return value;
@@ -34,10 +34,10 @@ export function setCommand([key = '', value = '', ...options]: readonly string[]
   let condition: Condition = { type: 'none' };
   let expiry: Expiry = { type: 'never' };
   let returnsOld = false;
-  const words = options.values();
-  for (const word of words) {
-    const option = word.toUpperCase();
-    const found = { condition: conditionOf(option, words), expiry: expiryOf(option, words) };
+  const args = options.values();
+  for (const arg of args) {
+    const option = arg.toUpperCase();
+    const found = { condition: parseCondition(option, args), expiry: parseExpiry(option, args) };
     if (found.condition !== null && condition.type === 'none') condition = found.condition;
     else if (found.expiry !== null && expiry.type === 'never') expiry = found.expiry;
     else if (option === 'GET') returnsOld = true;
@@ -46,44 +46,44 @@ export function setCommand([key = '', value = '', ...options]: readonly string[]
   return { type: 'set', key, value, condition, expiry, returnsOld };
 }
 
-function conditionOf(option: string, words: Iterator<string, undefined>): Condition | null {
+function parseCondition(option: string, args: Iterator<string, undefined>): Condition | null {
   switch (option) {
     case 'NX':
       return { type: 'absent' };
     case 'XX':
       return { type: 'present' };
     case 'IFEQ':
-      return { type: 'equal', value: nextOf(words) };
+      return { type: 'equal', value: nextArg(args) };
     default:
       return null;
   }
 }
 
-function expiryOf(option: string, words: Iterator<string, undefined>): Expiry | null {
+function parseExpiry(option: string, args: Iterator<string, undefined>): Expiry | null {
   switch (option) {
     case 'KEEPTTL':
       return { type: 'as-before' };
     case 'EX':
-      return { type: 'after', ms: timeMs(nextOf(words), 1000) };
+      return { type: 'after', ms: timeMs(nextArg(args), 1000) };
     case 'PX':
-      return { type: 'after', ms: timeMs(nextOf(words), 1) };
+      return { type: 'after', ms: timeMs(nextArg(args), 1) };
     case 'EXAT':
-      return { type: 'at', ms: timeMs(nextOf(words), 1000) };
+      return { type: 'at', ms: timeMs(nextArg(args), 1000) };
     case 'PXAT':
-      return { type: 'at', ms: timeMs(nextOf(words), 1) };
+      return { type: 'at', ms: timeMs(nextArg(args), 1) };
     default:
       return null;
   }
 }
 
-function nextOf(words: Iterator<string, undefined>): string {
-  const { value } = words.next();
+function nextArg(args: Iterator<string, undefined>): string {
+  const { value } = args.next();
   if (value === undefined) throw new CommandError('syntax error');
   return value;
 }
 
 function timeMs(text: string, unitMs: number): number {
-  const ms = Number(numberIn(text)) * unitMs;
-  if (ms <= 0 || !Number.isSafeInteger(ms)) throw wrongTime('set');
+  const ms = Number(requireInteger(text)) * unitMs;
+  if (ms <= 0 || !Number.isSafeInteger(ms)) throw invalidExpireError('set');
   return ms;
 }

@@ -23,10 +23,10 @@ export const usage = `usage: server.js --id NAME --peers NAME=HOST:PORT,... --da
   --heartbeat          in ms (75)                             REDIS_KV_HEARTBEAT
   --command-timeout    in ms (10000)                          REDIS_KV_COMMAND_TIMEOUT
   --snapshot-every     messages, or never (50000)             REDIS_KV_SNAPSHOT_EVERY
-Each may be given by the environment variable beside it.`;
+Each option can also be set with the environment variable next to it.`;
 
 /** An error in the program's arguments. */
-export class BadSettings extends Error {}
+export class UsageError extends Error {}
 
 const names = [
   'id',
@@ -39,66 +39,66 @@ const names = [
   'snapshot-every',
 ] as const;
 
-export function settingsFrom(words: readonly string[], environment: NodeJS.ProcessEnv): Settings {
-  const flags = flagsOf(words);
-  const given = (name: (typeof names)[number]): string | undefined =>
+export function parseSettings(args: readonly string[], environment: NodeJS.ProcessEnv): Settings {
+  const flags = parseFlags(args);
+  const optional = (name: (typeof names)[number]): string | undefined =>
     flags[name] ?? environment[`REDIS_KV_${name.replaceAll('-', '_').toUpperCase()}`];
   const required = (name: (typeof names)[number]): string => {
-    const text = given(name);
-    if (text === undefined || text === '') throw new BadSettings(`--${name} is missing`);
+    const text = optional(name);
+    if (text === undefined || text === '') throw new UsageError(`--${name} is missing`);
     return text;
   };
-  const [id, peers] = [required('id'), peersIn(required('peers'))];
-  if (!Object.hasOwn(peers, id)) throw new BadSettings(`--id ${id} is not one of --peers ${Object.keys(peers)}`);
+  const [id, peers] = [required('id'), parsePeers(required('peers'))];
+  if (!Object.hasOwn(peers, id)) throw new UsageError(`--id ${id} is not one of --peers ${Object.keys(peers)}`);
   const count = (name: (typeof names)[number]): number | null => {
-    const text = given(name);
-    return text === undefined ? null : countIn(name, text);
+    const text = optional(name);
+    return text === undefined ? null : parseCount(name, text);
   };
-  const electionTimeout = given('election-timeout');
+  const electionTimeout = optional('election-timeout');
   return {
     id,
     peers,
-    listen: addressIn(given('listen') ?? '127.0.0.1:6379'),
+    listen: parseAddress(optional('listen') ?? '127.0.0.1:6379'),
     dataDirectory: required('data'),
-    electionTimeoutMs: electionTimeout === undefined ? null : rangeIn(electionTimeout),
+    electionTimeoutMs: electionTimeout === undefined ? null : parseRange(electionTimeout),
     heartbeatIntervalMs: count('heartbeat'),
     commandTimeoutMs: count('command-timeout'),
-    snapshotEvery: given('snapshot-every') === 'never' ? 'never' : count('snapshot-every'),
+    snapshotEvery: optional('snapshot-every') === 'never' ? 'never' : count('snapshot-every'),
   };
 }
 
-function flagsOf(words: readonly string[]): Readonly<Record<string, string | undefined>> {
+function parseFlags(args: readonly string[]): Readonly<Record<string, string | undefined>> {
   try {
     const options = Object.fromEntries(names.map((name) => [name, { type: 'string' as const }]));
-    return parseArgs({ args: [...words], options }).values as Record<string, string | undefined>;
+    return parseArgs({ args: [...args], options }).values as Record<string, string | undefined>;
   } catch (error) {
-    throw new BadSettings((error as Error).message);
+    throw new UsageError((error as Error).message);
   }
 }
 
-function peersIn(text: string): Readonly<Record<string, string>> {
+function parsePeers(text: string): Readonly<Record<string, string>> {
   const pairs = text.split(',').map((pair) => pair.split('='));
   for (const [name, address] of pairs) {
-    if (!name || !address) throw new BadSettings(`--peers ${text}: expected NAME=HOST:PORT,...`);
+    if (!name || !address) throw new UsageError(`--peers ${text}: expected NAME=HOST:PORT,...`);
   }
   return Object.fromEntries(pairs);
 }
 
-function addressIn(text: string): Settings['listen'] {
+function parseAddress(text: string): Settings['listen'] {
   const [, host, port] = /^(.+):(\d{1,5})$/.exec(text) ?? [];
-  if (host === undefined || Number(port) > 65_535) throw new BadSettings(`--listen ${text}: expected HOST:PORT`);
+  if (host === undefined || Number(port) > 65_535) throw new UsageError(`--listen ${text}: expected HOST:PORT`);
   return { host, port: Number(port) };
 }
 
-function rangeIn(text: string): readonly [number, number] {
+function parseRange(text: string): readonly [number, number] {
   const [, from, to] = /^(\d+)\.\.(\d+)$/.exec(text) ?? [];
   if (!(Number(from) > 0 && Number(from) <= Number(to))) {
-    throw new BadSettings(`--election-timeout ${text}: expected milliseconds FROM..TO`);
+    throw new UsageError(`--election-timeout ${text}: expected milliseconds FROM..TO`);
   }
   return [Number(from), Number(to)];
 }
 
-function countIn(name: string, text: string): number {
-  if (!/^[1-9]\d{0,8}$/.test(text)) throw new BadSettings(`--${name} ${text}: expected a whole number above 0`);
+function parseCount(name: string, text: string): number {
+  if (!/^[1-9]\d{0,8}$/.test(text)) throw new UsageError(`--${name} ${text}: expected a positive integer`);
   return Number(text);
 }

@@ -63,7 +63,7 @@ export class Store {
   }
 
   /** Returns the reply to a read. `nowMs` is used for the remaining time to live. */
-  answer(read: Read, nowMs: number): string {
+  query(read: Read, nowMs: number): string {
     switch (read.type) {
       case 'get':
         return this.#get(read.key);
@@ -79,7 +79,7 @@ export class Store {
   }
 
   /** Whether the reply would include a key whose deadline is before `timeMs`. */
-  shows(read: Read, timeMs: number): boolean {
+  touchesExpiredKey(read: Read, timeMs: number): boolean {
     switch (read.type) {
       case 'get':
       case 'time-to-live':
@@ -126,19 +126,19 @@ export class Store {
   }
 
   #setIf({ key, value, condition, expiry, returnsOld }: Write & { readonly type: 'set' }): string {
-    const found = this.#entries.get(key);
-    const holds = conditionHolds(condition, found);
-    if (holds) this.#set(key, value, this.#deadlineOf(expiry, found));
-    if (returnsOld) return found === undefined ? nil : bulk(found.value);
+    const entry = this.#entries.get(key);
+    const holds = conditionHolds(condition, entry);
+    if (holds) this.#set(key, value, this.#deadlineOf(expiry, entry));
+    if (returnsOld) return entry === undefined ? nil : bulk(entry.value);
     return holds ? ok : nil;
   }
 
-  #deadlineOf(expiry: Expiry, found: Entry | undefined): number {
+  #deadlineOf(expiry: Expiry, entry: Entry | undefined): number {
     switch (expiry.type) {
       case 'never':
         return never;
       case 'as-before':
-        return found?.deadlineMs ?? never;
+        return entry?.deadlineMs ?? never;
       case 'after':
         return this.#timeMs + expiry.ms;
       case 'at':
@@ -147,26 +147,26 @@ export class Store {
   }
 
   #add(key: string, by: bigint): string {
-    const found = this.#entries.get(key);
-    const before = parseInteger(found?.value ?? '0');
+    const entry = this.#entries.get(key);
+    const before = parseInteger(entry?.value ?? '0');
     if (before === null) return failure('ERR value is not an integer or out of range');
     const sum = before + by;
     if (!isInt64(sum)) return failure('ERR increment or decrement would overflow');
-    this.#set(key, String(sum), found?.deadlineMs ?? never);
+    this.#set(key, String(sum), entry?.deadlineMs ?? never);
     return integer(sum);
   }
 
   #expire(key: string, afterMs: number): string {
-    const found = this.#entries.get(key);
-    if (found === undefined) return integer(0);
-    this.#set(key, found.value, this.#timeMs + afterMs);
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return integer(0);
+    this.#set(key, entry.value, this.#timeMs + afterMs);
     return integer(1);
   }
 
   #persist(key: string): string {
-    const found = this.#entries.get(key);
-    if (found === undefined || found.deadlineMs === never) return integer(0);
-    this.#set(key, found.value, never);
+    const entry = this.#entries.get(key);
+    if (entry === undefined || entry.deadlineMs === never) return integer(0);
+    this.#set(key, entry.value, never);
     return integer(1);
   }
 
@@ -203,15 +203,15 @@ export class Store {
   }
 }
 
-function conditionHolds(condition: Condition, found: Entry | undefined): boolean {
+function conditionHolds(condition: Condition, entry: Entry | undefined): boolean {
   switch (condition.type) {
     case 'none':
       return true;
     case 'absent':
-      return found === undefined;
+      return entry === undefined;
     case 'present':
-      return found !== undefined;
+      return entry !== undefined;
     case 'equal':
-      return found?.value === condition.value;
+      return entry?.value === condition.value;
   }
 }

@@ -50,19 +50,19 @@ async function registerClient(node: TestedNode) {
   const redis = await connect(node);
   return {
     read: async (key: string) => {
-      const value = await certain(redis.get(key));
+      const value = await classifyError(redis.get(key));
       return value === null ? null : Number(value);
     },
-    write: (key: string, value: number) => certain(redis.set(key, value)),
+    write: (key: string, value: number) => classifyError(redis.set(key, value)),
     cas: async (key: string, from: number, to: number) => {
-      return (await certain(redis.call('SET', key, to, 'IFEQ', from))) !== null;
+      return (await classifyError(redis.call('SET', key, to, 'IFEQ', from))) !== null;
     },
     close: () => redis.disconnect(),
   };
 }
 
 /** Rejects with `Refused` if the error is CLUSTERDOWN. Only then is it certain that the command was not and will not be executed. */
-async function certain<T>(reply: Promise<T>): Promise<T> {
+async function classifyError<T>(reply: Promise<T>): Promise<T> {
   try {
     return await reply;
   } catch (error) {

@@ -57,7 +57,7 @@ export function summarize(details: RunsResult): Summary {
     warnings: [
       ...new Set(
         swarm?.warnings.map(({ sentence }) => sentence) ??
-          runs.flatMap((run) => ('folder' in run && run.neverHit) || []),
+          runs.flatMap((run) => ('folder' in run && run.warnings) || []),
       ),
     ],
     report: checked?.report ?? null,

@@ -1,6 +1,6 @@
 import { asChaosError } from '../base/errors.ts';
 import type { ValuesOf } from '../base/options.ts';
-import { fileIn } from '../base/real/folder-files.ts';
+import { resolveFile } from '../base/real/folder-files.ts';
 import type { Results } from '../checker/verdict.ts';
 import { judgeHistory } from '../controller/judge-history.ts';
 import { judgeRun } from '../controller/judge-run.ts';
@@ -33,7 +33,7 @@ export async function checkFolder(
     ? judgeHistory(operations, { ...request, format, logs: readNodeLogs(folder) })
     : judgeRun(test.options, operations, { ...request, workload: loaded?.definition });
   // A run has no stored verdict if the harness died before checking it.
-  if (!isOtherCheck && fileIn(folder, runFiles.results) === null) {
+  if (!isOtherCheck && resolveFile(folder, runFiles.results) === null) {
     try {
       writeRunJson(folder, runFiles.results, results);
     } catch (error) {

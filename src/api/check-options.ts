@@ -21,7 +21,7 @@ import type { JudgeRequest } from '../controller/named-checkers.ts';
 import { parseEdn } from '../history/formats/edn.ts';
 import { EdnError } from '../history/formats/edn-values.ts';
 import { historyFormats } from '../history/formats/format.ts';
-import type { FileMeaning } from '../history/read-file.ts';
+import type { ReadOptions } from '../history/read-file.ts';
 import type { Workload } from '../workload/workload.ts';
 import { readLogPatterns } from './log-pattern-file.ts';
 
@@ -158,7 +158,7 @@ export function checkRequestOf(values: HistoryValues): Omit<JudgeRequest, 'forma
   };
 }
 
-export function fileMeaningOf({ rename = [], partial = false, clockErrorMs = 0 }: HistoryValues): FileMeaning {
+export function fileMeaningOf({ rename = [], partial = false, clockErrorMs = 0 }: HistoryValues): ReadOptions {
   const pairs = parsePairs(
     '--rename',
     rename.map((pair) => pair.replace(/\s*=\s*/, '=')),

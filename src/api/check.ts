@@ -1,14 +1,14 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { asChaosError, UsageError } from '../base/errors.ts';
+import { shellQuote } from '../base/escape.ts';
 import { argsOf, parseOptions } from '../base/options.ts';
 import { checkOutput, writeOutput } from '../base/real/folder-files.ts';
-import { shellWord } from '../base/shown-text.ts';
 import type { Results } from '../checker/verdict.ts';
 import { judgeHistory } from '../controller/judge-history.ts';
 import type { ErrorDocument } from '../controller/night/outcome.ts';
 import type { Operation } from '../history/operation.ts';
-import { type HistoryStream, takeHistory } from '../history/read-file.ts';
+import { type HistoryStream, streamHistory } from '../history/read-file.ts';
 import type { CheckedHistory } from './check-folder.ts';
 import {
   type CheckOptions,
@@ -91,12 +91,12 @@ function checkFile(
     };
     return { results, fileWarnings, renderPage };
   };
-  return takeHistory(path, values.format ?? 'auto', onWarning, check, fileMeaningOf(values));
+  return streamHistory(path, values.format ?? 'auto', onWarning, check, fileMeaningOf(values));
 }
 
 /** The command that checks `path` with these options. */
 export function checkCommandOf(path: string, values: HistoryValues): string {
-  return ['raft-chaos check', ...[path, ...argsOf(historyOptions, values)].map(shellWord)].join(' ');
+  return ['raft-chaos check', ...[path, ...argsOf(historyOptions, values)].map(shellQuote)].join(' ');
 }
 
 function withLines(results: Results, lineOf: (index: number) => number): Results {

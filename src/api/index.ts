@@ -1,6 +1,6 @@
 import { ChaosError } from '../base/errors.ts';
+import { escapeControlLines } from '../base/escape.ts';
 import { Interrupt } from '../base/interrupt.ts';
-import { visibleLines } from '../base/shown-text.ts';
 import type { ApiCall } from './call.ts';
 import type { ChaosResult } from './chaos-result.ts';
 import type { CheckResult } from './check.ts';
@@ -111,7 +111,7 @@ function canBeSent(task: ApiCall): boolean {
 /** Test runners show only an error's message and the first line of its stack. This appends the remedy, and makes the stack start in the test. */
 function forTestRunners(error: ChaosError, caller: string): ChaosError {
   const { message, remedy } = error;
-  error.message = visibleLines(remedy === undefined ? message : `${message}\n${remedy}`);
+  error.message = escapeControlLines(remedy === undefined ? message : `${message}\n${remedy}`);
   error.stack = `${error.name}: ${error.message}\n${caller}`;
   return error;
 }

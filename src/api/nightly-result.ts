@@ -12,7 +12,7 @@ import {
 } from '../controller/night/night-folder.ts';
 import type { Night } from '../controller/night/record.ts';
 import { triage } from '../controller/night/triage.ts';
-import { writeNight } from '../report/night/write-night.ts';
+import { writeNightlyReport } from '../report/nightly/write-report.ts';
 import type { nightlyOutputOptions } from './options.ts';
 import type { Context } from './progress.ts';
 import { exitStatusOf } from './status.ts';
@@ -38,7 +38,7 @@ export function concludeNight(
   const endsMs = batches.map(({ startedAt, seconds }) => Date.parse(startedAt) + seconds * 1000);
   const endedAt = new Date(Math.max(Date.parse(plan.startedAt), ...endsMs)).toISOString();
   const record = triage({ ...plan, endedAt, wasStopped }, plan.tests, batches, past);
-  writeNight(folder, record, past);
+  writeNightlyReport(folder, record, past);
   remember(nightsDir, record);
   const { failures, mended: fixed } = afterNight(readLedger(ledger), record, isWhole);
   writeLedger(ledger, failures);

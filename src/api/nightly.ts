@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { availableParallelism, totalmem } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import { UsageError } from '../base/errors.ts';
+import { shellQuote } from '../base/escape.ts';
 import { argsOf, optionNames, parseOptions, type WithDefaults, withDefaults } from '../base/options.ts';
-import { shellWord } from '../base/shown-text.ts';
-import { counted } from '../checker/verdict.ts';
+import { pluralize } from '../checker/verdict.ts';
 import { availableBackend } from '../controller/backend.ts';
 import { expectedMs, makeRuns } from '../controller/night/make-runs.ts';
 import { checkMemory, nameOfTest, readLedger } from '../controller/night/memory.ts';
@@ -60,7 +60,7 @@ export async function runNightly(
     // Another process may have added results before this one got the lock.
     const night = readNight(folder);
     writeBatches(night);
-    if (unfinished !== null) log(`resuming a nightly run after ${counted(night.batches.length, 'batch', 'batches')}`);
+    if (unfinished !== null) log(`resuming a nightly run after ${pluralize(night.batches.length, 'batch', 'batches')}`);
     else if (resume) log('no nightly run is unfinished, so this is a new one');
     const batches = await executeBatches(night, values.parallel ?? null, context);
     const wasStopped = context.interrupt.requested;
@@ -120,7 +120,7 @@ async function planOf(
     machines: [`${availableParallelism()} cores, ${Math.round(totalmem() / 2 ** 30)} GB`],
     command: [
       'raft-chaos nightly',
-      ...argsOf(nightlyOptions, parseOptions(nightlyOptions, options)).map(shellWord),
+      ...argsOf(nightlyOptions, parseOptions(nightlyOptions, options)).map(shellQuote),
     ].join(' '),
     // The default seed is today's date, so the machines of one nightly run get the same seed without coordinating.
     seed: values.seed ?? Number(startedAt.slice(0, 10).replaceAll('-', '')),
@@ -173,7 +173,7 @@ async function executeBatches(
   const deadlineMs = Date.now() + budgetMs - timeUsedMs(batches);
   let failure: unknown = null;
   const until = new Date(deadlineMs).toLocaleTimeString();
-  emit({ type: 'log', message: `${counted(tests.length, 'test')} until ${until}: ${night.folder}` });
+  emit({ type: 'log', message: `${pluralize(tests.length, 'test')} until ${until}: ${night.folder}` });
   await makeRuns({
     plan,
     nightFolder: night.folder,

@@ -1,7 +1,7 @@
 import { basename, join } from 'node:path';
 import { writeError } from '../base/errors.ts';
-import { namesIn, writeOutput } from '../base/real/folder-files.ts';
-import { counted, type Results } from '../checker/verdict.ts';
+import { listDirectory, writeOutput } from '../base/real/folder-files.ts';
+import { pluralize, type Results } from '../checker/verdict.ts';
 import { makeDirectories, runFiles, type TestRecord, writeRunFile, writeRunJson } from '../controller/run-folder.ts';
 import { type SmallerHistory, smallerHistory } from '../controller/shrink/smaller-history.ts';
 import { clientPairs, type Operation } from '../history/operation.ts';
@@ -39,7 +39,7 @@ export async function shrinkHistory(
   const { path, test, operations, check } = request;
   const endMs = performance.now() + request.budgetMs;
   const from = clientPairs(operations).length;
-  emit({ type: 'log', message: `shrinking a history of ${counted(from, 'operation')}` });
+  emit({ type: 'log', message: `shrinking a history of ${pluralize(from, 'operation')}` });
   let isMinimal = true;
   const small = await smallerHistory(operations, check, () => {
     isMinimal &&= !interrupt.requested && performance.now() <= endMs;
@@ -92,7 +92,7 @@ function insideRun(folder: string, test: TestRecord, results: Results): Output {
   const smallest = join(folder, 'smallest');
   // Called only as a safety check: `namesIn` throws if the `smallest` subfolder is a symlink. The run folder may be untrusted, and a symlink could
   // redirect the writes below to any location.
-  namesIn(folder, 'smallest');
+  listDirectory(folder, 'smallest');
   makeDirectories(smallest);
   const { name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs } = test;
   const record = { name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs };

@@ -1,7 +1,7 @@
 import { ChaosError } from '../base/errors.ts';
-import { formatDuration } from '../base/figures.ts';
+import { formatDuration } from '../base/format.ts';
 import { Interrupt } from '../base/interrupt.ts';
-import { counted, type Results } from '../checker/verdict.ts';
+import { pluralize, type Results } from '../checker/verdict.ts';
 import { stopped } from '../controller/harness-failure.ts';
 import { findNoReturn, type NoReturn } from '../controller/shrink/no-return.ts';
 import { shrinkScript } from '../controller/shrink/shrink.ts';
@@ -10,7 +10,7 @@ import type { PoolCode } from '../controller/simulation-pool.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
 import type { Operation } from '../history/operation.ts';
-import { noReturnInWords } from '../report/story/no-return.ts';
+import { describeNoReturn } from '../report/explanation/no-return.ts';
 import type { Context } from './progress.ts';
 import { reportedRun } from './reported-run.ts';
 import type { RunResult } from './run-result.ts';
@@ -85,7 +85,7 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     findNoReturn({ run, code, failure: original.failure, endMs: 1000 * size.seconds, isOver }),
   );
   const noReturnSentence = noReturn
-    ? noReturnInWords(noReturn)
+    ? describeNoReturn(noReturn)
     : whyNoNoReturn(interrupt, isOver() ? noReturnMs : null);
   // The first interrupt stops only the search: the smallest run must still be stored.
   const onlyForced = new Interrupt();
@@ -115,6 +115,6 @@ function isSmaller(size: Size, than: Size): boolean {
 }
 
 export function describeSize({ faults, operations, nodes, seconds }: Size): string {
-  const parts = [counted(faults, 'fault'), counted(operations, 'operation'), counted(nodes, 'node')];
+  const parts = [pluralize(faults, 'fault'), pluralize(operations, 'operation'), pluralize(nodes, 'node')];
   return `${parts.join(', ')} and ${formatDuration(seconds * 1e9)}`;
 }

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { UsageError } from '../base/errors.ts';
+import { shellQuote } from '../base/escape.ts';
 import { parseOptions, type WithDefaults, withDefaults } from '../base/options.ts';
-import { shellWord } from '../base/shown-text.ts';
 import type { Results } from '../checker/verdict.ts';
 import { judgeHistory } from '../controller/judge-history.ts';
 import { judgeRun } from '../controller/judge-run.ts';
@@ -78,7 +78,7 @@ async function shrinkFolder(
   if (test.options.backend === 'docker') {
     const check = (history: readonly Operation[]) =>
       judgeRun(test.options, history, { ...checkRequestOf(values), workload });
-    const flag = loaded?.module == null ? '' : ` --workload ${shellWord(loaded.module)}`;
+    const flag = loaded?.module == null ? '' : ` --workload ${shellQuote(loaded.module)}`;
     const commandOf = (output: string) => `${checkCommandOf(output, withDefaults(limitOptions, values))}${flag}`;
     return shrinkHistory({ path: folder, test, operations, check, commandOf, budgetMs }, context);
   }

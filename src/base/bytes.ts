@@ -35,31 +35,31 @@ export class ByteWriter {
 
   u8(value: number): this {
     checkUnsigned(value, 0xff);
-    const at = this.#claim(1);
-    this.#buffer[at] = value;
+    const offset = this.#reserve(1);
+    this.#buffer[offset] = value;
     return this;
   }
 
   u32(value: number): this {
     checkUnsigned(value, 0xffffffff);
-    const at = this.#claim(4);
-    putU32(this.#buffer, at, value);
+    const offset = this.#reserve(4);
+    writeU32(this.#buffer, offset, value);
     return this;
   }
 
   /** Writes a non-negative safe integer in eight bytes. */
   u53(value: number): this {
     checkUnsigned(value, Number.MAX_SAFE_INTEGER);
-    const at = this.#claim(8);
-    putU32(this.#buffer, at, value);
-    putU32(this.#buffer, at + 4, Math.floor(value / u32Range));
+    const offset = this.#reserve(8);
+    writeU32(this.#buffer, offset, value);
+    writeU32(this.#buffer, offset + 4, Math.floor(value / u32Range));
     return this;
   }
 
   /** Writes bytes without a length prefix. The reader must know the length. */
   raw(bytes: Uint8Array): this {
-    const at = this.#claim(bytes.length);
-    this.#buffer.set(bytes, at);
+    const offset = this.#reserve(bytes.length);
+    this.#buffer.set(bytes, offset);
     return this;
   }
 
@@ -70,9 +70,9 @@ export class ByteWriter {
 
   /** Writes a string as UTF-8, without a length prefix. Throws `malformed` on a lone surrogate, which UTF-8 cannot encode. */
   text(text: string): this {
-    if (!text.isWellFormed()) throw malformed('a string with a lone surrogate has no UTF-8');
-    const at = this.#claim(maxUtf8BytesPerUnit * text.length);
-    this.#end = at + utf8Encoder.encodeInto(text, this.#buffer.subarray(at)).written;
+    if (!text.isWellFormed()) throw malformed('cannot encode a string with a lone surrogate as UTF-8');
+    const offset = this.#reserve(maxUtf8BytesPerUnit * text.length);
+    this.#end = offset + utf8Encoder.encodeInto(text, this.#buffer.subarray(offset)).written;
     return this;
   }
 
@@ -80,7 +80,7 @@ export class ByteWriter {
   string(text: string): this {
     const position = this.length;
     this.u32(0).text(text);
-    putU32(this.#buffer, this.#start + position, this.length - position - 4);
+    writeU32(this.#buffer, this.#start + position, this.length - position - 4);
     return this;
   }
 
@@ -92,19 +92,19 @@ export class ByteWriter {
   }
 
   /** Reserves `count` bytes and returns their offset. This may reallocate the buffer, so read `#buffer` only after the call. */
-  #claim(count: number): number {
-    if (this.#end + count > this.#buffer.length) this.#renew(count);
-    const at = this.#end;
+  #reserve(count: number): number {
+    if (this.#end + count > this.#buffer.length) this.#grow(count);
+    const offset = this.#end;
     this.#end += count;
-    return at;
+    return offset;
   }
 
-  #renew(count: number): void {
-    const unfinished = this.#buffer.subarray(this.#start, this.#end);
-    this.#buffer = new Uint8Array(Math.max(this.#capacity, 2 * unfinished.length + count));
-    this.#buffer.set(unfinished);
+  #grow(count: number): void {
+    const pending = this.#buffer.subarray(this.#start, this.#end);
+    this.#buffer = new Uint8Array(Math.max(this.#capacity, 2 * pending.length + count));
+    this.#buffer.set(pending);
     this.#start = 0;
-    this.#end = unfinished.length;
+    this.#end = pending.length;
   }
 }
 
@@ -114,34 +114,34 @@ export class ByteWriter {
  */
 export class ByteReader {
   readonly #source: Uint8Array;
-  #at: number;
+  #offset: number;
   readonly #end: number;
 
   /** Creates a reader over the range [start, end) of `source`. */
   constructor(source: Uint8Array, start = 0, end = source.length) {
     this.#source = source;
-    this.#at = start;
+    this.#offset = start;
     this.#end = end;
   }
 
   /** The number of unread bytes. */
   get remaining(): number {
-    return this.#end - this.#at;
+    return this.#end - this.#offset;
   }
 
   u8(): number {
-    return byteAt(this.#source, this.#take(1));
+    return byteAt(this.#source, this.#advance(1));
   }
 
   u32(): number {
-    return u32At(this.#source, this.#take(4));
+    return readU32(this.#source, this.#advance(4));
   }
 
   u53(): number {
-    const at = this.#take(8);
-    const high = u32At(this.#source, at + 4);
-    if (high > u53HighMax) throw malformed(`an integer beyond 2^53 at byte ${at}`);
-    const low = u32At(this.#source, at);
+    const offset = this.#advance(8);
+    const high = readU32(this.#source, offset + 4);
+    if (high > u53HighMax) throw malformed(`integer exceeds 2^53 at byte ${offset}`);
+    const low = readU32(this.#source, offset);
     // Skip the multiplication for values below 2^32. It would yield a floating-point number, and V8 would then heap-allocate every Raft term and log
     // index derived from that number.
     return high === 0 ? low : high * u32Range + low;
@@ -150,13 +150,13 @@ export class ByteReader {
   /** Reads a length (u32), then that many bytes. Returns a view, so the source must not change afterwards. */
   bytes(): Uint8Array {
     const count = this.u32();
-    const at = this.#take(count);
-    return this.#source.subarray(at, at + count);
+    const offset = this.#advance(count);
+    return this.#source.subarray(offset, offset + count);
   }
 
   /** A view of all remaining bytes. */
   rest(): Uint8Array {
-    return this.#source.subarray(this.#take(this.remaining), this.#end);
+    return this.#source.subarray(this.#advance(this.remaining), this.#end);
   }
 
   /** Reads a UTF-8 string prefixed with its byte length (u32). */
@@ -166,72 +166,73 @@ export class ByteReader {
 
   /** Decodes the next `count` bytes as UTF-8. `count` defaults to all remaining bytes. */
   text(count = this.remaining): string {
-    const at = this.#take(count);
-    return shortAscii(this.#source, at, at + count) ?? utf8(this.#source, at, at + count);
+    const offset = this.#advance(count);
+    return decodeShortAscii(this.#source, offset, offset + count) ?? decodeUtf8(this.#source, offset, offset + count);
   }
 
   /** Throws `malformed` unless every byte has been read. */
   finish(): void {
-    if (this.remaining > 0) throw malformed(`${this.remaining} bytes too many from byte ${this.#at} on`);
+    if (this.remaining > 0) throw malformed(`${this.remaining} unexpected trailing bytes at offset ${this.#offset}`);
   }
 
-  #take(count: number): number {
+  #advance(count: number): number {
     checkUnsigned(count, Number.MAX_SAFE_INTEGER);
-    if (count > this.remaining) throw malformed(`${count} bytes wanted at byte ${this.#at}, ${this.remaining} there`);
-    const at = this.#at;
-    this.#at += count;
-    return at;
+    if (count > this.remaining)
+      throw malformed(`expected ${count} bytes at offset ${this.#offset}, but only ${this.remaining} remain`);
+    const offset = this.#offset;
+    this.#offset += count;
+    return offset;
   }
 }
 
 const u32Range = 0x1_0000_0000;
 const u53HighMax = 0x1f_ffff;
 const maxUtf8BytesPerUnit = 3;
-const shortTextBytes = 16;
+const maxShortStringBytes = 16;
 const asciiMax = 0x7f;
 const utf8Encoder = new TextEncoder();
 // Preserves a leading byte order mark (`ignoreBOM: true`) so that strings round-trip exactly.
 const utf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-function byteAt(bytes: Uint8Array, at: number): number {
-  return bytes[at] as number;
+function byteAt(bytes: Uint8Array, offset: number): number {
+  return bytes[offset] as number;
 }
 
 /**
  * Decodes a short ASCII string, or returns null for any other input. For short strings, the overhead of calling TextDecoder exceeds the cost of
  * decoding.
  */
-function shortAscii(bytes: Uint8Array, start: number, end: number): string | null {
-  if (end - start > shortTextBytes) return null;
+function decodeShortAscii(bytes: Uint8Array, start: number, end: number): string | null {
+  if (end - start > maxShortStringBytes) return null;
   let text = '';
-  for (let at = start; at < end; at++) {
-    const unit = byteAt(bytes, at);
+  for (let offset = start; offset < end; offset++) {
+    const unit = byteAt(bytes, offset);
     if (unit > asciiMax) return null;
     text += String.fromCharCode(unit);
   }
   return text;
 }
 
-function utf8(bytes: Uint8Array, start: number, end: number): string {
+function decodeUtf8(bytes: Uint8Array, start: number, end: number): string {
   try {
     return utf8Decoder.decode(bytes.subarray(start, end));
   } catch {
-    throw malformed(`bad UTF-8 in the text at byte ${start}`);
+    throw malformed(`invalid UTF-8 in the string at byte ${start}`);
   }
 }
 
-/** Reads the u32 at offset `at`, without a bounds check. */
-export function u32At(bytes: Uint8Array, at: number): number {
-  const low = byteAt(bytes, at) | (byteAt(bytes, at + 1) << 8) | (byteAt(bytes, at + 2) << 16);
-  return (low | (byteAt(bytes, at + 3) << 24)) >>> 0;
+/** Reads the u32 at offset `offset`, without a bounds check. */
+export function readU32(bytes: Uint8Array, offset: number): number {
+  const low = byteAt(bytes, offset) | (byteAt(bytes, offset + 1) << 8) | (byteAt(bytes, offset + 2) << 16);
+  return (low | (byteAt(bytes, offset + 3) << 24)) >>> 0;
 }
 
 /** Overwrites four bytes with the low 32 bits of `value`. Used to fill in a length prefix after the content has been written. */
-export function putU32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value;
-  bytes[at + 1] = value >>> 8;
-  bytes[at + 2] = value >>> 16;
-  bytes[at + 3] = value >>> 24;
+export function writeU32(bytes: Uint8Array, offset: number, value: number): void {
+  bytes[offset] = value;
+  bytes[offset + 1] = value >>> 8;
+  bytes[offset + 2] = value >>> 16;
+  bytes[offset + 3] = value >>> 24;
 }
 
 function malformed(message: string): ChaosError {
@@ -240,24 +241,24 @@ function malformed(message: string): ChaosError {
 
 function checkUnsigned(value: number, max: number): void {
   if (!(Number.isInteger(value) && value >= 0 && value <= max)) {
-    throw new AssertionError(`an integer from 0 to ${max}, not ${value}`);
+    throw new AssertionError(`expected an integer from 0 to ${max}, got ${value}`);
   }
 }
 
 /** Copies all parts into one new array. */
-export function joined(parts: readonly Uint8Array[]): Uint8Array {
+export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   const [only] = parts;
   // Call `Uint8Array`'s `slice` explicitly to get a copy. The part may be a `Buffer`, whose own `slice` returns a view.
   if (only !== undefined && parts.length === 1) return Uint8Array.prototype.slice.call(only);
-  const bytes = new Uint8Array(lengthOf(parts));
-  let at = 0;
+  const bytes = new Uint8Array(totalLength(parts));
+  let offset = 0;
   for (const part of parts) {
-    bytes.set(part, at);
-    at += part.length;
+    bytes.set(part, offset);
+    offset += part.length;
   }
   return bytes;
 }
 
-export function lengthOf(parts: readonly Uint8Array[]): number {
+export function totalLength(parts: readonly Uint8Array[]): number {
   return parts.reduce((length, part) => length + part.length, 0);
 }

@@ -2,14 +2,14 @@
  * Makes `instanceof` recognize errors created by another copy of the same class. Each of the project's npm packages bundles its own copy, and errors
  * can cross package boundaries.
  */
-export function recognizeCopies(errors: abstract new (...parameters: never) => Error, name: string): void {
-  const mark = Symbol.for(`raft-chaos.${name}`);
+export function brandErrorClass(errorClass: abstract new (...parameters: never) => Error, name: string): void {
+  const brand = Symbol.for(`raft-chaos.${name}`);
   const isInstance = Function.prototype[Symbol.hasInstance];
-  Object.defineProperty(errors.prototype, mark, { value: true });
-  Object.defineProperty(errors, Symbol.hasInstance, {
+  Object.defineProperty(errorClass.prototype, brand, { value: true });
+  Object.defineProperty(errorClass, Symbol.hasInstance, {
     value(this: unknown, thrown: unknown): boolean {
-      if (this !== errors) return isInstance.call(this, thrown);
-      return typeof thrown === 'object' && thrown !== null && mark in thrown;
+      if (this !== errorClass) return isInstance.call(this, thrown);
+      return typeof thrown === 'object' && thrown !== null && brand in thrown;
     },
   });
 }
@@ -36,7 +36,7 @@ export class ChaosError extends Error {
   }
 
   static {
-    recognizeCopies(ChaosError, 'ChaosError');
+    brandErrorClass(ChaosError, 'ChaosError');
   }
 }
 
@@ -45,7 +45,7 @@ export class UsageError extends ChaosError {
   override readonly name = 'UsageError';
 
   static {
-    recognizeCopies(UsageError, 'UsageError');
+    brandErrorClass(UsageError, 'UsageError');
   }
 }
 
@@ -66,11 +66,11 @@ export function asChaosError(thrown: unknown, context: string): ChaosError {
 export function writeError(thrown: unknown, path: string, flag: string | null = '--runs-dir'): ChaosError {
   if (thrown instanceof ChaosError) return thrown;
   const { code, message } = asChaosError(thrown, `cannot write ${path}`);
-  const choice = flag === null ? '' : ` with ${flag}`;
+  const flagHint = flag === null ? '' : ` with ${flag}`;
   const remedy =
     code === 'ENOSPC' || code === 'EDQUOT'
-      ? `Make room on that disk, or choose a folder on another one${choice}.`
-      : `Choose a folder that can be written to${choice}.`;
+      ? `Free up disk space, or choose a folder on another disk${flagHint}.`
+      : `Choose a writable folder${flagHint}.`;
   return new ChaosError(code, message, { remedy, cause: thrown });
 }
 
@@ -91,40 +91,46 @@ export function failure<T>(error: ChaosError): Outcome<T> {
   return { ok: false, error };
 }
 
-/** Creates the error for an unknown name. `what` is the kind of thing being looked up, such as `model`. `more` says where to find the valid names. */
-export function noSuchName(code: string, what: string, name: string, known: readonly string[], more = ''): UsageError {
-  const all = `There are: ${[...new Set(known)].join(', ')}.${more === '' ? '' : ` ${more}`}`;
-  return new UsageError(code, `there is no ${what} ${JSON.stringify(name)}`, {
-    remedy: `${didYouMean(name, known)}${all}`,
+/** Creates the error for an unknown name. `kind` is the kind of thing being looked up, such as `model`. `hint` says where to find the valid names. */
+export function unknownNameError(
+  code: string,
+  kind: string,
+  name: string,
+  known: readonly string[],
+  hint = '',
+): UsageError {
+  const choices = `Valid names: ${[...new Set(known)].join(', ')}.${hint === '' ? '' : ` ${hint}`}`;
+  return new UsageError(code, `there is no ${kind} ${JSON.stringify(name)}`, {
+    remedy: `${didYouMean(name, known)}${choices}`,
   });
 }
 
 /** Returns a suggestion such as `Did you mean partition? `, or an empty string if no known name is similar. */
 export function didYouMean(name: string, known: readonly string[]): string {
-  const nearest = nearestTo(name, known);
+  const nearest = closestMatch(name, known);
   return nearest === null || nearest === name ? '' : `Did you mean ${nearest}? `;
 }
 
 /** Returns the known word closest to `word`, or null if all of them differ from it in more than a third of the letters. */
-export function nearestTo(word: string, known: readonly string[]): string | null {
+export function closestMatch(word: string, known: readonly string[]): string | null {
   let nearest: string | null = null;
-  let least = Number.POSITIVE_INFINITY;
+  let minDistance = Number.POSITIVE_INFINITY;
   for (const other of known) {
     const distance = editDistance(word.toLowerCase(), other.toLowerCase());
-    if (distance >= least || distance > Math.max(word.length, other.length) / 3) continue;
-    [nearest, least] = [other, distance];
+    if (distance >= minDistance || distance > Math.max(word.length, other.length) / 3) continue;
+    [nearest, minDistance] = [other, distance];
   }
   return nearest;
 }
 
 /** The Levenshtein distance: the minimum number of insertions, deletions and substitutions. */
 function editDistance(from: string, to: string): number {
-  let row = Array.from({ length: to.length + 1 }, (_, at) => at);
+  let row = Array.from({ length: to.length + 1 }, (_, column) => column);
   for (let line = 1; line <= from.length; line++) {
     const next = [line];
-    for (let at = 1; at <= to.length; at++) {
-      const replaced = (row[at - 1] ?? 0) + (from[line - 1] === to[at - 1] ? 0 : 1);
-      next.push(Math.min(replaced, (row[at] ?? 0) + 1, (next[at - 1] ?? 0) + 1));
+    for (let column = 1; column <= to.length; column++) {
+      const replaced = (row[column - 1] ?? 0) + (from[line - 1] === to[column - 1] ? 0 : 1);
+      next.push(Math.min(replaced, (row[column] ?? 0) + 1, (next[column - 1] ?? 0) + 1));
     }
     row = next;
   }

@@ -1,22 +1,22 @@
-/** Returns the value for `key`. If the key is missing, inserts the result of `make` first. */
-export function entryOf<Key, Value>(
+/** Returns the value for `key`. If the key is missing, inserts the result of `create` first. */
+export function getOrCreate<Key, Value>(
   entries: { get(key: Key): Value | undefined; set(key: Key, value: Value): unknown },
   key: Key,
-  make: () => Value,
+  create: () => Value,
 ): Value {
-  const known = entries.get(key);
-  if (known !== undefined) return known;
-  const made = make();
-  entries.set(key, made);
-  return made;
+  const existing = entries.get(key);
+  if (existing !== undefined) return existing;
+  const created = create();
+  entries.set(key, created);
+  return created;
 }
 
 /** Appends `value` to the list stored under `key`, creating the list if needed. */
 export function addToList<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {
-  entryOf(lists, key, () => []).push(value);
+  getOrCreate(lists, key, () => []).push(value);
 }
 
 /** Adds `value` to the set stored under `key`, creating the set if needed. */
 export function addToSet<Key, Value>(sets: Map<Key, Set<Value>>, key: Key, value: Value): void {
-  entryOf(sets, key, () => new Set<Value>()).add(value);
+  getOrCreate(sets, key, () => new Set<Value>()).add(value);
 }

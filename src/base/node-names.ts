@@ -1,4 +1,4 @@
 /** The default node names: `n1`, `n2`, ... */
 export function nodeNames(count: number): string[] {
-  return Array.from({ length: count }, (_, place) => `n${place + 1}`);
+  return Array.from({ length: count }, (_, index) => `n${index + 1}`);
 }

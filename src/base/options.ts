@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { parseDurationMs, parseDurationRangeUs, type Range } from './duration.ts';
-import { noSuchName, UsageError } from './errors.ts';
+import { UsageError, unknownNameError } from './errors.ts';
 import { foundText, isRecord } from './value-checks.ts';
 
 /** The type of an option. Users give an `Input`, which on the command line is a string. The rest of the program sees only the `Value`. */
@@ -56,7 +56,7 @@ export type WithDefaults<Table extends OptionTable> = ValuesOf<Table> & {
 export function parseOptions<Table extends OptionTable>(table: Table, input: InputOf<Table>): ValuesOf<Table> {
   const entries = Object.entries<unknown>(input).flatMap(([name, value]) => {
     const found = Object.entries(table).find(([, option]) => option.name === name);
-    if (found === undefined) throw noSuchName('bad-option', 'option', name, optionNames(table));
+    if (found === undefined) throw unknownNameError('bad-option', 'option', name, optionNames(table));
     const [key, { type }] = found;
     return value === undefined ? [] : [[key, parseOption(flagOf(name), type, value)]];
   });
@@ -199,7 +199,7 @@ export function choiceType<const Choice extends string>(choices: readonly Choice
     value: v.picklist(choices),
     parse: (input, flag) => {
       if (choices.includes(input)) return input;
-      throw noSuchName('bad-option', flag, input, choices);
+      throw unknownNameError('bad-option', flag, input, choices);
     },
     format: String,
   };

@@ -22,20 +22,20 @@ export class PairTable {
   get(first: number, second: number): number {
     const table = this.#table;
     for (let slot = hash(first, second) & this.#mask; ; slot = (slot + 1) & this.#mask) {
-      const at = entryWords * slot;
-      const value = table[at + 2] as number;
+      const offset = entryWords * slot;
+      const value = table[offset + 2] as number;
       if (value === 0) return 0;
-      if (table[at] === first && table[at + 1] === second) return value;
+      if (table[offset] === first && table[offset + 1] === second) return value;
     }
   }
 
   /** Adds a pair, which must not be in the table yet. */
   add(first: number, second: number, value: number): void {
     if (2 * ++this.#size > this.#mask) this.#grow();
-    this.#place(first, second, value);
+    this.#insert(first, second, value);
   }
 
-  #place(first: number, second: number, value: number): void {
+  #insert(first: number, second: number, value: number): void {
     let slot = hash(first, second) & this.#mask;
     while (this.#table[entryWords * slot + 2] !== 0) slot = (slot + 1) & this.#mask;
     this.#table[entryWords * slot] = first;
@@ -47,8 +47,9 @@ export class PairTable {
     const old = this.#table;
     this.#table = new Int32Array(2 * old.length);
     this.#mask = 2 * this.#mask + 1;
-    for (let at = 0; at < old.length; at += entryWords) {
-      if (old[at + 2] !== 0) this.#place(old[at] as number, old[at + 1] as number, old[at + 2] as number);
+    for (let offset = 0; offset < old.length; offset += entryWords) {
+      if (old[offset + 2] !== 0)
+        this.#insert(old[offset] as number, old[offset + 1] as number, old[offset + 2] as number);
     }
   }
 }

@@ -20,24 +20,24 @@ export interface Random {
 
 /** A random stream that can be rewound to replay the same numbers. */
 export interface SeekableRandom extends Random {
-  place(): RandomPlace;
-  seek(place: RandomPlace): void;
+  getState(): RandomState;
+  setState(state: RandomState): void;
   fork(label: string): SeekableRandom;
 }
 
 /** A random stream that can be reseeded during a run. After reseeding, the stream and all its forks produce different numbers. */
-export interface RenewableRandom extends SeekableRandom {
+export interface ReseedableRandom extends SeekableRandom {
   /**
    * Returns a stream that is reseeded from the current time every 5 ms. In an ordinary stream, one extra draw shifts all later numbers; here it
    * affects only the rest of that interval. Two runs that differ slightly therefore still draw the same latencies and timeouts at the same times.
    */
-  byMoment(nowNs: () => number): Random;
+  timeSeeded(nowNs: () => number): Random;
   /** Reseeds this stream and all its forks. Each new seed is derived from the old seed and `label`. */
-  renew(label: string): void;
+  reseed(label: string): void;
 }
 
 /** A position in a random stream: the generator's state, as four 32-bit integers. */
-export type RandomPlace = readonly number[];
+export type RandomState = readonly number[];
 
 /** Creates a stream of random numbers. `seed` is a 32-bit unsigned integer. */
 export function seededRandom(seed: number): Random {
@@ -45,38 +45,46 @@ export function seededRandom(seed: number): Random {
 }
 
 export function seekableRandom(seed: number): SeekableRandom {
-  return stream(seed, null);
+  return createStream(seed, null);
 }
 
 /**
- * Creates a random stream that can be reseeded with `renew`. Until then, it produces the same numbers as `seekableRandom`. It keeps all its forks in
+ * Creates a random stream that can be reseeded with `reseed`. Until then, it produces the same numbers as `seekableRandom`. It keeps all its forks in
  * memory in order to reseed them, so create a new one for each run.
  */
-export function renewableRandom(seed: number): RenewableRandom {
-  const renewals: Renewal[] = [];
+export function reseedableRandom(seed: number): ReseedableRandom {
+  const reseeders: Reseeder[] = [];
   return {
-    ...stream(seed, renewals),
-    byMoment: (nowNs) => stream(seed, renewals, nowNs),
-    renew: (label) => {
-      for (const renewal of renewals) renewal(label);
+    ...createStream(seed, reseeders),
+    timeSeeded: (nowNs) => createStream(seed, reseeders, nowNs),
+    reseed: (label) => {
+      for (const reseed of reseeders) reseed(label);
     },
   };
 }
 
-type Renewal = (label: string) => void;
+type Reseeder = (label: string) => void;
 
 /**
- * Creates a random stream. To make it reseedable, pass an array as `renewals`: the stream and each of its forks append a function that reseeds them.
+ * Creates a random stream. To make it reseedable, pass an array as `reseeders`: the stream and each of its forks append a function that reseeds them.
  * Pass null for a fixed seed.
  */
-function stream(firstSeed: number, renewals: Renewal[] | null, nowNs: (() => number) | null = null): SeekableRandom {
-  let seed = firstSeed;
-  assert(Number.isInteger(seed) && seed >= 0 && seed <= 0xffffffff, `a seed is a 32-bit unsigned integer, not ${seed}`);
-  const begin = (): RandomGenerator => (nowNs === null ? xoroshiro128plus(seed | 0) : momentGenerator(seed, nowNs));
-  let generator = begin();
-  renewals?.push((label) => {
+function createStream(
+  initialSeed: number,
+  reseeders: Reseeder[] | null,
+  nowNs: (() => number) | null = null,
+): SeekableRandom {
+  let seed = initialSeed;
+  assert(
+    Number.isInteger(seed) && seed >= 0 && seed <= 0xffffffff,
+    `seed must be a 32-bit unsigned integer, got ${seed}`,
+  );
+  const createGenerator = (): RandomGenerator =>
+    nowNs === null ? xoroshiro128plus(seed | 0) : timeSeededGenerator(seed, nowNs);
+  let generator = createGenerator();
+  reseeders?.push((label) => {
     seed = hashLabel(seed, label);
-    generator = begin();
+    generator = createGenerator();
   });
   const integer = (low: number, high: number): number => uniformInt(generator, low, high);
   return {
@@ -90,16 +98,16 @@ function stream(firstSeed: number, renewals: Renewal[] | null, nowNs: (() => num
       const shuffled = [...items];
       for (let i = shuffled.length - 1; i > 0; i--) {
         const j = integer(0, i);
-        const held = shuffled[i] as (typeof shuffled)[number];
+        const swapped = shuffled[i] as (typeof shuffled)[number];
         shuffled[i] = shuffled[j] as (typeof shuffled)[number];
-        shuffled[j] = held;
+        shuffled[j] = swapped;
       }
       return shuffled;
     },
-    fork: (label) => stream(hashLabel(seed, label), renewals, nowNs),
-    place: () => generator.getState(),
-    seek: (place) => {
-      generator = xoroshiro128plusFromState(place);
+    fork: (label) => createStream(hashLabel(seed, label), reseeders, nowNs),
+    getState: () => generator.getState(),
+    setState: (state) => {
+      generator = xoroshiro128plusFromState(state);
     },
   };
 }
@@ -108,27 +116,27 @@ function stream(firstSeed: number, renewals: Renewal[] | null, nowNs: (() => num
  * How often a time-based random stream is reseeded from the clock, in nanoseconds. An extra draw shifts the numbers only until the next reseeding, so
  * a short interval keeps two similar runs in step.
  */
-const spanNs = 5e6;
+const reseedIntervalNs = 5e6;
 
 /**
  * Creates a time-based generator. Time is divided into 5 ms intervals. Each output is a hash of the seed, the current interval and the number of
  * earlier draws in that interval.
  */
-function momentGenerator(seed: number, nowNs: () => number): RandomGenerator {
+function timeSeededGenerator(seed: number, nowNs: () => number): RandomGenerator {
   const key = mixBits(seed);
-  let span = -1;
+  let interval = -1;
   let state = 0;
   return {
     next: () => {
-      const now = Math.floor(nowNs() / spanNs);
-      if (now !== span) {
-        span = now;
+      const now = Math.floor(nowNs() / reseedIntervalNs);
+      if (now !== interval) {
+        interval = now;
         state = mixBits(key ^ mixBits(now));
       }
       state = (state + 0x9e3779b9) | 0;
       return mixBits(state);
     },
-    clone: () => momentGenerator(seed, nowNs),
+    clone: () => timeSeededGenerator(seed, nowNs),
     getState: () => [seed],
   };
 }

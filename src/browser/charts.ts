@@ -17,10 +17,10 @@ import {
   Tooltip,
   type TooltipCallbacks,
 } from 'chart.js';
-import { formatDuration } from '../base/figures.ts';
-import { paler, pixels, property, translucent } from './colours.ts';
+import { formatDuration } from '../base/format.ts';
+import { cssPixels, cssVariable, lighten, translucent } from './colours.ts';
 import { byId } from './dom.ts';
-import { preparePaper } from './paper.ts';
+import { enablePrintMode } from './print.ts';
 import { logarithmicRange, logarithmicTicks } from './ticks.ts';
 
 Chart.register(BarController, BarElement, LineController, LineElement, PointElement, ScatterController);
@@ -36,7 +36,7 @@ type Axis = ScaleOptions<'linear' | 'logarithmic' | 'category'>;
 /** A Chart.js dataset, plus the name of its colour in the style sheet. */
 export type Series = ChartDataset<ChartKind, Value[]> & { readonly colour: string; barThickness?: number };
 
-export interface ChartPlan {
+export interface ChartSpec {
   readonly type: ChartKind;
   readonly series: readonly Series[];
   readonly labels?: readonly string[];
@@ -48,19 +48,19 @@ export interface ChartPlan {
   readonly plugins?: readonly Plugin<ChartKind>[];
 }
 
-const drawn: { readonly chart: PageChart; readonly series: readonly Series[] }[] = [];
+const drawnCharts: { readonly chart: PageChart; readonly series: readonly Series[] }[] = [];
 
 export const charts: { [id: string]: PageChart } = {};
 
-export function drawChart(id: string, plan: ChartPlan): void {
-  const { type, series, labels = [], x, y, tooltip, options, top, plugins = [] } = plan;
-  const axis = (own: Axis): Axis => ({
+export function drawChart(id: string, spec: ChartSpec): void {
+  const { type, series, labels = [], x, y, tooltip, options, top, plugins = [] } = spec;
+  const axis = (overrides: Axis): Axis => ({
     border: { display: false },
-    grid: { color: () => property('grid'), tickLength: 4, offset: false },
-    ...own,
-    ticks: { color: () => property('muted'), ...own.ticks },
+    grid: { color: () => cssVariable('grid'), tickLength: 4, offset: false },
+    ...overrides,
+    ticks: { color: () => cssVariable('muted'), ...overrides.ticks },
   });
-  for (const each of series) tint(each);
+  for (const dataset of series) applyColours(dataset);
   const chart = new Chart<ChartKind, Value[]>(byId(id, HTMLCanvasElement), {
     type,
     data: { labels: [...labels], datasets: [...series] },
@@ -69,42 +69,42 @@ export function drawChart(id: string, plan: ChartPlan): void {
       animation: false,
       responsive: true,
       maintainAspectRatio: false,
-      layout: { padding: () => ({ top, right: pixels('edge') }), autoPadding: false },
+      layout: { padding: () => ({ top, right: cssPixels('edge') }), autoPadding: false },
       plugins: { tooltip: { callbacks: tooltip } },
       scales: { x: axis(x), y: axis({ afterFit: fillGutter, ...y }) },
       ...options,
     },
   });
   charts[id] = chart;
-  drawn.push({ chart, series });
+  drawnCharts.push({ chart, series });
 }
 
 /** Redraws the charts when the page switches between light and dark mode, crosses the width breakpoint or is printed. */
-export function keepPainted(): void {
+export function enableRedraw(): void {
   for (const query of ['(prefers-color-scheme: dark)', '(max-width: 640px)']) {
-    matchMedia(query).addEventListener('change', paint);
+    matchMedia(query).addEventListener('change', redraw);
   }
-  preparePaper(paint);
+  enablePrintMode(redraw);
 }
 
 /** Redraws all charts using the style sheet's current colours and sizes. */
-function paint(): void {
-  for (const { chart, series } of drawn) {
-    for (const each of series) tint(each);
+function redraw(): void {
+  for (const { chart, series } of drawnCharts) {
+    for (const dataset of series) applyColours(dataset);
     chart.update('none');
   }
 }
 
-function tint(series: Series): void {
+function applyColours(series: Series): void {
   const { colour } = series;
-  series.borderColor = property(colour);
-  if (!('pointRadius' in series)) series.backgroundColor = paler(colour);
+  series.borderColor = cssVariable(colour);
+  if (!('pointRadius' in series)) series.backgroundColor = lighten(colour);
   else series.backgroundColor = series.pointStyle === 'crossRot' ? 'transparent' : translucent(colour);
 }
 
 /** Gives a chart's vertical axis a fixed width, so that its time axis lines up with the per-node timelines on the same page. */
 function fillGutter(scale: Scale): void {
-  scale.width = pixels('gutter');
+  scale.width = cssPixels('gutter');
 }
 
 /**

@@ -8,7 +8,7 @@ export function byId(id: string, type: abstract new () => HTMLElement = HTMLElem
 }
 
 /** Returns the index of the focused element in `elements`, or -1 if none of them has focus. */
-export function placeOfFocus(elements: Iterable<Element>): number {
+export function focusedIndex(elements: Iterable<Element>): number {
   return Array.from<Element | null>(elements).indexOf(document.activeElement);
 }
 

@@ -1,10 +1,10 @@
-/** Returns roughly `most` evenly spaced round numbers between `from` and `to`. */
-export function linearTicks(from: number, to: number, most: number): number[] {
-  const rough = (to - from) / Math.max(2, most);
+/** Returns roughly `maxTicks` evenly spaced round numbers between `from` and `to`. */
+export function linearTicks(from: number, to: number, maxTicks: number): number[] {
+  const rough = (to - from) / Math.max(2, maxTicks);
   const power = 10 ** Math.floor(Math.log10(rough));
   const step = ([1, 2, 5].find((factor) => factor * power >= rough) ?? 10) * power;
   const ticks: number[] = [];
-  for (let at = Math.ceil(from / step); at * step <= to; at++) ticks.push(Number((at * step).toPrecision(10)));
+  for (let i = Math.ceil(from / step); i * step <= to; i++) ticks.push(Number((i * step).toPrecision(10)));
   return ticks;
 }
 

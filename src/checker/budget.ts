@@ -17,58 +17,58 @@ export interface Budget {
    * Whether the search has used up its work allowance and must give up. Unlike a time limit, this gives the same result on slow and fast machines.
    * Called every few hundred search steps.
    */
-  workDone?(): boolean;
+  workLimitReached?(): boolean;
 }
 
 export const unlimited: Budget = { deadlineReached: () => false, memoryBytes: Number.POSITIVE_INFINITY };
 
-export type Exhausted = 'time' | 'memory';
+export type BudgetLimit = 'time' | 'memory';
 
 /** Thrown inside a search when a limit is reached. The search catches it and reports how far it got. */
 export class BudgetExceeded extends Error {
   override readonly name = 'BudgetExceeded';
-  readonly reason: Exhausted;
+  readonly reason: BudgetLimit;
 
-  constructor(reason: Exhausted) {
-    super(`the ${reason} is used up`);
+  constructor(reason: BudgetLimit) {
+    super(`${reason} limit exceeded`);
     this.reason = reason;
   }
 }
 
-/** Describes the limit that was reached, such as `the time was up (limit: 1 s)`. */
-export function exhaustedInWords(reason: Exhausted, { timeMs, memoryBytes }: Budget): string {
-  if (reason === 'memory') return `the memory was used up (limit: ${Math.round(memoryBytes / 1e6)} MB)`;
-  return timeMs === undefined ? 'the time was up' : `the time was up (limit: ${timeMs / 1000} s)`;
+/** Describes the limit that was reached, such as `the time limit was reached (limit: 1 s)`. */
+export function describeLimit(reason: BudgetLimit, { timeMs, memoryBytes }: Budget): string {
+  if (reason === 'memory') return `the memory limit was reached (limit: ${Math.round(memoryBytes / 1e6)} MB)`;
+  return timeMs === undefined ? 'the time limit was reached' : `the time limit was reached (limit: ${timeMs / 1000} s)`;
 }
 
-/** Returns the result of `run`, or of `gaveUp` if a limit is reached first. */
-export function withinBudget<T>(run: () => T, gaveUp: (reason: Exhausted) => T): T {
+/** Returns the result of `run`, or of `onExceeded` if a limit is reached first. */
+export function withinBudget<T>(run: () => T, onExceeded: (reason: BudgetLimit) => T): T {
   try {
     return run();
   } catch (thrown) {
-    if (thrown instanceof BudgetExceeded) return gaveUp(thrown.reason);
+    if (thrown instanceof BudgetExceeded) return onExceeded(thrown.reason);
     throw thrown;
   }
 }
 
 /** Wraps a function so that it throws BudgetExceeded once the time is up. */
-export function untilDeadline<Given extends readonly unknown[], Result>(
+export function withDeadline<Args extends readonly unknown[], Result>(
   budget: Pick<Budget, 'deadlineReached'>,
-  call: (...given: Given) => Result,
-): (...given: Given) => Result {
-  return (...given) => {
+  call: (...args: Args) => Result,
+): (...args: Args) => Result {
+  return (...args) => {
     if (budget.deadlineReached()) throw new BudgetExceeded('time');
-    return call(...given);
+    return call(...args);
   };
 }
 
-/** Adds a work limit to `budget`: a search gives up after polling the budget `looks` times. Searches poll their budget every few hundred steps. */
-export function withLooks(budget: Budget, looks: number): Budget {
-  let left = looks;
-  return { ...budget, workDone: () => --left < 0 || budget.workDone?.() === true };
+/** Adds a work limit to `budget`: a search gives up after polling the budget `maxPolls` times. Searches poll their budget every few hundred steps. */
+export function withPollLimit(budget: Budget, maxPolls: number): Budget {
+  let remaining = maxPolls;
+  return { ...budget, workLimitReached: () => --remaining < 0 || budget.workLimitReached?.() === true };
 }
 
 /** Whether a search has reached its time or work limit and must give up. Called every few hundred steps. */
-export function isWorkDone(budget: Budget): boolean {
-  return budget.workDone?.() === true || budget.deadlineReached();
+export function isBudgetExhausted(budget: Budget): boolean {
+  return budget.workLimitReached?.() === true || budget.deadlineReached();
 }

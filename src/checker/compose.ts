@@ -1,8 +1,15 @@
 import { asChaosError, ChaosError, UsageError } from '../base/errors.ts';
-import { entryOf } from '../base/multimap.ts';
+import { getOrCreate } from '../base/multimap.ts';
 import type { Operation } from '../history/operation.ts';
-import { wrongInResult } from './result-shape.ts';
-import { type Anomaly, type CheckerResult, counted, Findings, mergeValidity, type Validity } from './verdict.ts';
+import { validateResult } from './result-shape.ts';
+import {
+  type Anomaly,
+  AnomalyCollector,
+  type CheckerResult,
+  mergeValidity,
+  pluralize,
+  type Validity,
+} from './verdict.ts';
 
 /** A checker: a pure function from a history to a result. */
 export type Checker = (history: readonly Operation[]) => CheckerResult;
@@ -11,60 +18,60 @@ export type Checker = (history: readonly Operation[]) => CheckerResult;
  * Combines several checkers into one. The verdict is false if any checker's verdict is false, and otherwise unknown if any is unknown. `stats` holds
  * each checker's result by name. A checker that throws counts as `unknown`.
  */
-export function composed(checkers: Readonly<Record<string, Checker>>): Checker {
+export function compose(checkers: Readonly<Record<string, Checker>>): Checker {
   return (history) => {
     const results = Object.fromEntries(
-      Object.entries(checkers).map(([name, checker]) => [name, guarded(() => checker(history))]),
+      Object.entries(checkers).map(([name, checker]) => [name, checkSafely(() => checker(history))]),
     );
-    return merged(results);
+    return mergeResults(results);
   };
 }
 
-function merged(results: Readonly<Record<string, CheckerResult>>): CheckerResult {
+function mergeResults(results: Readonly<Record<string, CheckerResult>>): CheckerResult {
   const parts = Object.entries(results);
   const valid = mergeValidity(parts.map(([, part]) => part.valid));
   const deciding = parts.filter(([, part]) => part.valid === valid);
-  const findings = new Findings();
+  const findings = new AnomalyCollector();
   for (const [, part] of parts) findings.addAll(part);
   return {
     valid,
-    reason: deciding.map(([name, part]) => `${name}: ${part.reason}`).join('; ') || 'there was nothing to judge',
+    reason: deciding.map(([name, part]) => `${name}: ${part.reason}`).join('; ') || 'there was nothing to check',
     ...findings.result(),
-    stats: { parts: Object.fromEntries(parts.map(([name, part]) => [name, summaryOf(part)])) },
+    stats: { parts: Object.fromEntries(parts.map(([name, part]) => [name, withoutAnomalies(part)])) },
   };
 }
 
 /** Strips the anomalies from a result, because the combined result already lists them. */
-function summaryOf({ valid, reason, stats }: CheckerResult): Readonly<Record<string, unknown>> {
+function withoutAnomalies({ valid, reason, stats }: CheckerResult): Readonly<Record<string, unknown>> {
   return { valid, reason, ...(stats === undefined ? {} : { stats }) };
 }
 
 /**
  * Runs a checker and returns its result, or `unknown` if it throws. Only a UsageError is rethrown, because malformed input has its own exit status.
  */
-export function guarded(check: () => CheckerResult): CheckerResult {
+export function checkSafely(check: () => CheckerResult): CheckerResult {
   try {
     const result = check();
     // A user's checker may be written in untyped JavaScript and accidentally return something other than a result, such as a promise.
-    const wrong = wrongInResult(result);
-    if (wrong !== null) throw new ChaosError('no-verdict', `the checker returned no verdict: ${wrong}`);
+    const problem = validateResult(result);
+    if (problem !== null) throw new ChaosError('no-verdict', `the checker returned no verdict: ${problem}`);
     return result;
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown;
-    const { code, message } = asChaosError(thrown, `the checker failed${placeOf(thrown)}`);
+    const { code, message } = asChaosError(thrown, `the checker failed${errorLocation(thrown)}`);
     return { valid: 'unknown', reason: message, anomalies: [], stats: { error: code } };
   }
 }
 
-/** Returns the source location where an error was thrown, such as ` at once.ts:31:20`, or an empty string if it is unknown. */
-function placeOf(thrown: unknown): string {
+/** Returns the source location where an error was thrown, such as ` index once.ts:31:20`, or an empty string if it is unknown. */
+function errorLocation(thrown: unknown): string {
   const stack = thrown instanceof Error ? (thrown.stack ?? '') : '';
-  const place = /^ +at .*?([^\s/\\()]+:\d+:\d+)\)?$/m.exec(stack)?.[1];
-  return place === undefined ? '' : ` at ${place}`;
+  const location = /^ +at .*?([^\s/\\()]+:\d+:\d+)\)?$/m.exec(stack)?.[1];
+  return location === undefined ? '' : ` at ${location}`;
 }
 
 /** The maximum number of per-key results to list. Invalid keys are listed first. */
-const listedKeys = 10;
+const maxListedKeys = 10;
 
 /**
  * Creates a checker that runs `checker` on each key's operations separately. Operations without a key, such as nemesis operations, are included in
@@ -77,15 +84,15 @@ const listedKeys = 10;
 export function independently(checker: Checker): Checker {
   return (history) => {
     const parts = splitByKey(history);
-    if (parts.size === 0) return guarded(() => checker(history));
+    if (parts.size === 0) return checkSafely(() => checker(history));
     const results = new Map<Key, CheckerResult>();
     for (const [key, part] of parts)
       results.set(
         key,
-        guarded(() => checker(part)),
+        checkSafely(() => checker(part)),
       );
-    const idle = new Set([...parts].filter(([, part]) => !part.some(isAcknowledgement)).map(([key]) => key));
-    return together(results, idle);
+    const idleKeys = new Set([...parts].filter(([, part]) => !part.some(isAcknowledgement)).map(([key]) => key));
+    return mergeKeyResults(results, idleKeys);
   };
 }
 
@@ -99,7 +106,7 @@ type Key = string | number;
 export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]> {
   const parts = new Map<Key, Operation[]>();
   /** The number of keyless operations already added to each key's history. */
-  const filled = new Map<Key, number>();
+  const keylessCounts = new Map<Key, number>();
   const keyless: Operation[] = [];
   for (const operation of history) {
     const { key } = operation;
@@ -107,42 +114,43 @@ export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]>
       keyless.push(operation);
       continue;
     }
-    const part = entryOf(parts, key, () => []);
-    for (let at = filled.get(key) ?? 0; at < keyless.length; at++) part.push(keyless[at] as Operation);
-    filled.set(key, keyless.length);
+    const part = getOrCreate(parts, key, () => []);
+    for (let index = keylessCounts.get(key) ?? 0; index < keyless.length; index++)
+      part.push(keyless[index] as Operation);
+    keylessCounts.set(key, keyless.length);
     part.push(operation);
   }
-  for (const [key, part] of parts) part.push(...keyless.slice(filled.get(key)));
+  for (const [key, part] of parts) part.push(...keyless.slice(keylessCounts.get(key)));
   return parts;
 }
 
-/** Combines the per-key results. `idle` holds the keys with no acknowledged operations. */
-function together(results: ReadonlyMap<Key, CheckerResult>, idle: ReadonlySet<Key>): CheckerResult {
+/** Combines the per-key results. `idleKeys` holds the keys with no acknowledged operations. */
+function mergeKeyResults(results: ReadonlyMap<Key, CheckerResult>, idleKeys: ReadonlySet<Key>): CheckerResult {
   const all = [...results];
-  const telling = all.filter(([key, result]) => result.valid !== 'unknown' || !idle.has(key));
-  const passedOver = telling.length === 0 ? 0 : all.length - telling.length;
-  const rest = passedOver === 0 ? '' : `; nothing was acknowledged on ${counted(passedOver, 'key')} more`;
-  const having = (validity: Validity) => all.filter(([, result]) => result.valid === validity);
-  const valid = mergeValidity((passedOver === 0 ? all : telling).map(([, result]) => result.valid));
+  const relevant = all.filter(([key, result]) => result.valid !== 'unknown' || !idleKeys.has(key));
+  const ignoredCount = relevant.length === 0 ? 0 : all.length - relevant.length;
+  const rest = ignoredCount === 0 ? '' : `; nothing was acknowledged on ${pluralize(ignoredCount, 'other key')}`;
+  const withValidity = (validity: Validity) => all.filter(([, result]) => result.valid === validity);
+  const valid = mergeValidity((ignoredCount === 0 ? all : relevant).map(([, result]) => result.valid));
   const statOf = ([, { stats }]: [Key, CheckerResult], name: string): number => Number(stats?.[name] ?? 0);
   // The summary quotes one key: the one that converged last, because its time is that of the whole history.
-  const [first] = having(valid).sort((a, b) => statOf(b, 'convergedAfterNs') - statOf(a, 'convergedAfterNs'));
+  const [first] = withValidity(valid).sort((a, b) => statOf(b, 'convergedAfterNs') - statOf(a, 'convergedAfterNs'));
   const missing = all.reduce((sum, entry) => sum + statOf(entry, 'missing'), 0);
-  const findings = new Findings();
+  const findings = new AnomalyCollector();
   for (const [key, result] of all) {
-    findings.addAll({ ...result, anomalies: result.anomalies.map((anomaly) => onKey(key, anomaly)) });
+    findings.addAll({ ...result, anomalies: result.anomalies.map((anomaly) => withKey(key, anomaly)) });
   }
-  const parts = all.toSorted(([, a], [, b]) => rank[`${a.valid}`] - rank[`${b.valid}`]).slice(0, listedKeys);
+  const parts = all.toSorted(([, a], [, b]) => rank[`${a.valid}`] - rank[`${b.valid}`]).slice(0, maxListedKeys);
   return {
     valid,
-    reason: `${wordsOf(valid, having(valid).length, all.length)}${first === undefined ? '' : `; key ${JSON.stringify(first[0])}: ${first[1].reason}`}${rest}`,
+    reason: `${describeKeyCount(valid, withValidity(valid).length, all.length)}${first === undefined ? '' : `; key ${JSON.stringify(first[0])}: ${first[1].reason}`}${rest}`,
     ...findings.result(),
     stats: {
       keys: all.length,
       ...(missing === 0 ? {} : { missing }),
-      invalid: having(false).length,
-      unknown: having('unknown').length,
-      parts: Object.fromEntries(parts.map(([key, result]) => [key, summaryOf(result)])),
+      invalid: withValidity(false).length,
+      unknown: withValidity('unknown').length,
+      parts: Object.fromEntries(parts.map(([key, result]) => [key, withoutAnomalies(result)])),
     },
   };
 }
@@ -150,12 +158,12 @@ function together(results: ReadonlyMap<Key, CheckerResult>, idle: ReadonlySet<Ke
 /** The sort order of verdicts when results are listed. */
 const rank = { false: 0, unknown: 1, true: 2 } as const;
 
-function onKey(key: Key, anomaly: Anomaly): Anomaly {
+function withKey(key: Key, anomaly: Anomaly): Anomaly {
   const { sentence, details } = anomaly;
   return { ...anomaly, sentence: `Key ${JSON.stringify(key)}: ${sentence}`, details: { ...details, key } };
 }
 
-function wordsOf(valid: Validity, count: number, keys: number): string {
-  const what = valid === 'unknown' ? 'could not be judged' : valid ? 'are valid' : 'are invalid';
-  return `${count} of ${counted(keys, 'key')} ${what}`;
+function describeKeyCount(valid: Validity, count: number, keys: number): string {
+  const verdict = valid === 'unknown' ? 'could not be checked' : valid ? 'are valid' : 'are invalid';
+  return `${count} of ${pluralize(keys, 'key')} ${verdict}`;
 }

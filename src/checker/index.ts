@@ -6,7 +6,7 @@ export { ChaosError, UsageError } from '../base/errors.ts';
 export { EdnHistoryParser, JsonHistoryParser } from '../history/formats/edn-history.ts';
 export { JepsenLinesParser } from '../history/formats/jepsen-lines.ts';
 export { JsonlParser } from '../history/formats/jsonl.ts';
-export type { ReadHistory } from '../history/history-builder.ts';
+export type { ParsedHistory } from '../history/history-builder.ts';
 export type {
   BroadcastValue,
   DeliveriesValue,
@@ -16,55 +16,55 @@ export type {
   OperationType,
 } from '../history/operation.ts';
 export { type Pair, pairOperations } from '../history/operation.ts';
+export { analyzeHistory, checkGuards } from './analyze.ts';
 export type { Budget } from './budget.ts';
-export { type Checker, composed, independently, splitByKey } from './compose.ts';
+export { type Checker, compose, independently, splitByKey } from './compose.ts';
+export { type ClientCall, defineInvariant, type InvariantViolation } from './define-invariant.ts';
 export { anomalyNames } from './elle/anomalies.ts';
 export { checkListAppend, checkRwRegister, type RegisterOptions } from './elle/check.ts';
 export { type Boundary, boundaryOf, consistencyModelNames } from './elle/models.ts';
 export type { TransactionOptions } from './elle/request.ts';
 export { type AvailabilityOptions, checkAvailability } from './health/availability.ts';
-export { faultsOf } from './health/faults.ts';
+export { extractFaults } from './health/faults.ts';
 export { checkLogs, crashPatterns, type LogPattern, type NodeLog } from './health/log-patterns.ts';
 export { checkProgress } from './health/progress.ts';
 export { type BankOptions, checkBank } from './invariants/bank.ts';
 export { checkCounter } from './invariants/counter.ts';
 export { checkLongFork, type LongForkOptions } from './invariants/long-fork.ts';
 export { checkMonotonicReads } from './invariants/monotonic-reads.ts';
-export { type Invariant, type InvariantOptions, invariants } from './invariants/named.ts';
 export { checkQueue, checkTotalQueue, type QueueOptions } from './invariants/queue.ts';
+export { type Invariant, type InvariantOptions, invariants } from './invariants/registry.ts';
 export { checkSessions } from './invariants/sessions.ts';
 export { checkSet } from './invariants/set.ts';
 export { checkSetFull, type SetFullOptions } from './invariants/set-full.ts';
 export { checkUniqueIds } from './invariants/unique-ids.ts';
-export { checkGuards, judge } from './judge.ts';
 export {
   type AnyModel,
-  anyModel,
   checkLinearizability,
+  getModel,
   type LinearizabilityOptions,
-  modelNamed,
   models,
+  toAnyModel,
 } from './linearizability/check.ts';
 export { decide } from './linearizability/decide.ts';
-export { type Done, defineModel, type ModelDefinition } from './linearizability/define.ts';
+export { defineModel, type ModelDefinition, type ModelOperation } from './linearizability/define.ts';
 export {
   type ActionEffect,
-  BadOperation,
+  type ActionText,
   type Call,
+  type CallRef,
   type Decision,
-  type Description,
   defaultSemantics,
-  type Item,
+  InvalidOpError,
   type Problem,
-  type Reduced,
+  type Reduction,
   type Semantics,
   type SequentialModel,
 } from './linearizability/model.ts';
 export { checkRegister } from './linearizability/register.ts';
 export { type LinearizationResult, search } from './linearizability/search/search.ts';
-export { linearizationFault } from './linearizability/verify.ts';
+export { verifyLinearization } from './linearizability/verify.ts';
 export { findWitness, type Witness } from './linearizability/witness.ts';
-export { type BrokenPromise, type ClientCall, ownPromise } from './own-promise.ts';
 export { checkTotalOrder } from './total-order.ts';
 export {
   type Anomaly,

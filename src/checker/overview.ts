@@ -1,6 +1,6 @@
-import { entryOf } from '../base/multimap.ts';
+import { getOrCreate } from '../base/multimap.ts';
 import type { Operation, OperationError } from '../history/operation.ts';
-import { faultsOf } from './health/faults.ts';
+import { extractFaults } from './health/faults.ts';
 import { isUnsent } from './health/unsent.ts';
 import type { FaultRecord } from './verdict.ts';
 
@@ -10,13 +10,13 @@ const localOperations: ReadonlySet<string> = new Set(['deliveries']);
 /**
  * The names of operations that add something durable, such as an element or a message. An acknowledged addition that later goes missing is `lost`.
  */
-const additions: readonly unknown[] = ['add', 'enqueue', 'broadcast', 'send', 'write'];
+const additiveOperations: readonly unknown[] = ['add', 'enqueue', 'broadcast', 'send', 'write'];
 
 /**
  * Error codes that a working system uses to report a normal result, such as an empty queue. An operation that fails with any other error counts as
  * refused.
  */
-const findings: readonly string[] = ['cas-mismatch', 'held', 'empty'];
+const normalResultCodes: readonly string[] = ['cas-mismatch', 'held', 'empty'];
 
 /** An operation that had no effect, according to its client. */
 interface Refusal {
@@ -32,7 +32,7 @@ export function isLocal({ f }: Pick<Operation, 'f'>): boolean {
 }
 
 /** Outcome counts for one operation name. `info` includes operations that never completed. */
-interface Outcomes {
+interface OutcomeCounts {
   ok: number;
   fail: number;
   info: number;
@@ -62,88 +62,86 @@ export class Overview {
   /** How many operations a working system declined, such as failed compare-and-sets, by operation name. */
   readonly declined = new Map<string, number>();
   /** Whether any operation that involves several nodes completed successfully before the final healing of all faults. */
-  hasSucceededInTime = false;
+  hasSucceededBeforeHeal = false;
   /** The number of acknowledged elements, messages and writes. Transaction checkers keep their own count. */
   acknowledged = 0;
   /** The nemesis's operations, by index. */
   readonly nemesis = new Map<number, Operation>();
   /** The operations that had no effect according to their clients, keyed by completion index. */
   readonly refusals = new Map<number, Refusal>();
-  readonly #underWay = new Map<Operation['process'], Operation>();
-  readonly byFunction = new Map<string, Outcomes>();
+  readonly #pending = new Map<Operation['process'], Operation>();
+  readonly byFunction = new Map<string, OutcomeCounts>();
   readonly #duringFaults = new Map<string, SuccessTally>();
   /** The kinds of all active faults. A kind may appear more than once. */
-  readonly #inForce: string[] = [];
+  readonly #activeFaults: string[] = [];
   /**
    * For each process, the success counters of the fault kinds that were active when its current operation began. They are updated when the operation
    * completes.
    */
-  readonly #begunDuring = new Map<Operation['process'], readonly SuccessTally[]>();
+  readonly #pendingTallies = new Map<Operation['process'], readonly SuccessTally[]>();
   #completed = 0;
   /** The index of the operation that marks all faults as healed. Infinity until that operation has been read. */
-  #undoneFrom = Number.POSITIVE_INFINITY;
-  #endTime: number | null = null;
+  #healedIndex = Number.POSITIVE_INFINITY;
+  /** The last timestamp in the history, in nanoseconds, or null if the history has no timestamps. */
+  endTime: number | null = null;
   /** The first timestamp in the history, in nanoseconds. */
   startTime: number | undefined;
 
-  take(operation: Operation): void {
+  add(operation: Operation): void {
     const { process, time, type, f } = operation;
     this.startTime ??= time;
-    if (time !== undefined) this.#endTime = time;
+    if (time !== undefined) this.endTime = time;
     if (process === 'nemesis') {
-      if (f === 'recovery') this.#undoneFrom = Math.min(this.#undoneFrom, operation.index);
-      this.#followFaults(operation);
+      if (f === 'recovery') this.#healedIndex = Math.min(this.#healedIndex, operation.index);
+      this.#trackFaults(operation);
       this.nemesis.set(operation.index, operation);
     } else if (type === 'invoke') this.#begin(operation);
     else {
-      if (type === 'fail') this.#refuse(operation);
+      if (type === 'fail') this.#recordFailure(operation);
       // In a history without invocations, a completion also counts as an invocation.
-      if (!this.#underWay.has(process) && type !== 'info') this.#begin(operation);
-      const invocation = this.#underWay.get(process);
+      if (!this.#pending.has(process) && type !== 'info') this.#begin(operation);
+      const invocation = this.#pending.get(process);
       if (invocation === undefined) return;
-      this.#underWay.delete(process);
+      this.#pending.delete(process);
       this.#complete(invocation, type, !isUnsent(operation));
     }
   }
 
-  #refuse({ index, f, node, error }: Operation): void {
+  #recordFailure({ index, f, node, error }: Operation): void {
     // Other tools record a held lock or an empty queue as a failure without an error.
-    const isResult = error ? [...findings, 'declined'].includes(error.code) : ['acquire', 'dequeue'].includes(f);
+    const isResult = error
+      ? [...normalResultCodes, 'declined'].includes(error.code)
+      : ['acquire', 'dequeue'].includes(f);
     if (isResult || f === 'cas') this.declined.set(f, (this.declined.get(f) ?? 0) + 1);
-    if (error === undefined || findings.includes(error.code)) return;
+    if (error === undefined || normalResultCodes.includes(error.code)) return;
     this.refusals.set(index, { name: f === 'txn' ? `T${index}` : `Operation ${index}`, node, error });
   }
 
   #begin(operation: Operation): void {
-    this.#underWay.set(operation.process, operation);
+    this.#pending.set(operation.process, operation);
     this.#outcomesOf(operation.f).info++;
     if (this.#isUnderLoad(operation)) this.attempted++;
-    if (this.#inForce.length > 0 && !isLocal(operation)) this.#beginDuringFaults(operation);
+    if (this.#activeFaults.length > 0 && !isLocal(operation)) this.#beginDuringFaults(operation);
   }
 
   /** A fault is active from the moment its injection completes until healing begins. */
-  #followFaults({ f, type }: Operation): void {
-    if (f.startsWith('start-') && type !== 'invoke') this.#inForce.push(f.slice('start-'.length));
+  #trackFaults({ f, type }: Operation): void {
+    if (f.startsWith('start-') && type !== 'invoke') this.#activeFaults.push(f.slice('start-'.length));
     if (!f.startsWith('stop-') || type !== 'invoke') return;
-    const at = this.#inForce.indexOf(f.slice('stop-'.length));
-    if (at >= 0) this.#inForce.splice(at, 1);
+    const index = this.#activeFaults.indexOf(f.slice('stop-'.length));
+    if (index >= 0) this.#activeFaults.splice(index, 1);
   }
 
   #beginDuringFaults({ process }: Operation): void {
-    const tallies = [...new Set(this.#inForce)].map((kind) =>
-      entryOf(this.#duringFaults, kind, () => ({ ok: 0, all: 0 })),
+    const tallies = [...new Set(this.#activeFaults)].map((kind) =>
+      getOrCreate(this.#duringFaults, kind, () => ({ ok: 0, all: 0 })),
     );
     for (const tally of tallies) tally.all++;
-    this.#begunDuring.set(process, tallies);
-  }
-
-  /** The last timestamp in the history, in nanoseconds, or null if the history has no timestamps. */
-  get endTime(): number | null {
-    return this.#endTime;
+    this.#pendingTallies.set(process, tallies);
   }
 
   faults(): FaultRecord[] {
-    return faultsOf([...this.nemesis.values()]);
+    return extractFaults([...this.nemesis.values()]);
   }
 
   /** Returns the history's statistics for `results.json`. An invocation and its completion count as one operation. */
@@ -156,49 +154,47 @@ export class Overview {
     const okRate = operations === 0 ? null : ok / operations;
     const duringFaults = Object.fromEntries(this.#duringFaults);
     const byFunction = Object.fromEntries(this.byFunction);
-    return { operations, ok, okRate, byFunction, duringFaults, durationNs: this.#endTime };
+    return { operations, ok, okRate, byFunction, duringFaults, durationNs: this.endTime };
   }
 
   /** Explains why the history cannot be checked. Returns null if at least one client operation completed. */
-  nothingToJudge(): string | null {
+  emptyReason(): string | null {
     if (this.#completed > 0) return null;
-    if (this.byFunction.size > 0) return 'nothing in the history was completed: it holds only invocations';
-    return this.nemesis.size > 0
-      ? 'the history has no operation of a client, only those of the nemesis'
-      : 'the history is empty: there is no operation in it';
+    if (this.byFunction.size > 0) return 'the history contains only invocations and no completions';
+    return this.nemesis.size > 0 ? 'the history contains only nemesis operations' : 'the history is empty';
   }
 
   #isUnderLoad(invocation: Operation): boolean {
-    return invocation.index < this.#undoneFrom && !isLocal(invocation);
+    return invocation.index < this.#healedIndex && !isLocal(invocation);
   }
 
-  #complete(invocation: Operation, type: keyof Outcomes, wasSent: boolean): void {
+  #complete(invocation: Operation, type: keyof OutcomeCounts, wasSent: boolean): void {
     const outcomes = this.#outcomesOf(invocation.f);
     this.#completed++;
     outcomes.info--;
     outcomes[type]++;
-    if (type === 'ok' && additions.includes(invocation.f)) this.acknowledged++;
+    if (type === 'ok' && additiveOperations.includes(invocation.f)) this.acknowledged++;
     if (this.#isUnderLoad(invocation)) {
       if (type === 'ok') this.succeeded++;
-      if (type === 'ok' && this.#undoneFrom === Number.POSITIVE_INFINITY) this.hasSucceededInTime = true;
+      if (type === 'ok' && this.#healedIndex === Number.POSITIVE_INFINITY) this.hasSucceededBeforeHeal = true;
       if (!wasSent) this.attempted--;
     }
-    const tallies = this.#begunDuring.get(invocation.process);
+    const tallies = this.#pendingTallies.get(invocation.process);
     if (tallies === undefined) return;
-    this.#begunDuring.delete(invocation.process);
+    this.#pendingTallies.delete(invocation.process);
     for (const tally of tallies) {
       if (type === 'ok') tally.ok++;
       if (!wasSent) tally.all--;
     }
   }
 
-  #outcomesOf(f: string): Outcomes {
-    return entryOf(this.byFunction, f, () => ({ ok: 0, fail: 0, info: 0 }));
+  #outcomesOf(f: string): OutcomeCounts {
+    return getOrCreate(this.byFunction, f, () => ({ ok: 0, fail: 0, info: 0 }));
   }
 }
 
-export function overviewOf(history: Iterable<Operation>): Overview {
+export function buildOverview(history: Iterable<Operation>): Overview {
   const overview = new Overview();
-  for (const operation of history) overview.take(operation);
+  for (const operation of history) overview.add(operation);
   return overview;
 }

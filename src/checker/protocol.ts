@@ -1,5 +1,5 @@
 import type { Operation } from '../history/operation.ts';
-import { type Anomaly, type CheckerResult, counted, enumeration } from './verdict.ts';
+import { type Anomaly, type CheckerResult, formatList, pluralize } from './verdict.ts';
 
 /**
  * A Raft invariant that spans several nodes, or one node across a restart:
@@ -19,18 +19,18 @@ import { type Anomaly, type CheckerResult, counted, enumeration } from './verdic
  * - `current-term`: a node adopts a later term when it sees one, and a message from an earlier term changes nothing.
  * - `election-timer`: a leader's message restarts the timer, a refused vote does not, and a voter stands for election when it fires.
  * - `one-change`: a leader appends a configuration only after the previous one is committed.
- * - `needless-refusal`: a node never rejects a vote request or entries without cause.
+ * - `spurious-rejection`: a node never rejects a vote request or entries without cause.
  *
  * Or an invariant about what the nodes' callers observe:
  * - `fresh-read`: a read observes everything that was committed on any node when the read began.
  * - `current-leader`: a leader serves a read only if it was still leader when the read began, and two leaders never hold leases at the same time.
  * - `same-delivery`: all nodes deliver the same number of messages up to any given entry.
  * - `delivered-once`: a message sent in a session is delivered only once.
- * - `true-answer`: an acknowledged message is delivered, and a message whose broadcast definitely failed is not.
+ * - `premature-ack`: an acknowledged message is delivered, and a message whose broadcast definitely failed is not.
  * - `application`: a node only discards messages that its application has saved, and stops if saving fails.
- * - `waiting-callers`: no caller waits for a response that will never arrive.
- * - `needless-election`: no leader is deposed, and no follower times out, while a majority is healthy and connected.
- * - `needless-error`: a call fails or ends with an unknown outcome only if a fault or the request itself explains it.
+ * - `stuck-request`: no caller waits for a response that will never arrive.
+ * - `spurious-election`: no leader is deposed, and no follower times out, while a majority is healthy and connected.
+ * - `spurious-error`: a call fails or ends with an unknown outcome only if a fault or the request itself explains it.
  * - `stalled`: a node takes the steps that it can take, and healthy nodes make progress promptly.
  * - `backup`: a new cluster restored from a backup has everything that was acknowledged before the backup.
  */
@@ -58,7 +58,7 @@ const nodeRules = [
   'current-term',
   'election-timer',
   'one-change',
-  'needless-refusal',
+  'spurious-rejection',
 ] as const;
 
 export const protocolRules = [
@@ -67,11 +67,11 @@ export const protocolRules = [
   'current-leader',
   'same-delivery',
   'delivered-once',
-  'true-answer',
+  'premature-ack',
   'application',
-  'waiting-callers',
-  'needless-election',
-  'needless-error',
+  'stuck-request',
+  'spurious-election',
+  'spurious-error',
   'stalled',
   'backup',
 ] as const;
@@ -87,7 +87,7 @@ export function isProtocolRule(kind: string): kind is ProtocolRule {
  * 2. Anomalies found in the clients' history, such as `lost`.
  * 3. Violations of invariants about the Raft library's API, such as `fresh-read`, which are harder to follow than the clients' history.
  */
-export function causesFirst(anomalies: readonly Anomaly[]): readonly Anomaly[] {
+export function sortRootCausesFirst(anomalies: readonly Anomaly[]): readonly Anomaly[] {
   const rank = ({ kind }: Anomaly): number => {
     if ((nodeRules as readonly string[]).includes(kind)) return 0;
     return isProtocolRule(kind) ? 2 : 1;
@@ -96,7 +96,7 @@ export function causesFirst(anomalies: readonly Anomaly[]): readonly Anomaly[] {
 }
 
 /** The value of the `broken-rule` nemesis operation, which records the first step in which a node violated an invariant. */
-export interface BrokenRule {
+export interface RuleViolation {
   readonly rule: ProtocolRule;
   /** The nodes involved, beginning with the one that took the step. */
   readonly nodes: readonly string[];
@@ -121,20 +121,19 @@ export function checkProtocol(history: readonly Operation[]): CheckerResult {
   const anomalies = history
     .filter(({ f, type, process }) => process === 'nemesis' && f === 'broken-rule' && type === 'info')
     .map(({ index, value }) => {
-      const { rule, nodes, sentence } = value as BrokenRule;
+      const { rule, nodes, sentence } = value as RuleViolation;
       return { kind: rule, sentence: `${sentence}.`, operations: [index], nodes };
     });
   if (anomalies.length === 0) {
     const traces = checkedTraces(history);
-    if (traces === undefined)
-      return { valid: true, reason: 'no step of a node broke a safety rule of Raft', anomalies };
+    if (traces === undefined) return { valid: true, reason: 'no node violated a Raft safety invariant', anomalies };
     const { nodes, incomplete } = traces;
-    const seen = `the traces of ${counted(nodes.length, 'node')} show no step that broke a safety rule of Raft`;
-    const gaps = `, but ${incomplete.length === nodes.length ? 'all of them' : `those of ${enumeration(incomplete)}`} have gaps`;
+    const seen = `the traces of ${pluralize(nodes.length, 'node')} show no violation of a Raft safety invariant`;
+    const gaps = `, but ${incomplete.length === nodes.length ? 'all of them' : `those of ${formatList(incomplete)}`} have gaps`;
     return { valid: true, reason: `${seen}${incomplete.length === 0 ? '' : gaps}`, anomalies };
   }
   const rules = anomalies.map(({ kind }) => kind).join(', ');
-  return { valid: false, reason: `the nodes broke rules of Raft: ${rules}`, anomalies };
+  return { valid: false, reason: `Raft invariants violated: ${rules}`, anomalies };
 }
 
 /** The traces that were checked; undefined if none were. */

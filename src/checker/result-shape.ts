@@ -2,43 +2,43 @@ import { foundText, isListOf, isNumber, isRecord, isText, isTexts, type ValueChe
 
 type Shape = Readonly<Record<string, readonly [expected: string, is: ValueCheck]>>;
 
-const ofResult: Shape = {
+const resultShape: Shape = {
   valid: ["true, false or 'unknown'", (value) => [true, false, 'unknown'].includes(value as boolean)],
-  reason: ['a text', isText],
+  reason: ['a string', isText],
   anomalies: ['a list', Array.isArray],
 };
 
-const ofAnomaly: Shape = {
-  kind: ['a text', isText],
-  sentence: ['a text', isText],
-  operations: ['a list of indices of operations', isListOf(isNumber)],
-  nodes: ['a list of texts, or nothing', (value) => value === undefined || isTexts(value)],
-  details: ['an object, or nothing', (value) => value === undefined || isRecord(value)],
+const anomalyShape: Shape = {
+  kind: ['a string', isText],
+  sentence: ['a string', isText],
+  operations: ['a list of operation indices', isListOf(isNumber)],
+  nodes: ['a list of strings, or undefined', (value) => value === undefined || isTexts(value)],
+  details: ['an object, or undefined', (value) => value === undefined || isRecord(value)],
 };
 
 /** Describes the first structural error in a checker's result, or returns null if there is none. */
-export function wrongInResult(result: unknown): string | null {
-  const wrong = wrongFieldOf(result, ofResult, 'the result');
-  if (wrong !== null) return wrong;
+export function validateResult(result: unknown): string | null {
+  const problem = validateShape(result, resultShape, 'the result');
+  if (problem !== null) return problem;
   const { anomalies } = result as { readonly anomalies: readonly unknown[] };
-  for (const [at, anomaly] of anomalies.entries()) {
-    const wrongHere = wrongInAnomaly(anomaly, `anomalies[${at}]`);
-    if (wrongHere !== null) return wrongHere;
+  for (const [index, anomaly] of anomalies.entries()) {
+    const anomalyProblem = validateAnomaly(anomaly, `anomalies[${index}]`);
+    if (anomalyProblem !== null) return anomalyProblem;
   }
   return null;
 }
 
-/** Describes the first structural error in an anomaly, or returns null if there is none. `place` identifies the anomaly's location in the result. */
-export function wrongInAnomaly(anomaly: unknown, place = 'the anomaly'): string | null {
-  return wrongFieldOf(anomaly, ofAnomaly, place);
+/** Describes the first structural error in an anomaly, or returns null if there is none. `path` identifies the anomaly's location in the result. */
+export function validateAnomaly(anomaly: unknown, path = 'the anomaly'): string | null {
+  return validateShape(anomaly, anomalyShape, path);
 }
 
-function wrongFieldOf(value: unknown, shape: Shape, place: string): string | null {
+function validateShape(value: unknown, shape: Shape, path: string): string | null {
   if (!isRecord(value) || 'then' in value) {
-    return `${place}: expected { ${Object.keys(shape).slice(0, 3).join(', ')} }, found ${foundText(value)}`;
+    return `${path}: expected { ${Object.keys(shape).slice(0, 3).join(', ')} }, found ${foundText(value)}`;
   }
-  const wrong = Object.entries(shape).find(([name, [, is]]) => !is(value[name]));
-  if (wrong === undefined) return null;
-  const [name, [expected]] = wrong;
-  return `${place}.${name}: expected ${expected}, found ${foundText(value[name])}`;
+  const problem = Object.entries(shape).find(([name, [, isValid]]) => !isValid(value[name]));
+  if (problem === undefined) return null;
+  const [name, [expected]] = problem;
+  return `${path}.${name}: expected ${expected}, found ${foundText(value[name])}`;
 }

@@ -1,12 +1,12 @@
 import { addToList } from '../base/multimap.ts';
-import { type Operation, type Pair, RefusedOperation } from '../history/operation.ts';
-import { type Acknowledged, judgeAcknowledged } from './total-order/acknowledged.ts';
-import { judgeLog, Log } from './total-order/log.ts';
+import { type Operation, type Pair, RejectedOperationError } from '../history/operation.ts';
+import { checkAcksDelivered, type DurabilityResult } from './total-order/acknowledged.ts';
+import { checkLog, Log } from './total-order/log.ts';
 import { type Observations, observe, totalOrderVocabulary } from './total-order/observations.ts';
-import { Claims, judgeDensity, judgeRealtime } from './total-order/realtime.ts';
-import { judgeViews } from './total-order/views.ts';
-import { type Anomaly, type CheckerResult, citing, counted, enumeration, Findings } from './verdict.ts';
-import { callsOf } from './vocabulary.ts';
+import { Claims, checkDensity, checkRealtimeOrder } from './total-order/realtime.ts';
+import { checkViews } from './total-order/views.ts';
+import { type Anomaly, AnomalyCollector, type CheckerResult, formatList, pluralize, sortedIndices } from './verdict.ts';
+import { validatedCalls } from './vocabulary.ts';
 
 /**
  * Checks total-order broadcast, based on the acknowledgements that clients received and the messages that nodes delivered. The guarantees are listed
@@ -27,50 +27,58 @@ import { callsOf } from './vocabulary.ts';
  * there is an anomaly.
  *
  * Nodes are not required to deliver messages that they received in a snapshot, and nodes that have left the cluster are not required to deliver
- * anything (see `observe`). A message that clients retry until it is acknowledged counts as a single broadcast (see `judgeAttempts`).
+ * anything (see `observe`). A message that clients retry until it is acknowledged counts as a single broadcast (see `checkWithRetries`).
  *
  * Runs in linear time. Throws a `bad-history` UsageError if the operations are malformed for this workload.
  */
 export function checkTotalOrder(history: readonly Operation[]): CheckerResult {
-  return history.some(({ f }) => f === 'send') ? judgeAttempts(history, judgeOrder) : judgeOrder(history);
+  return history.some(({ f }) => f === 'send') ? checkWithRetries(history, checkBroadcasts) : checkBroadcasts(history);
 }
 
-function judgeOrder(history: readonly Operation[]): CheckerResult {
+function checkBroadcasts(history: readonly Operation[]): CheckerResult {
   const observations = observe(history);
-  const findings = new Findings();
+  const findings = new AnomalyCollector();
   const log = new Log(observations);
   const claims = new Claims(observations, log);
-  judgeLog(observations, log, findings);
-  judgeViews(observations, log, findings);
-  const acknowledged = judgeAcknowledged(observations, log, findings);
-  judgeRealtime(observations, log, claims, findings);
-  judgeDensity(observations, claims, findings);
-  const stats = statsOf(observations, acknowledged, log.positions.length);
+  checkLog(observations, log, findings);
+  checkViews(observations, log, findings);
+  const acknowledged = checkAcksDelivered(observations, log, findings);
+  checkRealtimeOrder(observations, log, claims, findings);
+  checkDensity(observations, claims, findings);
+  const stats = computeStats(observations, acknowledged, log.positions.length);
   return findings.verdict(stats, () => {
-    const unknown = whyUnknown(observations, acknowledged);
-    return unknown === null ? [true, established(observations, acknowledged)] : ['unknown', unknown];
+    const unknown = unknownReason(observations, acknowledged);
+    return unknown === null ? [true, validReason(observations, acknowledged)] : ['unknown', unknown];
   });
 }
 
-function whyUnknown({ acks, reads }: Observations, { unjudged, unjudgedNodes, example }: Acknowledged): string | null {
-  if (acks.length === 0) return 'no broadcast was acknowledged, so nothing was promised that could be judged';
-  if (reads.length === 0) return 'no read of deliveries succeeded, so nothing is known of what the nodes delivered';
+function unknownReason(
+  { acks, reads }: Observations,
+  { unchecked, uncheckedNodes, example }: DurabilityResult,
+): string | null {
+  if (acks.length === 0) return 'no broadcast was acknowledged, so there is nothing to check';
+  if (reads.length === 0) return 'no read of deliveries succeeded, so the delivered messages are unknown';
   if (example === null) return null;
-  const where = enumeration(unjudgedNodes);
+  const nodeList = formatList(uncheckedNodes);
   const first = `"${example.message}" at position ${example.position}`;
-  return `${unjudged} of ${counted(acks.length, 'acknowledged message')} could not be judged: no read shows what ${where} delivered there (the first is ${first})`;
+  return `${unchecked} of ${pluralize(acks.length, 'acknowledged message')} could not be checked: no read shows what ${nodeList} delivered there (the first is ${first})`;
 }
 
-function established({ acks, reads, nodes }: Observations, { restored }: Acknowledged): string {
+function validReason({ acks, reads, nodes }: Observations, { restored }: DurabilityResult): string {
   const boots = new Set(reads.map((read) => `${read.boot} ${read.node}`)).size;
-  const order = `in one order over ${counted(nodes.length, 'node')} and ${counted(boots, 'boot')}`;
-  const trust = restored === 0 ? '' : `; ${counted(restored, 'delivery', 'deliveries')} by a snapshot were not seen`;
+  const order = `in one order over ${pluralize(nodes.length, 'node')} and ${pluralize(boots, 'boot')}`;
+  const snapshotNote =
+    restored === 0 ? '' : `; ${pluralize(restored, 'delivery', 'deliveries')} via snapshot could not be observed`;
   return acks.length === 1
-    ? `the one acknowledged message was delivered everywhere, ${order}${trust}`
-    : `all ${acks.length} acknowledged messages were delivered everywhere, ${order}${trust}`;
+    ? `the one acknowledged message was delivered everywhere, ${order}${snapshotNote}`
+    : `all ${acks.length} acknowledged messages were delivered everywhere, ${order}${snapshotNote}`;
 }
 
-function statsOf(observations: Observations, acknowledged: Acknowledged, positions: number): Record<string, number> {
+function computeStats(
+  observations: Observations,
+  acknowledged: DurabilityResult,
+  positions: number,
+): Record<string, number> {
   const { broadcasts, acks, reads, nodes } = observations;
   return {
     broadcasts: broadcasts.length,
@@ -81,7 +89,7 @@ function statsOf(observations: Observations, acknowledged: Acknowledged, positio
     deliveries: reads.reduce((sum, read) => sum + read.ids.length, 0),
     positions,
     nodes: nodes.length,
-    unjudged: acknowledged.unjudged,
+    unjudged: acknowledged.unchecked,
     restored: acknowledged.restored,
   };
 }
@@ -89,43 +97,47 @@ function statsOf(observations: Observations, acknowledged: Acknowledged, positio
 /**
  * Checks a history in which clients retry each message until it is acknowledged. Each attempt is a `send` operation with the value `{message}`. A
  * message's attempts are merged into one broadcast that lasts from the first attempt to the successful one. The merged history is then passed to
- * `judge`. An anomaly about a message cites all of its attempts.
+ * `check`. An anomaly about a message cites all of its attempts.
  */
-function judgeAttempts(
+function checkWithRetries(
   history: readonly Operation[],
-  judge: (history: readonly Operation[]) => CheckerResult,
+  check: (history: readonly Operation[]) => CheckerResult,
 ): CheckerResult {
   const attempts = new Map<string, Pair[]>();
-  for (const pair of callsOf(history, totalOrderVocabulary)) {
+  for (const pair of validatedCalls(history, totalOrderVocabulary)) {
     if (pair.invocation.f !== 'send') continue;
     const message = messageOf(pair.invocation);
     addToList(attempts, message, pair);
   }
-  const result = judge(attempts.size === 0 ? history : withAttemptsAsOne(history, attempts));
+  const result = check(attempts.size === 0 ? history : mergeAttempts(history, attempts));
   return { ...result, anomalies: result.anomalies.map((anomaly) => withAttempts(anomaly, attempts)) };
 }
 
 function messageOf(invocation: Operation): string {
   const message = (invocation.value as { readonly message?: unknown } | null | undefined)?.message;
   if (typeof message === 'string') return message;
-  throw new RefusedOperation(invocation, 'it names no message', 'The value of send is {"message":"..."}.');
+  throw new RejectedOperationError(
+    invocation,
+    'the message is missing',
+    'The value of send must be {"message":"..."}.',
+  );
 }
 
-function withAttemptsAsOne(
+function mergeAttempts(
   history: readonly Operation[],
   attempts: ReadonlyMap<string, readonly Pair[]>,
 ): readonly Operation[] {
-  const kept = new Map<Operation, Operation>();
+  const replacements = new Map<Operation, Operation>();
   for (const [message, pairs] of attempts) {
-    const one = { f: 'broadcast', process: `the sender of ${message}` };
+    const merged = { f: 'broadcast', process: `the sender of ${message}` };
     const [first] = pairs;
     const end = outcomeOf(pairs);
-    if (first !== undefined) kept.set(first.invocation, { ...first.invocation, ...one, value: message });
-    if (end !== null) kept.set(end, { ...end, ...one });
+    if (first !== undefined) replacements.set(first.invocation, { ...first.invocation, ...merged, value: message });
+    if (end !== null) replacements.set(end, { ...end, ...merged });
   }
   return history.flatMap((operation) => {
     if (operation.f !== 'send') return [operation];
-    return kept.get(operation) ?? [];
+    return replacements.get(operation) ?? [];
   });
 }
 
@@ -143,12 +155,12 @@ function outcomeOf(attempts: readonly Pair[]): Operation | null {
 function withAttempts(anomaly: Anomaly, attempts: ReadonlyMap<string, readonly Pair[]>): Anomaly {
   const sent = attempts.get(String(anomaly.details?.['message'])) ?? [];
   if (sent.length === 0) return anomaly;
-  const shown = sent.slice(0, 5).map(({ invocation }) => `operation ${invocation.index}`);
-  const more = sent.length > shown.length ? [`${sent.length - shown.length} more`] : [];
+  const listed = sent.slice(0, 5).map(({ invocation }) => `operation ${invocation.index}`);
+  const more = sent.length > listed.length ? [`${sent.length - listed.length} more`] : [];
   const operations = sent.flatMap(({ invocation, completion }) => [invocation.index, (completion ?? invocation).index]);
   return {
     ...anomaly,
-    sentence: `${anomaly.sentence} It was sent by ${enumeration([...shown, ...more])}.`,
-    operations: citing(...anomaly.operations, ...operations),
+    sentence: `${anomaly.sentence} It was sent by ${formatList([...listed, ...more])}.`,
+    operations: sortedIndices(...anomaly.operations, ...operations),
   };
 }

@@ -71,7 +71,7 @@ export interface Results {
   readonly anomalies: readonly Anomaly[];
   readonly faults: readonly FaultRecord[];
   /** The run's warnings: restarts after crashes, what no fault affected, and what the backend could not try. Absent for histories from other sources. */
-  readonly neverHit?: readonly string[];
+  readonly warnings?: readonly string[];
   readonly stats: Readonly<Record<string, unknown>>;
 }
 
@@ -86,7 +86,7 @@ export function mergeValidity(parts: Iterable<Validity>): Validity {
 }
 
 /** Returns the name and reason of each checker whose verdict is `unknown`. */
-export function unjudged({
+export function inconclusiveCheckers({
   checkers,
 }: Pick<Results, 'checkers'>): readonly (readonly [name: string, reason: string])[] {
   return Object.entries(checkers).flatMap(([name, { valid, reason }]) => (valid === 'unknown' ? [[name, reason]] : []));
@@ -100,13 +100,13 @@ export function firstOfEachKind(anomalies: readonly Anomaly[]): readonly Pick<An
 }
 
 /** Joins items into an English list, such as `n1, n3 and n4`. */
-export function enumeration(items: readonly string[]): string {
+export function formatList(items: readonly string[]): string {
   const last = items.at(-1) ?? '';
   return items.length < 2 ? last : `${items.slice(0, -1).join(', ')} and ${last}`;
 }
 
 /** Formats a count with the singular or plural noun, such as `1 message` or `2 messages`. */
-export function counted(count: number, noun: string, plural = `${noun}s`): string {
+export function pluralize(count: number, noun: string, plural = `${noun}s`): string {
   return `${count} ${count === 1 ? noun : plural}`;
 }
 
@@ -116,15 +116,15 @@ export function asSentence(text: string): string {
 }
 
 /** Returns the last non-blank line of a node's output, without its timestamp or trailing period. Returns null if there is none. */
-export function lastLineOf(output: string): string | null {
-  const line = output.split('\n').findLast((each) => each.trim() !== '');
+export function lastOutputLine(output: string): string | null {
+  const line = output.split('\n').findLast((candidate) => candidate.trim() !== '');
   return line === undefined ? null : line.trim().replace(/^\d{4}-\d\d-\d\d[T ]\S+ |\.$/g, '');
 }
 
-const listedPerKind = 10;
+const maxListedPerKind = 10;
 
 /** Collects anomalies, listing the first few of each kind and only counting the rest. */
-export class Findings {
+export class AnomalyCollector {
   readonly anomalies: Anomaly[] = [];
   readonly #counts = new Map<string, number>();
 
@@ -132,13 +132,13 @@ export class Findings {
   add(kind: string, describe: () => Omit<Anomaly, 'kind'>): void {
     const count = this.count(kind) + 1;
     this.#counts.set(kind, count);
-    if (count <= listedPerKind) this.anomalies.push({ kind, ...describe() });
+    if (count <= maxListedPerKind) this.anomalies.push({ kind, ...describe() });
   }
 
   /** Adds all anomalies from another checker's result, including those that it only counted and did not describe. */
   addAll({ anomalies, unlisted = {} }: Pick<CheckerResult, 'anomalies' | 'unlisted'>): void {
     for (const anomaly of anomalies) this.add(anomaly.kind, () => anomaly);
-    for (const [kind, more] of Object.entries(unlisted)) this.#counts.set(kind, this.count(kind) + more);
+    for (const [kind, omitted] of Object.entries(unlisted)) this.#counts.set(kind, this.count(kind) + omitted);
   }
 
   /** Number of anomalies of this kind, listed or not. */
@@ -172,23 +172,23 @@ export class Findings {
     return Object.keys(unlisted).length === 0 ? { anomalies: this.anomalies } : { anomalies: this.anomalies, unlisted };
   }
 
-  /** Builds a checker's result. The verdict is false if there are any anomalies. Otherwise, `rest` supplies the verdict and its reason. */
+  /** Builds a checker's result. The verdict is false if there are any anomalies. Otherwise, `otherwise` supplies the verdict and its reason. */
   verdict(
     stats: NonNullable<CheckerResult['stats']>,
-    rest: () => readonly [valid: true | 'unknown', reason: string],
+    otherwise: () => readonly [valid: true | 'unknown', reason: string],
   ): CheckerResult {
-    if (this.total > 0) return { valid: false, reason: `anomalies: ${this.inWords()}`, ...this.result(), stats };
-    const [valid, reason] = rest();
+    if (this.total > 0) return { valid: false, reason: `anomalies: ${this.formatCounts()}`, ...this.result(), stats };
+    const [valid, reason] = otherwise();
     return { valid, reason, anomalies: [], stats };
   }
 
   /** Formats the count for each kind, such as `2 lost, 1 reordered`. */
-  inWords(): string {
+  formatCounts(): string {
     return [...this.#counts].map(([kind, count]) => `${count} ${kind}`).join(', ');
   }
 }
 
 /** Sorts and deduplicates operation indices. Drops negative indices, which represent the time before the history began. */
-export function citing(...indices: readonly number[]): number[] {
+export function sortedIndices(...indices: readonly number[]): number[] {
   return [...new Set(indices)].filter((index) => index >= 0).sort((a, b) => a - b);
 }

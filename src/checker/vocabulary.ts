@@ -1,5 +1,5 @@
-import { clientPairs, type Operation, type Pair, RefusedOperation } from '../history/operation.ts';
-import { renamingInWords } from './synonyms.ts';
+import { clientPairs, type Operation, type Pair, RejectedOperationError } from '../history/operation.ts';
+import { suggestRenaming } from './synonyms.ts';
 
 /** The operations that a checker or model supports. */
 export interface Vocabulary {
@@ -11,7 +11,7 @@ export interface Vocabulary {
 }
 
 /** Thrown for an operation that a checker does not support. */
-export class UnknownOperation extends RefusedOperation {
+export class UnknownOperationError extends RejectedOperationError {
   readonly f: string;
   readonly #operation: Operation;
   readonly #vocabulary: Vocabulary;
@@ -19,38 +19,39 @@ export class UnknownOperation extends RefusedOperation {
   /** `others` names the checkers that do support the operation. */
   constructor(operation: Operation, vocabulary: Vocabulary, others: readonly string[] = []) {
     const { name, functions } = vocabulary;
-    const meant = others.length === 0 ? '' : ` ${others.join(', ')} can judge ${operation.f}: name one with --model.`;
-    const renaming = others.length === 0 ? renamingInWords([operation.f], functions) : '';
-    const remedy = `${renaming}${name} judges ${functions.join(', ')}.${meant}`;
-    super(operation, `${name} cannot judge this operation`, remedy);
+    const alternatives =
+      others.length === 0 ? '' : ` ${others.join(', ')} can check ${operation.f}: select one with --model.`;
+    const renaming = others.length === 0 ? suggestRenaming([operation.f], functions) : '';
+    const remedy = `${renaming}${name} supports ${functions.join(', ')}.${alternatives}`;
+    super(operation, `${name} does not support this operation`, remedy);
     this.f = operation.f;
     this.#operation = operation;
     this.#vocabulary = vocabulary;
   }
 
   /** Returns a copy of this error that also names the checkers that support the operation. */
-  with(others: readonly string[]): UnknownOperation {
-    return new UnknownOperation(this.#operation, this.#vocabulary, others);
+  with(others: readonly string[]): UnknownOperationError {
+    return new UnknownOperationError(this.#operation, this.#vocabulary, others);
   }
 }
 
 /**
- * Returns the client calls, sorted by invocation. An operation that the checker does not support causes an UnknownOperation error. It is never
- * skipped, because a verdict that ignores operations could be wrong. Throws a RefusedOperation if the checker needs invocations and a call has none.
+ * Returns the client calls, sorted by invocation. An operation that the checker does not support causes an UnknownOperationError error. It is never
+ * skipped, because a verdict that ignores operations could be wrong. Throws a RejectedOperationError if the checker needs invocations and a call has none.
  */
-export function callsOf(history: readonly Operation[], vocabulary: Vocabulary): Pair[] {
+export function validatedCalls(history: readonly Operation[], vocabulary: Vocabulary): Pair[] {
   const calls = clientPairs(history);
   for (const call of calls) checkCall(call, vocabulary);
   return calls;
 }
 
-/** Throws an UnknownOperation if the call is not in the vocabulary, and a RefusedOperation if a required invocation is missing. */
+/** Throws an UnknownOperationError if the call is not in the vocabulary, and a RejectedOperationError if a required invocation is missing. */
 export function checkCall({ invocation }: Pair, vocabulary: Vocabulary): void {
-  if (!vocabulary.functions.includes(invocation.f)) throw new UnknownOperation(invocation, vocabulary);
+  if (!vocabulary.functions.includes(invocation.f)) throw new UnknownOperationError(invocation, vocabulary);
   if (!vocabulary.needsInvocations || invocation.type === 'invoke') return;
-  throw new RefusedOperation(
+  throw new RejectedOperationError(
     invocation,
-    `it has no invocation, and ${vocabulary.name} must know which calls were over before others began`,
+    `it has no invocation, and ${vocabulary.name} needs the real-time order of calls`,
     'Write an invocation for each call, or one object with start and end.',
   );
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { url as debuggerUrl } from 'node:inspector';
-import { endingSignals } from '../base/interrupt.ts';
+import { terminationSignals } from '../base/interrupt.ts';
 import { Subprocess } from '../base/subprocess/subprocess.ts';
 import { guardExit } from '../base/subprocess/watchdog.ts';
 
@@ -18,7 +18,7 @@ async function executeInSubprocess(): Promise<number> {
   // The subprocess has its own process group, or it would receive Ctrl-C twice.
   const subprocess = new Subprocess({ detached: true });
   const { child } = subprocess;
-  for (const signal of endingSignals) {
+  for (const signal of terminationSignals) {
     process.on(signal, () => {
       child.kill(signal);
       subprocess.abortIfBlocked();

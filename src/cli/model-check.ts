@@ -17,17 +17,17 @@ import { interruptibly, Terminal } from './terminal.ts';
 
 type CheckArguments = ModelArguments & SearchArguments & { readonly diagram?: string; readonly json?: boolean };
 
-export async function checkModel(given: CheckArguments): Promise<number> {
+export async function checkModel(args: CheckArguments): Promise<number> {
   const terminal = new Terminal();
-  const { model, source } = await resolveModel(given);
-  if (given.diagram !== undefined && model.lifelines === undefined) {
-    throw new UsageError('bad-option', `--diagram: the model ${given.model} has no actors to draw`);
+  const { model, source } = await resolveModel(args);
+  if (args.diagram !== undefined && model.lifelines === undefined) {
+    throw new UsageError('bad-option', `--diagram: the model ${args.model} has no actors to draw`);
   }
-  if (given.diagram !== undefined) checkWritable(given.diagram);
-  const bounded = given.model === undefined && given.search !== 'simulation';
-  const settings = resolveSearch(given, bounded ? 10 : null);
+  if (args.diagram !== undefined) checkWritable(args.diagram);
+  const hasDefaultDepth = args.model === undefined && args.search !== 'simulation';
+  const settings = resolveSearch(args, hasDefaultDepth ? 10 : null);
   const startedMs = Date.now();
-  const secondsSince = (): number => (Date.now() - startedMs) / 1000;
+  const elapsedSeconds = (): number => (Date.now() - startedMs) / 1000;
   const { strategy, depth, workers, walks, seed } = settings;
   const result = await interruptibly(terminal, (interrupt) => {
     interrupt.onForce(() => process.exit(exitStatus.unknown));
@@ -37,17 +37,17 @@ export async function checkModel(given: CheckArguments): Promise<number> {
       workers,
       walks,
       seed,
-      progress: progressLines(terminal, secondsSince),
-      stop: stopReason(settings, secondsSince, interrupt),
+      progress: progressLogger(terminal, elapsedSeconds),
+      stop: createStopCheck(settings, elapsedSeconds, interrupt),
     });
   });
-  const seconds = secondsSince();
+  const seconds = elapsedSeconds();
   const report = { model, result, settings, seconds };
-  if (given.json) terminal.printJson(reportJson(report));
+  if (args.json) terminal.printJson(reportJson(report));
   else for (const line of reportLines(report)) terminal.print(line);
   for (const line of warnings(report)) terminal.say(line);
-  const drawn = given.diagram === undefined ? [] : [drawDiagram(terminal, report, given.diagram)];
-  return mergeStatuses([statusOfSearch(result, settings), ...drawn]);
+  const diagramStatuses = args.diagram === undefined ? [] : [drawDiagram(terminal, report, args.diagram)];
+  return mergeStatuses([statusOfSearch(result, settings), ...diagramStatuses]);
 }
 
 /**
@@ -58,23 +58,26 @@ export async function checkModel(given: CheckArguments): Promise<number> {
 function statusOfSearch(result: SearchResult<unknown, unknown>, { strategy }: SearchSettings): number {
   const outcomes = result.findings.map((finding) => outcomeOf(result, finding));
   if (outcomes.includes('violated') || outcomes.includes('never')) return exitStatus.invalid;
-  const asked = result.cut === null || result.cut === 'walks' || (result.cut === 'depth' && strategy === 'bfs');
-  return asked || !outcomes.includes('open') ? exitStatus.valid : exitStatus.unknown;
+  const isComplete =
+    result.stopReason === null ||
+    result.stopReason === 'walks' ||
+    (result.stopReason === 'depth' && strategy === 'bfs');
+  return isComplete || !outcomes.includes('open') ? exitStatus.valid : exitStatus.unknown;
 }
 
-function progressLines(terminal: Terminal, secondsSince: () => number): (progress: SearchProgress) => void {
-  let saidAt = 0;
+function progressLogger(terminal: Terminal, elapsedSeconds: () => number): (progress: SearchProgress) => void {
+  let lastLogSeconds = 0;
   return ({ states, unique, depth }) => {
-    if (secondsSince() - saidAt < 1) return;
-    saidAt = secondsSince();
-    terminal.say(`Checking. states=${states}, unique=${unique}, depth=${depth}, sec=${Math.round(saidAt)}`);
+    if (elapsedSeconds() - lastLogSeconds < 1) return;
+    lastLogSeconds = elapsedSeconds();
+    terminal.say(`Checking. states=${states}, unique=${unique}, depth=${depth}, sec=${Math.round(lastLogSeconds)}`);
   };
 }
 
-function stopReason({ timeMs, memoryBytes }: SearchSettings, secondsSince: () => number, interrupt: Interrupt) {
+function createStopCheck({ timeMs, memoryBytes }: SearchSettings, elapsedSeconds: () => number, interrupt: Interrupt) {
   return () => {
     if (interrupt.requested) return 'interrupt';
-    if (timeMs !== null && secondsSince() * 1000 > timeMs) return 'time';
+    if (timeMs !== null && elapsedSeconds() * 1000 > timeMs) return 'time';
     // `rss` covers the whole process, including all threads and the models themselves.
     return process.memoryUsage.rss() > memoryBytes ? 'memory' : null;
   };
@@ -85,7 +88,7 @@ function checkWritable(file: string): void {
   try {
     checkOutput(file);
   } catch (thrown) {
-    throw asChaosError(thrown, `the diagram ${file}`);
+    throw asChaosError(thrown, `diagram ${file}`);
   }
 }
 
@@ -94,20 +97,20 @@ function checkWritable(file: string): void {
  * whether writing failed; the caller merges it with that of the search.
  */
 function drawDiagram(terminal: Terminal, { model, result }: CheckReport, file: string): number {
-  const shown = result.findings.filter(({ path }) => path !== null);
-  const finding = shown.find(({ property }) => property.expectation !== 'sometimes') ?? shown.at(-1);
+  const withPath = result.findings.filter(({ path }) => path !== null);
+  const finding = withPath.find(({ property }) => property.expectation !== 'sometimes') ?? withPath.at(-1);
   if (finding === undefined || finding.path === null) {
-    terminal.say('no diagram: there is no path to draw');
+    terminal.say('no diagram written: no example or counterexample was found');
     return exitStatus.valid;
   }
   const title = `${finding.property.name}: ${finding.property.expectation === 'sometimes' ? 'example' : 'counterexample'}`;
   try {
     writeOutput(file, [sequenceDiagram(model, finding.path, title)]);
   } catch (thrown) {
-    const error = asChaosError(thrown, `the diagram ${file}`);
+    const error = asChaosError(thrown, `diagram ${file}`);
     terminal.fail(error);
     return statusOfError(error);
   }
-  terminal.say(`the diagram of ${finding.property.name} is in ${file}`);
+  terminal.say(`wrote the diagram for ${finding.property.name} to ${file}`);
   return exitStatus.valid;
 }

@@ -4,11 +4,11 @@ import { parseDurationMs } from '../base/duration.ts';
 import { builtModule } from '../base/real/built-module.ts';
 import type { Model } from '../model/model.ts';
 import type { ModelSource } from '../model/parallel/messages.ts';
-import { type RaftParameters, raftModule, raftOf } from '../model/raft/source.ts';
+import { createRaftModel, type RaftParameters, raftModule } from '../model/raft/source.ts';
 import type { Strategy } from '../model/search.ts';
-import { addScopeOptions, refuseAllBut, resolveScope, type ScopeArguments } from './model-scope.ts';
+import { addScopeOptions, rejectOptionsExcept, resolveScope, type ScopeArguments } from './model-scope.ts';
 import { integerOption, memoryBytes } from './option-values.ts';
-import { ownModel, ownModelModule } from './own-model.ts';
+import { loadUserModel, userModelModule } from './own-model.ts';
 
 /** The model selection options, as parsed by commander. */
 export interface ModelArguments extends ScopeArguments {
@@ -16,7 +16,7 @@ export interface ModelArguments extends ScopeArguments {
   readonly model?: string;
 }
 
-export interface ChosenModel {
+export interface ResolvedModel {
   readonly model: Model<unknown, unknown>;
   readonly source: ModelSource;
 }
@@ -43,25 +43,25 @@ export interface SearchSettings {
 
 export function addModelOptions(command: Command): Command {
   return addScopeOptions(
-    command.option('--model <file>', 'a module whose default export is a model (default: the model of Raft)'),
+    command.option('--model <file>', 'a module whose default export is a model (default: the Raft model)'),
   );
 }
 
 /** Throws a UsageError if the options contradict each other. */
-export async function resolveModel(given: ModelArguments): Promise<ChosenModel> {
-  const { model: file, bug = null } = given;
+export async function resolveModel(args: ModelArguments): Promise<ResolvedModel> {
+  const { model: file, bug = null } = args;
   if (file !== undefined) {
-    refuseAllBut([], given, '--model takes no options of the model of Raft');
-    const source = { module: builtModule(ownModelModule), factory: ownModel.name, parameters: { file } };
-    return { model: await ownModel({ file }), source };
+    rejectOptionsExcept([], args, 'cannot be combined with --model');
+    const source = { module: builtModule(userModelModule), factory: loadUserModel.name, parameters: { file } };
+    return { model: await loadUserModel({ file }), source };
   }
-  const parameters: RaftParameters = { scope: resolveScope(given), bug };
-  const source = { module: builtModule(raftModule), factory: raftOf.name, parameters };
-  return { model: raftOf(parameters) as Model<unknown, unknown>, source };
+  const parameters: RaftParameters = { scope: resolveScope(args), bug };
+  const source = { module: builtModule(raftModule), factory: createRaftModel.name, parameters };
+  return { model: createRaftModel(parameters) as Model<unknown, unknown>, source };
 }
 
-export function resolveSearch(given: SearchArguments, defaultDepth: number | null): SearchSettings {
-  const { search, depth, workers, time, memory, walks, seed } = given;
+export function resolveSearch(args: SearchArguments, defaultDepth: number | null): SearchSettings {
+  const { search, depth, workers, time, memory, walks, seed } = args;
   return {
     strategy: search,
     depth: depth === undefined ? defaultDepth : depth === 'none' ? null : integerOption('--depth', depth, 1, 1_000_000),

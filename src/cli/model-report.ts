@@ -15,7 +15,7 @@ export function reportLines(report: CheckReport): string[] {
   const { model, result, seconds } = report;
   const lines = [
     `Done. states=${result.states}, unique=${result.unique}, depth=${result.depth}, sec=${seconds.toFixed(1)}`,
-    coverage(report),
+    describeCoverage(report),
   ];
   for (const finding of result.findings) lines.push(...findingLines(model, result, finding));
   return lines;
@@ -26,12 +26,12 @@ export function reportLines(report: CheckReport): string[] {
  * reachable, so never reaching it suggests that the search was too small to be meaningful.
  */
 export function warnings({ result, settings }: CheckReport): string[] {
-  const [where, more] =
+  const [extent, remedy] =
     settings.strategy === 'simulation'
       ? ['on these walks', 'more --walks or a greater --depth']
       : ['up to this depth', 'a greater --depth'];
-  return withoutExample(result).map(
-    (name) => `no example of ${name} ${where}: properties of what it shows say little; try ${more}`,
+  return unreachedProperties(result).map(
+    (name) => `no example of ${name} ${extent}: the check may be vacuous; try ${remedy}`,
   );
 }
 
@@ -44,7 +44,7 @@ export function reportJson({ model, result, settings, seconds }: CheckReport): u
     seconds,
     depthLimit: settings.depth,
     workers: settings.workers,
-    withoutExample: withoutExample(result),
+    withoutExample: unreachedProperties(result),
     properties: findings.map((finding) => {
       const { property, path } = finding;
       const outcome = outcomeOf(result, finding);
@@ -62,9 +62,9 @@ function pathJson(model: Model<unknown, unknown>, path: Path<unknown, unknown>):
   const before = statesAlong(path);
   return {
     fingerprints: fingerprintsOf(model, path),
-    steps: path.steps.map(({ action }, at) => ({
-      words: model.describeAction(action),
-      ...model.diagramStep?.(before[at], action),
+    steps: path.steps.map(({ action }, index) => ({
+      description: model.describeAction(action),
+      ...model.diagramStep?.(before[index], action),
     })),
     end: model.describeState(before.at(-1)),
   };
@@ -74,38 +74,38 @@ function pathJson(model: Model<unknown, unknown>, path: Path<unknown, unknown>):
  * Returns the names of the properties that should hold in some state but held in none of the visited ones. Empty if the search found a violation.
  * Also empty if it was exhaustive, because a missing example is then a failure rather than a warning.
  */
-function withoutExample(result: SearchResult<unknown, unknown>): string[] {
+function unreachedProperties(result: SearchResult<unknown, unknown>): string[] {
   const outcomes = result.findings.map((finding) => outcomeOf(result, finding));
   if (outcomes.includes('violated')) return [];
   return result.findings
-    .filter(({ property }, at) => property.expectation === 'sometimes' && outcomes[at] === 'open')
+    .filter(({ property }, index) => property.expectation === 'sometimes' && outcomes[index] === 'open')
     .map(({ property }) => property.name);
 }
 
 /** Describes the search's coverage. If the search stopped early, the description starts with the reason. */
-function coverage({ result, settings }: CheckReport): string {
-  const { cut, completeDepth, strategy } = result;
-  const upTo = strategy === 'bfs' ? ` Every state up to depth ${completeDepth} has been seen.` : '';
-  switch (cut) {
+function describeCoverage({ result, settings }: CheckReport): string {
+  const { stopReason, completeDepth, strategy } = result;
+  const coverageNote = strategy === 'bfs' ? ` All states up to depth ${completeDepth} were visited.` : '';
+  switch (stopReason) {
     case null:
-      return 'Every state within the scope has been seen.';
+      return 'All states within the scope were visited.';
     case 'depth':
       return strategy === 'bfs'
-        ? `Every state up to depth ${completeDepth} has been seen; longer paths have not.`
-        : `Stopped at depth ${settings.depth}: no depth has been seen completely.`;
+        ? `All states up to depth ${completeDepth} were visited; longer paths were not.`
+        : `Stopped at depth ${settings.depth}: no depth was searched exhaustively.`;
     case 'time':
     case 'memory':
-      return `The ${cut} limit ended the search.${upTo || ' No depth has been seen completely.'}`;
+      return `Stopped at the ${stopReason} limit.${coverageNote || ' No depth was searched exhaustively.'}`;
     case 'interrupt':
-      return `Interrupted.${upTo}`;
+      return `Interrupted.${coverageNote}`;
     case 'too-large':
-      return `Cut: the model has more local states and messages than there is room for.${upTo}`;
+      return `Stopped: the model has too many distinct local states and messages.${coverageNote}`;
     case 'found':
-      return `Ended with what was found.${upTo}`;
+      return `Stopped at the first discovery.${coverageNote}`;
     case 'walks':
-      return `${settings.walks} walks at random: they may have missed states.`;
+      return `${settings.walks} random walks: the search is not exhaustive.`;
     default:
-      return unreachable(cut);
+      return unreachable(stopReason);
   }
 }
 
@@ -115,7 +115,7 @@ function findingLines(
   finding: Finding<unknown, unknown>,
 ): string[] {
   const { property, path } = finding;
-  if (path === null) return [`${property.name}: ${withoutPath(result, finding)}`];
+  if (path === null) return [`${property.name}: ${describeOutcome(result, finding)}`];
   const kind = property.expectation === 'sometimes' ? 'example' : 'counterexample';
   return [
     `Discovered "${property.name}" ${kind} Path[${path.steps.length}]:`,
@@ -124,7 +124,7 @@ function findingLines(
   ];
 }
 
-function withoutPath(result: SearchResult<unknown, unknown>, finding: Finding<unknown, unknown>): string {
+function describeOutcome(result: SearchResult<unknown, unknown>, finding: Finding<unknown, unknown>): string {
   switch (outcomeOf(result, finding)) {
     case 'holds':
       return 'holds';

@@ -4,10 +4,10 @@ import type { CheckedRun, RunResult, SwarmRunResult } from '../api/run-result.ts
 import { describeSize } from '../api/shrink-run.ts';
 import { exitStatusOf } from '../api/status.ts';
 import type { SwarmCounts } from '../api/swarm-tally.ts';
-import { shellWord } from '../base/shown-text.ts';
-import { effectInWords } from '../checker/health/faults.ts';
-import { established } from '../checker/judge.ts';
-import { counted, unjudged } from '../checker/verdict.ts';
+import { shellQuote } from '../base/escape.ts';
+import { validReasons } from '../checker/analyze.ts';
+import { describeEffect } from '../checker/health/faults.ts';
+import { inconclusiveCheckers, pluralize } from '../checker/verdict.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
 import type { BatchRecord } from '../controller/night/outcome.ts';
 import { describePlan } from '../controller/spec/plans.ts';
@@ -46,7 +46,7 @@ function printPhase(terminal: Terminal, event: Extract<ProgressEvent, { type: 'p
   const { phase, detail, counts, fault, lastError, runsDirectory } = event;
   if (isNew) terminal.say(`${phase}${detail === '' ? '' : `: ${detail}`}`);
   if (isNew && phase === 'running' && event.backend === 'docker') {
-    const flag = runsDirectory === 'runs' ? '' : ` --runs-dir ${shellWord(runsDirectory)}`;
+    const flag = runsDirectory === 'runs' ? '' : ` --runs-dir ${shellQuote(runsDirectory)}`;
     terminal.say(`  watch it at http://127.0.0.1:${servePort}/ after you start: raft-chaos serve${flag}`);
   }
   const elapsedS = Math.round(event.elapsedMs / 1000);
@@ -72,7 +72,7 @@ function printVerdict(terminal: Terminal, run: CheckedRun): void {
   const { valid, anomalies, faults } = run;
   // The faults are described in more detail below.
   const { faults: _, ...checkers } = run.checkers;
-  const [first = '', ...others] = valid === true ? established(checkers) : [run.summary];
+  const [first = '', ...others] = valid === true ? validReasons(checkers) : [run.summary];
   terminal.printVerdict(valid, first);
   for (const sentence of others) terminal.print(`  ${sentence}`);
   for (const { kind, sentence } of anomalies.slice(0, maxPrintedAnomalies)) terminal.print(`  ${kind}: ${sentence}`);
@@ -80,15 +80,15 @@ function printVerdict(terminal: Terminal, run: CheckedRun): void {
   const unlisted = Object.values(run.checkers)
     .flatMap((checker) => Object.values(checker.unlisted ?? {}))
     .reduce((sum, count) => sum + count, 0);
-  const onlyCounted = unlisted === 0 ? '' : `, and ${counted(unlisted, 'other is', 'others are')} only counted`;
+  const onlyCounted = unlisted === 0 ? '' : `, and ${pluralize(unlisted, 'other is', 'others are')} only counted`;
   if (more > 0) terminal.print(`  ... ${more} more ${more === 1 ? 'is' : 'are'} in the report${onlyCounted}`);
   // If the verdict is unknown, the summary already names the checkers without one.
-  for (const [name, reason] of valid === 'unknown' ? [] : unjudged(run))
+  for (const [name, reason] of valid === 'unknown' ? [] : inconclusiveCheckers(run))
     terminal.print(`  no verdict from ${name}: ${reason}`);
   const ineffective = faults.filter(({ effective }) => !effective);
   terminal.print(`  faults: ${faults.length}, ${faults.length - ineffective.length} seen to take effect`);
-  for (const fault of ineffective) terminal.print(`  ${fault.nemesis} ${fault.description}: ${effectInWords(fault)}`);
-  for (const sentence of run.neverHit ?? []) terminal.print(`  warning: ${sentence}`);
+  for (const fault of ineffective) terminal.print(`  ${fault.nemesis} ${fault.description}: ${describeEffect(fault)}`);
+  for (const sentence of run.warnings ?? []) terminal.print(`  warning: ${sentence}`);
   if (run.plan !== undefined) terminal.print(`  plan: ${describePlan(run.plan)}`);
   terminal.print(`  report: ${relative(process.cwd(), run.report)}`);
   if (run.backend === 'sim') terminal.print(`  history: sha256 ${run.historySha256}`);
@@ -110,7 +110,7 @@ function printDetached(terminal: Terminal, detached: readonly DetachedNode[]): v
     `  without a shell in its image: ${docker} exec -it ${first.agent} sh, with the same processes and network`,
   );
   terminal.print(
-    `  remove them all: raft-chaos doctor clean${isSpread ? ` --engines ${shellWord(engines.join(','))}` : ''}`,
+    `  remove them all: raft-chaos doctor clean${isSpread ? ` --engines ${shellQuote(engines.join(','))}` : ''}`,
   );
 }
 

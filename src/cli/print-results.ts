@@ -5,7 +5,7 @@ import type { HistoryShrinkResult } from '../api/shrink-history.ts';
 import { describeSize, type RunShrinkResult } from '../api/shrink-run.ts';
 import { exitStatus } from '../api/status.ts';
 import type { SwarmResult } from '../api/swarm.ts';
-import { counted } from '../checker/verdict.ts';
+import { pluralize } from '../checker/verdict.ts';
 import { describeCounts } from './print-progress.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -35,7 +35,7 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
   if (unknown.length > 0)
     terminal.print(`  unknown: seeds ${seeds}; ${swarm.whyUnknown ?? 'too few to decide the status'}`);
   for (const { sentence, runs, seed } of swarm.warnings)
-    terminal.print(`  warning: ${sentence} (${counted(runs, 'run')}, such as seed ${seed})`);
+    terminal.print(`  warning: ${sentence} (${pluralize(runs, 'run')}, such as seed ${seed})`);
   for (const line of describeCoverage(swarm)) terminal.print(`  ${line}`);
 }
 
@@ -52,7 +52,7 @@ function describeCoverage({
   const seldom = states
     .filter(({ runs }) => runs > 0 && 5 * runs <= made)
     .sort((a, b) => a.runs - b.runs)
-    .map(({ state, runs }) => `  in ${counted(runs, 'run')}: ${state}`);
+    .map(({ state, runs }) => `  in ${pluralize(runs, 'run')}: ${state}`);
   return [never.length === 0 ? count : `${count}; never: ${never.join('; ')}`, ...seldom];
 }
 
@@ -65,7 +65,7 @@ export function printShrunk(
   if (result.to === null) terminal.print(`not shrunk: ${result.reason}`);
   else if ('history' in result) {
     terminal.printVerdict(false, result.summary);
-    terminal.print(`  shrunk from ${counted(result.from, 'operation')} to ${result.to}: ${result.history}`);
+    terminal.print(`  shrunk from ${pluralize(result.from, 'operation')} to ${result.to}: ${result.history}`);
     terminal.print(`  report: ${result.report}`);
     terminal.print(`  reproduce: ${result.command}`);
   } else {

@@ -1,7 +1,7 @@
 import { Command, CommanderError } from 'commander';
 import { errorDocument, exitStatus, statusOfError } from '../api/status.ts';
 import { asChaosError, UsageError } from '../base/errors.ts';
-import { visibleLines } from '../base/shown-text.ts';
+import { escapeControlLines } from '../base/escape.ts';
 import { packageVersion } from '../controller/versions.ts';
 import { readSettings, refuseRepeatedOptions } from './settings.ts';
 import { Terminal } from './terminal.ts';
@@ -43,8 +43,8 @@ export async function runCommandLine(words: readonly string[]): Promise<number> 
     .version(packageVersion())
     .exitOverride()
     .configureOutput({
-      writeOut: (text) => process.stdout.write(visibleLines(text)),
-      writeErr: (text) => process.stderr.write(visibleLines(text)),
+      writeOut: (text) => process.stdout.write(escapeControlLines(text)),
+      writeErr: (text) => process.stderr.write(escapeControlLines(text)),
     })
     .showSuggestionAfterError()
     .addHelpText('after', statusHelp);

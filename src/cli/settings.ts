@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import type { Command, Option } from 'commander';
-import { noSuchName, UsageError } from '../base/errors.ts';
+import { UsageError, unknownNameError } from '../base/errors.ts';
 import { givenTwice } from '../base/options.ts';
 import { type Fields, isRecord, recordOf } from '../base/value-checks.ts';
 
@@ -74,14 +74,18 @@ async function loadConfig(path = configFiles.find((name) => existsSync(name))): 
     if (configNames.includes(name) && !(name in configSections && isRecord(value))) continue;
     const known = Object.hasOwn(configSections, name) ? configSections[name] : undefined;
     if (known === undefined)
-      throw noSuchName('bad-config', `option in ${path} named`, name, [...configNames, ...Object.keys(configSections)]);
+      throw unknownNameError('bad-config', `option in ${path} named`, name, [
+        ...configNames,
+        ...Object.keys(configSections),
+      ]);
     if (!isRecord(value)) {
       throw new UsageError('bad-config', `${path} has no options under ${name}`, {
         remedy: `Write ${name}: { ${known[0]}: ... }.`,
       });
     }
     const unknown = Object.keys(value).find((option) => !known.includes(option));
-    if (unknown !== undefined) throw noSuchName('bad-config', `option of ${name} in ${path} named`, unknown, known);
+    if (unknown !== undefined)
+      throw unknownNameError('bad-config', `option of ${name} in ${path} named`, unknown, known);
   }
   return config;
 }

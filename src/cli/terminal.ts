@@ -1,10 +1,10 @@
 import { stripVTControlCharacters, styleText } from 'node:util';
 import { exitStatus } from '../api/status.ts';
-import { endingSignals, Interrupt } from '../base/interrupt.ts';
+import { escapeControl, escapeControlLines } from '../base/escape.ts';
+import { Interrupt, terminationSignals } from '../base/interrupt.ts';
 import type { LoopbackServer } from '../base/real/loopback-server.ts';
-import { visible, visibleLines } from '../base/shown-text.ts';
 import type { Validity } from '../checker/verdict.ts';
-import { withoutBigints } from '../history/formats/json.ts';
+import { bigintReplacer } from '../history/formats/json.ts';
 
 /** The interval in milliseconds between status lines when the output goes to a log, as in CI. */
 const logEveryMs = 10_000;
@@ -57,7 +57,7 @@ export class Terminal {
     if (Terminal.#hasPrintedJson) return;
     Terminal.#hasPrintedJson = true;
     this.#erase();
-    process.stdout.write(`${visibleLines(JSON.stringify(document, withoutBigints, 2))}\n`);
+    process.stdout.write(`${escapeControlLines(JSON.stringify(document, bigintReplacer, 2))}\n`);
   }
 
   /** Prints a progress message. */
@@ -77,7 +77,7 @@ export class Terminal {
       return;
     }
     this.#erase();
-    this.#status = visible(line).slice(0, Math.max(20, (process.stderr.columns ?? 80) - 1));
+    this.#status = escapeControl(line).slice(0, Math.max(20, (process.stderr.columns ?? 80) - 1));
     this.#redraw();
   }
 
@@ -102,7 +102,7 @@ export class Terminal {
  * program's own output.
  */
 function shownLine(text: string): string {
-  return visibleLines(text).replaceAll('\n', '\n    ');
+  return escapeControlLines(text).replaceAll('\n', '\n    ');
 }
 
 function verdictWord(valid: Validity): string {
@@ -135,11 +135,11 @@ export async function interruptibly<T>(terminal: Terminal, work: (interrupt: Int
     terminal.say('stopping gracefully; interrupt again to stop at once');
     interrupt.request();
   };
-  for (const signal of endingSignals) process.on(signal, onSignal);
+  for (const signal of terminationSignals) process.on(signal, onSignal);
   try {
     return await work(interrupt);
   } finally {
-    for (const signal of endingSignals) process.off(signal, onSignal);
+    for (const signal of terminationSignals) process.off(signal, onSignal);
   }
 }
 
@@ -151,7 +151,7 @@ export async function untilInterrupted(terminal: Terminal, server: LoopbackServe
   terminal.print(server.url);
   terminal.say('open it in a browser; Ctrl-C ends it');
   await new Promise<void>((resolve) => {
-    for (const signal of endingSignals) process.once(signal, () => resolve());
+    for (const signal of terminationSignals) process.once(signal, () => resolve());
   });
   await server.close();
   return exitStatus.valid;

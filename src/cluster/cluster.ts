@@ -1,17 +1,11 @@
 import type { Callback } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
-import type {
-  ClockChange,
-  DiskCounters,
-  DiskImpairment,
-  LinkCondition,
-  LinkTraffic,
-} from '../base/ports/conditions.ts';
+import type { ClockChange, DiskCounters, DiskFault, LinkCondition, LinkTraffic } from '../base/ports/conditions.ts';
 import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
 import type { ExitCause } from '../checker/health/crashes.ts';
+import type { NodeConnection } from '../checker/health/fault-coverage.ts';
 import type { MachineLoadValue } from '../checker/health/machine.ts';
-import type { NodeConnection } from '../checker/health/never-hit.ts';
-import type { BrokenRule } from '../checker/protocol.ts';
+import type { RuleViolation } from '../checker/protocol.ts';
 import { type ClusterPlan, dependenciesOf, type SystemDefinition, survives } from '../system/definition.ts';
 import type { FlippedBit, TakenStep } from '../system/observer.ts';
 
@@ -25,7 +19,7 @@ export interface Link {
  * The number of packets dropped on a cut link. In Docker, the count comes from the sender's or receiver's kernel. In a simulation, each message
  * counts as one packet.
  */
-export interface DroppedOnLink extends Link {
+export interface LinkDropCount extends Link {
   readonly packets: number;
 }
 
@@ -40,9 +34,9 @@ export const clientAddressKinds = ['auto', 'container', 'loopback'] as const;
 export type ClientAddressKind = (typeof clientAddressKinds)[number];
 
 /** Assigns the nodes to Docker engines round-robin, and returns one group of nodes per engine. An empty `addresses` means a single engine. */
-export function hostsOf(nodes: readonly string[], addresses: readonly string[]): readonly (readonly string[])[] {
+export function nodesByEngine(nodes: readonly string[], addresses: readonly string[]): readonly (readonly string[])[] {
   const count = Math.max(1, addresses.length);
-  return nodes.slice(0, count).map((_, engine) => nodes.filter((_, place) => place % count === engine));
+  return nodes.slice(0, count).map((_, engine) => nodes.filter((_, index) => index % count === engine));
 }
 
 /** The nodes that clients talk to. This excludes nodes that only run a service that the system depends on, such as its database. */
@@ -77,19 +71,19 @@ export interface NodeObservation {
   /** The node's process ID inside its container. Changes on every restart, and is null while the node is dead. */
   readonly pid: number | null;
   /** The number of times that the node's process has been started. */
-  readonly starts: number;
+  readonly startCount: number;
   /** The result of connecting to the client port. The kernel still accepts connections for a paused node. */
   readonly connection: 'accepted' | 'refused' | 'timeout';
 }
 
 /** Statistics for test messages sent over a link and echoed back by the receiver. */
-export interface Echoes {
+export interface EchoStats {
   readonly sent: number;
-  /** The number of messages echoed in time (`answered`) and the number echoed more than once (`repeated`). */
-  readonly answered: number;
-  readonly repeated: number;
+  /** The number of messages echoed in time (`received`) and the number echoed more than once (`duplicated`). */
+  readonly received: number;
+  readonly duplicated: number;
   /** The number of messages whose echo arrived after that of a later message. */
-  readonly overtaken: number;
+  readonly reordered: number;
   /** Median round-trip time of the echoed messages in milliseconds. Null if none came back. */
   readonly medianMs: number | null;
 }
@@ -102,9 +96,9 @@ export interface PartitionFaults {
   cut(fault: string, links: readonly Link[]): Promise<void>;
   heal(fault: string): Promise<void>;
   /** Whether a link exists between these nodes. Two docker-compose containers do not necessarily share a network. */
-  joins(link: Link): boolean;
+  hasLink(link: Link): boolean;
   /** Packets dropped on each link that is currently cut, counted since it was cut. */
-  dropped(): Promise<readonly DroppedOnLink[]>;
+  dropped(): Promise<readonly LinkDropCount[]>;
   /** Sends test packets over every link in both directions. Resolves to the links that delivered them. */
   probe(): Promise<readonly Link[]>;
 }
@@ -117,7 +111,7 @@ export interface NetworkFaults {
   /** Returns the link's message counts so far, broken down by outcome. */
   traffic(link: Link): Promise<LinkTraffic>;
   /** Sends `count` test messages of `messageBytes` bytes each (at least 8) over a link, and measures the echoes on the reverse link. */
-  echo(link: Link, count: number, messageBytes: number): Promise<Echoes>;
+  echo(link: Link, count: number, messageBytes: number): Promise<EchoStats>;
 }
 
 /** Cuts power to nodes. */
@@ -129,26 +123,26 @@ export interface PowerFaults {
   cut(node: string): Promise<void>;
   /**
    * Cuts the power just before the node's nth write, sync, rename or file removal from now, where n is `call` (one-based). Resolves to a description
-   * of that call, such as `fdatasync of /data/log`. If the node makes fewer calls within `patienceMs`, cuts the power at that deadline and resolves
+   * of that call, such as `fdatasync of /data/log`. If the node makes fewer calls within `timeoutMs`, cuts the power at that deadline and resolves
    * to null. The nodes in `others` lose their power at the same moment.
    */
-  cutBefore(node: string, call: number, patienceMs: number, others?: readonly string[]): Promise<string | null>;
+  cutBefore(node: string, call: number, timeoutMs: number, others?: readonly string[]): Promise<string | null>;
 }
 
 /** Injects disk faults. An exit caused by a disk error does not count as a crash. */
 export interface DiskFaults {
-  /** Impairs the node's disk until `mend` is called for the same fault. */
-  impair(fault: string, node: string, impairment: DiskImpairment): Promise<void>;
+  /** Impairs the node's disk until `heal` is called for the same fault. */
+  impair(fault: string, node: string, impairment: DiskFault): Promise<void>;
   /**
-   * Flips one bit in a dead node's log, until `mend` flips it back. `share` is the relative offset, from 0 (start of the log) to 1 (end). Resolves to
+   * Flips one bit in a dead node's log, until `heal` flips it back. `relativeOffset` is the relative offset, from 0 (start of the log) to 1 (end). Resolves to
    * null if the node has no log.
    */
-  flipBit(fault: string, node: string, share: number, bit: number): Promise<FlippedBit | null>;
+  flipBit(fault: string, node: string, relativeOffset: number, bit: number): Promise<FlippedBit | null>;
   /**
    * Repairs the disk. A node that has already exited on a disk error stays dead until `restart`. A node may also exit only after the repair, in a
    * delayed reaction to an earlier disk error. Such a node is restarted automatically.
    */
-  mend(fault: string): Promise<void>;
+  heal(fault: string): Promise<void>;
   /** Returns the disk's operation counts, failures and durations so far. */
   counters(node: string): Promise<DiskCounters>;
 }
@@ -163,12 +157,12 @@ export interface AddressFaults {
 }
 
 /** A replacement for a node's data: an earlier copy, or no data at all. */
-export type OtherData = 'old-copy' | 'empty';
+export type ReplacementData = 'old-copy' | 'empty';
 /** How a second cluster is seeded from this one: from a copy of every disk, or from one node's backup. */
-export type OtherCluster = 'copy' | 'backup';
+export type SecondClusterSource = 'copy' | 'backup';
 
 /** Mimics operators who restore, copy or lose node data. */
-export interface DirectoryFaults {
+export interface DataDirectoryFaults {
   /**
    * Replaces a node's data and restarts the node, to test that its peers notice and reject it. For `old-copy`, first copies the disk and lets the
    * node run for a while, so that the copy is out of date.
@@ -176,17 +170,21 @@ export interface DirectoryFaults {
    * The peers can only notice if they have all recorded the node's data directory and its latest start from it. Otherwise, no system could survive
    * the fault, so the data is left alone. Resolves to a description of what was done and whether the data was replaced.
    */
-  replace(fault: string, node: string, by: OtherData): Promise<{ readonly isDone: boolean; readonly sentence: string }>;
+  replace(
+    fault: string,
+    node: string,
+    replacement: ReplacementData,
+  ): Promise<{ readonly isDone: boolean; readonly sentence: string }>;
   /** Returns the message in a node's output that explains why its peers rejected its replaced data, or null if there is none. */
-  refusalOf(node: string): string | null;
+  rejectionReason(node: string): string | null;
   /**
    * Starts a second cluster from a copy or backup of this cluster's data. It runs on separate machines that can reach this cluster. Resolves to a
    * sentence summarizing what each of the new nodes reports.
    */
-  begin(
+  startSecondCluster(
     fault: string,
-    kind: OtherCluster,
-    through: string,
+    kind: SecondClusterSource,
+    viaNode: string,
   ): Promise<{ readonly isDone: boolean; readonly sentence: string }>;
   /** Restores a node's original data and restarts it, or shuts down the second cluster. */
   undo(fault: string): Promise<void>;
@@ -239,7 +237,7 @@ export interface DetachedNode {
 }
 
 /** Facts for `test.json`: versions, image digests, addresses. */
-export type ClusterFacts = Readonly<Record<string, unknown>>;
+export type ClusterMetadata = Readonly<Record<string, unknown>>;
 
 /**
  * A cluster of nodes and the faults that can be injected into it. Workloads, nemeses and the controller use only this interface, which both the
@@ -261,8 +259,8 @@ export interface Cluster {
    */
   drive<T>(scenario: Promise<T>): Promise<T>;
 
-  /** Creates the nodes and waits until each one responds to clients. Nodes listed in `late` (simulation only) are not started. */
-  start(late?: readonly string[]): Promise<ClusterFacts>;
+  /** Creates the nodes and waits until each one responds to clients. Nodes listed in `deferredNodes` (simulation only) are not started. */
+  start(deferredNodes?: readonly string[]): Promise<ClusterMetadata>;
   /** The node's current client-facing address. */
   clientAddress(node: string): Address;
   /** Resolves to the address at which clients can reach any given port on the node, not just its client port. */
@@ -277,7 +275,7 @@ export interface Cluster {
   /** The supported ways to pause a node. `pause` falls back to the freezer if the requested method is unsupported. */
   readonly pauseMethods: readonly PauseMethod[];
   /** Suspends a node's process, which keeps its memory and connections. Does nothing if the node is dead. */
-  pause(node: string, how: PauseMethod): Promise<void>;
+  pause(node: string, method: PauseMethod): Promise<void>;
   /** Resumes a paused node. Does nothing if the node is not paused. */
   resume(node: string): Promise<void>;
   /** Kills a node's process with SIGKILL, leaving its files intact. Does nothing if the node is dead. */
@@ -298,28 +296,28 @@ export interface Cluster {
   observe(node: string): Promise<NodeObservation>;
   /**
    * Returns the last lines of a node's output, or an empty string if there is none. Also works for dead nodes. If a node in Docker has printed a line
-   * that matches `about` since its last start, returns the last such line instead, because databases print much after an error.
+   * that matches `pattern` since its last start, returns the last such line instead, because databases print much after an error.
    */
-  lastWords(node: string, about?: RegExp): Promise<string>;
+  lastOutput(node: string, pattern?: RegExp): Promise<string>;
   /** Fault injectors for links, power, disks, clocks, addresses and node data. Each is null if the backend does not support it. */
   readonly network: NetworkFaults | null;
   readonly power: PowerFaults | null;
   readonly disks: DiskFaults | null;
   readonly clocks: ClockFaults | null;
   readonly addresses: AddressFaults | null;
-  readonly directories: DirectoryFaults | null;
+  readonly directories: DataDirectoryFaults | null;
   /** Measures machine load. Null in simulations, where load does not affect timing. */
   readonly machine: MachineMeter | null;
 
   /** Calls the listener once for each node exit that is not explained by a fault. */
   onCrash(listener: (crash: NodeCrash) => void): void;
   /** Calls the listener once for each protocol rule that the nodes violate. Null if node state cannot be observed. */
-  readonly onBrokenRule: ((listener: (broken: BrokenRule) => void) => void) | null;
+  readonly onRuleViolation: ((listener: (violation: RuleViolation) => void) => void) | null;
   /**
    * Returns the current leader by inspecting node state, without sending a request. Null if node state cannot be observed, in which case `findLeader`
    * queries the nodes.
    */
-  readonly seesLeader: (() => string | null) | null;
+  readonly inspectLeader: (() => string | null) | null;
 
   /**
    * Calls the listener whenever a node takes an important step, such as becoming a candidate or taking a snapshot. Returns a function that removes
@@ -332,8 +330,8 @@ export interface Cluster {
 
   /** Returns the connections that the nodes opened recently, including those to machines outside the cluster. */
   connections(): Promise<readonly NodeConnection[]>;
-  /** Things the run has skipped so far because this cluster does not support them. */
-  readonly notTried: readonly string[];
+  /** Describes the faults that the run has skipped so far because this cluster does not support them. */
+  readonly skippedFaults: readonly string[];
 
   /** Returns everything that a node has printed. Absent if the output is only available through `collect`. */
   output?(node: string): string;

@@ -1,23 +1,24 @@
-import { entryOf } from '../base/multimap.ts';
+import { getOrCreate } from '../base/multimap.ts';
 import type { Link } from './cluster.ts';
 
 /** Remembers which links each fault has cut. A link stays cut until every fault that cut it is healed. */
-export class CutTable {
+export class CutLinkTable {
   readonly #byFault = new Map<string, Map<string, Link>>();
 
   /** Records the links as cut by the fault. Returns those that the fault had not already cut. */
   add(fault: string, links: readonly Link[]): readonly Link[] {
-    const cut = entryOf(this.#byFault, fault, () => new Map<string, Link>());
-    const before = cut.size;
-    for (const link of links) if (!cut.has(nameOf(link))) cut.set(nameOf(link), { from: link.from, to: link.to });
-    return [...cut.values()].slice(before);
+    const cutLinks = getOrCreate(this.#byFault, fault, () => new Map<string, Link>());
+    const previousSize = cutLinks.size;
+    for (const link of links)
+      if (!cutLinks.has(linkKey(link))) cutLinks.set(linkKey(link), { from: link.from, to: link.to });
+    return [...cutLinks.values()].slice(previousSize);
   }
 
   /** Forgets the fault, and returns the links that it had cut. */
   remove(fault: string): readonly Link[] {
-    const cut = this.#byFault.get(fault) ?? new Map<string, Link>();
+    const cutLinks = this.#byFault.get(fault) ?? new Map<string, Link>();
     this.#byFault.delete(fault);
-    return [...cut.values()];
+    return [...cutLinks.values()];
   }
 
   faults(): readonly string[] {
@@ -26,10 +27,10 @@ export class CutTable {
 
   /** All cut links, without duplicates. */
   links(): readonly Link[] {
-    return [...new Map([...this.#byFault.values()].flatMap((cut) => [...cut])).values()];
+    return [...new Map([...this.#byFault.values()].flatMap((cutLinks) => [...cutLinks])).values()];
   }
 }
 
-function nameOf({ from, to }: Link): string {
+function linkKey({ from, to }: Link): string {
   return JSON.stringify([from, to]);
 }

@@ -3,7 +3,7 @@ import { deadlineAfter, pollUntil } from '../base/ports/clock.ts';
 import type { Administration, PlannedNode } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import { type Cluster, servingNodes } from './cluster.ts';
-import { findLeader, nodeStatus, type ReportedStatus, systemAnswer } from './status.ts';
+import { awaitResponse, findLeader, nodeStatus, type ReportedStatus } from './status.ts';
 
 /** The voters and the learners, by name. Nodes in neither list are not members. */
 export interface MemberNames {
@@ -13,10 +13,10 @@ export interface MemberNames {
 
 const statusTimeoutMs = 1000;
 const callTimeoutMs = 3000;
-const pauseMs = 50;
+const pollIntervalMs = 50;
 
 /** A membership in which all nodes vote, as at the start of a run. */
-function everybody(cluster: Cluster): MemberNames {
+function allVoters(cluster: Cluster): MemberNames {
   return { voters: servingNodes(cluster), learners: [] };
 }
 
@@ -27,40 +27,40 @@ function everybody(cluster: Cluster): MemberNames {
 export async function changeMembership(
   cluster: Cluster,
   { voters, learners }: MemberNames,
-  patienceMs: number,
+  timeoutMs: number,
 ): Promise<Outcome<void>> {
-  let last: Outcome<void> = notDone('no node leads');
-  await pollUntil(cluster.clock, pauseMs, deadlineAfter(cluster.clock, patienceMs), async () => {
+  let lastOutcome: Outcome<void> = adminFailure('no leader');
+  await pollUntil(cluster.clock, pollIntervalMs, deadlineAfter(cluster.clock, timeoutMs), async () => {
     // Look up the members' addresses on every attempt, because nodes may move between attempts.
     const members = { voters: plannedNodes(cluster, voters), learners: plannedNodes(cluster, learners) };
-    const through = cluster.system.status === undefined ? voters[0] : await findLeader(cluster, statusTimeoutMs);
-    last =
-      through == null
-        ? notDone('no node leads')
-        : await administer(cluster, through, ({ changeMembers }, node) => changeMembers?.(node, members, cluster.plan));
-    return last.ok ? last : null;
+    const viaNode = cluster.system.status === undefined ? voters[0] : await findLeader(cluster, statusTimeoutMs);
+    lastOutcome =
+      viaNode == null
+        ? adminFailure('no leader')
+        : await runAdmin(cluster, viaNode, ({ changeMembers }, node) => changeMembers?.(node, members, cluster.plan));
+    return lastOutcome.ok ? lastOutcome : null;
   });
-  return last;
+  return lastOutcome;
 }
 
-function notDone(message: string): Outcome<void> {
-  return failure(new ChaosError('order-refused', message));
+function adminFailure(message: string): Outcome<void> {
+  return failure(new ChaosError('admin-request-failed', message));
 }
 
 /** Runs one of the system's administrative functions through the given node. */
-export async function administer(
+export async function runAdmin(
   cluster: Cluster,
-  through: string,
-  order: (administration: Administration, node: TestedNode) => Promise<unknown> | undefined,
+  viaNode: string,
+  action: (administration: Administration, node: TestedNode) => Promise<unknown> | undefined,
 ): Promise<Outcome<void>> {
-  const given = order(cluster.system.administration ?? {}, new TestedNode(through, cluster, callTimeoutMs));
-  if (given === undefined) return notDone('the system has no such function');
+  const pending = action(cluster.system.administration ?? {}, new TestedNode(viaNode, cluster, callTimeoutMs));
+  if (pending === undefined) return adminFailure('the system does not define this administration function');
   try {
-    await systemAnswer(cluster, callTimeoutMs, given);
+    await awaitResponse(cluster, callTimeoutMs, pending);
     return success(undefined);
   } catch (thrown) {
     const { code, message } = thrown as { readonly code?: unknown; readonly message?: unknown };
-    return notDone(`${through}: ${typeof code === 'string' ? code : String(message ?? thrown)}`);
+    return adminFailure(`${viaNode}: ${typeof code === 'string' ? code : String(message ?? thrown)}`);
   }
 }
 
@@ -69,61 +69,63 @@ export function plannedNodes({ plan }: Cluster, names: readonly string[]): reado
 }
 
 /**
- * Returns the members that report exactly this membership as committed. Once these include a majority of its voters, the change is complete: removed
- * voters have no say in the next one.
+ * Returns the members that report exactly this membership as committed. Once these include a majority of its voters, the change is complete: removed voters take no part in the next one.
  *
- * A node's status may have no member list at all. Such a node is included if `silent` is `believed`, and left out if it is `doubted`.
+ * A node's status may have no member list at all. Such a node is included only if `acceptUnknown` is true.
  */
 export async function membersReporting(
   cluster: Cluster,
   membership: MemberNames,
-  silent: 'believed' | 'doubted' = 'doubted',
+  acceptUnknown = false,
 ): Promise<readonly string[]> {
   const { voters, learners } = membership;
   const statuses = await Promise.all(
     [...voters, ...learners].map((node) => nodeStatus(cluster, node, statusTimeoutMs)),
   );
-  const sees = (status: ReportedStatus): boolean =>
-    status.members === undefined ? silent === 'believed' : shows(status, membership);
-  return statuses.flatMap((status) => (status !== null && sees(status) ? [status.node] : []));
+  const reportsMembership = (status: ReportedStatus): boolean =>
+    status.members === undefined ? acceptUnknown : hasMembers(status, membership);
+  return statuses.flatMap((status) => (status !== null && reportsMembership(status) ? [status.node] : []));
 }
 
 export function isMajority(nodes: readonly string[], { voters }: MemberNames): boolean {
   return nodes.filter((node) => voters.includes(node)).length > voters.length / 2;
 }
 
-/** Waits until a majority of the voters report this membership, or until `patienceMs` elapses. Resolves to all members that report it. */
+/** Waits until a majority of the voters report this membership, or until `timeoutMs` elapses. Resolves to all members that report it. */
 export async function awaitMembership(
   cluster: Cluster,
   membership: MemberNames,
-  patienceMs: number,
-  silent: 'believed' | 'doubted' = 'doubted',
+  timeoutMs: number,
+  acceptUnknown = false,
 ): Promise<readonly string[]> {
-  let seeing: readonly string[] = [];
-  await pollUntil(cluster.clock, pauseMs, deadlineAfter(cluster.clock, patienceMs), async () => {
-    seeing = await membersReporting(cluster, membership, silent);
-    return isMajority(seeing, membership) ? seeing : null;
+  let reporters: readonly string[] = [];
+  await pollUntil(cluster.clock, pollIntervalMs, deadlineAfter(cluster.clock, timeoutMs), async () => {
+    reporters = await membersReporting(cluster, membership, acceptUnknown);
+    return isMajority(reporters, membership) ? reporters : null;
   });
-  return seeing;
+  return reporters;
 }
 
 /** Makes every node a voter again. */
-export async function restoreMembership(cluster: Cluster, patienceMs: number): Promise<Outcome<void>> {
+export async function restoreMembership(cluster: Cluster, timeoutMs: number): Promise<Outcome<void>> {
   const { clock } = cluster;
-  const endNs = clock.nowNs() + patienceMs * 1e6;
-  const all = everybody(cluster);
-  const changed = await changeMembership(cluster, all, patienceMs);
-  if (!changed.ok) return changed;
-  const seeing = await awaitMembership(cluster, all, (endNs - clock.nowNs()) / 1e6, 'believed');
-  return isMajority(seeing, all) ? changed : notDone('no majority of the nodes reports it');
+  const endNs = clock.nowNs() + timeoutMs * 1e6;
+  const membership = allVoters(cluster);
+  const outcome = await changeMembership(cluster, membership, timeoutMs);
+  if (!outcome.ok) return outcome;
+  const reporters = await awaitMembership(cluster, membership, (endNs - clock.nowNs()) / 1e6, true);
+  return isMajority(reporters, membership) ? outcome : adminFailure('no majority reports the new membership');
 }
 
-function shows({ members = [], membersCommitted = true }: ReportedStatus, { voters, learners }: MemberNames): boolean {
-  const isAsWanted = (id: string, standing: string): boolean =>
-    standing === 'voter' ? voters.includes(id) : standing === 'learner' && learners.includes(id);
+function hasMembers(
+  { members = [], membersCommitted = true }: ReportedStatus,
+  { voters, learners }: MemberNames,
+): boolean {
+  const hasExpectedRole = (id: string, role: string): boolean =>
+    role === 'voter' ? voters.includes(id) : role === 'learner' && learners.includes(id);
   return (
     membersCommitted &&
     members.length === voters.length + learners.length &&
-    members.every(({ id, standing }) => isAsWanted(id, standing))
+    members.every(({ id, role }) => hasExpectedRole(id, role))
   );
 }

@@ -1,7 +1,7 @@
 import { ChaosError, UsageError } from '../base/errors.ts';
 
-/** A node exited before it was ready for the first time. Unless another node could start, the definition or the program is wrong. */
-export class ExitAtStart extends UsageError {
+/** A node exited during its first startup. If no other node started either, the system definition or the program has a bug. */
+export class StartupExitError extends UsageError {
   constructor(message: string) {
     super('node-not-up', message, {
       remedy:
@@ -21,7 +21,7 @@ export async function awaitStarts(starts: readonly Promise<unknown>[]): Promise<
   const results = await Promise.allSettled(starts);
   const errors = results.flatMap((result): unknown[] => (result.status === 'rejected' ? [result.reason] : []));
   if (errors.length === 0) return;
-  const exits = errors.filter((error) => error instanceof ExitAtStart);
+  const exits = errors.filter((error) => error instanceof StartupExitError);
   const [exit] = exits;
   if (exit === undefined || exits.length < errors.length || errors.length === starts.length) throw exit ?? errors[0];
   throw new ChaosError(crashedAtStart, exit.message);

@@ -7,18 +7,17 @@ export function restartDelayMs(restart: number): number {
 }
 
 /**
- * Counts the restarts of nodes that have exited with an error, for systems with `restart: 'on-failure'`. It never gives up, because a node may
- * rightly crash for as long as a fault lasts. The recovery phase finds a crash loop that outlasts the faults.
+ * Counts the restarts of nodes that have exited with an error, for systems with `restart: 'on-failure'`. It never gives up, because a node may legitimately crash for as long as a fault lasts. The recovery phase finds a crash loop that outlasts the faults.
  */
 export class Supervisor {
   /** Each node's number of consecutive restarts, and the time of its last restart. */
-  readonly #restarts = new Map<string, { readonly inARow: number; readonly atMs: number }>();
+  readonly #restarts = new Map<string, { readonly count: number; readonly restartedAtMs: number }>();
 
   /** Counts one more consecutive restart of the node, and returns the new count. */
   nextRestart(node: string, nowMs: number): number {
-    const { inARow, atMs } = this.#restarts.get(node) ?? { inARow: 0, atMs: 0 };
-    const next = nowMs - atMs > stableAfterMs ? 1 : inARow + 1;
-    this.#restarts.set(node, { inARow: next, atMs: nowMs + restartDelayMs(next) });
+    const { count, restartedAtMs } = this.#restarts.get(node) ?? { count: 0, restartedAtMs: 0 };
+    const next = nowMs - restartedAtMs > stableAfterMs ? 1 : count + 1;
+    this.#restarts.set(node, { count: next, restartedAtMs: nowMs + restartDelayMs(next) });
     return next;
   }
 }

@@ -35,13 +35,13 @@ export async function createCluster(
   return new DockerCluster(
     { runId, nodes, seed },
     {
-      say: log,
+      log,
       system: systemOf(spec, definitions),
       systemOptions: spec.system.options,
       engines,
       clientAddresses,
-      hurtsDisks: kinds.some(({ hurtsDisks }) => hurtsDisks),
-      hurtsClocks: kinds.includes(clock),
+      diskFaultsEnabled: kinds.some(({ hurtsDisks }) => hurtsDisks),
+      clockFaultsEnabled: kinds.includes(clock),
     },
   );
 }

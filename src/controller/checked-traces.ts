@@ -1,4 +1,4 @@
-import type { BrokenRule, CheckedTraces } from '../checker/protocol.ts';
+import type { CheckedTraces, RuleViolation } from '../checker/protocol.ts';
 import type { NewOperation } from '../history/operation.ts';
 import type { SystemObserver } from '../system/observer.ts';
 import { MergedTraces } from './merged-traces.ts';
@@ -21,7 +21,7 @@ export async function recordBrokenRules(
   const { nodes } = traces;
   if (nodes.length === 0) return;
   record({ type: 'invoke', process: 'nemesis', f: 'node-traces' });
-  const found: BrokenRule[] = [];
+  const found: RuleViolation[] = [];
   let [lines, timeNs] = [0, 0];
   const watch = observer.check((broken) => found.push({ ...broken, timeNs }));
   for (let next = await traces.next(); next !== null; next = await traces.next()) {

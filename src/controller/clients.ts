@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts';
-import { type Clock, delayMsOf, type Timer } from '../base/ports/clock.ts';
+import { type Clock, type Timer, toDelayMs } from '../base/ports/clock.ts';
 import type { Random, SeekableRandom } from '../base/random.ts';
 import type { NewOperation } from '../history/operation.ts';
 import type { Client, Completion, Invocation } from '../system/tested-node.ts';
@@ -122,12 +122,12 @@ export class Clients {
           worker.next ??= begin;
           return;
         }
-        workloadRandom.seek(random);
+        workloadRandom.setState(random);
         this.#begin(worker, node, onlyReads);
       };
       // Use `soon` so that operations completing at this same instant are handled first. In the original run, such a completion may be what freed
       // this worker.
-      clock.setTimer(delayMsOf(atNs), () => clock.soon(begin));
+      clock.setTimer(toDelayMs(atNs), () => clock.soon(begin));
     }
   }
 
@@ -197,7 +197,7 @@ export class Clients {
     const node = this.#ports.workload.owed?.(worker.number) === undefined ? idleNode : worker.lastNode;
     const client = this.#idleClient(worker, node);
     const atNs = this.#ports.clock.nowNs() - this.#startNs;
-    const random = this.#ports.workloadRandom.place();
+    const random = this.#ports.workloadRandom.getState();
     const invocation = onlyReads ? this.#ports.workload.nextRead?.(client) : this.#ports.workload.next(client);
     const isEmptyCall = typeof invocation !== 'object';
     this.#ports.asked?.({ atNs, client: worker.number, node, onlyReads, random }, isEmptyCall);

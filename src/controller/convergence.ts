@@ -1,5 +1,5 @@
 import { type Clock, type Deadline, sleep } from '../base/ports/clock.ts';
-import { guarded, splitByKey } from '../checker/compose.ts';
+import { checkSafely, splitByKey } from '../checker/compose.ts';
 import type { ConvergenceOutcome } from '../checker/invariants/convergence.ts';
 import type { Operation } from '../history/operation.ts';
 import { readAll } from '../workload/final-reads.ts';
@@ -38,7 +38,7 @@ export async function awaitConvergence(
 ): Promise<ConvergenceOutcome> {
   const checkers = Object.values(checkersOf(workload, {}, options.system.guarantee));
   const missingIn = (part: readonly Operation[]): number =>
-    checkers.reduce((sum, checker) => sum + Number(guarded(() => checker(part)).stats?.['missing'] ?? 0), 0);
+    checkers.reduce((sum, checker) => sum + Number(checkSafely(() => checker(part)).stats?.['missing'] ?? 0), 0);
   // The mark tells `check` that earlier reads may be stale.
   const read: Perform = isLinearizable(options) ? perform : (node, each) => perform(node, { ...each, final: true });
   const [startNs, timeoutMs] = [clock.nowNs(), convergenceTimeoutMsOf(options)];
@@ -46,7 +46,7 @@ export async function awaitConvergence(
   let [minMissing, stall] = [Number.POSITIVE_INFINITY, limit];
   for (let reads = run.finalReads?.(nodes) ?? []; ; ) {
     // Only a round that begins after the deadline proves that the system missed it.
-    const [isStalled, deadline] = [stall.isOver(), deadlineAfter(options.recoveryTimeoutMs)];
+    const [isStalled, deadline] = [stall.isExpired(), deadlineAfter(options.recoveryTimeoutMs)];
     await run.settle?.(perform, deadline, nodes);
     const byNode = nodes.map((node) => reads.filter((each) => each.node === node));
     const succeeded = await Promise.all(byNode.map((ofNode) => readAll(ofNode, clock, read, deadline)));
@@ -59,7 +59,7 @@ export async function awaitConvergence(
     if (interrupt.requested) return 'interrupted';
     if (missing < minMissing) [minMissing, stall] = [missing, deadlineAfter(timeoutMs)];
     else if (isStalled) return 'timeout';
-    if (limit.isOver()) return 'progressing';
+    if (limit.isExpired()) return 'progressing';
     reads = reads.filter(({ invocation }) => byKey.get(invocation.key) !== 0);
     // A pause is a quarter of the time waited so far, which keeps the history small and the measured time close to the real one.
     await sleep(clock, Math.min(5000, Math.ceil((clock.nowNs() - startNs) / 4e6)));

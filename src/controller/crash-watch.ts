@@ -32,7 +32,7 @@ export class CrashWatch {
       const { restart } = last.crash;
       // Healing restarts dead nodes, so the node may be running again.
       if (restart === undefined) return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
-      if (!deadline.isOver()) beforeDeadline = last;
+      if (!deadline.isExpired()) beforeDeadline = last;
       if (last !== beforeDeadline && restart > maxRestartsInARow) return 'crash-loop';
       const upMs = this.#cluster.clock.nowNs() / 1e6 - last.atMs - restartDelayMs(restart);
       return upMs > stableAfterMs ? 'stable' : 'restarting';

@@ -1,5 +1,5 @@
 import type { Clock } from '../base/ports/clock.ts';
-import { attemptOutcome, isAnswer } from '../checker/health/progress.ts';
+import { attemptOutcome, isResponse } from '../checker/health/progress.ts';
 import { isLocal } from '../checker/overview.ts';
 import type { NewOperation } from '../history/operation.ts';
 import type { FailoverTrial } from '../nemesis/rounds.ts';
@@ -38,7 +38,7 @@ export function failoverTrial(
         underWay.set(process, attempt);
       } else {
         const attempt = underWay.get(process);
-        if (attempt !== undefined) attempt.isAnswered = isAnswer(attemptOutcome(operation));
+        if (attempt !== undefined) attempt.isAnswered = isResponse(attemptOutcome(operation));
         underWay.delete(process);
       }
     },

@@ -2,7 +2,7 @@ import { asChaosError, ChaosError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import { pollUntil } from '../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
-import { askStatus, findLeader, nodeStatus } from '../cluster/status.ts';
+import { findLeader, nodeStatus, requestStatus } from '../cluster/status.ts';
 import type { MachineWatch } from './machine-watch.ts';
 
 // The requests that a run sends to its nodes before its history begins.
@@ -36,7 +36,7 @@ export async function hasNoLeader(
 
 export async function noLeader(cluster: Cluster): Promise<ChaosError> {
   const answers = servingNodes(cluster).map((node) =>
-    askStatus(cluster, node, statusTimeoutMs).then(
+    requestStatus(cluster, node, statusTimeoutMs).then(
       () => `${node} does not lead`,
       (thrown: unknown) => asChaosError(thrown, node).message,
     ),

@@ -1,8 +1,8 @@
 import { UsageError } from '../base/errors.ts';
-import { judge, judgeInOnePass } from '../checker/judge.ts';
-import { originInWords, withoutOlder } from '../checker/partial.ts';
-import { counted, type Results } from '../checker/verdict.ts';
-import { UnknownOperation } from '../checker/vocabulary.ts';
+import { analyzeHistory, analyzeStream } from '../checker/analyze.ts';
+import { describeValueOrigin, dropPreexistingValues } from '../checker/partial.ts';
+import { pluralize, type Results } from '../checker/verdict.ts';
+import { UnknownOperationError } from '../checker/vocabulary.ts';
 import type { Operation } from '../history/operation.ts';
 import {
   checkerOfWrites,
@@ -17,13 +17,13 @@ import {
 export function judgeHistory(history: Iterable<Operation>, request: JudgeRequest): Results {
   try {
     if (request.partial !== true) return judged(history, request);
-    const { operations, older } = withoutOlder([...history]);
+    const { operations, changedCount: older } = dropPreexistingValues([...history]);
     const results = judged(operations, request);
     if (older === 0) return results;
-    const what = `${counted(older, 'operation')} returned values that were not written in this file; these values were not judged.`;
+    const what = `${pluralize(older, 'operation')} returned values that were not written in this file; these values were not judged.`;
     return { ...results, summary: `${results.summary} ${what}`, stats: { ...results.stats, older } };
   } catch (thrown) {
-    throw thrown instanceof UnknownOperation ? thrown.with(checkersKnowing(thrown.f)) : thrown;
+    throw thrown instanceof UnknownOperationError ? thrown.with(checkersKnowing(thrown.f)) : thrown;
   }
 }
 
@@ -36,17 +36,17 @@ function judged(history: Iterable<Operation>, request: JudgeRequest): Results {
   const whole = joined(seen, source);
   const checker = shown === undefined || name === undefined ? undefined : transactionChecker(name, request);
   if (name !== undefined && checker !== undefined) {
-    return judgeInOnePass(withoutKeys(whole), name, checker);
+    return analyzeStream(withoutKeys(whole), name, checker);
   }
   const operations = [...whole];
-  return withOrigin(judge(operations, checkersFor(operations, request)), request, operations);
+  return withOrigin(analyzeHistory(operations, checkersFor(operations, request)), request, operations);
 }
 
 /** Finds the first anomaly about a value that was never written, and appends a hint about where that value may have come from. */
 function withOrigin(results: Results, { initial, partial }: JudgeRequest, history: readonly Operation[]): Results {
   const first = results.anomalies.find(({ kind }) => unexplainedKinds.includes(kind));
   if (first === undefined || initial !== undefined || partial === true) return results;
-  const origin = originInWords(history, first.operations);
+  const origin = describeValueOrigin(history, first.operations);
   const sentence = `${first.sentence} ${origin}`.trim();
   return { ...results, anomalies: results.anomalies.map((each) => (each === first ? { ...each, sentence } : each)) };
 }

@@ -1,16 +1,16 @@
 import { recordOf } from '../base/value-checks.ts';
-import { type AskedLoad, withEnough } from '../checker/health/amount.ts';
+import { analyzeHistory } from '../checker/analyze.ts';
 import { checkCrashes, restartWarnings } from '../checker/health/crashes.ts';
 import { checkDriverErrors } from '../checker/health/driver-errors.ts';
-import { faultsOf } from '../checker/health/faults.ts';
-import { judgeLogs, type NodeLogsValue } from '../checker/health/log-patterns.ts';
+import { coverageWarnings, skippedFeatures } from '../checker/health/fault-coverage.ts';
+import { extractFaults } from '../checker/health/faults.ts';
+import { checkLogMatches, type NodeLogsValue } from '../checker/health/log-patterns.ts';
 import { MachineLoad } from '../checker/health/machine.ts';
-import { neverHit, notTriedIn } from '../checker/health/never-hit.ts';
-import { checkProgress, defaultPatienceMs } from '../checker/health/progress.ts';
+import { type RequestedLoad, requireMinSuccesses } from '../checker/health/min-successes.ts';
+import { checkProgress, defaultMaxOutageMs } from '../checker/health/progress.ts';
 import { checkRecovery } from '../checker/health/recovery.ts';
-import { judge } from '../checker/judge.ts';
 import { checkedTraces, checkProtocol } from '../checker/protocol.ts';
-import { type CheckerResult, counted, type Results } from '../checker/verdict.ts';
+import { type CheckerResult, pluralize, type Results } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
 import { faultsAsked, formatNemeses, isModule } from '../nemesis/spec.ts';
 import { toleranceOf } from './machine-watch.ts';
@@ -45,20 +45,20 @@ export function judgeRun(
       const startMs = options.backend === 'docker' ? options.recoveryTimeoutMs : 0;
       const progress = checkProgress(operations, progressTimeoutMs(options), machine, startMs);
       // A normal run must also complete enough operations to be meaningful. A scripted run is exempt, because a script is short by design.
-      return options.script === null ? withEnough(progress, loadOf(options, operations, machine)) : progress;
+      return options.script === null ? requireMinSuccesses(progress, loadOf(options, operations, machine)) : progress;
     },
     recovery: (operations: readonly Operation[]) => checkRecovery(operations, machine),
     ...logsOf(history),
     ...(driverErrors === null ? {} : { drivers: () => driverErrors }),
     ...(options.nemeses.length === 0 ? {} : { faults: () => checkFaultsHappened(options, history) }),
   };
-  const results = judge(history, checkers, machine);
+  const results = analyzeHistory(history, checkers, machine);
   const nemeses = [
     ...options.nemeses.map(({ name }) => name).filter((name) => !isModule(name)),
     ...results.faults.map(({ nemesis }) => nemesis),
   ];
   // List the nodes that no fault affected. Skip this for a scripted run, which has few faults by design.
-  const missed = options.script === null ? neverHit(nemeses, machinesOf(options), results.faults, history) : [];
+  const missed = options.script === null ? coverageWarnings(nemeses, machinesOf(options), results.faults, history) : [];
   // If no fault of some kind took effect, a valid verdict says nothing about that kind. Warn about this in the summary, because it is easy to
   // overlook in the details.
   const hasEffect = (kind: string): boolean =>
@@ -69,13 +69,13 @@ export function judgeRun(
   return {
     ...results,
     summary: `${results.summary}${warning}`,
-    neverHit: [...restartWarnings(history), ...missed, ...notTriedIn(history)],
+    warnings: [...restartWarnings(history), ...missed, ...skippedFeatures(history)],
   };
 }
 
 /** How long a healthy majority may go without making progress after a fault. Longer than any run if the system states no limit. */
 function progressTimeoutMs({ system: { failoverMs, timing } }: RunSpec): number {
-  return failoverMs ?? (timing === null ? 1e9 : Math.max(defaultPatienceMs, 5 * timing.electionTimeoutMs[1]));
+  return failoverMs ?? (timing === null ? 1e9 : Math.max(defaultMaxOutageMs, 5 * timing.electionTimeoutMs[1]));
 }
 
 /** A stopped run has not done what was asked, so it is never valid. */
@@ -85,7 +85,7 @@ function stoppedResult({ timeLimitMs }: RunSpec, { time = 0 }: Operation): Check
 }
 
 /** Returns the requested load: its duration and its rate in operations per second. The duration is shorter if the run was interrupted. */
-function loadOf({ timeLimitMs, rate }: RunSpec, history: readonly Operation[], machine: MachineLoad): AskedLoad {
+function loadOf({ timeLimitMs, rate }: RunSpec, history: readonly Operation[], machine: MachineLoad): RequestedLoad {
   const end = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery') ?? history.at(-1);
   const endNs = end?.time ?? 0;
   // If the run completed too few operations, blame the machine only if overload cost more than a quarter of the run's time.
@@ -101,7 +101,7 @@ function logsOf(history: readonly Operation[]): Readonly<Record<string, () => Ch
   const found = history.findLast(
     ({ process, f, type }) => process === 'nemesis' && f === 'node-logs' && type === 'info',
   );
-  return found === undefined ? {} : { logs: () => judgeLogs(found.value as NodeLogsValue) };
+  return found === undefined ? {} : { logs: () => checkLogMatches(found.value as NodeLogsValue) };
 }
 
 /**
@@ -109,7 +109,7 @@ function logsOf(history: readonly Operation[]): Readonly<Record<string, () => Ch
  * each must have happened, and at the requested moment.
  */
 function checkFaultsHappened(options: RunSpec, history: readonly Operation[]): CheckerResult {
-  const count = faultsOf(history).length;
+  const count = extractFaults(history).length;
   const asked = options.script === null ? faultsAsked(options.nemeses) : null;
   const points = history
     .map(({ process, value }) =>
@@ -118,17 +118,17 @@ function checkFaultsHappened(options: RunSpec, history: readonly Operation[]): C
     .filter((stoppedAt) => stoppedAt !== undefined);
   const missed = points.filter((stoppedAt) => stoppedAt === null).length;
   if (asked !== null && count < asked) {
-    const reason = `only ${count} of ${counted(asked, 'fault')} came, because time ran out or the nodes took no writes`;
+    const reason = `only ${count} of ${pluralize(asked, 'fault')} came, because time ran out or the nodes took no writes`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
   if (options.script === null && missed > 0) {
-    const reason = `${missed} of ${counted(points.length, 'crash point')} did not come in time, because the node made too few calls to its disk`;
+    const reason = `${missed} of ${pluralize(points.length, 'crash point')} did not come in time, because the node made too few calls to its disk`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
   if (count > 0)
     return {
       valid: true,
-      reason: `${counted(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`,
+      reason: `${pluralize(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`,
       anomalies: [],
     };
   const reason = `${formatNemeses(options.nemeses)} was requested, but the run was stopped before the first fault`;

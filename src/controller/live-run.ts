@@ -1,5 +1,5 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
-import { fileIn } from '../base/real/folder-files.ts';
+import { resolveFile } from '../base/real/folder-files.ts';
 import type { NewOperation, Operation } from '../history/operation.ts';
 import { runFiles } from './run-folder.ts';
 import { type OperationCounts, RunTally } from './run-tally.ts';
@@ -58,7 +58,7 @@ export class LiveRun {
    */
   #newLines(): string {
     try {
-      const path = fileIn(this.#folder, runFiles.history);
+      const path = resolveFile(this.#folder, runFiles.history);
       return path === null ? '' : this.#read(path);
     } catch {
       return '';

@@ -1,5 +1,5 @@
 import { type CancellableSleep, cancellableSleep, type Deadline } from '../base/ports/clock.ts';
-import { lostShare, type Tolerance } from '../checker/health/machine.ts';
+import { type DelayTolerance, lostFraction } from '../checker/health/machine.ts';
 import type { Cluster, MachineMeter } from '../cluster/cluster.ts';
 import type { RecordOperation } from './clients.ts';
 import type { RunSpec } from './spec/run-spec.ts';
@@ -18,7 +18,7 @@ const defaultTolerance = { slowedFromMs: 100, nodesMs: 1000 };
  * Returns the longest node and controller stalls that a run can tolerate. If the leader stalled for longer, its followers would elect a new one. If
  * the controller stalled for longer, operations would time out.
  */
-export function toleranceOf({ system: { timing }, opTimeoutMs: [opTimeoutMs] }: RunSpec): Tolerance {
+export function toleranceOf({ system: { timing }, opTimeoutMs: [opTimeoutMs] }: RunSpec): DelayTolerance {
   if (timing === null) {
     return {
       ...defaultTolerance,
@@ -39,14 +39,14 @@ export function toleranceOf({ system: { timing }, opTimeoutMs: [opTimeoutMs] }: 
 /** Measures machine load during a run, and records the results as `machine-load` operations. Does nothing in simulations. */
 export class MachineWatch {
   readonly #cluster: Cluster;
-  readonly #tolerance: Tolerance;
+  readonly #tolerance: DelayTolerance;
   readonly #sleeper: CancellableSleep;
   readonly #ended: Promise<void>;
   #record: RecordOperation | null = null;
   /** Total time lost because the machine was too busy. */
   #lostNs = 0;
 
-  constructor(cluster: Cluster, tolerance: Tolerance) {
+  constructor(cluster: Cluster, tolerance: DelayTolerance) {
     this.#cluster = cluster;
     this.#tolerance = tolerance;
     this.#sleeper = cancellableSleep(cluster.clock);
@@ -73,7 +73,7 @@ export class MachineWatch {
     const lostBeforeNs = this.#lostNs;
     const timeoutNs = timeoutMs * 1e6;
     return {
-      isOver: () => {
+      isExpired: () => {
         const extensionNs = Math.min(this.#lostNs - lostBeforeNs, (mostExtension - 1) * timeoutNs);
         return clock.nowNs() - startNs - extensionNs > timeoutNs;
       },
@@ -95,7 +95,7 @@ export class MachineWatch {
       await this.#sleeper.sleep(periodMs);
       const load = await meter.measure();
       record?.({ type: 'info', process: 'nemesis', f: 'machine-load', value: load });
-      this.#lostNs += lostShare(load, this.#tolerance) * (clock.nowNs() - startNs);
+      this.#lostNs += lostFraction(load, this.#tolerance) * (clock.nowNs() - startNs);
     }
   }
 }

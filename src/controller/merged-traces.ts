@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs';
-import { fileIn } from '../base/real/folder-files.ts';
+import { resolveFile } from '../base/real/folder-files.ts';
 import type { TracedEvent, TraceObserver } from '../system/observer.ts';
 import { runFiles, type TestRecord } from './run-folder.ts';
 import { machinesOf } from './spec/run-spec.ts';
@@ -29,7 +29,7 @@ export class MergedTraces {
     { parse }: TraceObserver,
   ) {
     this.#sources = machinesOf(options).flatMap((node) => {
-      const path = fileIn(folder, `${runFiles.nodes}/${node}/trace.jsonl`);
+      const path = resolveFile(folder, `${runFiles.nodes}/${node}/trace.jsonl`);
       const offsetNs = traceOffsetsNs[node];
       return path === null || offsetNs === undefined ? [] : [new Source(path, node, offsetNs, parse)];
     });

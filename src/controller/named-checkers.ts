@@ -1,18 +1,18 @@
 import { createRequire } from 'node:module';
-import { ChaosError, noSuchName, UsageError } from '../base/errors.ts';
+import { ChaosError, UsageError, unknownNameError } from '../base/errors.ts';
+import type { StreamChecker } from '../checker/analyze.ts';
 import { type Checker, independently } from '../checker/compose.ts';
 import type { RegisterOptions } from '../checker/elle/check.ts';
 import { checkLogs, type LogPattern, type NodeLog } from '../checker/health/log-patterns.ts';
-import { type Invariant, type InvariantOptions, invariants } from '../checker/invariants/named.ts';
-import type { OnePassChecker } from '../checker/judge.ts';
+import { type Invariant, type InvariantOptions, invariants } from '../checker/invariants/registry.ts';
 import { type AnyModel, checkLinearizability, models } from '../checker/linearizability/check.ts';
 import { defaultSemantics, type Semantics } from '../checker/linearizability/model.ts';
-import { renamingInWords } from '../checker/synonyms.ts';
+import { suggestRenaming } from '../checker/synonyms.ts';
 import { totalOrderVocabulary } from '../checker/total-order/observations.ts';
 import { checkTotalOrder } from '../checker/total-order.ts';
-import { enumeration } from '../checker/verdict.ts';
+import { formatList } from '../checker/verdict.ts';
 import type { HistoryFormat } from '../history/formats/format.ts';
-import { type Operation, RefusedOperation } from '../history/operation.ts';
+import { type Operation, RejectedOperationError } from '../history/operation.ts';
 import type { Judging, Workload } from '../workload/workload.ts';
 import { budgetOf, type ResourceLimits } from './search-limits.ts';
 import { inThreads } from './side-by-side/threads.ts';
@@ -207,7 +207,7 @@ function ofModel(model: AnyModel): Candidate {
       return (operations) => {
         const budget = budgetOf(request);
         const sideBySide = inThreads(model.name, semantics, budget);
-        return checkLinearizability(operations, model, { semantics, budget, sideBySide });
+        return checkLinearizability(operations, model, { semantics, budget, checkParallel: sideBySide });
       };
     },
   };
@@ -226,7 +226,7 @@ export function semanticsOf(request: JudgeRequest, ofModel: Partial<Semantics> =
 const transactional: readonly Candidate[] = transactionCheckers.map(({ name }) => ({
   name,
   functions: null,
-  checker: (request) => independently(transactionChecker(name, request) as OnePassChecker),
+  checker: (request) => independently(transactionChecker(name, request) as StreamChecker),
 }));
 
 const totalOrder: Candidate = { ...totalOrderVocabulary, checker: () => checkTotalOrder };
@@ -253,7 +253,7 @@ function loadElle(): typeof import('../checker/elle/check.ts') {
 }
 
 /** Returns the named transaction checker, or undefined if there is none. Throws a UsageError for unsupported options. */
-export function transactionChecker(name: string, request: JudgeRequest): OnePassChecker | undefined {
+export function transactionChecker(name: string, request: JudgeRequest): StreamChecker | undefined {
   const { consistencyModels, anomalies, initial } = request;
   const options = {
     ...(consistencyModels === undefined ? {} : { consistencyModels }),
@@ -344,7 +344,7 @@ function microOperations(value: unknown): readonly (readonly unknown[])[] {
 }
 
 function guessModel(history: readonly Operation[]): AnyModel {
-  const model = models.find((candidate) => candidate.suits(history));
+  const model = models.find((candidate) => candidate.accepts(history));
   if (model !== undefined) return model;
   throw unrecognized(history);
 }
@@ -361,16 +361,16 @@ function unrecognized(history: readonly Operation[]): UsageError {
   // key-value store, so try the register and key-value models first.
   const likeliest = history.some(({ key }) => key !== undefined) ? checkers : checkers.toReversed();
   const renaming = likeliest
-    .map((each) => renamingInWords(functions, each.functions ?? []))
+    .map((each) => suggestRenaming(functions, each.functions ?? []))
     .find((each) => each !== '');
   const stranger = history.find(({ process, f }) => process !== 'nemesis' && !known.includes(f) && f !== 'txn');
   if (stranger !== undefined) {
-    const remedy = `${renaming || renamingInWords([stranger.f], known)}docs/history-format.md lists the operations that are known.`;
-    return new RefusedOperation(stranger, 'no checker supports this operation', remedy);
+    const remedy = `${renaming || suggestRenaming([stranger.f], known)}docs/history-format.md lists the operations that are known.`;
+    return new RejectedOperationError(stranger, 'no checker supports this operation', remedy);
   }
   const each = functions.map((f) => `${f}: ${checkersKnowing(f).join(', ')}`).join('; ');
   const goTogether = checkers.some((one) => functions.every((f) => one.functions?.includes(f)));
-  const what = `no checker judges ${enumeration(functions)} ${goTogether ? 'with such values' : 'together'}`;
+  const what = `no checker judges ${formatList(functions)} ${goTogether ? 'with such values' : 'together'}`;
   return new UsageError('unknown-history', what, {
     remedy: `${renaming ?? ''}Name one with --model, or give each kind of object a file of its own. These know the operations: ${each}.`,
   });
@@ -383,5 +383,5 @@ function functionsOf(history: readonly Operation[]): Set<string> {
 function noSuch(name: string, what: 'checker' | 'model'): UsageError {
   const aliases = models.flatMap((model) => model.aliases);
   const known = [...checkerNames, ...modelNames].map((each) => each.name);
-  return noSuchName(`unknown-${what}`, what, name, [...known, ...aliases]);
+  return unknownNameError(`unknown-${what}`, what, name, [...known, ...aliases]);
 }

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { isRecord } from '../base/value-checks.ts';
-import { wrongInAnomaly, wrongInResult } from '../checker/result-shape.ts';
+import { validateAnomaly, validateResult } from '../checker/result-shape.ts';
 import { runSpecSchema } from './spec/run-spec.ts';
 
 /* Schemas of stored JSON files. The files may be damaged, or come from another version of this program or from another person. */
@@ -33,7 +33,7 @@ export const testRecordSchema = v.object({
 
 const checkerResult = v.pipe(
   v.looseObject({ unlisted: v.optional(v.record(v.string(), number)) }),
-  v.check((result) => wrongInResult(result) === null),
+  v.check((result) => validateResult(result) === null),
 );
 
 export const resultsSchema = v.object({
@@ -41,7 +41,7 @@ export const resultsSchema = v.object({
   summary: v.string(),
   // `v.record` alone accepts an array.
   checkers: v.pipe(v.custom(isRecord), v.record(v.string(), checkerResult)),
-  anomalies: v.array(v.custom((anomaly) => wrongInAnomaly(anomaly) === null)),
+  anomalies: v.array(v.custom((anomaly) => validateAnomaly(anomaly) === null)),
   faults: v.array(
     v.object({
       nemesis: v.string(),
@@ -54,7 +54,7 @@ export const resultsSchema = v.object({
       operations: v.array(number),
     }),
   ),
-  neverHit: v.optional(strings),
+  warnings: v.optional(strings),
 });
 
 const nightMark = v.object({ id: v.string(), startedAt: v.string(), commit: v.nullish(v.string()) });

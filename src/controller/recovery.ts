@@ -1,7 +1,7 @@
 import { present } from '../base/assert.ts';
 import { ChaosError, UsageError } from '../base/errors.ts';
 import { type Deadline, sleep } from '../base/ports/clock.ts';
-import type { RecoveryValue, SilentNode } from '../checker/health/recovery.ts';
+import type { RecoveryValue, UnresponsiveNode } from '../checker/health/recovery.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { restoreMembership } from '../cluster/membership.ts';
 import { nodeStatus } from '../cluster/status.ts';
@@ -44,7 +44,7 @@ export async function awaitRecovery(
   // Probe the network between the machines now, and again if recovery fails. An outage at either time means that the system is not to blame. Even if
   // the network came back in between, the cluster did not get its full time to recover.
   const closedAtFirst = closedLinks(cluster).catch(() => []);
-  const silent: { [node: string]: SilentNode } = {};
+  const silent: { [node: string]: UnresponsiveNode } = {};
   const declining: string[] = [];
   const stateOf = new Map(cluster.nodes.map((node) => [node, crashes.follow(node, deadline)]));
   const crashState = (node: string) => present(stateOf.get(node), `${node} is a node of this cluster`)();
@@ -59,7 +59,7 @@ export async function awaitRecovery(
       const remedy = "Correct the client in the system's module.";
       throw new UsageError(clientBugCode, `the client of ${node} has a bug: ${last.error.message}`, { remedy });
     }
-    const output = await cluster.lastWords(node).catch(() => '');
+    const output = await cluster.lastOutput(node).catch(() => '');
     silent[node] = {
       error: errorInWords(last),
       output,
@@ -80,7 +80,7 @@ export async function awaitRecovery(
     if (!restoresMembership) return undefined;
     for (;;) {
       if ((await restoreMembership(cluster, timeoutMs)).ok) return sinceStartMs();
-      if (deadline.isOver()) return null;
+      if (deadline.isExpired()) return null;
     }
   };
   const [membersAfterMs, ...answered] = await Promise.all([untilRestored(), ...nodes.map(untilAnswers)]);
@@ -110,8 +110,8 @@ async function statesOf(cluster: Cluster): Promise<NonNullable<RecoveryValue['st
       const status = await nodeStatus(cluster, node, statusTimeoutMs);
       if (status === null) return [node, null] as const;
       const { leads, leader = null, term, lastIndex, commitIndex, matchIndexes, members = [] } = status;
-      const standings = members.map(({ id, standing }) => ({ id, standing }));
-      return [node, { leads, leader, term, lastIndex, commitIndex, matchIndexes, members: standings }] as const;
+      const roles = members.map(({ id, role }) => ({ id, role }));
+      return [node, { leads, leader, term, lastIndex, commitIndex, matchIndexes, members: roles }] as const;
     }),
   );
   return Object.fromEntries(states);
@@ -158,7 +158,7 @@ async function untilSucceeds(
     const completion = await perform(node, workload.probe(node));
     if (completion.type === 'ok') return completion;
     const state = await crashState();
-    if (state === 'stable' ? deadline.isOver() : state !== 'restarting') return completion;
+    if (state === 'stable' ? deadline.isExpired() : state !== 'restarting') return completion;
     await sleep(clock, probePauseMs);
   }
 }

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { UsageError } from '../base/errors.ts';
-import { fileIn } from '../base/real/folder-files.ts';
+import { resolveFile } from '../base/real/folder-files.ts';
 import type { Results } from '../checker/verdict.ts';
 import { type PlannedFault, planOf } from '../nemesis/plan.ts';
 import { judgeRun } from './judge-run.ts';
@@ -25,7 +25,7 @@ export interface Original {
 export function readOriginal(folder: string, { workload }: Definitions = {}): Original {
   const test = readTestRecord(folder);
   const path = join(folder, runFiles.history);
-  if (fileIn(folder, runFiles.history) === null) {
+  if (resolveFile(folder, runFiles.history) === null) {
     const why = test.ending === undefined ? 'the run ended before anything was done' : 'it was removed since';
     throw new UsageError('no-replay', `there is no ${path}: ${why}`, { remedy: remedyWithoutHistory(test) });
   }

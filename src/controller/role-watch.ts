@@ -1,5 +1,5 @@
 import { cancellableSleep } from '../base/ports/clock.ts';
-import type { NodeRole } from '../checker/health/never-hit.ts';
+import type { NodeRole } from '../checker/health/fault-coverage.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { nodeStatus } from '../cluster/status.ts';
 import type { RecordOperation } from './clients.ts';

@@ -13,11 +13,11 @@ import {
 } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { ChaosError, UsageError, writeError } from '../base/errors.ts';
-import { fileIn, namesIn, replaceFile } from '../base/real/folder-files.ts';
-import { shellWord } from '../base/shown-text.ts';
+import { shellQuote } from '../base/escape.ts';
+import { listDirectory, replaceFile, resolveFile } from '../base/real/folder-files.ts';
 import type { Results } from '../checker/verdict.ts';
-import { parseJson, withoutBigints } from '../history/formats/json.ts';
-import { type ReadFile, readHistory } from '../history/read-file.ts';
+import { bigintReplacer, parseJson } from '../history/formats/json.ts';
+import { type HistoryFile, readHistory } from '../history/read-file.ts';
 import { isModule } from '../nemesis/spec.ts';
 import type { StoredEnvironment } from '../system/module-environment.ts';
 import { invalidFields, resultsSchema, testRecordSchema } from './record-shapes.ts';
@@ -72,7 +72,7 @@ export function createRunFolder(runsDirectory: string, testName: string, started
     makeDirectories(dirname(folder));
     // This call is only a safety check: it throws if the test's folder is a symbolic link. The runs directory may come from an untrusted source, and
     // a link could redirect our writes anywhere.
-    namesIn(runsDirectory, testName);
+    listDirectory(runsDirectory, testName);
     try {
       mkdirSync(folder);
     } catch (error) {
@@ -159,7 +159,7 @@ export function writeRunFile(folder: string, name: string, content: string): voi
 }
 
 export function writeRunJson(folder: string, name: string, document: TestRecord | Results): void {
-  writeRunFile(folder, name, `${JSON.stringify(document, withoutBigints, 2)}\n`);
+  writeRunFile(folder, name, `${JSON.stringify(document, bigintReplacer, 2)}\n`);
 }
 
 /**
@@ -194,20 +194,20 @@ export function replayCommandOf(folder: string, { system, workload, nemeses }: R
     return `replay(${JSON.stringify(folder)}, { ${names.join(', ')} })`;
   }
   const flags = Object.entries(modules).flatMap(([name, path]) =>
-    path === null ? [] : `--${name} ${shellWord(path)}`,
+    path === null ? [] : `--${name} ${shellQuote(path)}`,
   );
-  return ['raft-chaos replay', shellWord(folder), ...flags].join(' ');
+  return ['raft-chaos replay', shellQuote(folder), ...flags].join(' ');
 }
 
 /** Reads a run's results. Returns null if the run has not been judged. Throws a UsageError if the file is corrupt. */
 export function readResults(folder: string): Results | null {
-  if (fileIn(folder, runFiles.results) === null) return null;
+  if (resolveFile(folder, runFiles.results) === null) return null;
   const results = readRunJson(folder, runFiles.results);
   const wrong = invalidFields(resultsSchema, results);
   if (wrong.length === 0) return { ...(results as Results), stats: (results as Partial<Results>).stats ?? {} };
   const path = join(folder, runFiles.results);
   throw new UsageError('bad-run', `${path} has no valid ${wrong.join(', ')}`, {
-    remedy: `The file was damaged or is of another version: remove it, then judge the run again: \`raft-chaos check ${shellWord(folder)}\`.`,
+    remedy: `The file was damaged or is of another version: remove it, then judge the run again: \`raft-chaos check ${shellQuote(folder)}\`.`,
   });
 }
 
@@ -221,7 +221,7 @@ function readRunJson(folder: string, name: string): unknown {
   const path = join(folder, name);
   let text: string;
   try {
-    const found = fileIn(folder, name, mostJsonBytes);
+    const found = resolveFile(folder, name, mostJsonBytes);
     text = readFileSync(found ?? path, 'utf8');
   } catch (error) {
     if (error instanceof UsageError) throw error;
@@ -239,8 +239,8 @@ function readRunJson(folder: string, name: string): unknown {
 }
 
 /** Reads a stored run's history. The history is empty if the run ended before recording began. */
-export function readRunHistory(folder: string): ReadFile {
+export function readRunHistory(folder: string): HistoryFile {
   const path = join(folder, runFiles.history);
-  if (fileIn(folder, runFiles.history) !== null) return readHistory(path, 'jsonl');
+  if (resolveFile(folder, runFiles.history) !== null) return readHistory(path, 'jsonl');
   return { format: 'jsonl', operations: [], warnings: [`there is no ${path}: the run ended before anything was done`] };
 }

@@ -1,7 +1,7 @@
 import { lstatSync } from 'node:fs';
 import { join } from 'node:path';
 import { asChaosError } from '../base/errors.ts';
-import { directoriesIn } from '../base/real/folder-files.ts';
+import { listSubdirectories } from '../base/real/folder-files.ts';
 import type { Validity } from '../checker/verdict.ts';
 import { readResults, readTestRecord, runFiles, type TestRecord } from './run-folder.ts';
 
@@ -21,7 +21,7 @@ export function findRuns(
 ): readonly string[] {
   const found: string[] = [];
   const visit = (below: string, level: number): void => {
-    for (const name of directoriesIn(join(directory, below))) {
+    for (const name of listSubdirectories(join(directory, below))) {
       const path = below + name;
       if (isRun(path)) found.push(path);
       else if (level < levels) visit(`${path}/`, level + 1);

@@ -3,11 +3,11 @@ import { asChaosError, ChaosError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import { type Clock, cancellableSleep, sleep } from '../base/ports/clock.ts';
 import { type Random, type SeekableRandom, seekableRandom } from '../base/random.ts';
+import { connectionsOpName, notTriedOpName } from '../checker/health/fault-coverage.ts';
 import { firstOperations } from '../checker/health/healthy-windows.ts';
 import type { NodeLogsValue } from '../checker/health/log-patterns.ts';
-import { connectionsSeen, notTried } from '../checker/health/never-hit.ts';
-import { convergenceWait } from '../checker/invariants/convergence.ts';
-import { type Cluster, type ClusterFacts, servingNodes } from '../cluster/cluster.ts';
+import { convergenceOpName } from '../checker/invariants/convergence.ts';
+import { type Cluster, type ClusterMetadata, servingNodes } from '../cluster/cluster.ts';
 import { crashedAtStart } from '../cluster/startup.ts';
 import type { NewOperation, Operation } from '../history/operation.ts';
 import type { FailoverTrial, WriteWatch } from '../nemesis/rounds.ts';
@@ -69,7 +69,7 @@ export type Phase =
   | 'judging';
 
 export interface RunStart extends ClockReadings {
-  readonly facts: ClusterFacts;
+  readonly facts: ClusterMetadata;
 }
 
 /**
@@ -137,7 +137,7 @@ export async function executeRun(given: RunContext): Promise<void> {
   };
   const crashes = new CrashWatch(cluster);
   cluster.onCrash((crash) => observed('node-crash', { node: crash.node }, crash));
-  cluster.onBrokenRule?.((broken) => observed('broken-rule', { rule: broken.rule }, broken));
+  cluster.onRuleViolation?.((broken) => observed('broken-rule', { rule: broken.rule }, broken));
 
   enter('starting the cluster');
   const facts = await startUnlessStopped(context, lateNodes(context)).catch((error: unknown) => {
@@ -171,7 +171,7 @@ export async function executeRun(given: RunContext): Promise<void> {
     // A script comes from a run that has already passed this check.
     if (cluster.system.tuning?.skipSetupChecks !== true && options.script === null) {
       const limit = machine.deadline(options.recoveryTimeoutMs);
-      const deadline = { isOver: () => hasFailed || interrupt.requested || limit.isOver() };
+      const deadline = { isExpired: () => hasFailed || interrupt.requested || limit.isExpired() };
       record({ type: 'invoke', process: 'nemesis', f: firstOperations });
       await requireWorkingClients(cluster, load, clients.perform.bind(clients), deadline, crashes).catch(
         (error: unknown) => {
@@ -206,7 +206,7 @@ function failingOutput(cluster: Cluster, damagedNodes: ReadonlySet<string>): Nod
 }
 
 /** Starts the cluster. Rejects immediately if interrupted, since there is nothing to heal or judge yet. */
-function startUnlessStopped({ cluster, interrupt }: RunContext, late: readonly string[]): Promise<ClusterFacts> {
+function startUnlessStopped({ cluster, interrupt }: RunContext, late: readonly string[]): Promise<ClusterMetadata> {
   return cluster.clock.promise((resolve, reject) => {
     const forget = interrupt.onRequest(() => reject(stopped('before the cluster was up')));
     cluster.start(late).then(resolve, reject).finally(forget);
@@ -291,13 +291,13 @@ async function recoverAndRead(
   // Record which network connections each node has opened. This is a good time, because every node has just served a client and so has opened all
   // that it needs.
   if (cluster.system.tuning?.skipSetupChecks !== true) {
-    record({ type: 'invoke', process: 'nemesis', f: connectionsSeen });
+    record({ type: 'invoke', process: 'nemesis', f: connectionsOpName });
     const value = await cluster.connections().catch(() => []);
-    record({ type: 'info', process: 'nemesis', f: connectionsSeen, value });
+    record({ type: 'info', process: 'nemesis', f: connectionsOpName, value });
   }
-  if (cluster.notTried.length > 0) {
-    record({ type: 'invoke', process: 'nemesis', f: notTried });
-    record({ type: 'info', process: 'nemesis', f: notTried, value: cluster.notTried });
+  if (cluster.skippedFaults.length > 0) {
+    record({ type: 'invoke', process: 'nemesis', f: notTriedOpName });
+    record({ type: 'info', process: 'nemesis', f: notTriedOpName, value: cluster.skippedFaults });
   }
   await ended;
   if (ending.kind === 'recovery') return;
@@ -315,10 +315,10 @@ async function recoverAndRead(
   const definition = workloadOf(options, definitions);
   if (definition.converges !== true || nodes.length === 0)
     return finishWorkload(run, { nodes, clock }, perform, machine.deadline(timeoutMs));
-  record({ type: 'invoke', process: 'nemesis', f: convergenceWait });
+  record({ type: 'invoke', process: 'nemesis', f: convergenceOpName });
   const ports = { clock, perform, history, interrupt, deadlineAfter: machine.deadline.bind(machine) };
   const value = await awaitConvergence(options, definition, run, nodes, ports);
-  record({ type: 'info', process: 'nemesis', f: convergenceWait, value });
+  record({ type: 'info', process: 'nemesis', f: convergenceOpName, value });
 }
 
 /** Restricts the workload's final reads to the indexes listed in `only`. If `only` is null, all final reads are kept. */

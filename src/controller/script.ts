@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import type { RandomPlace } from '../base/random.ts';
+import type { RandomState } from '../base/random.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
 
 /**
@@ -22,7 +22,7 @@ export interface ScriptedOperation {
   readonly client: number;
   readonly node: string;
   readonly onlyReads: boolean;
-  readonly random: RandomPlace;
+  readonly random: RandomState;
 }
 
 /**

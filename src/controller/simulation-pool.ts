@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { AbortedError } from '../base/errors.ts';
-import { patientTimeout } from '../base/real/patience.ts';
+import { loadScaledTimeout } from '../base/real/load-scaling.ts';
 import { Subprocess } from '../base/subprocess/subprocess.ts';
 import type { StoredEnvironment } from '../system/module-environment.ts';
 import { stopped } from './harness-failure.ts';
@@ -82,7 +82,7 @@ export class SimulationPool<Task extends object, Result> {
         reject(error);
         void subprocess.end();
       };
-      const cancel = patientTimeout(timeoutMs, () => fail(new AbortedError('too-slow', 'the run took too long')));
+      const cancel = loadScaledTimeout(timeoutMs, () => fail(new AbortedError('too-slow', 'the run took too long')));
       const succeed = (result: Result): void => {
         if (subprocess.child.connected) this.#idle.push(subprocess);
         resolve(result);

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { present } from '../base/assert.ts';
 import type { Range } from '../base/duration.ts';
 import { Interrupt } from '../base/interrupt.ts';
-import type { Delays } from '../base/ports/conditions.ts';
-import { renewableRandom } from '../base/random.ts';
+import type { DelayDistribution } from '../base/ports/conditions.ts';
+import { reseedableRandom } from '../base/random.ts';
 import type { Results } from '../checker/verdict.ts';
 import { SimCluster, type SimOptions } from '../cluster/sim/sim-cluster.ts';
 import type { Operation } from '../history/operation.ts';
@@ -25,7 +25,7 @@ export function createSimulation(
   const { nodes, seed, timeLimitMs, recoveryTimeoutMs, watched } = options;
   const { link, sync, read } = present(options.latencyUs, 'a simulation has latencies');
   const convergenceMs = maxConvergenceTimeouts * convergenceTimeoutMsOf(options);
-  const patienceMs = 2 * timeLimitMs + 10 * recoveryTimeoutMs + convergenceMs + 600_000;
+  const timeoutMs = 2 * timeLimitMs + 10 * recoveryTimeoutMs + convergenceMs + 600_000;
   return new SimCluster({
     runId: 'simulation',
     system: systemOf(options, { system }),
@@ -33,7 +33,7 @@ export function createSimulation(
     seed,
     systemOptions: options.system.options,
     watched,
-    patienceMs,
+    timeoutMs,
     linkLatency: uniform(link),
     syncLatency: uniform(sync),
     readLatency: uniform(read),
@@ -41,7 +41,7 @@ export function createSimulation(
   });
 }
 
-function uniform([lowUs, highUs]: Range): Delays {
+function uniform([lowUs, highUs]: Range): DelayDistribution {
   return { kind: 'uniform', minNs: lowUs * 1000, maxNs: highUs * 1000 };
 }
 
@@ -92,7 +92,7 @@ export async function simulateUnjudged(
   options: RunSpec,
   { plan, prepare, operationAsked, renewal, ...definitions }: SimulationExtras = {},
 ): Promise<Happened> {
-  const random = renewableRandom(options.seed);
+  const random = reseedableRandom(options.seed);
   const cluster = createSimulation(options, { system: definitions.system, traced: false, random });
   const { clock } = cluster;
   prepare?.(cluster);
@@ -115,7 +115,7 @@ export async function simulateUnjudged(
           enter: () => {},
           begun: ({ originNs }) => {
             writer = new HistoryWriter(sink, clock, originNs);
-            if (renewal !== undefined) clock.setTimer(renewal.atMs, () => random.renew(`future ${renewal.future}`));
+            if (renewal !== undefined) clock.setTimer(renewal.atMs, () => random.reseed(`future ${renewal.future}`));
           },
         }).then(resolve, reject);
       }),

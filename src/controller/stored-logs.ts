@@ -1,6 +1,6 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { StringDecoder } from 'node:string_decoder';
-import { fileIn, namesIn } from '../base/real/folder-files.ts';
+import { listDirectory, resolveFile } from '../base/real/folder-files.ts';
 import type { NodeLog } from '../checker/health/log-patterns.ts';
 import { runFiles } from './run-folder.ts';
 
@@ -8,9 +8,9 @@ const logFiles: readonly string[] = ['stdout.log', 'stderr.log'];
 
 /** The nodes' output from a stored run. The files are read lazily as the lines are consumed. */
 export function readNodeLogs(folder: string): NodeLog[] {
-  return namesIn(folder, runFiles.nodes).flatMap((node) =>
+  return listDirectory(folder, runFiles.nodes).flatMap((node) =>
     logFiles.flatMap((source) => {
-      const path = fileIn(folder, `${runFiles.nodes}/${node}/${source}`);
+      const path = resolveFile(folder, `${runFiles.nodes}/${node}/${source}`);
       return path === null ? [] : [{ node, source, lines: linesOf(path) }];
     }),
   );

@@ -1,74 +1,84 @@
 import type { Fields } from '../base/value-checks.ts';
-import { errorOf, foreignText, isError } from './formats/foreign-values.ts';
-import { withoutBigints } from './formats/json.ts';
+import { bigintReplacer } from './formats/json.ts';
+import { isError, normalizeError, quoteValue } from './formats/values.ts';
 import type { Operation, OperationType } from './operation.ts';
-import type { Draft } from './pairing.ts';
-import { momentOf } from './times.ts';
+import type { DraftOperation } from './pairing.ts';
+import { parseTimestamp } from './times.ts';
 
-export const types: readonly unknown[] = ['invoke', 'ok', 'fail', 'info'] satisfies OperationType[];
-const outcomes: readonly unknown[] = ['ok', 'fail', 'info'] satisfies OperationType[];
+export const operationTypes: readonly unknown[] = ['invoke', 'ok', 'fail', 'info'] satisfies OperationType[];
+const completionTypes: readonly unknown[] = ['ok', 'fail', 'info'] satisfies OperationType[];
 
 /** Describes what is wrong with an operation's fields. Returns null if they are valid. */
-export function fieldProblem(fields: Fields): string | null {
+export function validateFields(fields: Fields): string | null {
   const { type, process, f, value, time, start, end, node, version } = fields;
   if (isMissing(start)) {
-    if (!types.includes(type))
-      return `${expected('type', 'invoke, ok, fail or info', type)}${isMissing(type) ? '; a whole call has a start and an end' : ''}`;
-    if (!isMissing(time) && momentOf(time) === null) return expected('time', aTime, time);
+    if (!operationTypes.includes(type))
+      return `${formatMismatch('type', 'invoke, ok, fail or info', type)}${isMissing(type) ? '; a call record needs start and end' : ''}`;
+    if (!isMissing(time) && parseTimestamp(time) === null) return formatMismatch('time', timeDescription, time);
   } else {
-    if (!isMissing(type) && !outcomes.includes(type))
-      return expected('type', 'ok, fail or info for a whole call', type);
-    if (momentOf(start) === null) return expected('start', aTime, start);
-    if (!isMissing(end) && momentOf(end) === null) return expected('end', aTime, end);
-    if (isMissing(end) && type === 'ok') return expected('end', 'a time, as the call is ok', end);
+    if (!isMissing(type) && !completionTypes.includes(type))
+      return formatMismatch('type', 'ok, fail or info for a call record', type);
+    if (parseTimestamp(start) === null) return formatMismatch('start', timeDescription, start);
+    if (!isMissing(end) && parseTimestamp(end) === null) return formatMismatch('end', timeDescription, end);
+    if (isMissing(end) && type === 'ok') return formatMismatch('end', 'a time, because the call is ok', end);
   }
-  if (!isMissing(process) && !isName(process)) return expected('process', 'a whole number or a name', process);
+  if (!isMissing(process) && !isName(process)) return formatMismatch('process', 'an integer or a name', process);
   if (!isMissing(f) && (typeof f !== 'string' || f === ''))
-    return `${expected('f', 'a name', f)}${typeof f === 'number' ? `; --rename ${f}=get gives it one` : ''}`;
+    return `${formatMismatch('f', 'a name', f)}${typeof f === 'number' ? `; --rename ${f}=get assigns a name` : ''}`;
   // An operation without `f` is treated as a transaction, so its value must be a list.
   const isUnnamed = isMissing(f) && !Array.isArray(value);
   const isTransaction = isMissing(start) && (type !== 'invoke' || isMissing(value));
-  if (isUnnamed && !isTransaction) return noName;
-  if (!isMissing(node) && !isName(node)) return expected('node', 'a name', node);
+  if (isUnnamed && !isTransaction) return missingNameMessage;
+  if (!isMissing(node) && !isName(node)) return formatMismatch('node', 'a name', node);
   if (!isMissing(version) && !isName(version) && typeof version !== 'number') {
-    return expected('version', 'a number or a text', version);
+    return formatMismatch('version', 'a number or a string', version);
   }
   return null;
 }
 
-export const noName = 'f: expected the name of the operation, found nothing';
+export const missingNameMessage = 'f: expected the name of the operation, found nothing';
 
-const aTime = 'a number, or a text such as "2026-01-31T12:00:00.123456Z"';
+const timeDescription = 'a number, or a string such as "2026-01-31T12:00:00.123456Z"';
 
 /**
  * Builds an operation from the fields read from a file. The caller sets the time. If a completion has no `f`, the result has an empty `f`.
  *
  * If `fields` already has exactly the shape of an `Operation`, it is returned as is, because copying it would cost as much as parsing it.
  */
-export function operationOf(fields: Fields, index: number): Draft {
-  if (fields['index'] === index && isOurs(fields)) return fields as unknown as Draft;
+export function toOperation(fields: Fields, index: number): DraftOperation {
+  if (fields['index'] === index && isNativeOperation(fields)) return fields as unknown as DraftOperation;
   const { type, process, f, key, value, error, node, version } = fields;
-  const operation: Draft = {
+  const operation: DraftOperation = {
     index,
     type: type as OperationType,
     process: isMissing(process) ? 0 : typeof process === 'bigint' ? `${process}` : (process as Operation['process']),
     f: isMissing(f) ? (type === 'invoke' ? 'txn' : '') : (f as string),
   };
-  if (!isMissing(key)) operation.key = keyOf(key);
+  if (!isMissing(key)) operation.key = normalizeKey(key);
   if (value !== undefined) operation.value = value;
-  if (!isMissing(error)) operation.error = errorOf(error);
+  if (!isMissing(error)) operation.error = normalizeError(error);
   if (!isMissing(node)) operation.node = `${node}`;
   if (!isMissing(version)) operation.version = version as NonNullable<Operation['version']>;
   if (fields['final'] === true || fields['final?'] === true) operation.final = true;
   return operation;
 }
 
-const ourFields: ReadonlySet<string> = new Set([
-  ...['index', 'time', 'type', 'process', 'f', 'key', 'value', 'error', 'node', 'version', 'final'],
+const nativeFields: ReadonlySet<string> = new Set([
+  'index',
+  'time',
+  'type',
+  'process',
+  'f',
+  'key',
+  'value',
+  'error',
+  'node',
+  'version',
+  'final',
 ]);
 
 /** Whether the operation contains only native fields, each with the correct type. */
-export function isOurs(fields: Fields): boolean {
+export function isNativeOperation(fields: Fields): boolean {
   const { time, process, f, key, error, node, version, final } = fields;
   const isExact =
     typeof time === 'number' &&
@@ -80,14 +90,14 @@ export function isOurs(fields: Fields): boolean {
     version !== null &&
     (final === undefined || final === true);
   if (!isExact) return false;
-  for (const name in fields) if (!ourFields.has(name)) return false;
+  for (const name in fields) if (!nativeFields.has(name)) return false;
   return true;
 }
 
 /** Converts a key to a string or number. Other types, such as lists or integers beyond 2^53, become strings. */
-function keyOf(key: unknown): string | number {
+function normalizeKey(key: unknown): string | number {
   if (typeof key === 'string' || typeof key === 'number') return key;
-  return typeof key === 'bigint' ? `${key}` : JSON.stringify(key, withoutBigints);
+  return typeof key === 'bigint' ? `${key}` : JSON.stringify(key, bigintReplacer);
 }
 
 function isName(value: unknown): boolean {
@@ -98,6 +108,6 @@ export function isMissing(value: unknown): value is null | undefined {
   return value === undefined || value === null;
 }
 
-function expected(field: string, what: string, found: unknown): string {
-  return `${field}: expected ${what}, found ${foreignText(found)}`;
+function formatMismatch(field: string, description: string, found: unknown): string {
+  return `${field}: expected ${description}, found ${quoteValue(found)}`;
 }

@@ -2,7 +2,7 @@ import { closeSync, openSync, writeSync } from 'node:fs';
 import { type ChaosError, writeError } from '../base/errors.ts';
 import type { HistorySink } from './writer.ts';
 
-const batchLength = 1 << 16;
+const maxBatchLength = 1 << 16;
 
 /**
  * Appends text to a file. Appends are batched per event loop turn, so a crash loses at most the last turn's text. Large batches are flushed early.
@@ -10,7 +10,7 @@ const batchLength = 1 << 16;
  */
 export class FileSink implements HistorySink {
   readonly #path: string;
-  readonly #file: number;
+  readonly #fd: number;
   #batch: string[] = [];
   #batchLength = 0;
   #scheduled: NodeJS.Immediate | null = null;
@@ -20,7 +20,7 @@ export class FileSink implements HistorySink {
   constructor(path: string) {
     this.#path = path;
     try {
-      this.#file = openSync(path, 'a');
+      this.#fd = openSync(path, 'a');
     } catch (thrown) {
       throw writeError(thrown, path);
     }
@@ -30,7 +30,7 @@ export class FileSink implements HistorySink {
     if (this.#failure !== null) throw this.#failure;
     this.#batch.push(text);
     this.#batchLength += text.length;
-    if (this.#batchLength >= batchLength) {
+    if (this.#batchLength >= maxBatchLength) {
       this.#flush();
       if (this.#failure !== null) throw this.#failure;
     } else {
@@ -43,7 +43,7 @@ export class FileSink implements HistorySink {
     if (this.#closed) return;
     this.#closed = true;
     this.#flush();
-    closeSync(this.#file);
+    closeSync(this.#fd);
     if (this.#failure !== null) throw this.#failure;
   }
 
@@ -59,7 +59,7 @@ export class FileSink implements HistorySink {
     this.#batch = [];
     this.#batchLength = 0;
     try {
-      for (let written = 0; written < bytes.length; ) written += writeSync(this.#file, bytes, written);
+      for (let written = 0; written < bytes.length; ) written += writeSync(this.#fd, bytes, written);
     } catch (thrown) {
       this.#failure = writeError(thrown, this.#path);
     }

@@ -1,24 +1,24 @@
 import { UsageError } from '../base/errors.ts';
 import { type Fields, isRecord } from '../base/value-checks.ts';
-import { fieldProblem, isOurs, noName, operationOf, types } from './fields.ts';
-import { asksOnly, ForeignNames } from './formats/foreign-names.ts';
-import { foreignText } from './formats/foreign-values.ts';
-import { Lines } from './formats/lines.ts';
+import { isNativeOperation, missingNameMessage, operationTypes, toOperation, validateFields } from './fields.ts';
+import { AliasDetector, hasOnlyPendingReads } from './formats/aliases.ts';
+import { LineMap } from './formats/lines.ts';
+import { quoteValue } from './formats/values.ts';
 import { OrderCheck } from './in-order.ts';
 import { mayHaveKeys, splitIndependentKeys } from './independent.ts';
 import type { Operation } from './operation.ts';
-import { completeBy, type Draft } from './pairing.ts';
-import { type HistoryEntry, inOrderOfTime, OrderProblem } from './time-order.ts';
-import { type Moment, momentOf, Timescale } from './times.ts';
+import { type DraftOperation, matchCompletion } from './pairing.ts';
+import { type HistoryEntry, OrderError, sortByTime } from './time-order.ts';
+import { parseTimestamp, Timescale, type Timestamp } from './times.ts';
 
 /** A location in a file. Lines and columns are one-based. */
-export interface FilePlace {
+export interface FileLocation {
   readonly line: number;
   readonly column?: number;
 }
 
 /** The result of finishing a file: the operations not already returned while streaming, plus warnings about anything unusual in the file. */
-export interface ReadHistory {
+export interface ParsedHistory {
   readonly operations: readonly Operation[];
   readonly warnings: readonly string[];
 }
@@ -26,16 +26,16 @@ export interface ReadHistory {
 /**
  * Thrown when a file turns out not to be in time order after some of its operations have already been returned. The whole file must then be reread.
  */
-export class OutOfOrder extends Error {
-  override readonly name = 'OutOfOrder';
+export class OutOfOrderError extends Error {
+  override readonly name = 'OutOfOrderError';
 }
 
-interface ForeignFields {
-  readonly meant: ReadonlyMap<string, string>;
-  readonly place: FilePlace;
+interface DetectedAliases {
+  readonly aliases: ReadonlyMap<string, string>;
+  readonly location: FileLocation;
 }
 
-const enoughLines = 1000;
+const maxAliasScanLines = 1000;
 
 /**
  * Builds a history from a file's operations, regardless of the file's format. Operations are ordered by time, or by line if the file has no
@@ -46,13 +46,13 @@ const enoughLines = 1000;
  */
 export class HistoryBuilder {
   /** Maps each operation's index to its line in the file. */
-  lines = new Lines();
-  readonly names = new ForeignNames();
+  lines = new LineMap();
+  readonly aliasDetector = new AliasDetector();
   /**
    * The fields that appear to be standard fields under other names, such as `client` for `process`, and where the first was seen. If this is set, the
    * file is rejected with a suggested `--rename` option.
    */
-  #foreign: ForeignFields | null = null;
+  #detected: DetectedAliases | null = null;
   /** Whether the file may start mid-history, with completions whose invocations are missing. */
   isPartial = false;
   /** The maximum clock skew between the machines that wrote the file. */
@@ -61,27 +61,27 @@ export class HistoryBuilder {
    * The original types of completions whose invocations precede the start of the file. Such completions are changed to `info`. If the file turns out
    * to have no invocations at all, the original types are restored.
    */
-  readonly #ends = new Map<Draft, Draft['type']>();
-  readonly #begun = new Set<unknown>();
+  readonly #orphanTypes = new Map<DraftOperation, DraftOperation['type']>();
+  readonly #invokedProcesses = new Set<unknown>();
   readonly #file: string;
   readonly #remedy: string;
-  readonly #inOrder = new OrderCheck();
-  #operations: Draft[] = [];
+  readonly #orderCheck = new OrderCheck();
+  #operations: DraftOperation[] = [];
   #count = 0;
   #isInOrder = true;
   /** Whether the values might be `[key, value]` pairs. This cannot be confirmed until the end of the file. Null until the first client invocation. */
   #mayHaveKeys: boolean | null = null;
   #timescale: Timescale | null = null;
   /** Each operation's `index` field, or null if any operation lacks one. */
-  #ownIndices: Lines | null = new Lines();
+  #fileIndices: LineMap | null = new LineMap();
   /** The first operation whose `index` field differs from its position. */
-  #renumbered: { readonly own: unknown; readonly index: number } | null = null;
+  #renumbered: { readonly fileIndex: unknown; readonly index: number } | null = null;
   /**
    * The indices of completions that were split from a record describing a whole call, with `start` and `end`. Each one's invocation is at the
    * preceding index.
    */
-  readonly #joined = new Set<number>();
-  #namesProcesses = false;
+  readonly #splitCompletions = new Set<number>();
+  #hasProcessField = false;
   #hasInvocations = false;
 
   /** `remedy` is included in error messages. It explains how to write an operation in the file's format. */
@@ -91,17 +91,18 @@ export class HistoryBuilder {
   }
 
   /** Adds the next operation from the file. */
-  take(fields: unknown, place: FilePlace): void {
+  add(fields: unknown, location: FileLocation): void {
     if (typeof fields !== 'object' || fields === null || Array.isArray(fields)) {
-      throw this.bad(`expected an operation, found ${foreignText(fields)}`, place);
+      throw this.parseError(`expected an operation, found ${quoteValue(fields)}`, location);
     }
-    const isOwn = this.#isOwn(fields as Fields);
-    const said = isOwn ? (fields as Fields) : this.#inOurNames(fields as Fields, place);
-    if (said === null) return;
-    const problem = fieldProblem(said);
-    if (problem !== null) throw this.bad(problem, place);
-    if (said['start'] === undefined || said['start'] === null) this.#takeEvent(said, isOwn, place);
-    else this.#takeCall(said, place);
+    const isNative = this.#isNative(fields as Fields);
+    const normalized = isNative ? (fields as Fields) : this.#resolveAliases(fields as Fields, location);
+    if (normalized === null) return;
+    const problem = validateFields(normalized);
+    if (problem !== null) throw this.parseError(problem, location);
+    if (normalized['start'] === undefined || normalized['start'] === null)
+      this.#addEvent(normalized, isNative, location);
+    else this.#addCall(normalized, location);
   }
 
   /**
@@ -116,216 +117,227 @@ export class HistoryBuilder {
   }
 
   /**
-   * Finishes the history and returns the operations that `drain` has not returned. Call this after adding the last operation. `torn` is the location
+   * Finishes the history and returns the operations that `drain` has not returned. Call this after adding the last operation. `truncatedAt` is the location
    * of an incomplete operation at the end of the file, or null if there is none.
    */
-  end(torn: FilePlace | null): ReadHistory {
-    const meant = this.names.meantByAll();
-    const foreign = meant.size > 0 ? { place: { line: this.lines.of(0) }, ...this.#foreign } : this.#foreign;
-    if (foreign !== null) throw this.#otherNames({ ...foreign, meant: new Map([...(foreign.meant ?? []), ...meant]) });
+  end(truncatedAt: FileLocation | null): ParsedHistory {
+    const aliases = this.aliasDetector.guessResultAlias();
+    const detected = aliases.size > 0 ? { location: { line: this.lines.get(0) }, ...this.#detected } : this.#detected;
+    if (detected !== null)
+      throw this.#aliasError({ ...detected, aliases: new Map([...(detected.aliases ?? []), ...aliases]) });
     const warnings: string[] = [];
-    if (torn !== null) {
-      const where = `the file ends within what begins at line ${torn.line}, column ${torn.column}`;
-      if (this.#count === 0) throw this.bad(where, torn);
-      warnings.push(`${this.#file}: ${where}, which is left out`);
+    if (truncatedAt !== null) {
+      const where = `the file ends inside the value that starts at line ${truncatedAt.line}, column ${truncatedAt.column}`;
+      if (this.#count === 0) throw this.parseError(where, truncatedAt);
+      warnings.push(`${this.#file}: ${where}, which is ignored`);
     }
-    if (!this.#hasInvocations && this.#ends.size > 0) {
-      for (const [operation, type] of this.#ends) operation.type = type;
+    if (!this.#hasInvocations && this.#orphanTypes.size > 0) {
+      for (const [operation, type] of this.#orphanTypes) operation.type = type;
       this.#isInOrder = false;
     }
-    warnings.push(...this.names.notes().map((note) => `${this.#file}: ${note}`));
-    warnings.push(...(this.#isInOrder ? this.#oddities() : this.#putInOrder()));
+    warnings.push(...this.aliasDetector.notes().map((note) => `${this.#file}: ${note}`));
+    warnings.push(...(this.#isInOrder ? this.#collectWarnings() : this.#sortOperations()));
     return {
-      operations: this.#mayHaveKeys ? splitIndependentKeys(this.#operations, this.#joined.size > 0) : this.#operations,
+      operations: this.#mayHaveKeys
+        ? splitIndependentKeys(this.#operations, this.#splitCompletions.size > 0)
+        : this.#operations,
       warnings,
     };
   }
 
   /** Creates an error that includes the file location. */
-  bad(found: string, { line, column }: FilePlace, remedy = this.#remedy): UsageError {
+  parseError(found: string, { line, column }: FileLocation, remedy = this.#remedy): UsageError {
     const where = column === undefined ? `line ${line}` : `line ${line}, column ${column}`;
     return new UsageError('bad-history', `${this.#file}, ${where}: ${found}`, { remedy });
   }
 
   /** Whether the operation is already in the native format, in which case its field names need no analysis. */
-  #isOwn(fields: Fields): boolean {
+  #isNative(fields: Fields): boolean {
     const { index, type, value } = fields;
-    if (index !== this.#count || this.#foreign !== null || this.names.renaming.size > 0) return false;
-    return types.includes(type) && !isRecord(value) && isOurs(fields);
+    if (index !== this.#count || this.#detected !== null || this.aliasDetector.renaming.size > 0) return false;
+    return operationTypes.includes(type) && !isRecord(value) && isNativeOperation(fields);
   }
 
   /**
    * Applies the user's `--rename` option to an operation's fields. Returns null once any operation appears to use an unknown name for a field that it
    * lacks. The file is then rejected, but only after up to 1,000 more lines, so that one error can list all such names.
    */
-  #inOurNames(fields: Fields, place: FilePlace): Fields | null {
-    let said = this.names.renamed(fields);
+  #resolveAliases(fields: Fields, location: FileLocation): Fields | null {
+    let normalized = this.aliasDetector.applyRenaming(fields);
     // Repeat until no new alias is found, because one alias can reveal another. For example, once `op` is recognized as `f`, its value shows which
     // other fields the operation needs.
-    for (let meant = this.names.meantBy(said); meant.size > 0; meant = this.names.meantBy(said)) {
-      this.#foreign = { place, ...this.#foreign, meant: new Map([...(this.#foreign?.meant ?? []), ...meant]) };
-      const known = this.names.renaming.size;
-      this.names.renaming = new Map([...this.names.renaming, ...meant]);
-      if (this.names.renaming.size === known) break;
-      said = this.names.renamed(fields);
+    for (
+      let aliases = this.aliasDetector.detectAliases(normalized);
+      aliases.size > 0;
+      aliases = this.aliasDetector.detectAliases(normalized)
+    ) {
+      this.#detected = {
+        location,
+        ...this.#detected,
+        aliases: new Map([...(this.#detected?.aliases ?? []), ...aliases]),
+      };
+      const previousSize = this.aliasDetector.renaming.size;
+      this.aliasDetector.renaming = new Map([...this.aliasDetector.renaming, ...aliases]);
+      if (this.aliasDetector.renaming.size === previousSize) break;
+      normalized = this.aliasDetector.applyRenaming(fields);
     }
-    if (this.#foreign === null) return said;
-    if (place.line > this.#foreign.place.line + enoughLines) throw this.#otherNames(this.#foreign);
+    if (this.#detected === null) return normalized;
+    if (location.line > this.#detected.location.line + maxAliasScanLines) throw this.#aliasError(this.#detected);
     return null;
   }
 
-  #otherNames({ meant, place }: ForeignFields): UsageError {
-    const found = [...meant].map(([theirs, ours]) => `"${theirs}" for "${ours}"`).join(', ');
-    const renaming = [...meant].map(([theirs, ours]) => `${theirs}=${ours}`).join(',');
-    const [first] = meant.keys();
-    const remedy = `Read it with --rename ${renaming} or write our names. If ${first} is something else, leave it out with --rename ${first}=`;
-    return this.bad(`names that we do not know seem to stand for what is missing: ${found}`, place, remedy);
+  #aliasError({ aliases, location }: DetectedAliases): UsageError {
+    const found = [...aliases].map(([alias, native]) => `"${alias}" for "${native}"`).join(', ');
+    const renaming = [...aliases].map(([alias, native]) => `${alias}=${native}`).join(',');
+    const [first] = aliases.keys();
+    const remedy = `Read it with --rename ${renaming} or use the standard names. If ${first} means something else, ignore it with --rename ${first}=`;
+    return this.parseError(`unknown names look like aliases for missing fields: ${found}`, location, remedy);
   }
 
   /** Warnings about irregularities that did not prevent the file from being read. */
-  #oddities(): string[] {
-    if (this.#timescale === null && this.#inOrder.isSuspiciouslySequential) {
+  #collectWarnings(): string[] {
+    if (this.#timescale === null && this.#orderCheck.isSuspiciouslySequential) {
       return [
         `${this.#file}: no two calls overlap. If your program writes both lines of a call when it returns, add times, or the verdict may be wrong`,
       ];
     }
-    if (this.#inOrder.isSequentialByLinesOnly) {
+    if (this.#orderCheck.isSequentialByLinesOnly) {
       return [
-        `${this.#file}: no two calls overlap, but some meet in one moment. If your program writes both lines of a call when it returns, a correct system may look invalid: use a finer clock, or write one object with start and end for each call`,
+        `${this.#file}: no two calls overlap, but some share a timestamp. If your program writes both lines of a call when it returns, a correct system may look invalid: use a finer clock, or write one object with start and end for each call`,
       ];
     }
     if (this.#renumbered === null) return [];
-    const { own, index } = this.#renumbered;
+    const { fileIndex, index } = this.#renumbered;
     return [
-      `${this.#file}: operations are counted from 0, not by their own index (the first that differs: ${foreignText(own)} is operation ${index})`,
+      `${this.#file}: operations were renumbered from 0, ignoring their index field (first difference: ${quoteValue(fileIndex)} is operation ${index})`,
     ];
   }
 
-  #takeEvent(fields: Fields, isOwn: boolean, place: FilePlace): void {
+  #addEvent(fields: Fields, isNative: boolean, location: FileLocation): void {
     const { process, index } = fields;
-    if (process !== undefined && process !== null && process !== 'nemesis') this.#namesProcesses = true;
-    const operation = isOwn ? (fields as unknown as Draft) : operationOf(fields, this.#count);
-    if (this.isPartial && operation.type === 'invoke') this.#begun.add(operation.process);
-    else if (this.isPartial && !this.#begun.has(operation.process)) {
-      this.#ends.set(operation, operation.type);
+    if (process !== undefined && process !== null && process !== 'nemesis') this.#hasProcessField = true;
+    const operation = isNative ? (fields as unknown as DraftOperation) : toOperation(fields, this.#count);
+    if (this.isPartial && operation.type === 'invoke') this.#invokedProcesses.add(operation.process);
+    else if (this.isPartial && !this.#invokedProcesses.has(operation.process)) {
+      this.#orphanTypes.set(operation, operation.type);
       operation.type = 'info';
     }
     // Some programs put a completion's result in `result` instead of `value`.
     if (fields['result'] !== undefined && operation.type !== 'invoke') operation.value = fields['result'];
     this.#setTime(operation, fields['time']);
-    this.#add(operation, place, index);
+    this.#add(operation, location, index);
   }
 
   /** Splits a call that the file records as a single object into an invocation and a completion, and adds both. */
-  #takeCall(fields: Fields, place: FilePlace): void {
+  #addCall(fields: Fields, location: FileLocation): void {
     const { start, end, type, value, result, error, version, process, index } = fields;
     const hasReturned = end !== undefined && end !== null;
-    const said = { ...fields, process: process ?? `line ${place.line}`, f: fields['f'] ?? 'txn' };
-    const invocation = operationOf({ ...said, type: 'invoke', error: null, version: null }, this.#count);
+    const normalized = { ...fields, process: process ?? `line ${location.line}`, f: fields['f'] ?? 'txn' };
+    const invocation = toOperation({ ...normalized, type: 'invoke', error: null, version: null }, this.#count);
     this.#setTime(invocation, start);
-    this.#add(invocation, place, index);
+    this.#add(invocation, location, index);
     // If a transaction's `result` is null, use its `value` as the result, unless the value has reads that are all still unanswered. A write-only
     // transaction, for example, has nothing to return.
-    const isSaid = result !== undefined && (result !== null || said.f !== 'txn' || asksOnly(value));
-    const answer = isSaid ? result : value;
+    const hasResult = result !== undefined && (result !== null || normalized.f !== 'txn' || hasOnlyPendingReads(value));
+    const output = hasResult ? result : value;
     // Some programs set `error` to an empty string on success.
     const hasFailed = error !== undefined && error !== null && error !== '';
     const outcome = type ?? (hasReturned && !hasFailed ? 'ok' : 'info');
-    const completion = operationOf({ ...said, type: outcome, value: answer, error, version }, this.#count);
+    const completion = toOperation({ ...normalized, type: outcome, value: output, error, version }, this.#count);
     // A call that never returned has no end time, so use its start time. This does not limit when the call may take effect, because an `info` call
     // may do so at any later time.
     this.#setTime(completion, hasReturned ? end : start);
     if ((completion.time as number) < (invocation.time as number)) {
-      throw this.bad(
-        `the call ends (${foreignText(end)}) before it starts (${foreignText(start)})`,
-        place,
-        'Correct the times.',
+      throw this.parseError(
+        `the call ends (${quoteValue(end)}) before it starts (${quoteValue(start)})`,
+        location,
+        'Fix the timestamps.',
       );
     }
-    const mismatch = completeBy(invocation, completion);
+    const mismatch = matchCompletion(invocation, completion);
     if (mismatch !== null) {
-      throw this.bad(
-        `the result does not fit the value: ${mismatch}`,
-        place,
-        'The result of a transaction has all its operations, in the same order.',
+      throw this.parseError(
+        `the result does not match the value: ${mismatch}`,
+        location,
+        'The result of a transaction must list all its operations, in the same order.',
       );
     }
-    this.#joined.add(this.#count);
-    this.#add(completion, place, index);
+    this.#splitCompletions.add(this.#count);
+    this.#add(completion, location, index);
     // Records of whole calls always need sorting at the end, even if their times are in order. A call that starts exactly when another ends counts as
     // overlapping it, so its invocation must move before the other's completion.
-    if (this.#isInOrder) this.#leaveOrder();
+    if (this.#isInOrder) this.#markUnordered();
   }
 
-  #add(operation: Draft, { line }: FilePlace, own: unknown): void {
+  #add(operation: DraftOperation, { line }: FileLocation, fileIndex: unknown): void {
     const index = this.#count++;
     if (operation.type !== 'info' && operation.process !== 'nemesis') {
       if (operation.type === 'invoke') this.#hasInvocations = true;
       this.#mayHaveKeys ??= mayHaveKeys(operation);
     }
-    if (own !== undefined && own !== null && own !== index) this.#renumbered ??= { own, index };
-    if (typeof own === 'number') this.#ownIndices?.add(index, own);
-    else this.#ownIndices = null;
+    if (fileIndex !== undefined && fileIndex !== null && fileIndex !== index) this.#renumbered ??= { fileIndex, index };
+    if (typeof fileIndex === 'number') this.#fileIndices?.add(index, fileIndex);
+    else this.#fileIndices = null;
     this.lines.add(index, line);
     this.#operations.push(operation);
-    if (this.#isInOrder && (this.clockErrorNs > 0 || !this.#inOrder.take(operation))) this.#leaveOrder();
+    if (this.#isInOrder && (this.clockErrorNs > 0 || !this.#orderCheck.accept(operation))) this.#markUnordered();
   }
 
-  #setTime(operation: Draft, time: unknown): void {
+  #setTime(operation: DraftOperation, time: unknown): void {
     if (time === undefined || time === null) return;
-    const moment = momentOf(time) as Moment;
-    this.#timescale ??= new Timescale(moment);
-    if (!this.#timescale.fits(moment)) this.#changeTimescale(moment);
-    operation.time = this.#timescale.nsOf(moment);
+    const timestamp = parseTimestamp(time) as Timestamp;
+    this.#timescale ??= new Timescale(timestamp);
+    if (!this.#timescale.fits(timestamp)) this.#changeTimescale(timestamp);
+    operation.time = this.#timescale.toNs(timestamp);
   }
 
   /** Reinterprets all timestamps as seconds. This happens at the first fractional timestamp, which shows that the unit is not nanoseconds. */
-  #changeTimescale(moment: Moment): void {
+  #changeTimescale(timestamp: Timestamp): void {
     const before = this.#timescale as Timescale;
-    if (this.#operations.length < this.#count) throw new OutOfOrder();
+    if (this.#operations.length < this.#count) throw new OutOfOrderError();
     const earliest = this.#operations.find(({ time }) => time !== undefined)?.time;
-    this.#timescale = new Timescale(earliest === undefined ? moment : before.momentAt(earliest), true);
+    this.#timescale = new Timescale(earliest === undefined ? timestamp : before.fromNs(earliest), true);
     for (const operation of this.#operations) {
       if (operation.time === undefined) continue;
-      operation.time = this.#timescale.nsOf(before.momentAt(operation.time));
-      this.#inOrder.changeTime(operation.time);
+      operation.time = this.#timescale.toNs(before.fromNs(operation.time));
+      this.#orderCheck.changeTime(operation.time);
     }
   }
 
   /** Marks the file as not being in time order. From now on, operations are buffered and then sorted at the end. */
-  #leaveOrder(): void {
+  #markUnordered(): void {
     this.#isInOrder = false;
-    if (this.#operations.length < this.#count) throw new OutOfOrder();
+    if (this.#operations.length < this.#count) throw new OutOfOrderError();
   }
 
   /** Sorts the buffered operations and returns any warnings. */
-  #putInOrder(): string[] {
+  #sortOperations(): string[] {
     const entries: HistoryEntry[] = [];
     for (const operation of this.#operations) {
       const { index } = operation;
-      const invocation = this.#joined.has(index) ? entries[index - 1] : undefined;
+      const invocation = this.#splitCompletions.has(index) ? entries[index - 1] : undefined;
       entries.push({
         operation,
-        line: this.lines.of(index),
-        index: this.#ownIndices?.of(index),
+        line: this.lines.get(index),
+        index: this.#fileIndices?.get(index),
         ...(invocation === undefined ? {} : { invocation }),
       });
     }
-    const isAnswered = entries.some(({ operation: { process, type } }) => process !== 'nemesis' && type !== 'info');
-    const hasAnswersOnly = isAnswered && !this.#hasInvocations;
-    this.#renumber(hasAnswersOnly ? this.#answers(entries) : this.#inOrderOfTime(entries));
-    return hasAnswersOnly
+    const hasCompletions = entries.some(({ operation: { process, type } }) => process !== 'nemesis' && type !== 'info');
+    const hasOnlyCompletions = hasCompletions && !this.#hasInvocations;
+    this.#renumber(hasOnlyCompletions ? this.#orderCompletions(entries) : this.#sortByTime(entries));
+    return hasOnlyCompletions
       ? [
-          `${this.#file}: there are no invocations, so nothing is known of the order in which calls began and ended. Judge transactions by a model without it, such as --consistency-models serializable`,
+          `${this.#file}: there are no invocations, so the real-time order of calls is unknown. Check transactions with a model that does not need it, such as --consistency-models serializable`,
         ]
       : [];
   }
 
-  #inOrderOfTime(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
+  #sortByTime(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
     try {
-      return inOrderOfTime(entries, this.clockErrorNs);
+      return sortByTime(entries, this.clockErrorNs);
     } catch (thrown) {
-      if (thrown instanceof OrderProblem) throw this.bad(thrown.message, thrown, thrown.remedy);
+      if (thrown instanceof OrderError) throw this.parseError(thrown.message, thrown, thrown.remedy);
       throw thrown;
     }
   }
@@ -334,22 +346,23 @@ export class HistoryBuilder {
    * Prepares the operations from a file that contains only completions. If the file does not specify processes, each completion gets its own process,
    * because any two could come from different clients.
    */
-  #answers(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
+  #orderCompletions(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
     for (const { operation, line } of entries) {
-      if (operation.process !== 'nemesis' && !this.#namesProcesses) operation.process = `line ${line}`;
+      if (operation.process !== 'nemesis' && !this.#hasProcessField) operation.process = `line ${line}`;
     }
     const isTimed = entries.every(({ operation }) => operation.time !== undefined);
     return isTimed ? entries.toSorted((a, b) => (a.operation.time ?? 0) - (b.operation.time ?? 0)) : entries;
   }
 
   #renumber(entries: readonly HistoryEntry[]): void {
-    const origin = entries.reduce((least, { operation }) => Math.min(least, operation.time ?? 0), 0);
-    this.lines = new Lines();
+    const origin = entries.reduce((min, { operation }) => Math.min(min, operation.time ?? 0), 0);
+    this.lines = new LineMap();
     this.#operations = entries.map(({ operation, line }, index) => {
       this.lines.add(index, line);
       operation.index = index;
       if (operation.f === '') {
-        if (operation.type === 'ok' && !Array.isArray(operation.value)) throw this.bad(noName, { line });
+        if (operation.type === 'ok' && !Array.isArray(operation.value))
+          throw this.parseError(missingNameMessage, { line });
         operation.f = 'txn';
       }
       if (operation.time !== undefined) operation.time -= origin;

@@ -1,5 +1,5 @@
 import type { Operation } from './operation.ts';
-import { completeBy, type Draft } from './pairing.ts';
+import { type DraftOperation, matchCompletion } from './pairing.ts';
 
 /**
  * Checks whether a file can be processed in line order: time never goes backwards, each process has at most one pending call, and completions match
@@ -7,20 +7,20 @@ import { completeBy, type Draft } from './pairing.ts';
  * exempt.
  */
 export class OrderCheck {
-  readonly #underWay = new Map<Operation['process'], Draft | null>();
+  readonly #pending = new Map<Operation['process'], DraftOperation | null>();
   #time = 0;
   #calls = 0;
-  #open = 0;
+  #pendingCount = 0;
   #overlaps = false;
-  #lastCompletion: Draft | null = null;
-  #meets = false;
+  #lastCompletion: DraftOperation | null = null;
+  #hasTiedCalls = false;
 
   /**
    * Whether the file has several processes but no overlapping calls. This suggests that the program logs each invocation only when the call returns,
    * which hides the real concurrency.
    */
   get isSuspiciouslySequential(): boolean {
-    return !this.#overlaps && this.#calls >= enoughCalls && this.#underWay.size > 1;
+    return !this.#overlaps && this.#calls >= minSuspiciousCalls && this.#pending.size > 1;
   }
 
   /**
@@ -28,7 +28,7 @@ export class OrderCheck {
    * have overlapped, if the program logs each invocation only when the call returns.
    */
   get isSequentialByLinesOnly(): boolean {
-    return !this.#overlaps && this.#meets;
+    return !this.#overlaps && this.#hasTiedCalls;
   }
 
   /** Updates the last operation's timestamp after the time unit has changed. */
@@ -37,20 +37,21 @@ export class OrderCheck {
   }
 
   /** Checks the next operation. If it is a completion, also fills in its missing fields from the invocation. */
-  take(operation: Draft): boolean {
+  accept(operation: DraftOperation): boolean {
     const { time, process, type } = operation;
     if (time !== undefined) {
       if (time < this.#time) return false;
       this.#time = time;
     }
     if (process === 'nemesis') return true;
-    const invocation = this.#underWay.get(process);
+    const invocation = this.#pending.get(process);
     if (type === 'invoke') {
-      this.#underWay.set(process, operation);
+      this.#pending.set(process, operation);
       this.#calls++;
-      if (++this.#open > 1) this.#overlaps = true;
+      if (++this.#pendingCount > 1) this.#overlaps = true;
       const last = this.#lastCompletion;
-      if (last !== null && time !== undefined && last.time === time && last.process !== process) this.#meets = true;
+      if (last !== null && time !== undefined && last.time === time && last.process !== process)
+        this.#hasTiedCalls = true;
       return invocation === undefined || invocation === null;
     }
     if (invocation === undefined || invocation === null) {
@@ -58,13 +59,13 @@ export class OrderCheck {
       if (operation.f === '') operation.f = 'txn';
       return true;
     }
-    this.#open--;
+    this.#pendingCount--;
     this.#lastCompletion = operation;
     // A process usually makes no further calls after `info`, so stop tracking it.
-    if (type === 'info') this.#underWay.delete(process);
-    else this.#underWay.set(process, null);
-    return completeBy(invocation, operation) === null;
+    if (type === 'info') this.#pending.delete(process);
+    else this.#pending.set(process, null);
+    return matchCompletion(invocation, operation) === null;
   }
 }
 
-const enoughCalls = 20;
+const minSuspiciousCalls = 20;

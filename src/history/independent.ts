@@ -7,19 +7,19 @@ import { type Operation, type Pair, pairOperations } from './operation.ts';
  * history without keys is not mistaken for one with keys: its reads are invoked with `nil` rather than `[k nil]`, and its cas operations with
  * `[old new]` rather than `[k [old new]]`.
  *
- * `isWhole` means that the file has one record per call. If such a file invokes a read with `[k nil]`, its results need not repeat the key.
+ * `hasCallRecords` means that the file has one record per call. If such a file invokes a read with `[k nil]`, its results need not repeat the key.
  */
-export function splitIndependentKeys(operations: readonly Operation[], isWhole: boolean): readonly Operation[] {
+export function splitIndependentKeys(operations: readonly Operation[], hasCallRecords: boolean): readonly Operation[] {
   const pairs = pairOperations(operations).filter(({ invocation }) => invocation.process !== 'nemesis');
   const isRead = ({ invocation: { f, value } }: Pair): boolean =>
     /^(read|get)$/.test(f) && isTuple(value) && value[1] === null;
-  const saysKeys = isWhole && pairs.some(isRead);
-  if (!pairs.every((pair) => isPairIndependent(pair, saysKeys))) return operations;
+  const hasKeyedReads = hasCallRecords && pairs.some(isRead);
+  if (!pairs.every((pair) => isPairIndependent(pair, hasKeyedReads))) return operations;
   const split = [...operations];
   for (const { invocation, completion } of pairs) {
     const [key, value] = invocation.value as Tuple;
     split[invocation.index] = { ...invocation, key, value };
-    if (completion !== null) split[completion.index] = completed(completion, key);
+    if (completion !== null) split[completion.index] = withKey(completion, key);
   }
   return split;
 }
@@ -35,17 +35,17 @@ export function mayHaveKeys({ f, key, value }: Operation): boolean {
   return f !== 'cas' || (Array.isArray(value[1]) && value[1].length === 2);
 }
 
-function isPairIndependent({ invocation, completion }: Pair, saysKeys: boolean): boolean {
+function isPairIndependent({ invocation, completion }: Pair, hasKeyedReads: boolean): boolean {
   if (!mayHaveKeys(invocation)) return false;
   if (completion?.type !== 'ok' || completion.value === undefined || completion.value === null) return true;
-  return saysKeys || (isTuple(completion.value) && completion.value[0] === (invocation.value as Tuple)[0]);
+  return hasKeyedReads || (isTuple(completion.value) && completion.value[0] === (invocation.value as Tuple)[0]);
 }
 
 function isTuple(value: unknown): value is Tuple {
   return Array.isArray(value) && value.length === 2 && (typeof value[0] === 'string' || typeof value[0] === 'number');
 }
 
-function completed(completion: Operation, key: string | number): Operation {
+function withKey(completion: Operation, key: string | number): Operation {
   const { value } = completion;
   return { ...completion, key, ...(isTuple(value) && value[0] === key ? { value: value[1] } : {}) };
 }

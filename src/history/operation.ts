@@ -29,7 +29,7 @@ export interface Operation {
   readonly node?: string;
   /** The version that the database assigned to a transaction's writes. Higher versions are newer. */
   readonly version?: number | bigint | string;
-  readonly recorded?: RecordedPlace;
+  readonly recorded?: RecordedPosition;
   /** Marks a final read, made after the system has had time to converge, so no replica may still be behind. This field comes from Maelstrom. */
   readonly final?: true;
 }
@@ -38,15 +38,15 @@ export interface Operation {
  * An event's original position in the file, kept when events are reordered to allow for clock skew (`--clock-error`). Skew does not affect two events
  * from the same process or the same node, so their original order can still be trusted.
  */
-export interface RecordedPlace {
-  readonly place: number;
+export interface RecordedPosition {
+  readonly position: number;
   readonly process: Operation['process'];
   readonly node?: string;
 }
 
 /** An operation's original position in the file. This equals its index unless operations were reordered to allow for clock skew. */
-export function recordedPlaceOf({ index, recorded }: Operation): number {
-  return recorded?.place ?? index;
+export function recordedPosition({ index, recorded }: Operation): number {
+  return recorded?.position ?? index;
 }
 
 /**
@@ -60,13 +60,13 @@ export function sessionOf({ process, recorded }: Operation): Operation['process'
 /** An operation that has not yet been assigned an index and a time. */
 export type NewOperation = Omit<Operation, 'index' | 'time'>;
 
-/** Thrown for an operation that a checker cannot judge. `takeHistory` adds the line number to the message. */
-export class RefusedOperation extends UsageError {
+/** Thrown for an operation that a checker cannot handle. `streamHistory` adds the line number to the message. */
+export class RejectedOperationError extends UsageError {
   /** The index of the operation. */
   readonly index: number;
 
-  constructor({ index, f }: Operation, found: string, remedy: string) {
-    super('bad-history', `operation ${index} (${f}): ${found}`, { remedy });
+  constructor({ index, f }: Operation, problem: string, remedy: string) {
+    super('bad-history', `operation ${index} (${f}): ${problem}`, { remedy });
     this.index = index;
   }
 }
@@ -108,14 +108,14 @@ export function pairOperations(history: readonly Operation[]): Pair[] {
   const last = new Map<number | string, (typeof pairs)[number]>();
   for (const operation of history) {
     const { process } = operation;
-    const who = process === 'nemesis' ? faultOf(operation) : process;
+    const caller = process === 'nemesis' ? faultKey(operation) : process;
     if (operation.type === 'invoke') {
       const pair = { invocation: operation, completion: null };
       pairs.push(pair);
-      last.set(who, pair);
+      last.set(caller, pair);
       continue;
     }
-    const pair = last.get(who);
+    const pair = last.get(caller);
     if (pair !== undefined && pair.completion === null) pair.completion = operation;
     else if (operation.type !== 'info') pairs.push({ invocation: operation, completion: operation });
   }
@@ -127,7 +127,7 @@ export function clientPairs(history: readonly Operation[]): Pair[] {
   return pairOperations(history).filter(({ invocation }) => invocation.process !== 'nemesis');
 }
 
-function faultOf({ f, value }: Operation): string {
+function faultKey({ f, value }: Operation): string {
   const fault = (value as { fault?: unknown } | null | undefined)?.fault;
   return `${f} ${typeof fault === 'string' ? fault : ''}`;
 }

@@ -1,14 +1,14 @@
 import { UsageError } from '../base/errors.ts';
+import type { Renaming } from './formats/aliases.ts';
 import { CsvParser } from './formats/csv.ts';
-import { decodedLines, textsOf } from './formats/decoding.ts';
+import { decodeChunks, decodeLines } from './formats/decoding.ts';
 import { EdnHistoryParser, JsonHistoryParser } from './formats/edn-history.ts';
-import type { Renaming } from './formats/foreign-names.ts';
-import { formatOf, type HistoryFormat, isEdn } from './formats/format.ts';
+import { detectFormat, type HistoryFormat, isEdn } from './formats/format.ts';
 import { JepsenLinesParser } from './formats/jepsen-lines.ts';
 import { JsonlParser } from './formats/jsonl.ts';
-import { type HistoryBuilder, OutOfOrder, type ReadHistory } from './history-builder.ts';
-import { type Operation, RefusedOperation } from './operation.ts';
-import { Source } from './source.ts';
+import { type HistoryBuilder, OutOfOrderError, type ParsedHistory } from './history-builder.ts';
+import { type Operation, RejectedOperationError } from './operation.ts';
+import { FileSource } from './source.ts';
 
 /** A history that is read lazily from its file. The operations can be iterated only once. */
 export interface HistoryStream {
@@ -19,7 +19,7 @@ export interface HistoryStream {
 }
 
 /** Options that tell the reader how to interpret a history file, covering what the file itself does not say. */
-export interface FileMeaning {
+export interface ReadOptions {
   readonly renaming?: Renaming;
   /** Whether the beginning of the history may be missing. */
   readonly isPartial?: boolean;
@@ -28,54 +28,54 @@ export interface FileMeaning {
 }
 
 /** A complete history and its file format. */
-export interface ReadFile extends ReadHistory {
+export interface HistoryFile extends ParsedHistory {
   readonly format: HistoryFormat;
 }
 
-/** Reads a complete history, following the same rules as `takeHistory`. */
-export function readHistory(path: string, format: HistoryFormat | 'auto' = 'auto', meaning?: FileMeaning): ReadFile {
-  const source = new Source(path);
+/** Reads a complete history, following the same rules as `streamHistory`. */
+export function readHistory(path: string, format: HistoryFormat | 'auto' = 'auto', options?: ReadOptions): HistoryFile {
+  const source = new FileSource(path);
   try {
-    const reading = new Reading(source, format, meaning);
-    return { format: reading.format, ...reading.whole() };
+    const pass = new FilePass(source, format, options);
+    return { format: pass.format, ...pass.readAll() };
   } finally {
     source.close();
   }
 }
 
 /**
- * Opens a history and streams it to `take`, keeping only part of the file in memory at a time.
+ * Opens a history and streams it to `consume`, keeping only part of the file in memory at a time.
  *
- * `take` may be called twice. If the file turns out not to be in time order, the first call's result is discarded. The whole file is then reread and
+ * `consume` may be called twice. If the file turns out not to be in time order, the first call's result is discarded. The whole file is then reread and
  * sorted for the second call.
  *
- * Once the file has been read, `warn` is called with each warning about its contents. Throws a UsageError, possibly while `take` is iterating:
- * `no-history` if the file cannot be read, or `bad-history` if it is not a valid history. If `take` throws a RefusedOperation, the line number is
+ * Once the file has been read, `warn` is called with each warning about its contents. Throws a UsageError, possibly while `consume` is iterating:
+ * `no-history` if the file cannot be read, or `bad-history` if it is not a valid history. If `consume` throws a RejectedOperationError, the line number is
  * added to the error.
  */
-export function takeHistory<T>(
+export function streamHistory<T>(
   path: string,
   format: HistoryFormat | 'auto',
   warn: (warning: string) => void,
-  take: (history: HistoryStream) => T,
-  meaning?: FileMeaning,
+  consume: (history: HistoryStream) => T,
+  options?: ReadOptions,
 ): T {
-  const source = new Source(path);
+  const source = new FileSource(path);
   try {
-    const first = new Reading(source, format, meaning);
+    const first = new FilePass(source, format, options);
     try {
-      const result = take(first.stream(warn));
+      const result = consume(first.stream(warn));
       if (!first.isOutOfOrder) return result;
     } catch (thrown) {
-      if (!first.isOutOfOrder) throw first.located(thrown);
+      if (!first.isOutOfOrder) throw first.withLocation(thrown);
     }
-    const second = new Reading(source, first.format, meaning);
-    const { operations, warnings } = second.whole();
+    const second = new FilePass(source, first.format, options);
+    const { operations, warnings } = second.readAll();
     for (const warning of warnings) warn(warning);
     try {
-      return take({ format: second.format, operations, lineOf: second.lineOf });
+      return consume({ format: second.format, operations, lineOf: second.lineOf });
     } catch (thrown) {
-      throw second.located(thrown);
+      throw second.withLocation(thrown);
     }
   } finally {
     source.close();
@@ -84,68 +84,68 @@ export function takeHistory<T>(
 
 interface Parser {
   readonly history: HistoryBuilder;
-  end(): ReadHistory;
+  end(): ParsedHistory;
 }
 
-const enoughToSniffBytes = 1 << 16;
+const sniffBytes = 1 << 16;
 
 /** One pass through a file. */
-class Reading {
+class FilePass {
   readonly format: HistoryFormat;
   /** Whether the file turned out not to be in time order after some operations had already been returned. */
   isOutOfOrder = false;
   readonly #path: string;
   readonly #parser: Parser;
   /** Each iteration reads one chunk of the file and passes it to the parser. */
-  readonly #pieces: Iterable<void>;
+  readonly #parseSteps: Iterable<void>;
 
-  constructor(source: Source, format: HistoryFormat | 'auto', meaning: FileMeaning = {}) {
-    const { renaming, isPartial = false, clockErrorNs = 0 } = meaning;
+  constructor(source: FileSource, format: HistoryFormat | 'auto', options: ReadOptions = {}) {
+    const { renaming, isPartial = false, clockErrorNs = 0 } = options;
     const { path } = source;
     const chunks = source.chunks();
     const first = chunks.next().value ?? new Uint8Array();
-    const beginning = new TextDecoder().decode(first.subarray(0, enoughToSniffBytes));
+    const head = new TextDecoder().decode(first.subarray(0, sniffBytes));
     this.#path = path;
-    this.format = format === 'auto' ? formatOf(beginning, path) : format;
-    const bytes = joined(first, chunks);
+    this.format = format === 'auto' ? detectFormat(head, path) : format;
+    const bytes = prepend(first, chunks);
     switch (this.format) {
       case 'jsonl':
-        [this.#parser, this.#pieces] = byLines(path, bytes, new JsonlParser(path));
+        [this.#parser, this.#parseSteps] = feedLines(path, bytes, new JsonlParser(path));
         break;
       case 'json':
-        [this.#parser, this.#pieces] = byText(path, bytes, new JsonHistoryParser(path));
+        [this.#parser, this.#parseSteps] = feedChunks(path, bytes, new JsonHistoryParser(path));
         break;
       case 'edn':
-        [this.#parser, this.#pieces] = byText(path, bytes, new EdnHistoryParser(path));
+        [this.#parser, this.#parseSteps] = feedChunks(path, bytes, new EdnHistoryParser(path));
         break;
       case 'csv':
-        [this.#parser, this.#pieces] = byLines(path, bytes, new CsvParser(path));
+        [this.#parser, this.#parseSteps] = feedLines(path, bytes, new CsvParser(path));
         break;
       case 'txt':
       case 'porcupine':
-        [this.#parser, this.#pieces] = isEdn(beginning)
-          ? byText(path, bytes, new EdnHistoryParser(path))
-          : byLines(path, bytes, new JepsenLinesParser(path));
+        [this.#parser, this.#parseSteps] = isEdn(head)
+          ? feedChunks(path, bytes, new EdnHistoryParser(path))
+          : feedLines(path, bytes, new JepsenLinesParser(path));
     }
-    if (renaming !== undefined) this.#parser.history.names.renaming = renaming;
+    if (renaming !== undefined) this.#parser.history.aliasDetector.renaming = renaming;
     this.#parser.history.isPartial = isPartial;
     this.#parser.history.clockErrorNs = clockErrorNs;
   }
 
-  readonly lineOf = (index: number): number => this.#parser.history.lines.of(index);
+  readonly lineOf = (index: number): number => this.#parser.history.lines.get(index);
 
   stream(warn: (warning: string) => void): HistoryStream {
     return { format: this.format, operations: this.#operations(warn), lineOf: this.lineOf };
   }
 
-  whole(): ReadHistory {
-    for (const _ of this.#pieces);
+  readAll(): ParsedHistory {
+    for (const _ of this.#parseSteps);
     return this.#parser.end();
   }
 
   /** Adds the file path and the operation's line number to a checker's error. */
-  located(thrown: unknown): unknown {
-    if (!(thrown instanceof RefusedOperation)) return thrown;
+  withLocation(thrown: unknown): unknown {
+    if (!(thrown instanceof RejectedOperationError)) return thrown;
     const { code, message, remedy, index } = thrown;
     return new UsageError(code, `${this.#path}, line ${this.lineOf(index)}: ${message}`, {
       ...(remedy === undefined ? {} : { remedy }),
@@ -154,9 +154,9 @@ class Reading {
 
   *#operations(warn: (warning: string) => void): Generator<Operation> {
     try {
-      for (const _ of this.#pieces) yield* this.#parser.history.drain();
+      for (const _ of this.#parseSteps) yield* this.#parser.history.drain();
     } catch (thrown) {
-      this.isOutOfOrder = thrown instanceof OutOfOrder;
+      this.isOutOfOrder = thrown instanceof OutOfOrderError;
       throw thrown;
     }
     const { operations, warnings } = this.#parser.end();
@@ -165,24 +165,24 @@ class Reading {
   }
 }
 
-function* joined(first: Uint8Array, rest: Iterable<Uint8Array>): Generator<Uint8Array> {
+function* prepend(first: Uint8Array, rest: Iterable<Uint8Array>): Generator<Uint8Array> {
   yield first;
   yield* rest;
 }
 
-function byLines(path: string, bytes: Iterable<Uint8Array>, parser: Parser & { line(text: string): void }) {
-  function* pieces(): Generator<void> {
-    for (const lines of decodedLines(path, bytes)) {
+function feedLines(path: string, bytes: Iterable<Uint8Array>, parser: Parser & { line(text: string): void }) {
+  function* steps(): Generator<void> {
+    for (const lines of decodeLines(path, bytes)) {
       for (const line of lines) parser.line(line);
       yield;
     }
   }
-  return [parser, pieces()] as const;
+  return [parser, steps()] as const;
 }
 
-function byText(path: string, bytes: Iterable<Uint8Array>, parser: Parser & { push(text: string): void }) {
-  function* pieces(): Generator<void> {
-    for (const text of textsOf(path, bytes)) yield parser.push(text);
+function feedChunks(path: string, bytes: Iterable<Uint8Array>, parser: Parser & { push(text: string): void }) {
+  function* steps(): Generator<void> {
+    for (const text of decodeChunks(path, bytes)) yield parser.push(text);
   }
-  return [parser, pieces()] as const;
+  return [parser, steps()] as const;
 }

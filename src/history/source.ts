@@ -4,28 +4,28 @@ import { join } from 'node:path';
 import { asChaosError, UsageError } from '../base/errors.ts';
 
 /** Reads a file's bytes, more than once if necessary. A pipe can be read only once, so its contents are copied to an anonymous temporary file. */
-export class Source {
+export class FileSource {
   readonly path: string;
-  readonly #file: number;
+  readonly #fd: number;
   /** The temporary copy of a pipe's contents. Null for a regular file. */
-  readonly #copy: number | null;
+  readonly #spoolFd: number | null;
 
   /** Throws a `no-history` UsageError if the file cannot be read. */
   constructor(path: string) {
     this.path = path;
-    this.#file = attempt(path, () => openSync(path, 'r'));
-    this.#copy = attempt(path, () => (fstatSync(this.#file).isFile() ? null : namelessFile()));
+    this.#fd = withReadError(path, () => openSync(path, 'r'));
+    this.#spoolFd = withReadError(path, () => (fstatSync(this.#fd).isFile() ? null : createAnonymousFile()));
   }
 
   *chunks(): Generator<Uint8Array, undefined> {
     let position = 0;
-    for (const file of this.#copy === null ? [this.#file] : [this.#copy, this.#file]) {
-      const isPipe = this.#copy !== null && file === this.#file;
+    for (const file of this.#spoolFd === null ? [this.#fd] : [this.#spoolFd, this.#fd]) {
+      const isPipe = this.#spoolFd !== null && file === this.#fd;
       for (;;) {
         const chunk = new Uint8Array(chunkBytes);
-        const count = attempt(this.path, () => readSync(file, chunk, 0, chunkBytes, isPipe ? null : position));
+        const count = withReadError(this.path, () => readSync(file, chunk, 0, chunkBytes, isPipe ? null : position));
         if (count === 0) break;
-        if (isPipe) this.#keep(chunk.subarray(0, count), position);
+        if (isPipe) this.#spool(chunk.subarray(0, count), position);
         position += count;
         yield chunk.subarray(0, count);
       }
@@ -33,13 +33,13 @@ export class Source {
   }
 
   close(): void {
-    closeSync(this.#file);
-    if (this.#copy !== null) closeSync(this.#copy);
+    closeSync(this.#fd);
+    if (this.#spoolFd !== null) closeSync(this.#spoolFd);
   }
 
-  #keep(bytes: Uint8Array, position: number): void {
+  #spool(bytes: Uint8Array, position: number): void {
     for (let written = 0; written < bytes.length; ) {
-      written += writeSync(this.#copy as number, bytes, written, bytes.length - written, position + written);
+      written += writeSync(this.#spoolFd as number, bytes, written, bytes.length - written, position + written);
     }
   }
 }
@@ -47,7 +47,7 @@ export class Source {
 const chunkBytes = 1 << 20;
 
 /** Creates a temporary file and unlinks it, so that the OS reclaims it even after a crash. */
-function namelessFile(): number {
+function createAnonymousFile(): number {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-'));
   try {
     return openSync(join(folder, 'pipe'), 'wx+');
@@ -56,12 +56,12 @@ function namelessFile(): number {
   }
 }
 
-function attempt<T>(path: string, call: () => T): T {
+function withReadError<T>(path: string, call: () => T): T {
   try {
     return call();
   } catch (thrown) {
     throw new UsageError('no-history', asChaosError(thrown, `cannot read ${path}`).message, {
-      remedy: 'Name a file, or the folder of a run that holds a history.jsonl.',
+      remedy: 'Specify a history file, or a run folder that contains history.jsonl.',
       cause: thrown,
     });
   }

@@ -1,10 +1,10 @@
-import { addToList, entryOf } from '../base/multimap.ts';
+import { addToList, getOrCreate } from '../base/multimap.ts';
 import type { Operation } from './operation.ts';
-import { completeBy, type Draft } from './pairing.ts';
+import { type DraftOperation, matchCompletion } from './pairing.ts';
 
 /** An operation, plus metadata from the file it was read from. */
 export interface HistoryEntry {
-  readonly operation: Draft;
+  readonly operation: DraftOperation;
   readonly line: number;
   /** The `index` field in the file, if there is one. */
   readonly index: number | undefined;
@@ -13,7 +13,7 @@ export interface HistoryEntry {
 }
 
 /** An operation ordering error, with a line number and a remedy. */
-export class OrderProblem extends Error {
+export class OrderError extends Error {
   readonly line: number;
   readonly remedy: string;
 
@@ -35,26 +35,26 @@ export class OrderProblem extends Error {
  * per timestamp can be treated this way, because doing it for two would also impose an order between their calls. For any other such process, the two
  * calls overlap, and the second is moved to a new process with a name such as `3#2`.
  *
- * `clockErrorNs` is the maximum clock skew between machines. Throws an OrderProblem if the operations cannot be ordered.
+ * `clockErrorNs` is the maximum clock skew between machines. Throws an OrderError if the operations cannot be ordered.
  */
-export function inOrderOfTime(entries: readonly HistoryEntry[], clockErrorNs = 0): readonly HistoryEntry[] {
-  const events = eventsOf(entries).sort((a, b) => a.moment - b.moment);
-  const processes = byProcess(events.filter(isOfClient));
-  for (const own of processes.values()) putInTurn(own);
-  const recorded = moments(events).flatMap(untied);
+export function sortByTime(entries: readonly HistoryEntry[], clockErrorNs = 0): readonly HistoryEntry[] {
+  const events = toEvents(entries).sort((a, b) => a.timestamp - b.timestamp);
+  const processes = groupByProcess(events.filter(isClientEvent));
+  for (const processEvents of processes.values()) sequenceEvents(processEvents);
+  const recorded = groupByTimestamp(events).flatMap(breakTies);
   const ordered = clockErrorNs === 0 ? recorded : withClockError(recorded, clockErrorNs);
-  separate(ordered);
+  splitOverlappingCalls(ordered);
   return ordered.map(({ entry }) => entry);
 }
 
 /** An operation with its timestamp, or with its position if the file has no timestamps. */
 interface Event {
   readonly entry: HistoryEntry;
-  readonly moment: number;
+  readonly timestamp: number;
   readonly isInvocation: boolean;
   invocation: Event | null;
   /** The event's sequence number within its process. Null if the process has overlapping calls. */
-  turn: number | null;
+  sequence: number | null;
   /**
    * Numbers a process's concurrent calls. Each invocation gets the lowest number, starting at 0, that none of the process's pending calls has. Calls
    * in lane 0 keep their process, and the others move to a new process per lane.
@@ -62,24 +62,24 @@ interface Event {
   lane: number;
 }
 
-function eventsOf(entries: readonly HistoryEntry[]): Event[] {
+function toEvents(entries: readonly HistoryEntry[]): Event[] {
   const isTimed = entries.some((entry) => isTimedClient(entry));
-  const ordered = isTimed ? entries : inOrderOfIndex(entries);
-  const known = new Map<HistoryEntry, Event>();
+  const ordered = isTimed ? entries : sortByIndex(entries);
+  const invocations = new Map<HistoryEntry, Event>();
   let time = 0;
-  return ordered.map((entry, place) => {
+  return ordered.map((entry, position) => {
     const { operation, line, invocation } = entry;
-    if (isTimed && operation.time === undefined && operation.process !== 'nemesis') throw timeless(line);
+    if (isTimed && operation.time === undefined && operation.process !== 'nemesis') throw missingTimeError(line);
     time = operation.time ?? time;
     const event: Event = {
       entry,
-      moment: isTimed ? time : place,
+      timestamp: isTimed ? time : position,
       isInvocation: operation.type === 'invoke',
-      invocation: (invocation && known.get(invocation)) ?? null,
-      turn: null,
+      invocation: (invocation && invocations.get(invocation)) ?? null,
+      sequence: null,
       lane: 0,
     };
-    if (event.isInvocation) known.set(entry, event);
+    if (event.isInvocation) invocations.set(entry, event);
     return event;
   });
 }
@@ -88,30 +88,30 @@ function isTimedClient({ operation }: HistoryEntry): boolean {
   return operation.process !== 'nemesis' && operation.time !== undefined;
 }
 
-function isOfClient({ entry }: Event): boolean {
+function isClientEvent({ entry }: Event): boolean {
   return entry.operation.process !== 'nemesis';
 }
 
 /** Sorts untimed operations by their `index` fields, provided every operation has a unique one. */
-function inOrderOfIndex(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
+function sortByIndex(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
   const indices = new Set(entries.map(({ index }) => index));
   if (indices.has(undefined) || indices.size < entries.length) return entries;
   return entries.toSorted((a, b) => (a.index as number) - (b.index as number));
 }
 
 /** Groups events by timestamp. */
-function moments(events: readonly Event[]): Event[][] {
+function groupByTimestamp(events: readonly Event[]): Event[][] {
   const groups: Event[][] = [];
   let last: Event | undefined;
   for (const event of events) {
-    if (last?.moment === event.moment) groups.at(-1)?.push(event);
+    if (last?.timestamp === event.timestamp) groups.at(-1)?.push(event);
     else groups.push([event]);
     last = event;
   }
   return groups;
 }
 
-function byProcess(events: readonly Event[]): Map<Operation['process'], Event[]> {
+function groupByProcess(events: readonly Event[]): Map<Operation['process'], Event[]> {
   const groups = new Map<Operation['process'], Event[]>();
   for (const event of events) {
     const { process } = event.entry.operation;
@@ -122,33 +122,33 @@ function byProcess(events: readonly Event[]): Map<Operation['process'], Event[]>
 
 /**
  * Matches one process's completions with its invocations. If none of its calls overlap, also numbers its events in order and stores the numbers in
- * `turn`.
+ * `sequence`.
  */
-function putInTurn(events: readonly Event[]): void {
+function sequenceEvents(events: readonly Event[]): void {
   const calls = events.filter(({ invocation }) => invocation !== null).map((end) => [end.invocation as Event, end]);
-  const ofCalls = new Set(calls.flat());
-  calls.push(...matched(events.filter((event) => !ofCalls.has(event))));
-  calls.sort((a, b) => momentOf(a, 0) - momentOf(b, 0) || momentOf(a, 1) - momentOf(b, 1));
-  const inTurn = calls.flat();
-  if (inTurn.some(({ moment }, at) => moment < (inTurn[at - 1]?.moment ?? 0))) return;
-  for (const [turn, event] of inTurn.entries()) event.turn = turn;
+  const pairedEvents = new Set(calls.flat());
+  calls.push(...pairEvents(events.filter((event) => !pairedEvents.has(event))));
+  calls.sort((a, b) => timeOf(a, 0) - timeOf(b, 0) || timeOf(a, 1) - timeOf(b, 1));
+  const sequenced = calls.flat();
+  if (sequenced.some(({ timestamp }, index) => timestamp < (sequenced[index - 1]?.timestamp ?? 0))) return;
+  for (const [sequence, event] of sequenced.entries()) event.sequence = sequence;
 }
 
 /** A call's invocation time if `end` is 0, or its completion time if `end` is 1. */
-function momentOf(call: readonly Event[], end: 0 | 1): number {
-  return (call[end] ?? (call[0] as Event)).moment;
+function timeOf(call: readonly Event[], end: 0 | 1): number {
+  return (call[end] ?? (call[0] as Event)).timestamp;
 }
 
 /**
  * Pairs up one process's separately logged invocations and completions, and returns the resulting calls. A process makes one call at a time, so
  * events with equal timestamps are taken in the order that alternates invocations and completions, regardless of their line order.
  */
-function matched(events: readonly Event[]): Event[][] {
+function pairEvents(events: readonly Event[]): Event[][] {
   const calls: Event[][] = [];
   let open: Event | null = null;
-  for (const moment of moments(events)) {
-    const invocations = moment.filter(({ isInvocation }) => isInvocation).values();
-    const completions = moment.filter(({ isInvocation }) => !isInvocation).values();
+  for (const group of groupByTimestamp(events)) {
+    const invocations = group.filter(({ isInvocation }) => isInvocation).values();
+    const completions = group.filter(({ isInvocation }) => !isInvocation).values();
     let [begin, end] = [invocations.next().value, completions.next().value];
     while (begin !== undefined || end !== undefined) {
       if (open === null && begin !== undefined) {
@@ -160,7 +160,7 @@ function matched(events: readonly Event[]): Event[][] {
         match(open, end);
         open = null;
         end = completions.next().value;
-      } else if (open !== null && begin !== undefined) throw busy(open.entry, begin.entry);
+      } else if (open !== null && begin !== undefined) throw overlapError(open.entry, begin.entry);
     }
   }
   return calls;
@@ -172,18 +172,18 @@ function match(open: Event | null, end: Event): void {
     // An `info` with no invocation is a note and does not complete a call.
     if (operation.type === 'info') return;
     const what = operation.f === '' ? 'an operation' : `"${operation.f}"`;
-    throw new OrderProblem(
+    throw new OrderError(
       line,
-      `process ${operation.process} completes ${what} (${operation.type}), but has nothing under way`,
-      'Write an invocation for each completion, with the same process. If the beginning of the file is lost, use --partial.',
+      `process ${operation.process} completes ${what} (${operation.type}), but has no pending invocation`,
+      'Write an invocation for each completion, with the same process. If the start of the history is missing, use --partial.',
     );
   }
-  const mismatch = completeBy(open.entry.operation, operation);
+  const mismatch = matchCompletion(open.entry.operation, operation);
   if (mismatch !== null) {
-    throw new OrderProblem(
+    throw new OrderError(
       line,
-      `this does not complete what process ${operation.process} invoked on line ${open.entry.line}: ${mismatch}`,
-      'A completion has the f, the key and the operations of its invocation. If a process has several calls under way at once, give each a process of its own.',
+      `the completion does not match what process ${operation.process} invoked on line ${open.entry.line}: ${mismatch}`,
+      'A completion must have the same f, key and micro-operations as its invocation. Use a separate process for each concurrent call.',
     );
   }
   end.invocation = open;
@@ -194,25 +194,25 @@ function match(open: Event | null, end: Event): void {
  * completed one call and started the next at this timestamp, its events keep their order and go in the middle. At most one process is treated this
  * way.
  */
-function untied(events: Event[]): readonly Event[] {
+function breakTies(events: Event[]): readonly Event[] {
   if (events.length === 1) return events;
-  const kept = longestTurn(events);
-  const others = events.filter((event) => !kept.has(event));
+  const chain = longestChain(events);
+  const others = events.filter((event) => !chain.has(event));
   const [begins, ends] = [others.filter((event) => event.isInvocation), others.filter((event) => !event.isInvocation)];
-  return [...begins, ...kept, ...ends];
+  return [...begins, ...chain, ...ends];
 }
 
 /**
  * Finds the process that completed one call and invoked another at the same timestamp, and returns its events. If several processes did, picks the
  * one with the most events.
  */
-function longestTurn(events: readonly Event[]): ReadonlySet<Event> {
+function longestChain(events: readonly Event[]): ReadonlySet<Event> {
   let longest: readonly Event[] = [];
-  const inTurn = events.filter(({ turn }) => turn !== null);
-  for (const own of byProcess(inTurn).values()) {
-    own.sort((a, b) => (a.turn as number) - (b.turn as number));
-    const beginsAgain = own.some(({ isInvocation }, at) => at > 0 && isInvocation);
-    if (beginsAgain && own.length > longest.length) longest = own;
+  const sequenced = events.filter(({ sequence }) => sequence !== null);
+  for (const processEvents of groupByProcess(sequenced).values()) {
+    processEvents.sort((a, b) => (a.sequence as number) - (b.sequence as number));
+    const invokesAgain = processEvents.some(({ isInvocation }, index) => index > 0 && isInvocation);
+    if (invokesAgain && processEvents.length > longest.length) longest = processEvents;
   }
   return new Set(longest);
 }
@@ -222,28 +222,28 @@ function longestTurn(events: readonly Event[]): ReadonlySet<Event> {
  * event's original position is saved in `recorded`, because the original order is still valid for events from the same machine.
  */
 function withClockError(events: readonly Event[], errorNs: number): readonly Event[] {
-  const clients = events.filter(isOfClient);
+  const clients = events.filter(isClientEvent);
   const nodes = new Map(clients.map((event) => [event.invocation, event.entry.operation.node]));
-  for (const [place, event] of events.entries()) {
+  for (const [position, event] of events.entries()) {
     const { operation, line } = event.entry;
     if (operation.process === 'nemesis') continue;
-    if (operation.time === undefined) throw clockless(line);
+    if (operation.time === undefined) throw untimedSkewError(line);
     const node = operation.node ?? event.invocation?.entry.operation.node ?? nodes.get(event);
-    operation.recorded = { place, process: operation.process, ...(node === undefined ? {} : { node }) };
+    operation.recorded = { position, process: operation.process, ...(node === undefined ? {} : { node }) };
   }
-  const momentOf = (event: Event): number =>
-    event.isInvocation && isOfClient(event) ? event.moment - errorNs : event.moment;
-  return events.toSorted((a, b) => momentOf(a) - momentOf(b) || Number(b.isInvocation) - Number(a.isInvocation));
+  const timeOf = (event: Event): number =>
+    event.isInvocation && isClientEvent(event) ? event.timestamp - errorNs : event.timestamp;
+  return events.toSorted((a, b) => timeOf(a) - timeOf(b) || Number(b.isInvocation) - Number(a.isInvocation));
 }
 
 /** Moves a process's overlapping calls to separate processes, so that each process has at most one call in flight. */
-function separate(events: readonly Event[]): void {
-  const lanesOf = new Map<Operation['process'], boolean[]>();
+function splitOverlappingCalls(events: readonly Event[]): void {
+  const lanesByProcess = new Map<Operation['process'], boolean[]>();
   for (const event of events) {
     const { operation } = event.entry;
     const begin = event.isInvocation ? event : event.invocation;
     if (operation.process === 'nemesis' || begin === null) continue;
-    const lanes = entryOf(lanesOf, operation.process, () => []);
+    const lanes = getOrCreate(lanesByProcess, operation.process, () => []);
     if (event.isInvocation) {
       const free = lanes.indexOf(false);
       event.lane = free < 0 ? lanes.length : free;
@@ -253,27 +253,27 @@ function separate(events: readonly Event[]): void {
   }
 }
 
-function busy(open: HistoryEntry, next: HistoryEntry): OrderProblem {
+function overlapError(open: HistoryEntry, next: HistoryEntry): OrderError {
   const { process, f } = next.operation;
-  return new OrderProblem(
+  return new OrderError(
     next.line,
-    `process ${process} invokes "${f}" while its "${open.operation.f}" of line ${open.line} is under way`,
-    'Write a completion for each invocation (info if no answer came). If a client has several calls under way at once, give each a process of its own, or write each call as one object with start and end.',
+    `process ${process} invokes "${f}" while its "${open.operation.f}" of line ${open.line} is still pending`,
+    'Write a completion for each invocation (info if there was no response). Use a separate process for each concurrent call, or write each call as one object with start and end.',
   );
 }
 
-function timeless(line: number): OrderProblem {
-  return new OrderProblem(
+function missingTimeError(line: number): OrderError {
+  return new OrderError(
     line,
-    'this operation has no time, and the lines of the file are not in the order of time',
-    'Give each operation a time, or write the lines in the order in which things happened.',
+    'this operation has no time, and the lines are not in chronological order',
+    'Give each operation a time, or write the lines in chronological order.',
   );
 }
 
-function clockless(line: number): OrderProblem {
-  return new OrderProblem(
+function untimedSkewError(line: number): OrderError {
+  return new OrderError(
     line,
-    'this operation has no time, so nothing is known of a clock',
-    'Give each operation a time, or leave out --clock-error.',
+    'this operation has no time, which --clock-error requires',
+    'Give each operation a time, or omit --clock-error.',
   );
 }

@@ -1,19 +1,19 @@
 /** A timestamp as it appears in the file, in an unknown unit. Timestamps from the same file are comparable. */
-export type Moment = number | bigint;
+export type Timestamp = number | bigint;
 
 /** Parses a timestamp: a number, a numeric string or an ISO 8601 string (UTC unless it specifies a time zone). Returns null for anything else. */
-export function momentOf(time: unknown): Moment | null {
+export function parseTimestamp(time: unknown): Timestamp | null {
   if (typeof time === 'number') return Number.isFinite(time) ? time : null;
   if (typeof time === 'bigint') return time;
   if (typeof time !== 'string') return null;
   const text = time.trim();
   if (/^-?\d+$/.test(text)) return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text);
   if (/^-?\d+\.\d+$/.test(text)) return Number(text);
-  return nanosecondsOfIso(text);
+  return parseIsoNs(text);
 }
 
 /** Nanoseconds since the Unix epoch, or null if the text is not an ISO 8601 date and time. */
-function nanosecondsOfIso(text: string): bigint | null {
+function parseIsoNs(text: string): bigint | null {
   const parts =
     /^(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9})\d*)?)?\s*(?:Z|([+-])(\d\d):?(\d\d)?)?$/i.exec(
       text,
@@ -41,40 +41,42 @@ function daysSince1970(year: number, month: number, day: number): number {
  * fractional, and otherwise as nanoseconds, as in Jepsen histories.
  */
 export class Timescale {
-  readonly #originInFile: Moment;
+  readonly #originInFile: Timestamp;
   readonly #nsPerUnit: number;
-  readonly #takesFractions: boolean;
+  readonly #allowsFractions: boolean;
 
   /** `first` is the earliest known timestamp in the file. The unit is inferred from it. */
-  constructor(first: Moment, hasFractions = isFraction(first)) {
-    const epoch = epochUnits.find(({ from, to, isWhole }) => first >= from && first < to && (isWhole || hasFractions));
+  constructor(first: Timestamp, hasFractions = isFraction(first)) {
+    const epoch = epochUnits.find(
+      ({ from, to, allowsIntegers }) => first >= from && first < to && (allowsIntegers || hasFractions),
+    );
     this.#originInFile = epoch !== undefined || first < 0 ? first : 0;
     this.#nsPerUnit = epoch?.nsPerUnit ?? (hasFractions ? 1e9 : 1);
-    this.#takesFractions = hasFractions || epoch !== undefined;
+    this.#allowsFractions = hasFractions || epoch !== undefined;
   }
 
   /** Whether a timestamp is consistent with the assumed unit. For example, nanoseconds cannot be fractional. */
-  fits(moment: Moment): boolean {
-    return this.#takesFractions || !isFraction(moment);
+  fits(timestamp: Timestamp): boolean {
+    return this.#allowsFractions || !isFraction(timestamp);
   }
 
   /** Converts a timestamp to nanoseconds since the start of the history. */
-  nsOf(moment: Moment): number {
-    const since =
-      typeof moment === 'number' && typeof this.#originInFile === 'number'
-        ? moment - this.#originInFile
-        : difference(moment, this.#originInFile);
-    return this.#nsPerUnit === 1 ? since : Math.round(since * this.#nsPerUnit);
+  toNs(timestamp: Timestamp): number {
+    const elapsed =
+      typeof timestamp === 'number' && typeof this.#originInFile === 'number'
+        ? timestamp - this.#originInFile
+        : difference(timestamp, this.#originInFile);
+    return this.#nsPerUnit === 1 ? elapsed : Math.round(elapsed * this.#nsPerUnit);
   }
 
   /** Converts nanoseconds since the start of the history to a timestamp in the file's unit. */
-  momentAt(ns: number): number {
+  fromNs(ns: number): number {
     return Number(this.#originInFile) + ns / this.#nsPerUnit;
   }
 }
 
-function isFraction(moment: Moment): boolean {
-  return typeof moment === 'number' && !Number.isInteger(moment);
+function isFraction(timestamp: Timestamp): boolean {
+  return typeof timestamp === 'number' && !Number.isInteger(timestamp);
 }
 
 /**
@@ -83,13 +85,13 @@ function isFraction(moment: Moment): boolean {
  * 1.7 seconds into a test, in nanoseconds.
  */
 const epochUnits = [
-  { from: 1.5e9, to: 2.2e9, nsPerUnit: 1e9, isWhole: false },
-  { from: 1.5e12, to: 2.2e12, nsPerUnit: 1e6, isWhole: true },
-  { from: 1.5e15, to: 2.2e15, nsPerUnit: 1e3, isWhole: true },
-  { from: 1.5e18, to: 2.2e18, nsPerUnit: 1, isWhole: true },
+  { from: 1.5e9, to: 2.2e9, nsPerUnit: 1e9, allowsIntegers: false },
+  { from: 1.5e12, to: 2.2e12, nsPerUnit: 1e6, allowsIntegers: true },
+  { from: 1.5e15, to: 2.2e15, nsPerUnit: 1e3, allowsIntegers: true },
+  { from: 1.5e18, to: 2.2e18, nsPerUnit: 1, allowsIntegers: true },
 ] as const;
 
-function difference(a: Moment, b: Moment): number {
+function difference(a: Timestamp, b: Timestamp): number {
   const isExact = (typeof a === 'bigint' || Number.isInteger(a)) && (typeof b === 'bigint' || Number.isInteger(b));
   return isExact ? Number(BigInt(a) - BigInt(b)) : Number(a) - Number(b);
 }

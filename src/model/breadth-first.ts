@@ -1,7 +1,14 @@
 import { Expander } from './expander.ts';
 import { FrontierReader, FrontierWriter } from './frontier.ts';
 import type { Model } from './model.ts';
-import { type Cut, findingsFrom, isDecided, type Limits, type SearchProgress, type SearchResult } from './search.ts';
+import {
+  collectFindings,
+  isDecided,
+  type SearchLimits,
+  type SearchProgress,
+  type SearchResult,
+  type StopReason,
+} from './search.ts';
 import { VisitedSet } from './visited-set.ts';
 
 /** Expands a model's states level by level, finishing each depth before starting the next. */
@@ -17,9 +24,9 @@ export class LevelSearch<State, Action> {
   readonly #writer = new FrontierWriter((block) => this.next.push(block));
   #reader: FrontierReader | null = null;
 
-  constructor(model: Model<State, Action>, visited: VisitedSet, deepest?: number) {
+  constructor(model: Model<State, Action>, visited: VisitedSet, maxDepth?: number) {
     this.#visited = visited;
-    this.expander = new Expander(model, visited, (entry) => this.#writer.push(entry), deepest);
+    this.expander = new Expander(model, visited, (entry) => this.#writer.push(entry), maxDepth);
   }
 
   get progress(): SearchProgress {
@@ -48,7 +55,7 @@ export class LevelSearch<State, Action> {
       if (block === undefined) return false;
       this.#reader = new FrontierReader(block);
     }
-    this.expander.expandAlone(this.#reader.next());
+    this.expander.expandExclusive(this.#reader.next());
     return true;
   }
 }
@@ -62,23 +69,23 @@ const statesPerCheck = 512;
  */
 export function searchBreadthFirst<State, Action>(
   model: Model<State, Action>,
-  limits: Limits = {},
+  limits: SearchLimits = {},
 ): SearchResult<State, Action> {
   const visited = VisitedSet.empty();
   const levels = new LevelSearch(model, visited, limits.depth);
   const { expander } = levels;
-  let cut: Cut | null = null;
+  let stopReason: StopReason | null = null;
   expander.seed();
-  while (cut === null && levels.advance()) {
-    if (isDecided(model, expander.sightings)) cut = 'found';
-    else if (levels.completeDepth >= (limits.depth ?? Number.POSITIVE_INFINITY)) cut = 'depth';
-    for (let expanded = 1; cut === null && levels.expandOne(); expanded++) {
+  while (stopReason === null && levels.advance()) {
+    if (isDecided(model, expander.discoveries)) stopReason = 'found';
+    else if (levels.completeDepth >= (limits.depth ?? Number.POSITIVE_INFINITY)) stopReason = 'depth';
+    for (let expanded = 1; stopReason === null && levels.expandOne(); expanded++) {
       if (expanded % statesPerCheck !== 0) continue;
       limits.progress?.(levels.progress);
-      cut = limits.stop?.(levels.progress) ?? null;
+      stopReason = limits.stop?.(levels.progress) ?? null;
     }
   }
   const { completeDepth } = levels;
-  const findings = findingsFrom(model, visited, expander.sightings);
-  return { ...expander.counts, strategy: 'bfs', cut, completeDepth, findings };
+  const findings = collectFindings(model, visited, expander.discoveries);
+  return { ...expander.counts, strategy: 'bfs', stopReason, completeDepth, findings };
 }

@@ -1,7 +1,7 @@
 import { Expander } from './expander.ts';
 import type { FrontierEntry } from './frontier.ts';
 import type { Model } from './model.ts';
-import { type Cut, findingsFrom, isDecided, type Limits, type SearchResult } from './search.ts';
+import { collectFindings, isDecided, type SearchLimits, type SearchResult, type StopReason } from './search.ts';
 import { VisitedSet } from './visited-set.ts';
 
 const statesPerCheck = 512;
@@ -15,30 +15,34 @@ const statesPerCheck = 512;
  */
 export function searchDepthFirst<State, Action>(
   model: Model<State, Action>,
-  limits: Limits = {},
+  limits: SearchLimits = {},
 ): SearchResult<State, Action> {
   const visited = VisitedSet.empty();
   const stack: FrontierEntry[] = [];
   const expander = new Expander(model, visited, (entry) => stack.push(entry), limits.depth);
   expander.seed();
-  let cut: Cut | null = null;
-  while (cut === null && stack.length > 0) {
-    dive(expander, stack, statesPerCheck);
+  let stopReason: StopReason | null = null;
+  while (stopReason === null && stack.length > 0) {
+    expandDepthFirst(expander, stack, statesPerCheck);
     if (visited.isFull) visited.grow();
     const progress = { ...expander.counts, bytes: visited.bytes };
     limits.progress?.(progress);
-    cut = limits.stop?.(progress) ?? null;
-    if (isDecided(model, expander.sightings) && stack.length > 0) cut = 'found';
+    stopReason = limits.stop?.(progress) ?? null;
+    if (isDecided(model, expander.discoveries) && stack.length > 0) stopReason = 'found';
   }
-  if (limits.depth !== undefined && expander.counts.depth >= limits.depth) cut ??= 'depth';
-  const findings = findingsFrom(model, visited, expander.sightings);
-  const completeDepth = cut === null ? expander.counts.depth : 0;
-  return { ...expander.counts, strategy: 'dfs', cut, completeDepth, findings };
+  if (limits.depth !== undefined && expander.counts.depth >= limits.depth) stopReason ??= 'depth';
+  const findings = collectFindings(model, visited, expander.discoveries);
+  const completeDepth = stopReason === null ? expander.counts.depth : 0;
+  return { ...expander.counts, strategy: 'dfs', stopReason, completeDepth, findings };
 }
 
 /** Expands up to `count` states from the top of the stack. Stops early if the visited set is full. */
-export function dive<State, Action>(expander: Expander<State, Action>, stack: FrontierEntry[], count: number): void {
-  for (let left = count; left > 0; left--) {
+export function expandDepthFirst<State, Action>(
+  expander: Expander<State, Action>,
+  stack: FrontierEntry[],
+  count: number,
+): void {
+  for (let remaining = count; remaining > 0; remaining--) {
     const entry = stack.pop();
     if (entry === undefined) return;
     if (!expander.expand(entry)) {

@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts';
-import { type Fingerprint, newFingerprint, withSalt } from './fingerprint.ts';
-import { type FrontierEntry, mostEventually } from './frontier.ts';
+import { addSalt, type Fingerprint, newFingerprint } from './fingerprint.ts';
+import { type FrontierEntry, maxEventuallyProperties } from './frontier.ts';
 import type { Model, Property } from './model.ts';
 import type { VisitedSet } from './visited-set.ts';
 
@@ -11,21 +11,21 @@ import type { VisitedSet } from './visited-set.ts';
 const insertionsPerCheck = 32;
 
 /** Statistics about the states that a search thread has generated. */
-export interface Counts {
+export interface SearchCounts {
   /** The total number of generated states, including duplicates and initial states. */
   states: number;
   unique: number;
   /** The length of the longest path so far, in states. */
   depth: number;
   /** The number of generated states that are outside the model's boundary. */
-  outside: number;
+  outOfBounds: number;
 }
 
 /**
  * A state that settles a property's result. For a `sometimes` property, it is a state in which the property holds. For an `always` or `eventually`
  * property, it is the last state of a counterexample.
  */
-export interface DecidingState {
+export interface Discovery {
   readonly property: number;
   readonly high: number;
   readonly low: number;
@@ -40,20 +40,20 @@ export interface DecidingState {
  * counterexample that passes through the same state.
  */
 export class Expander<State, Action> {
-  readonly counts: Counts = { states: 0, unique: 0, depth: 0, outside: 0 };
+  readonly counts: SearchCounts = { states: 0, unique: 0, depth: 0, outOfBounds: 0 };
   /**
    * Maps a property's index to the final state of the best example or counterexample found for it. The shortest path wins, and ties go to the lowest
    * fingerprint.
    */
-  readonly sightings = new Map<number, DecidingState>();
+  readonly discoveries = new Map<number, Discovery>();
   readonly #model: Model<State, Action>;
   readonly #visited: VisitedSet;
   readonly #push: (entry: FrontierEntry) => void;
-  readonly #deepest: number;
+  readonly #maxDepth: number;
   readonly #key: Fingerprint = newFingerprint();
   readonly #bits: ReadonlyMap<number, number>;
   /** The length of the shortest example or counterexample found so far for each property, indexed by property. */
-  readonly #decidedAt: number[];
+  readonly #discoveryDepths: number[];
   /** The number of states inserted since the last check for a full visited set. */
   #insertions = 0;
 
@@ -62,28 +62,28 @@ export class Expander<State, Action> {
     model: Model<State, Action>,
     visited: VisitedSet,
     push: (entry: FrontierEntry) => void,
-    deepest = Number.POSITIVE_INFINITY,
+    maxDepth = Number.POSITIVE_INFINITY,
   ) {
     this.#model = model;
     this.#visited = visited;
     this.#push = push;
-    this.#deepest = deepest;
+    this.#maxDepth = maxDepth;
     this.#bits = eventuallyBits(model.properties);
-    this.#decidedAt = model.properties.map(() => Number.MAX_SAFE_INTEGER);
+    this.#discoveryDepths = model.properties.map(() => Number.MAX_SAFE_INTEGER);
   }
 
   /** Adds the initial states to the search. Must be called before another thread uses the visited set. */
   seed(): void {
-    const parent = { ...beginning, waiting: allBits(this.#bits) };
+    const parent = { ...rootParent, pending: allBits(this.#bits) };
     for (const state of this.#model.initialStates()) {
       if (!this.#model.withinBoundary(state)) continue;
-      this.#reach(state, parent);
-      if (this.#seesFull()) this.#visited.grow();
+      this.#visit(state, parent);
+      if (this.#isVisitedFull()) this.#visited.grow();
     }
   }
 
   /** Expands a state, growing the visited set if necessary. Requires exclusive access to the set. */
-  expandAlone(entry: FrontierEntry): void {
+  expandExclusive(entry: FrontierEntry): void {
     while (!this.expand(entry)) this.#visited.grow();
   }
 
@@ -92,21 +92,21 @@ export class Expander<State, Action> {
    * not count anything twice.
    */
   expand(entry: FrontierEntry): boolean {
-    const { states, outside } = this.counts;
+    const { states, outOfBounds } = this.counts;
     const state = this.#model.unpack(entry.words);
-    let isEnd = true;
+    let isTerminal = true;
     for (const action of this.#model.actions(state)) {
       const next = this.#model.next(state, action);
       if (next === null) continue;
-      isEnd = false;
-      if (this.#model.withinBoundary(next)) this.#reach(next, entry);
-      else this.counts.outside++;
-      if (!this.#seesFull()) continue;
+      isTerminal = false;
+      if (this.#model.withinBoundary(next)) this.#visit(next, entry);
+      else this.counts.outOfBounds++;
+      if (!this.#isVisitedFull()) continue;
       this.counts.states = states;
-      this.counts.outside = outside;
+      this.counts.outOfBounds = outOfBounds;
       return false;
     }
-    if (entry.waiting !== 0 && isEnd) this.#judgeEnd(entry);
+    if (entry.pending !== 0 && isTerminal) this.#checkTerminalState(entry);
     return true;
   }
 
@@ -114,20 +114,20 @@ export class Expander<State, Action> {
    * Whether the visited set is full. The check reads every segment of the set, so it runs only once per `insertionsPerCheck` new states. Between
    * checks, this returns false.
    */
-  #seesFull(): boolean {
+  #isVisitedFull(): boolean {
     if (this.#insertions < insertionsPerCheck) return false;
     this.#insertions = 0;
     return this.#visited.isFull;
   }
 
-  #reach(state: State, parent: Parent): void {
+  #visit(state: State, parent: Parent): void {
     this.counts.states++;
     const key = this.#key;
     this.#model.fingerprint(state, key);
-    let { waiting } = parent;
-    if (waiting !== 0) {
-      waiting = stillWaiting(this.#model.properties, this.#bits, state, waiting);
-      withSalt(key, waiting);
+    let { pending } = parent;
+    if (pending !== 0) {
+      pending = pendingProperties(this.#model.properties, this.#bits, state, pending);
+      addSalt(key, pending);
     }
     if (!this.#visited.insert(key, parent.high, parent.low)) return;
     const depth = parent.depth + 1;
@@ -136,25 +136,25 @@ export class Expander<State, Action> {
     this.#insertions++;
     this.counts.unique++;
     if (depth > this.counts.depth) this.counts.depth = depth;
-    this.#judge(state, high, low, depth);
-    if (depth < this.#deepest) this.#push({ words: this.#model.pack(state), high, low, depth, waiting });
+    this.#checkProperties(state, high, low, depth);
+    if (depth < this.#maxDepth) this.#push({ words: this.#model.pack(state), high, low, depth, pending });
   }
 
-  #judge(state: State, high: number, low: number, depth: number): void {
+  #checkProperties(state: State, high: number, low: number, depth: number): void {
     const { properties } = this.#model;
-    for (let at = 0; at < properties.length; at++) {
-      const property = properties[at] as Property<State>;
+    for (let index = 0; index < properties.length; index++) {
+      const property = properties[index] as Property<State>;
       if (property.expectation === 'eventually') continue;
-      if ((this.#decidedAt[at] as number) < depth) continue;
+      if ((this.#discoveryDepths[index] as number) < depth) continue;
       if (property.holds(state) !== (property.expectation === 'sometimes')) continue;
-      noteSighting(this.sightings, { property: at, high, low, depth });
-      this.#decidedAt[at] = depth;
+      recordDiscovery(this.discoveries, { property: index, high, low, depth });
+      this.#discoveryDepths[index] = depth;
     }
   }
 
-  #judgeEnd({ high, low, depth, waiting }: FrontierEntry): void {
-    for (const [at, bit] of this.#bits) {
-      if ((waiting & bit) !== 0) noteSighting(this.sightings, { property: at, high, low, depth });
+  #checkTerminalState({ high, low, depth, pending }: FrontierEntry): void {
+    for (const [index, bit] of this.#bits) {
+      if ((pending & bit) !== 0) recordDiscovery(this.discoveries, { property: index, high, low, depth });
     }
   }
 }
@@ -162,24 +162,24 @@ export class Expander<State, Action> {
 type Parent = Omit<FrontierEntry, 'words'>;
 
 /** A placeholder parent for initial states. */
-const beginning: Parent = { high: 0, low: 0, depth: 0, waiting: 0 };
+const rootParent: Parent = { high: 0, low: 0, depth: 0, pending: 0 };
 
 /**
  * Records the final state of an example or counterexample for a property, unless a better one is already known. The shorter path wins and ties go to
  * the lower fingerprint, so the result does not depend on which thread finds a state first.
  */
-export function noteSighting(sightings: Map<number, DecidingState>, seen: DecidingState): void {
-  const known = sightings.get(seen.property);
-  if (known === undefined || isBefore(seen, known)) sightings.set(seen.property, seen);
+export function recordDiscovery(discoveries: Map<number, Discovery>, discovery: Discovery): void {
+  const best = discoveries.get(discovery.property);
+  if (best === undefined || isBefore(discovery, best)) discoveries.set(discovery.property, discovery);
 }
 
 /** Assigns a bit to each `eventually` property. The result is keyed by property index. */
 export function eventuallyBits<State>(properties: readonly Property<State>[]): Map<number, number> {
   const bits = new Map<number, number>();
-  for (const [at, { expectation }] of properties.entries()) {
-    if (expectation === 'eventually') bits.set(at, 1 << bits.size);
+  for (const [index, { expectation }] of properties.entries()) {
+    if (expectation === 'eventually') bits.set(index, 1 << bits.size);
   }
-  assert(bits.size <= mostEventually, `a model has at most ${mostEventually} eventually properties`);
+  assert(bits.size <= maxEventuallyProperties, `a model has at most ${maxEventuallyProperties} eventually properties`);
   return bits;
 }
 
@@ -188,20 +188,20 @@ export function allBits(bits: ReadonlyMap<number, number>): number {
 }
 
 /** Returns a bitmask of the `eventually` properties that have not held in this state or anywhere earlier on the path. */
-export function stillWaiting<State>(
+export function pendingProperties<State>(
   properties: readonly Property<State>[],
   bits: ReadonlyMap<number, number>,
   state: State,
-  waiting: number,
+  pending: number,
 ): number {
-  let still = waiting;
-  for (const [at, bit] of bits) {
-    if ((still & bit) !== 0 && (properties[at] as Property<State>).holds(state)) still &= ~bit;
+  let remaining = pending;
+  for (const [index, bit] of bits) {
+    if ((remaining & bit) !== 0 && (properties[index] as Property<State>).holds(state)) remaining &= ~bit;
   }
-  return still;
+  return remaining;
 }
 
-function isBefore(a: DecidingState, b: DecidingState): boolean {
+function isBefore(a: Discovery, b: Discovery): boolean {
   if (a.depth !== b.depth) return a.depth < b.depth;
   if (a.high !== b.high) return a.high >>> 0 < b.high >>> 0;
   return a.low >>> 0 < b.low >>> 0;

@@ -12,17 +12,17 @@ export function newFingerprint(): Fingerprint {
 }
 
 /** Formats a fingerprint as 16 hexadecimal digits, for display and for links. */
-export function fingerprintText(high: number, low: number): string {
+export function formatFingerprint(high: number, low: number): string {
   return hex(high) + hex(low);
 }
 
-export function fingerprintOfText(text: string): Fingerprint {
+export function parseFingerprint(text: string): Fingerprint {
   assert(/^[0-9a-f]{16}$/.test(text), () => `a fingerprint has 16 hexadecimal digits, not ${text}`);
   return Int32Array.of(Number.parseInt(text.slice(0, 8), 16), Number.parseInt(text.slice(8), 16));
 }
 
 /** Finalizes a hash by mixing it so that every output bit depends on every input bit. */
-export function finish(high: number, low: number, into: Fingerprint): void {
+export function finalizeHash(high: number, low: number, into: Fingerprint): void {
   const first = mixBits(high ^ Math.imul(low, 0x27d4eb2f));
   const second = mixBits(low + first);
   into[0] = first ^ mixBits(second);
@@ -30,8 +30,8 @@ export function finish(high: number, low: number, into: Fingerprint): void {
 }
 
 /** Mixes `salt` into a fingerprint. A salt of 0 leaves the fingerprint unchanged. */
-export function withSalt(fingerprint: Fingerprint, salt: number): void {
-  if (salt !== 0) finish((fingerprint[0] as number) ^ mixBits(salt), fingerprint[1] as number, fingerprint);
+export function addSalt(fingerprint: Fingerprint, salt: number): void {
+  if (salt !== 0) finalizeHash((fingerprint[0] as number) ^ mixBits(salt), fingerprint[1] as number, fingerprint);
 }
 
 function hex(half: number): string {

@@ -6,7 +6,7 @@ import { assert } from '../base/assert.ts';
  *
  * - the length of the encoded state
  * - `high` and `low`, the state's key in the visited set
- * - `depth` and `waiting`, combined in one word
+ * - `depth` and `pending`, combined in one word
  * - the encoded state
  */
 export interface FrontierEntry {
@@ -16,11 +16,11 @@ export interface FrontierEntry {
   /** The length of the path to this state, in states. An initial state has depth 1. */
   depth: number;
   /** A bitmask of the `eventually` properties that have not yet held on the path to this state. */
-  waiting: number;
+  pending: number;
 }
 
-export const mostEventually = 8;
-const waitingMask = (1 << mostEventually) - 1;
+export const maxEventuallyProperties = 8;
+const pendingMask = (1 << maxEventuallyProperties) - 1;
 const headerWords = 4;
 const blockWords = 2 ** 16;
 /** The index of the first entry in a block. The preceding word holds the number of words in use. */
@@ -36,18 +36,18 @@ export class FrontierWriter {
     this.#emit = emit;
   }
 
-  push({ words, high, low, depth, waiting }: FrontierEntry): void {
-    const needed = headerWords + words.length;
-    if (this.#block !== null && this.#used + needed > this.#block.length) this.flush();
-    this.#block ??= new Int32Array(new SharedArrayBuffer(4 * Math.max(blockWords, firstEntry + needed)));
+  push({ words, high, low, depth, pending }: FrontierEntry): void {
+    const entryWords = headerWords + words.length;
+    if (this.#block !== null && this.#used + entryWords > this.#block.length) this.flush();
+    this.#block ??= new Int32Array(new SharedArrayBuffer(4 * Math.max(blockWords, firstEntry + entryWords)));
     const block = this.#block;
-    let at = this.#used;
-    block[at++] = words.length;
-    block[at++] = high;
-    block[at++] = low;
-    block[at++] = (depth << mostEventually) | waiting;
-    for (let i = 0; i < words.length; i++) block[at++] = words[i] as number;
-    this.#used = at;
+    let offset = this.#used;
+    block[offset++] = words.length;
+    block[offset++] = high;
+    block[offset++] = low;
+    block[offset++] = (depth << maxEventuallyProperties) | pending;
+    for (let i = 0; i < words.length; i++) block[offset++] = words[i] as number;
+    this.#used = offset;
   }
 
   /** Emits the last, partially filled block. */
@@ -62,35 +62,35 @@ export class FrontierWriter {
 
 export class FrontierReader {
   readonly #block: Int32Array;
-  #at: number;
+  #offset: number;
 
-  constructor(block: SharedArrayBuffer, at = firstEntry) {
+  constructor(block: SharedArrayBuffer, offset = firstEntry) {
     this.#block = new Int32Array(block);
-    this.#at = at;
+    this.#offset = offset;
   }
 
   /** The index of the next entry in the block. Another reader can resume from this index. */
   get position(): number {
-    return this.#at;
+    return this.#offset;
   }
 
   get done(): boolean {
-    return this.#at >= (this.#block[0] as number);
+    return this.#offset >= (this.#block[0] as number);
   }
 
   next(): FrontierEntry {
     assert(!this.done, 'there is an entry left');
     const block = this.#block;
-    let at = this.#at;
-    const length = block[at] as number;
-    const high = block[at + 1] as number;
-    const low = block[at + 2] as number;
-    const depthAndWaiting = block[at + 3] as number;
-    at += headerWords;
+    let offset = this.#offset;
+    const length = block[offset] as number;
+    const high = block[offset + 1] as number;
+    const low = block[offset + 2] as number;
+    const depthAndPending = block[offset + 3] as number;
+    offset += headerWords;
     const words: number[] = [];
-    for (let i = 0; i < length; i++) words.push(block[at++] as number);
-    this.#at = at;
-    const waiting = depthAndWaiting & waitingMask;
-    return { words, high, low, depth: depthAndWaiting >>> mostEventually, waiting };
+    for (let i = 0; i < length; i++) words.push(block[offset++] as number);
+    this.#offset = offset;
+    const pending = depthAndPending & pendingMask;
+    return { words, high, low, depth: depthAndPending >>> maxEventuallyProperties, pending };
   }
 }

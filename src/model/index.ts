@@ -4,13 +4,13 @@
  */
 export {
   type Actor,
+  type ActorFormatter,
   type ActorProperty,
   type ActorSymmetry,
   type ActorSystem,
   type ActorView,
-  type ActorWords,
   type Command,
-  type History,
+  type HistoryRecorder,
   type NetworkKind,
   networks,
   type Reaction,
@@ -27,17 +27,17 @@ export type { ModelFactory } from './parallel/load-model.ts';
 export type { ModelSource } from './parallel/messages.ts';
 export { type ParallelOptions, searchInParallel } from './parallel/search-in-parallel.ts';
 export { fingerprintsOf, type Path, type PathStep, pathOfFingerprints, statesAlong } from './path.ts';
-export { plainModel, type Rules } from './plain-model.ts';
+export { type PlainModelDefinition, plainModel } from './plain-model.ts';
 export { type RaftModel, raftModel } from './raft/raft-model.ts';
-export { defaultScope, type Protocol, type RaftScope, raftLite } from './raft/scope.ts';
+export { defaultScope, type Protocol, type RaftScope, raftLiteScope } from './raft/scope.ts';
 export {
-  type Cut,
   type Finding,
-  type Limits,
   outcomeOf,
   type PropertyOutcome,
+  type SearchLimits,
   type SearchProgress,
   type SearchResult,
+  type StopReason,
   type Strategy,
 } from './search.ts';
 export { diagramSteps, sequenceDiagram } from './sequence-diagram.ts';

@@ -61,7 +61,7 @@ export interface DiagramStep {
   readonly kind: 'deliver' | 'drop' | 'timeout' | 'input' | 'choice' | 'crash' | 'recover';
   /**
    * Describes the message that was delivered or dropped, such as `vote (term 1, granted)`. For other steps, describes the event, such as
-   * `election time-out`.
+   * `election timeout`.
    */
   readonly label: string;
   /**

@@ -1,6 +1,6 @@
 import { assert, present } from '../base/assert.ts';
-import { allBits, eventuallyBits, stillWaiting } from './expander.ts';
-import { type Fingerprint, fingerprintOfText, fingerprintText, newFingerprint, withSalt } from './fingerprint.ts';
+import { allBits, eventuallyBits, pendingProperties } from './expander.ts';
+import { addSalt, type Fingerprint, formatFingerprint, newFingerprint, parseFingerprint } from './fingerprint.ts';
 import type { Model } from './model.ts';
 import type { VisitedSet } from './visited-set.ts';
 
@@ -23,7 +23,7 @@ export function statesAlong<State, Action>({ initial, steps }: Path<State, Actio
 
 /** Returns the fingerprints of the states along a path, in the form used by explorer links and reports. */
 export function fingerprintsOf<State, Action>(model: Model<State, Action>, path: Path<State, Action>): string[] {
-  return statesAlong(path).map((state) => textOfState(model, state));
+  return statesAlong(path).map((state) => stateFingerprint(model, state));
 }
 
 /**
@@ -34,7 +34,7 @@ export function pathOfFingerprints<State, Action>(
   model: Model<State, Action>,
   fingerprints: readonly string[],
 ): Path<State, Action> | null {
-  return replay(model, fingerprints, (state) => ({ key: textOfState(model, state), waiting: 0 }));
+  return replay(model, fingerprints, (state) => ({ key: stateFingerprint(model, state), pending: 0 }));
 }
 
 /** Returns the path by which a search first reached a state. `high` and `low` are the two halves of the state's 64-bit key in the visited set. */
@@ -47,7 +47,7 @@ export function pathTo<State, Action>(
   const keys: string[] = [];
   const key = Int32Array.of(high, low);
   while (key[0] !== 0 || key[1] !== 0) {
-    keys.unshift(fingerprintText(key[0] as number, key[1] as number));
+    keys.unshift(formatFingerprint(key[0] as number, key[1] as number));
     assert(visited.parentOf(key, key), 'a visited state has a parent');
   }
   return pathOfKeys(model, keys);
@@ -59,54 +59,54 @@ export function pathTo<State, Action>(
  */
 export function pathOfKeys<State, Action>(model: Model<State, Action>, keys: readonly string[]): Path<State, Action> {
   const bits = eventuallyBits(model.properties);
-  const path = replay(model, keys, (state, waitingBefore) => {
-    const waiting = stillWaiting(model.properties, bits, state, waitingBefore ?? allBits(bits));
-    return { key: keyText(model, state, waiting), waiting };
+  const path = replay(model, keys, (state, pendingBefore) => {
+    const pending = pendingProperties(model.properties, bits, state, pendingBefore ?? allBits(bits));
+    return { key: stateKey(model, state, pending), pending };
   });
   return present(path, 'a model depends only on its arguments, so that paths can be replayed');
 }
 
 /** Returns a state's fingerprint as a hexadecimal string. */
-export function textOfState<State, Action>(model: Model<State, Action>, state: State): string {
-  return keyText(model, state, 0);
+export function stateFingerprint<State, Action>(model: Model<State, Action>, state: State): string {
+  return stateKey(model, state, 0);
 }
 
-export function keyText<State, Action>(model: Model<State, Action>, state: State, waiting: number): string {
+export function stateKey<State, Action>(model: Model<State, Action>, state: State, pending: number): string {
   const key: Fingerprint = newFingerprint();
   model.fingerprint(state, key);
-  withSalt(key, waiting);
-  return fingerprintText(key[0] as number, key[1] as number);
+  addSalt(key, pending);
+  return formatFingerprint(key[0] as number, key[1] as number);
 }
 
 /**
  * Reconstructs a path from the keys of its states, by trying each action until one leads to the next key. Returns null if there is no such path.
  *
- * `keyOf` computes a state's key. Its `waitingBefore` argument is a bitmask of the `eventually` properties that had not yet held as of the previous
+ * `keyOf` computes a state's key. Its `pendingBefore` argument is a bitmask of the `eventually` properties that had not yet held as of the previous
  * state, or null for an initial state.
  */
 function replay<State, Action>(
   model: Model<State, Action>,
   keys: readonly string[],
-  keyOf: (state: State, waitingBefore: number | null) => { key: string; waiting: number },
+  keyOf: (state: State, pendingBefore: number | null) => { key: string; pending: number },
 ): Path<State, Action> | null {
-  for (const key of keys) fingerprintOfText(key);
+  for (const key of keys) parseFingerprint(key);
   const initials = model.initialStates().filter((candidate) => keyOf(candidate, null).key === keys[0]);
   if (initials.length === 0) return null;
   const initial = initials[0] as State;
   let state = initial;
-  let { waiting } = keyOf(initial, null);
+  let { pending } = keyOf(initial, null);
   const steps: PathStep<State, Action>[] = [];
   for (const key of keys.slice(1)) {
-    const step = stepTo(model, state, (candidate) => keyOf(candidate, waiting).key === key);
+    const step = findStep(model, state, (candidate) => keyOf(candidate, pending).key === key);
     if (step === null) return null;
-    waiting = keyOf(step.state, waiting).waiting;
+    pending = keyOf(step.state, pending).pending;
     steps.push(step);
     state = step.state;
   }
   return { initial, steps };
 }
 
-function stepTo<State, Action>(
+function findStep<State, Action>(
   model: Model<State, Action>,
   from: State,
   isTarget: (state: State) => boolean,

@@ -1,10 +1,10 @@
 import { assert } from '../base/assert.ts';
 import { mixBits } from '../base/mix-bits.ts';
-import { type Fingerprint, finish } from './fingerprint.ts';
+import { type Fingerprint, finalizeHash } from './fingerprint.ts';
 
 /** Computes a content hash of plain data (plain-values.ts). The hash is stable across runs and machines, and is independent of object key order. */
 export function hashPlain(value: unknown, into: Fingerprint): void {
-  walk(value);
+  hashValue(value);
   into[0] = high;
   into[1] = low;
 }
@@ -29,28 +29,28 @@ type Fields = Readonly<Record<string, unknown>>;
 let high = 0;
 let low = 0;
 
-function walk(value: unknown): void {
+function hashValue(value: unknown): void {
   switch (typeof value) {
     case 'number':
       hashNumber(value);
       return;
     case 'string': {
-      const hash = hashOfText(value);
+      const hash = hashString(value);
       high = hash[0] as number;
       low = hash[1] as number;
       return;
     }
     case 'boolean':
-      set(value ? 0x3c6ef372 : 0x1b873593);
+      hashWord(value ? 0x3c6ef372 : 0x1b873593);
       return;
     default:
-      assert(typeof value === 'object', () => `a ${typeof value} is no plain data`);
-      if (value === null) set(0x510e527f);
+      assert(typeof value === 'object', () => `a ${typeof value} is not plain data`);
+      if (value === null) hashWord(0x510e527f);
       else if (Array.isArray(value)) hashItems(value, 0x6a09e667);
       else if (value instanceof Uint8Array) hashItems(value, 0x2545f491);
       else {
         const prototype: unknown = Object.getPrototypeOf(value);
-        assert(prototype === Object.prototype || prototype === null, 'an instance of a class is no plain data');
+        assert(prototype === Object.prototype || prototype === null, 'a class instance is not plain data');
         hashFields(value as Fields);
       }
   }
@@ -58,7 +58,7 @@ function walk(value: unknown): void {
 
 function hashNumber(value: number): void {
   if ((value | 0) === value && !Object.is(value, -0)) {
-    set(value ^ 0x428a2f98);
+    hashWord(value ^ 0x428a2f98);
     return;
   }
   float[0] = value;
@@ -69,8 +69,8 @@ function hashNumber(value: number): void {
 function hashItems(items: ArrayLike<unknown>, seed: number): void {
   let h = seed ^ items.length;
   let l = Math.imul(seed, 0x9e3779b1);
-  for (let at = 0; at < items.length; at++) {
-    walk(items[at]);
+  for (let index = 0; index < items.length; index++) {
+    hashValue(items[index]);
     h = Math.imul(h ^ high, 0x85ebca6b) + (h >>> 15);
     l = Math.imul(l ^ low, 0xc2b2ae35) + (l >>> 13);
   }
@@ -84,8 +84,8 @@ function hashFields(fields: Fields): void {
   for (const key in fields) {
     const part = fields[key];
     if (part === undefined) continue;
-    const name = hashOfText(key);
-    walk(part);
+    const name = hashString(key);
+    hashValue(part);
     // Sum the field hashes so that the result is independent of key order.
     h = (h + mixBits(Math.imul(high, 0x9e3779b1) ^ (name[0] as number))) | 0;
     l = (l + mixBits(Math.imul(low, 0x85ebca6b) ^ (name[1] as number))) | 0;
@@ -94,46 +94,46 @@ function hashFields(fields: Fields): void {
   low = mixBits(l + high);
 }
 
-function set(word: number): void {
+function hashWord(word: number): void {
   high = mixBits(word);
   low = mixBits(high + 0x632be5ab);
 }
 
 /** Returns a string's hash. Hashes are cached, because states mostly repeat the same few names. */
-function hashOfText(text: string): Fingerprint {
-  const known = texts.get(text);
-  if (known !== undefined) return known;
+function hashString(text: string): Fingerprint {
+  const cached = stringHashes.get(text);
+  if (cached !== undefined) return cached;
   let h = 0xbb67ae85 ^ text.length;
   let l = 0x3c6ef372;
-  for (let at = 0; at < text.length; at++) {
-    h = Math.imul(h ^ text.charCodeAt(at), 0x01000193);
-    l = Math.imul((l << 5) ^ (l >>> 27) ^ text.charCodeAt(at), 0x9e3779b1);
+  for (let index = 0; index < text.length; index++) {
+    h = Math.imul(h ^ text.charCodeAt(index), 0x01000193);
+    l = Math.imul((l << 5) ^ (l >>> 27) ^ text.charCodeAt(index), 0x9e3779b1);
   }
   const hash = Int32Array.of(0, 0);
-  finish(h, l, hash);
-  if (texts.size >= mostTexts) texts.clear();
-  texts.set(text, hash);
+  finalizeHash(h, l, hash);
+  if (stringHashes.size >= maxCachedStrings) stringHashes.clear();
+  stringHashes.set(text, hash);
   return hash;
 }
 
-const texts = new Map<string, Fingerprint>();
-const mostTexts = 10_000;
+const stringHashes = new Map<string, Fingerprint>();
+const maxCachedStrings = 10_000;
 const float = new Float64Array(1);
 const floatWords = new Int32Array(float.buffer);
 
 function equalItems(a: ArrayLike<unknown>, b: ArrayLike<unknown>): boolean {
   if (a.length !== b.length) return false;
-  for (let at = 0; at < a.length; at++) if (!equalPlain(a[at], b[at])) return false;
+  for (let index = 0; index < a.length; index++) if (!equalPlain(a[index], b[index])) return false;
   return true;
 }
 
 function equalFields(a: Fields, b: Fields): boolean {
-  let more = 0;
+  let fieldSurplus = 0;
   for (const key in a) {
     if (a[key] === undefined) continue;
     if (!equalPlain(a[key], b[key])) return false;
-    more++;
+    fieldSurplus++;
   }
-  for (const key in b) if (b[key] !== undefined) more--;
-  return more === 0;
+  for (const key in b) if (b[key] !== undefined) fieldSurplus--;
+  return fieldSurplus === 0;
 }

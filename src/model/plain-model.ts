@@ -1,10 +1,10 @@
 import type { Fingerprint } from './fingerprint.ts';
 import type { Model, Property } from './model.ts';
 import { hashPlain } from './plain-hash.ts';
-import { plainOfWords, plainWords } from './plain-values.ts';
+import { packPlain, unpackPlain } from './plain-values.ts';
 
 /** Defines a model whose states are plain data. Such states can be compared, stored and displayed without custom functions. */
-export interface Rules<State, Action> {
+export interface PlainModelDefinition<State, Action> {
   readonly name: string;
   readonly properties: readonly Property<State>[];
   initialStates(): readonly State[];
@@ -21,20 +21,20 @@ export interface Rules<State, Action> {
 }
 
 /** Creates a model from rules. See `Plain` in plain-values.ts for the values that a state may contain. */
-export function plainModel<State, Action>(rules: Rules<State, Action>): Model<State, Action> {
-  const { representative } = rules;
+export function plainModel<State, Action>(definition: PlainModelDefinition<State, Action>): Model<State, Action> {
+  const { representative } = definition;
   return {
-    name: rules.name,
-    properties: rules.properties,
-    initialStates: () => rules.initialStates(),
-    actions: (state) => rules.actions(state),
-    next: (state, action) => rules.next(state, action),
-    withinBoundary: (state) => rules.withinBoundary?.(state) ?? true,
+    name: definition.name,
+    properties: definition.properties,
+    initialStates: () => definition.initialStates(),
+    actions: (state) => definition.actions(state),
+    next: (state, action) => definition.next(state, action),
+    withinBoundary: (state) => definition.withinBoundary?.(state) ?? true,
     fingerprint: (state: State, into: Fingerprint) => hashPlain(representative?.(state) ?? state, into),
-    pack: plainWords,
+    pack: packPlain,
     // The cast is safe because the words were produced by `pack`, which encodes a state.
-    unpack: (words) => plainOfWords(words) as State,
-    describeAction: (action) => rules.describeAction?.(action) ?? JSON.stringify(action),
-    describeState: (state) => rules.describeState?.(state) ?? JSON.stringify(state, null, 1).split('\n'),
+    unpack: (words) => unpackPlain(words) as State,
+    describeAction: (action) => definition.describeAction?.(action) ?? JSON.stringify(action),
+    describeState: (state) => definition.describeState?.(state) ?? JSON.stringify(state, null, 1).split('\n'),
   };
 }

@@ -17,12 +17,12 @@ export type Plain =
  * Encodes a value as bytes. Two values have the same encoding if and only if they are equal. Object key order is ignored, and a key whose value is
  * undefined is treated as absent.
  */
-export function plainBytes(value: unknown): Uint8Array {
+export function encodePlain(value: unknown): Uint8Array {
   write(value);
   return writer.finish();
 }
 
-export function plainOfBytes(bytes: Uint8Array): unknown {
+export function decodePlain(bytes: Uint8Array): unknown {
   const reader = new ByteReader(bytes);
   const value = read(reader);
   reader.finish();
@@ -30,21 +30,25 @@ export function plainOfBytes(bytes: Uint8Array): unknown {
 }
 
 /** Encodes a value as 32-bit integers: the byte length, followed by the packed bytes. */
-export function plainWords(value: unknown): number[] {
-  const bytes = plainBytes(value);
+export function packPlain(value: unknown): number[] {
+  const bytes = encodePlain(value);
   const words = [bytes.length];
-  for (let at = 0; at < bytes.length; at += 4) {
+  for (let offset = 0; offset < bytes.length; offset += 4) {
     words.push(
-      byteAt(bytes, at) | (byteAt(bytes, at + 1) << 8) | (byteAt(bytes, at + 2) << 16) | (byteAt(bytes, at + 3) << 24),
+      byteAt(bytes, offset) |
+        (byteAt(bytes, offset + 1) << 8) |
+        (byteAt(bytes, offset + 2) << 16) |
+        (byteAt(bytes, offset + 3) << 24),
     );
   }
   return words;
 }
 
-export function plainOfWords(words: readonly number[]): unknown {
+export function unpackPlain(words: readonly number[]): unknown {
   const bytes = new Uint8Array(words[0] as number);
-  for (let at = 0; at < bytes.length; at++) bytes[at] = (words[1 + (at >>> 2)] as number) >>> (8 * (at & 3));
-  return plainOfBytes(bytes);
+  for (let offset = 0; offset < bytes.length; offset++)
+    bytes[offset] = (words[1 + (offset >>> 2)] as number) >>> (8 * (offset & 3));
+  return decodePlain(bytes);
 }
 
 const writer = new ByteWriter(1024);
@@ -52,36 +56,36 @@ const writer = new ByteWriter(1024);
 const tags = { null: 0, false: 1, true: 2, integer: 3, number: 4, string: 5, bytes: 6, array: 7, object: 8 } as const;
 /**
  * Each encoded value starts with a tag byte. Tags below this constant identify the value's type. A higher or equal tag is a complete value, the small
- * integer `tag - firstSmall`.
+ * integer `tag - firstInlineTag`.
  */
-const firstSmall = 16;
+const firstInlineTag = 16;
 
 function write(value: unknown): void {
   if (value === null) writer.u8(tags.null);
   else if (typeof value === 'boolean') writer.u8(value ? tags.true : tags.false);
   else if (typeof value === 'number') writeNumber(value);
-  else if (typeof value === 'string') writer.u8(tags.string).bytes(bytesOfText(value));
+  else if (typeof value === 'string') writer.u8(tags.string).bytes(encodeString(value));
   else if (value instanceof Uint8Array) writer.u8(tags.bytes).bytes(value);
   else if (Array.isArray(value)) writeArray(value);
   else writeObject(value);
 }
 
 /** Returns a string's encoded bytes. Encodings are cached, because states mostly repeat the same few names. */
-function bytesOfText(text: string): Uint8Array {
-  const known = texts.get(text);
-  if (known !== undefined) return known;
+function encodeString(text: string): Uint8Array {
+  const cached = encodedStrings.get(text);
+  if (cached !== undefined) return cached;
   const bytes = new ByteWriter().text(text).finish().slice();
-  if (texts.size >= mostTexts) texts.clear();
-  texts.set(text, bytes);
+  if (encodedStrings.size >= maxCachedStrings) encodedStrings.clear();
+  encodedStrings.set(text, bytes);
   return bytes;
 }
 
-const texts = new Map<string, Uint8Array>();
-const mostTexts = 10_000;
+const encodedStrings = new Map<string, Uint8Array>();
+const maxCachedStrings = 10_000;
 
 function writeNumber(value: number): void {
   if (Number.isSafeInteger(value) && value >= 0 && !Object.is(value, -0)) {
-    if (value < 256 - firstSmall) writer.u8(firstSmall + value);
+    if (value < 256 - firstInlineTag) writer.u8(firstInlineTag + value);
     else writer.u8(tags.integer).u53(value);
   } else {
     writer.u8(tags.number).string(Object.is(value, -0) ? '-0' : String(value));
@@ -94,21 +98,21 @@ function writeArray(items: readonly unknown[]): void {
 }
 
 function writeObject(value: unknown): void {
-  assert(typeof value === 'object' && value !== null, () => `a ${typeof value} is no plain data`);
+  assert(typeof value === 'object' && value !== null, () => `a ${typeof value} is not plain data`);
   const prototype: unknown = Object.getPrototypeOf(value);
-  assert(prototype === Object.prototype || prototype === null, 'an instance of a class is no plain data');
+  assert(prototype === Object.prototype || prototype === null, 'a class instance is not plain data');
   const entries = Object.entries(value).filter(([, part]) => part !== undefined);
   entries.sort(([a], [b]) => (a < b ? -1 : 1));
   writer.u8(tags.object).u32(entries.length);
   for (const [key, part] of entries) {
-    writer.bytes(bytesOfText(key));
+    writer.bytes(encodeString(key));
     write(part);
   }
 }
 
 function read(reader: ByteReader): unknown {
   const tag = reader.u8();
-  if (tag >= firstSmall) return tag - firstSmall;
+  if (tag >= firstInlineTag) return tag - firstInlineTag;
   switch (tag) {
     case tags.null:
       return null;
@@ -129,12 +133,12 @@ function read(reader: ByteReader): unknown {
     default: {
       assert(tag === tags.object, () => `unknown tag ${tag}`);
       const value: Record<string, unknown> = {};
-      for (let left = reader.u32(); left > 0; left--) value[reader.string()] = read(reader);
+      for (let remaining = reader.u32(); remaining > 0; remaining--) value[reader.string()] = read(reader);
       return value;
     }
   }
 }
 
-function byteAt(bytes: Uint8Array, at: number): number {
-  return bytes[at] ?? 0;
+function byteAt(bytes: Uint8Array, offset: number): number {
+  return bytes[offset] ?? 0;
 }

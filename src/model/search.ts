@@ -1,4 +1,4 @@
-import type { Counts, DecidingState } from './expander.ts';
+import type { Discovery, SearchCounts } from './expander.ts';
 import type { Model, Property } from './model.ts';
 import { type Path, pathTo } from './path.ts';
 import type { VisitedSet } from './visited-set.ts';
@@ -7,7 +7,7 @@ import type { VisitedSet } from './visited-set.ts';
 export const strategies = ['bfs', 'dfs', 'simulation'] as const;
 export type Strategy = (typeof strategies)[number];
 
-export interface Limits {
+export interface SearchLimits {
   /** The maximum path length, in states. An initial state has depth 1, as in the Stateright model checker. Default: no limit. */
   readonly depth?: number;
   /** Called periodically during a search. Returns a reason to stop, or null to continue. */
@@ -15,21 +15,21 @@ export interface Limits {
   progress?(progress: SearchProgress): void;
 }
 
-export interface SearchProgress extends Readonly<Counts> {
+export interface SearchProgress extends Readonly<SearchCounts> {
   /** The memory used by the visited set and the frontier, in bytes. */
   readonly bytes: number;
 }
 
 /**
- * The reason a search stopped before visiting every state. `found` means that it found a counterexample, or that all properties are `sometimes`
+ * The reason a search stopped before visiting every state. `discovered` means that it found a counterexample, or that all properties are `sometimes`
  * properties and each has an example. `too-large` means that the model's table of distinct actor states and messages is full.
  */
-export type Cut = 'depth' | 'time' | 'memory' | 'interrupt' | 'found' | 'walks' | 'too-large';
+export type StopReason = 'depth' | 'time' | 'memory' | 'interrupt' | 'found' | 'walks' | 'too-large';
 
-export interface SearchResult<State, Action> extends Readonly<Counts> {
+export interface SearchResult<State, Action> extends Readonly<SearchCounts> {
   readonly strategy: Strategy;
   /** The reason the search stopped early, or null if it visited every state within the boundary. */
-  readonly cut: Cut | null;
+  readonly stopReason: StopReason | null;
   /**
    * The path length, in states, up to which the search has visited every reachable state. It is 0 if unknown, as with random walks or a depth-first
    * search that stopped early.
@@ -60,9 +60,10 @@ export function outcomeOf<State, Action>(
   finding: Finding<State, Action>,
 ): PropertyOutcome {
   const { property, path } = finding;
-  if (property.expectation === 'sometimes') return path !== null ? 'holds' : result.cut === null ? 'never' : 'open';
+  if (property.expectation === 'sometimes')
+    return path !== null ? 'holds' : result.stopReason === null ? 'never' : 'open';
   if (path !== null) return 'violated';
-  return result.cut === null ? 'holds' : 'open';
+  return result.stopReason === null ? 'holds' : 'open';
 }
 
 /** Whether the error indicates that the model has grown too large. The findings so far remain valid. */
@@ -71,17 +72,17 @@ export function isTooLarge(thrown: unknown): boolean {
 }
 
 /**
- * Returns a finding for every property. `sightings` maps a property's index to the final state of its example or counterexample, from which the path
+ * Returns a finding for every property. `discoveries` maps a property's index to the final state of its example or counterexample, from which the path
  * is reconstructed.
  */
-export function findingsFrom<State, Action>(
+export function collectFindings<State, Action>(
   model: Model<State, Action>,
   visited: VisitedSet,
-  sightings: ReadonlyMap<number, DecidingState>,
+  discoveries: ReadonlyMap<number, Discovery>,
 ): Finding<State, Action>[] {
-  return model.properties.map((property, at) => {
-    const seen = sightings.get(at);
-    return { property, path: seen === undefined ? null : pathTo(model, visited, seen.high, seen.low) };
+  return model.properties.map((property, index) => {
+    const discovery = discoveries.get(index);
+    return { property, path: discovery === undefined ? null : pathTo(model, visited, discovery.high, discovery.low) };
   });
 }
 
@@ -91,10 +92,12 @@ export function findingsFrom<State, Action>(
  */
 export function isDecided<State, Action>(
   model: Model<State, Action>,
-  found: { has(property: number): boolean },
+  discovered: { has(property: number): boolean },
 ): boolean {
-  const wanted = [...model.properties.keys()];
-  if (wanted.length === 0) return false;
-  const violated = wanted.some((at) => found.has(at) && model.properties[at]?.expectation !== 'sometimes');
-  return violated || wanted.every((at) => found.has(at));
+  const indexes = [...model.properties.keys()];
+  if (indexes.length === 0) return false;
+  const violated = indexes.some(
+    (index) => discovered.has(index) && model.properties[index]?.expectation !== 'sometimes',
+  );
+  return violated || indexes.every((index) => discovered.has(index));
 }

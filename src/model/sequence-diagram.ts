@@ -3,10 +3,10 @@ import {
   type Arrow,
   type DiagramLayout,
   type DiagramMark,
-  headHeight,
+  headerHeight,
   type Label,
-  layOut,
-  widthOf,
+  layoutDiagram,
+  textWidth,
 } from './diagram-layout.ts';
 import type { DiagramStep, Model } from './model.ts';
 import { type Path, statesAlong } from './path.ts';
@@ -20,22 +20,22 @@ export function sequenceDiagram<State, Action>(
   path: Path<State, Action>,
   title?: string,
 ): string {
-  const layout = layOut(
+  const layout = layoutDiagram(
     present(model.lifelines, 'only a model with lifelines has a diagram'),
     diagramSteps(model, path),
   );
-  const above = title === undefined ? 0 : titleHeight;
-  const width = Math.max(layout.width, widthOf(title ?? '', titleSize) + 16);
-  const height = layout.height + above;
+  const titleOffset = title === undefined ? 0 : titleHeight;
+  const width = Math.max(layout.width, textWidth(title ?? '', titleSize) + 16);
+  const height = layout.height + titleOffset;
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" class="sequence" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img">`,
-    `<title>${escapeXml(nameOf(layout, title))}</title>`,
+    `<title>${escapeXml(accessibleName(layout, title))}</title>`,
     `<style>${diagramStyle}</style>`,
     `<rect class="page" width="${width}" height="${height}"/>`,
     title === undefined ? '' : `<text class="title" x="8" y="22">${escapeXml(title)}</text>`,
-    `<g transform="translate(0 ${above})">`,
+    `<g transform="translate(0 ${titleOffset})">`,
     ...drawLines(layout),
-    ...layout.rows.map(({ y }, at) => `<text class="number" x="8" y="${y + 4}">${at + 1}</text>`),
+    ...layout.rows.map(({ y }, index) => `<text class="number" x="8" y="${y + 4}">${index + 1}</text>`),
     ...layout.labels.map(drawLabel),
     '</g>',
     '</svg>\n',
@@ -45,8 +45,8 @@ export function sequenceDiagram<State, Action>(
 /** Converts a path to the steps of a sequence diagram. The model must have lifelines. */
 export function diagramSteps<State, Action>(model: Model<State, Action>, path: Path<State, Action>): DiagramStep[] {
   const before = statesAlong(path);
-  return path.steps.map(({ action }, at) =>
-    present(model.diagramStep?.(before[at] as State, action), 'a model with lifelines says what a step does to them'),
+  return path.steps.map(({ action }, index) =>
+    present(model.diagramStep?.(before[index] as State, action), 'a model with lifelines implements diagramStep'),
   );
 }
 
@@ -66,7 +66,7 @@ export const diagramStyle = `
 .sequence .down { stroke: var(--d-page); stroke-width: 4px; stroke-dasharray: 5 5; }
 .sequence .arrow { stroke: var(--d-arrow); stroke-width: 1.5px; fill: none; }
 .sequence .tip { fill: var(--d-arrow); }
-.sequence .flying { stroke: var(--d-muted); stroke-dasharray: 4 3; }
+.sequence .in-flight { stroke: var(--d-muted); stroke-dasharray: 4 3; }
 .sequence .lost { stroke: var(--d-bad); stroke-dasharray: 4 3; }
 .sequence .mark { fill: var(--d-event); }
 .sequence .cross { stroke: var(--d-bad); stroke-width: 2.5px; fill: none; }
@@ -75,8 +75,8 @@ export const diagramStyle = `
 `.trim();
 
 /** Describes a sequence diagram for screen readers. */
-function nameOf({ lifelines, rows }: DiagramLayout, title = 'Sequence diagram'): string {
-  const steps = rows.map(({ label }, at) => `${at + 1}: ${label}`).join('; ');
+function accessibleName({ lifelines, rows }: DiagramLayout, title = 'Sequence diagram'): string {
+  const steps = rows.map(({ label }, index) => `${index + 1}: ${label}`).join('; ');
   return `${title}, of ${lifelines.map(({ name }) => name).join(', ')}. ${steps}`;
 }
 
@@ -88,8 +88,8 @@ export function drawLines({ height, lifelines, gaps, arrows, marks }: DiagramLay
   return [
     ...lifelines.map(
       ({ x, name }) =>
-        `<line class="life" x1="${x}" y1="${headHeight}" x2="${x}" y2="${height}"/>` +
-        `<text class="head" x="${x}" y="${headHeight - 12}" text-anchor="middle">${escapeXml(name)}</text>`,
+        `<line class="life" x1="${x}" y1="${headerHeight}" x2="${x}" y2="${height}"/>` +
+        `<text class="head" x="${x}" y="${headerHeight - 12}" text-anchor="middle">${escapeXml(name)}</text>`,
     ),
     ...gaps.map(({ x, from, to }) => `<line class="down" x1="${x}" y1="${from}" x2="${x}" y2="${to}"/>`),
     ...arrows.map(drawArrow),
@@ -99,50 +99,51 @@ export function drawLines({ height, lifelines, gaps, arrows, marks }: DiagramLay
 
 function drawArrow({ kind, fromX, fromY, toX, toY, label }: Arrow): string {
   const line = `<line class="arrow${kind === 'delivered' ? '' : ` ${kind}`}" x1="${fromX}" y1="${fromY}" x2="${toX}" y2="${toY}"/>`;
-  const named = `<g><title>${escapeXml(label)}</title>${line}`;
+  const group = `<g><title>${escapeXml(label)}</title>${line}`;
   switch (kind) {
     case 'delivered':
-      return `${named}${tip(fromX, fromY, toX, toY)}</g>`;
+      return `${group}${drawArrowhead(fromX, fromY, toX, toY)}</g>`;
     case 'lost':
-      return `${named}${cross(toX, toY)}</g>`;
-    case 'flying':
-      return `${named}</g>`;
+      return `${group}${drawCross(toX, toY)}</g>`;
+    case 'in-flight':
+      return `${group}</g>`;
   }
 }
 
 /** Draws an arrowhead: a triangle pointing in the arrow's direction. */
-function tip(fromX: number, fromY: number, toX: number, toY: number): string {
+function drawArrowhead(fromX: number, fromY: number, toX: number, toY: number): string {
   const length = Math.sqrt((toX - fromX) ** 2 + (toY - fromY) ** 2) || 1;
-  const alongX = (toX - fromX) / length;
-  const alongY = (toY - fromY) / length;
-  const baseX = toX - 9 * alongX;
-  const baseY = toY - 9 * alongY;
+  const unitX = (toX - fromX) / length;
+  const unitY = (toY - fromY) / length;
+  const baseX = toX - 9 * unitX;
+  const baseY = toY - 9 * unitY;
   const corners = [
     [toX, toY],
-    [baseX - 4 * alongY, baseY + 4 * alongX],
-    [baseX + 4 * alongY, baseY - 4 * alongX],
+    [baseX - 4 * unitY, baseY + 4 * unitX],
+    [baseX + 4 * unitY, baseY - 4 * unitX],
   ];
   const points = corners.map((corner) => corner.map((value) => Math.round(value * 10) / 10).join(','));
   return `<polygon class="tip" points="${points.join(' ')}"/>`;
 }
 
 function drawMark({ kind, x, y }: DiagramMark): string {
-  return kind === 'cross' ? cross(x, y) : `<circle class="mark" cx="${x}" cy="${y}" r="5"/>`;
+  return kind === 'cross' ? drawCross(x, y) : `<circle class="mark" cx="${x}" cy="${y}" r="5"/>`;
 }
 
-function cross(x: number, y: number): string {
+function drawCross(x: number, y: number): string {
   return `<path class="cross" d="M${x - 5},${y - 5} l10,10 m0,-10 l-10,10"/>`;
 }
 
 function drawLabel({ kind, x, y, anchor, text, width }: Label): string {
-  const drawn = `<text class="${kind}" x="${x}" y="${y}" text-anchor="${anchor}">${escapeXml(text)}</text>`;
-  if (kind === 'label') return drawn;
+  const element = `<text class="${kind}" x="${x}" y="${y}" text-anchor="${anchor}">${escapeXml(text)}</text>`;
+  if (kind === 'label') return element;
   const left = anchor === 'start' ? x - 5 : x - width - 5;
-  return `<rect class="note-box" x="${left}" y="${y - 13}" width="${width + 10}" height="18" rx="3"/>${drawn}`;
+  return `<rect class="note-box" x="${left}" y="${y - 13}" width="${width + 10}" height="18" rx="3"/>${element}`;
 }
 
 function escapeXml(text: string): string {
   const entities: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: XML has no place for them
-  return text.toWellFormed().replace(/[&<>"\u0000-\u001f\ufffe\uffff]/g, (found) => entities[found] ?? '\ufffd');
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: XML does not allow them
+  const special = /[&<>"\u0000-\u001f\ufffe\uffff]/g;
+  return text.toWellFormed().replace(special, (character) => entities[character] ?? '\ufffd');
 }

@@ -1,8 +1,8 @@
 import { type Random, seededRandom } from '../base/random.ts';
-import { allBits, type Counts, eventuallyBits, stillWaiting } from './expander.ts';
+import { allBits, eventuallyBits, pendingProperties, type SearchCounts } from './expander.ts';
 import type { Model } from './model.ts';
-import { keyText, pathOfKeys } from './path.ts';
-import { type Cut, type Finding, isDecided, type Limits, type SearchResult } from './search.ts';
+import { pathOfKeys, stateKey } from './path.ts';
+import { type Finding, isDecided, type SearchLimits, type SearchResult, type StopReason } from './search.ts';
 
 /**
  * The number of states that random walks visit between limit checks. The interval is measured in states rather than walks, because a single walk may
@@ -15,7 +15,7 @@ export const defaultWalkDepth = 100;
 /**
  * Maps a property's index to the shortest example or counterexample that the random walks have found. Each path is stored as a list of state hashes.
  */
-export type Trails = Map<number, readonly string[]>;
+export type WalkPaths = Map<number, readonly string[]>;
 
 /**
  * Performs random walks through a model. Each walk runs from an initial state to a terminal state or the depth limit. Random walks suit models that
@@ -26,31 +26,34 @@ export function simulate<State, Action>(
   model: Model<State, Action>,
   seed: number,
   walks: number,
-  limits: Limits = {},
+  limits: SearchLimits = {},
 ): SearchResult<State, Action> {
   const walker = new Walker(model, seededRandom(seed), limits.depth ?? defaultWalkDepth);
-  let cut: Cut = 'walks';
-  for (let left = walks; left > 0; ) {
-    left -= walker.walk(left, statesPerCheck);
+  let stopReason: StopReason = 'walks';
+  for (let remaining = walks; remaining > 0; ) {
+    remaining -= walker.walk(remaining, statesPerCheck);
     const progress = { ...walker.counts, bytes: 0 };
     limits.progress?.(progress);
-    const reason = isDecided(model, walker.trails) ? 'found' : (limits.stop?.(progress) ?? null);
+    const reason = isDecided(model, walker.walkPaths) ? 'found' : (limits.stop?.(progress) ?? null);
     if (reason === null) continue;
-    cut = reason;
+    stopReason = reason;
     break;
   }
   return {
     ...walker.counts,
     strategy: 'simulation',
-    cut,
+    stopReason,
     completeDepth: 0,
-    findings: findingsOf(model, walker.trails),
+    findings: collectWalkFindings(model, walker.walkPaths),
   };
 }
 
-export function findingsOf<State, Action>(model: Model<State, Action>, trails: Trails): Finding<State, Action>[] {
-  return model.properties.map((property, at) => {
-    const keys = trails.get(at);
+export function collectWalkFindings<State, Action>(
+  model: Model<State, Action>,
+  walkPaths: WalkPaths,
+): Finding<State, Action>[] {
+  return model.properties.map((property, index) => {
+    const keys = walkPaths.get(index);
     return { property, path: keys === undefined ? null : pathOfKeys(model, keys) };
   });
 }
@@ -58,15 +61,15 @@ export function findingsOf<State, Action>(model: Model<State, Action>, trails: T
 interface Walk<State> {
   /** The state that the walk visits next. */
   state: State;
-  waiting: number;
+  pending: number;
   readonly keys: string[];
-  readonly met: Set<string>;
+  readonly visited: Set<string>;
 }
 
 /** Performs random walks through a model. Visited states are forgotten after each walk, so `unique` counts a state once per walk that visits it. */
 export class Walker<State, Action> {
-  readonly counts: Counts = { states: 0, unique: 0, depth: 0, outside: 0 };
-  readonly trails: Trails = new Map();
+  readonly counts: SearchCounts = { states: 0, unique: 0, depth: 0, outOfBounds: 0 };
+  readonly walkPaths: WalkPaths = new Map();
   readonly #model: Model<State, Action>;
   readonly #random: Random;
   readonly #depth: number;
@@ -83,65 +86,65 @@ export class Walker<State, Action> {
 
   /** Walks until `walks` walks have finished or `states` states have been visited. Returns the number of finished walks. */
   walk(walks: number, states: number): number {
-    let ended = 0;
-    for (let left = states; left > 0 && ended < walks; left--) if (this.#goOn()) ended++;
-    return ended;
+    let finished = 0;
+    for (let remaining = states; remaining > 0 && finished < walks; remaining--) if (this.#advance()) finished++;
+    return finished;
   }
 
   /** Visits the next state of the current walk, or the first state of a new one. Returns whether the walk has finished. */
-  #goOn(): boolean {
-    const walk = this.#walk ?? this.#begin();
+  #advance(): boolean {
+    const walk = this.#walk ?? this.#startWalk();
     if (walk === null) return true;
-    const { keys, met } = walk;
-    walk.waiting = stillWaiting(this.#model.properties, this.#bits, walk.state, walk.waiting);
-    const key = keyText(this.#model, walk.state, walk.waiting);
+    const { keys, visited } = walk;
+    walk.pending = pendingProperties(this.#model.properties, this.#bits, walk.state, walk.pending);
+    const key = stateKey(this.#model, walk.state, walk.pending);
     keys.push(key);
-    if (!met.has(key)) this.counts.unique++;
-    met.add(key);
+    if (!visited.has(key)) this.counts.unique++;
+    visited.add(key);
     this.counts.states++;
     this.counts.depth = Math.max(this.counts.depth, keys.length);
-    this.#judge(walk.state, keys);
+    this.#checkProperties(walk.state, keys);
     const next = keys.length >= this.#depth ? 'cut' : this.#step(walk.state);
-    if (next === 'end') this.#judgeEnd(walk.waiting, keys);
+    if (next === 'end') this.#checkTerminalState(walk.pending, keys);
     this.#walk = typeof next === 'string' ? null : walk;
     if (typeof next !== 'string') walk.state = next.state;
     return this.#walk === null;
   }
 
   /** Starts a walk at an initial state. Returns null if there is no initial state. */
-  #begin(): Walk<State> | null {
+  #startWalk(): Walk<State> | null {
     const initials = this.#model.initialStates().filter((state) => this.#model.withinBoundary(state));
     if (initials.length === 0) return null;
-    return { state: this.#random.pick(initials), waiting: allBits(this.#bits), keys: [], met: new Set() };
+    return { state: this.#random.pick(initials), pending: allBits(this.#bits), keys: [], visited: new Set() };
   }
 
   #step(state: State): { readonly state: State } | 'end' | 'outside' {
     const actions = this.#random.shuffle(this.#model.actions(state));
-    let outside = false;
+    let leftBoundary = false;
     for (const action of actions) {
       const next = this.#model.next(state, action);
       if (next === null) continue;
       if (this.#model.withinBoundary(next)) return { state: next };
-      outside = true;
-      this.counts.outside++;
+      leftBoundary = true;
+      this.counts.outOfBounds++;
     }
-    return outside ? 'outside' : 'end';
+    return leftBoundary ? 'outside' : 'end';
   }
 
-  #judge(state: State, keys: readonly string[]): void {
-    for (const [at, property] of this.#model.properties.entries()) {
-      if (property.expectation === 'eventually' || !this.#isShorter(at, keys)) continue;
-      if (property.holds(state) === (property.expectation === 'sometimes')) this.trails.set(at, [...keys]);
+  #checkProperties(state: State, keys: readonly string[]): void {
+    for (const [index, property] of this.#model.properties.entries()) {
+      if (property.expectation === 'eventually' || !this.#isShorter(index, keys)) continue;
+      if (property.holds(state) === (property.expectation === 'sometimes')) this.walkPaths.set(index, [...keys]);
     }
   }
 
-  #judgeEnd(waiting: number, keys: readonly string[]): void {
-    for (const [at, bit] of this.#bits) {
-      if ((waiting & bit) !== 0 && this.#isShorter(at, keys)) this.trails.set(at, [...keys]);
+  #checkTerminalState(pending: number, keys: readonly string[]): void {
+    for (const [index, bit] of this.#bits) {
+      if ((pending & bit) !== 0 && this.#isShorter(index, keys)) this.walkPaths.set(index, [...keys]);
     }
   }
 
   #isShorter(property: number, keys: readonly string[]): boolean {
-    return keys.length < (this.trails.get(property)?.length ?? Number.POSITIVE_INFINITY);
+    return keys.length < (this.walkPaths.get(property)?.length ?? Number.POSITIVE_INFINITY);
   }
 }

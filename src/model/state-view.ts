@@ -2,7 +2,7 @@
 export interface StateView {
   /** One entry per node, in lifeline order. A page draws each as a card. */
   readonly nodes: readonly NodeCard[];
-  readonly messages: readonly MessageOnTheWay[];
+  readonly messages: readonly InFlightMessage[];
   /** Lines of text describing the parts of the state that do not belong to any node or message. */
   readonly notes: readonly string[];
 }
@@ -14,13 +14,13 @@ export interface NodeCard {
   /** How prominently the status is displayed: `plain` for a follower, `busy` for a candidate, `active` for a leader. */
   readonly tone: 'plain' | 'busy' | 'active' | 'down';
   /** A few short values, such as the term, vote and commit index. The order is the same for every node. */
-  readonly facts: readonly { readonly name: string; readonly value: string }[];
+  readonly fields: readonly { readonly name: string; readonly value: string }[];
   /** The names of the timers that are set. */
   readonly timers: readonly string[];
   /** The node's log entries, or null if it has no log. */
   readonly log: readonly LogBox[] | null;
   /** Further details about the node, one line each. */
-  readonly more: readonly string[];
+  readonly details: readonly string[];
 }
 
 export interface LogBox {
@@ -31,7 +31,7 @@ export interface LogBox {
 }
 
 /** An in-flight message. Identical messages are listed once, with a count. */
-export interface MessageOnTheWay {
+export interface InFlightMessage {
   readonly from: number;
   readonly to: number;
   readonly label: string;

@@ -10,25 +10,20 @@ import type { Fingerprint } from './fingerprint.ts';
  * Segments are 42% to 84% full, so a state costs at most 39 bytes once the initial segments have filled up.
  */
 export class VisitedSet {
-  #segments: readonly Int32Array[];
-  #mask: number;
+  #segments: readonly Int32Array[] = [];
+  #mask = 0;
 
-  private constructor(segments: readonly SharedArrayBuffer[]) {
-    this.#segments = segments.map((segment) => new Int32Array(segment));
-    this.#mask = segments.length - 1;
+  /** Pass the `segments` of another thread's set to share its entries. */
+  constructor(segments: readonly SharedArrayBuffer[]) {
+    this.useSegments(segments);
   }
 
   static empty(): VisitedSet {
-    return new VisitedSet(Array.from({ length: segmentsAtFirst }, () => new SharedArrayBuffer(segmentBytes)));
-  }
-
-  /** Creates a visited set backed by the memory of another thread's set, so that both threads share the same entries. */
-  static of(segments: readonly SharedArrayBuffer[]): VisitedSet {
-    return new VisitedSet(segments);
+    return new VisitedSet(Array.from({ length: initialSegments }, () => new SharedArrayBuffer(segmentBytes)));
   }
 
   /** Switches to the new segments after another thread has grown the set. */
-  take(segments: readonly SharedArrayBuffer[]): void {
+  useSegments(segments: readonly SharedArrayBuffer[]): void {
     this.#segments = segments.map((segment) => new Int32Array(segment));
     this.#mask = segments.length - 1;
   }
@@ -59,23 +54,23 @@ export class VisitedSet {
     const high = nonZero(fingerprint[0] as number);
     const low = nonZero(fingerprint[1] as number);
     const segment = this.#segments[high & this.#mask] as Int32Array;
-    let at = slotOf(low);
+    let offset = slotOf(low);
     for (let probes = 0; probes < slots; probes++) {
-      let found = segment[at] as number;
-      if (found === 0) {
+      let storedHigh = segment[offset] as number;
+      if (storedHigh === 0) {
         // Claim the empty slot by atomically writing the fingerprint's high half. The thread that succeeds writes the parent, then the low half. A
         // nonzero low half tells other threads that the entry is complete.
-        found = Atomics.compareExchange(segment, at, 0, high);
-        if (found === 0) {
-          segment[at + 2] = parentHigh;
-          segment[at + 3] = parentLow;
-          Atomics.store(segment, at + 1, low);
-          Atomics.add(segment, countAt, 1);
+        storedHigh = Atomics.compareExchange(segment, offset, 0, high);
+        if (storedHigh === 0) {
+          segment[offset + 2] = parentHigh;
+          segment[offset + 3] = parentLow;
+          Atomics.store(segment, offset + 1, low);
+          Atomics.add(segment, countOffset, 1);
           return true;
         }
       }
-      if (found === high && lowHalf(segment, at) === low) return false;
-      at = at === lastSlot ? 0 : at + 4;
+      if (storedHigh === high && lowHalf(segment, offset) === low) return false;
+      offset = offset === lastSlot ? 0 : offset + 4;
     }
     assert(false, 'the visited set was enlarged in time');
   }
@@ -88,25 +83,25 @@ export class VisitedSet {
     const high = nonZero(fingerprint[0] as number);
     const low = nonZero(fingerprint[1] as number);
     const segment = this.#segments[high & this.#mask] as Int32Array;
-    for (let at = slotOf(low), probes = 0; probes < slots && segment[at] !== 0; probes++) {
-      if (segment[at] === high && segment[at + 1] === low) {
-        parent[0] = segment[at + 2] as number;
-        parent[1] = segment[at + 3] as number;
+    for (let offset = slotOf(low), probes = 0; probes < slots && segment[offset] !== 0; probes++) {
+      if (segment[offset] === high && segment[offset + 1] === low) {
+        parent[0] = segment[offset + 2] as number;
+        parent[1] = segment[offset + 3] as number;
         return true;
       }
-      at = at === lastSlot ? 0 : at + 4;
+      offset = offset === lastSlot ? 0 : offset + 4;
     }
     return false;
   }
 
-  /** Doubles the number of segments. Requires exclusive access to the set. Every other thread must call `take` afterwards. */
+  /** Doubles the number of segments. Requires exclusive access to the set. Every other thread must call `useSegments` afterwards. */
   grow(): void {
     const count = this.#segments.length;
     const added = this.#segments.map(() => new Int32Array(new SharedArrayBuffer(segmentBytes)));
-    const old = new Int32Array(countAt);
+    const old = new Int32Array(countOffset);
     for (let i = 0; i < count; i++) {
       const segment = present(this.#segments[i], 'old');
-      old.set(segment.subarray(0, countAt));
+      old.set(segment.subarray(0, countOffset));
       splitSegment(old, segment, present(added[i], 'new'), count);
     }
     this.#segments = [...this.#segments, ...added];
@@ -119,12 +114,12 @@ const slots = 2 ** 16;
  * The initial number of segments, enough for 200,000 states. A one-second search finds about that many, and growing the set would noticeably slow
  * down such short searches.
  */
-const segmentsAtFirst = 4;
+const initialSegments = 4;
 const fullCount = Math.floor(slots * 0.84);
 const lastSlot = 4 * (slots - 1);
 /** The index of the word that holds a segment's count of used slots. It follows the slots. */
-const countAt = 4 * slots;
-const segmentBytes = 4 * (countAt + 4);
+const countOffset = 4 * slots;
+const segmentBytes = 4 * (countOffset + 4);
 
 /**
  * Redistributes one segment's entries when the set grows. `old` is a copy of the segment's contents. An entry moves to `added` if `bit` is set in its
@@ -132,21 +127,21 @@ const segmentBytes = 4 * (countAt + 4);
  */
 function splitSegment(old: Int32Array, segment: Int32Array, added: Int32Array, bit: number): void {
   segment.fill(0);
-  for (let from = 0; from < countAt; from += 4) {
+  for (let from = 0; from < countOffset; from += 4) {
     const high = old[from] as number;
     if (high === 0) continue;
     const target = (high & bit) === 0 ? segment : added;
-    let at = slotOf(old[from + 1] as number);
-    while (target[at] !== 0) at = at === lastSlot ? 0 : at + 4;
-    for (let word = 0; word < 4; word++) target[at + word] = old[from + word] as number;
-    target[countAt] = (target[countAt] as number) + 1;
+    let offset = slotOf(old[from + 1] as number);
+    while (target[offset] !== 0) offset = offset === lastSlot ? 0 : offset + 4;
+    for (let word = 0; word < 4; word++) target[offset + word] = old[from + word] as number;
+    target[countOffset] = (target[countOffset] as number) + 1;
   }
 }
 
 /** Returns the low half of a slot's fingerprint. Spins if another thread is still writing the entry. */
-function lowHalf(segment: Int32Array, at: number): number {
-  let low = segment[at + 1] as number;
-  while (low === 0) low = Atomics.load(segment, at + 1);
+function lowHalf(segment: Int32Array, offset: number): number {
+  let low = segment[offset + 1] as number;
+  while (low === 0) low = Atomics.load(segment, offset + 1);
   return low;
 }
 
@@ -155,7 +150,7 @@ function slotOf(low: number): number {
 }
 
 function countOf(segment: Int32Array): number {
-  return Atomics.load(segment, countAt);
+  return Atomics.load(segment, countOffset);
 }
 
 /** Converts half of a fingerprint to its stored form. Maps 0 to 1, because 0 marks an empty slot. */

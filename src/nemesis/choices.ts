@@ -1,4 +1,4 @@
-import { noSuchName } from '../base/errors.ts';
+import { unknownNameError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import type { NemesisOptions } from './nemesis.ts';
 
@@ -6,7 +6,7 @@ import type { NemesisOptions } from './nemesis.ts';
 export function choiceNamed<T extends string>(name: unknown, choices: readonly T[], what: string): T {
   const choice = choices.find((candidate) => candidate === name);
   if (choice !== undefined) return choice;
-  throw noSuchName('bad-nemesis', what, String(name), choices);
+  throw unknownNameError('bad-nemesis', what, String(name), choices);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { UsageError } from '../base/errors.ts';
 import type { Cluster, Link } from '../cluster/cluster.ts';
-import { systemAnswer } from '../cluster/status.ts';
+import { awaitResponse } from '../cluster/status.ts';
 import type { ClusterPlan, SystemOption } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import type { Evidence, Fault, NemesisKind } from './nemesis.ts';
@@ -167,7 +167,7 @@ async function observed<Seen>(
 ): Promise<Seen | null> {
   try {
     const answer = observe(new TestedNode(node, cluster, observeTimeoutMs), cluster.plan);
-    return await systemAnswer(cluster, observeTimeoutMs, answer);
+    return await awaitResponse(cluster, observeTimeoutMs, answer);
   } catch {
     return null;
   }
@@ -176,7 +176,7 @@ async function observed<Seen>(
 /** Calls a user-supplied function. Resolves to an error message if it fails or times out, or to null if it succeeds. */
 async function failureOf(cluster: Cluster, call: () => Promise<unknown>): Promise<string | null> {
   try {
-    await systemAnswer(cluster, orderTimeoutMs, call());
+    await awaitResponse(cluster, orderTimeoutMs, call());
     return null;
   } catch (thrown) {
     return thrown instanceof Error ? thrown.message : String(thrown);

@@ -1,5 +1,5 @@
 import { UsageError } from '../base/errors.ts';
-import { cancellableSleep, delayMsOf } from '../base/ports/clock.ts';
+import { cancellableSleep, toDelayMs } from '../base/ports/clock.ts';
 import type { Operation } from '../history/operation.ts';
 import { type FaultPorts, inflict, leaderTimeoutMs, type NamedFault, type RunningNemesis, whoLeads } from './rounds.ts';
 import { kindNamed } from './spec.ts';
@@ -15,10 +15,10 @@ export interface PlannedFault extends NamedFault {
 export function plannedFaults(plan: readonly PlannedFault[], ports: FaultPorts, originNs: number): RunningNemesis {
   const { clock } = ports.cluster;
   const sleeper = cancellableSleep(clock);
-  const until = (momentNs: number): Promise<void> => sleeper.sleep(delayMsOf(originNs + momentNs - clock.nowNs()));
+  const until = (momentNs: number): Promise<void> => sleeper.sleep(toDelayMs(originNs + momentNs - clock.nowNs()));
   const one = async (planned: PlannedFault): Promise<void> => {
     // If finding the leader requires querying the nodes, start the query early enough for it to finish before the fault is due.
-    if (ports.cluster.seesLeader === null) await until(planned.startNs - leaderTimeoutMs * 1e6);
+    if (ports.cluster.inspectLeader === null) await until(planned.startNs - leaderTimeoutMs * 1e6);
     else await until(planned.startNs);
     const known = await whoLeads(ports);
     await until(planned.startNs);

@@ -254,7 +254,7 @@ interface KnownLeader {
 export const leaderTimeoutMs = 300;
 
 export async function whoLeads({ cluster }: FaultPorts): Promise<KnownLeader> {
-  const canTell = cluster.seesLeader !== null || cluster.system.status !== undefined;
+  const canTell = cluster.inspectLeader !== null || cluster.system.status !== undefined;
   return canTell ? { leader: await findLeader(cluster, leaderTimeoutMs) } : {};
 }
 

@@ -1,4 +1,4 @@
-import { didYouMean, noSuchName, UsageError } from '../base/errors.ts';
+import { didYouMean, UsageError, unknownNameError } from '../base/errors.ts';
 import { formatPairs } from '../base/options.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { clock } from './faults/clock.ts';
@@ -146,5 +146,5 @@ export function kindNamed(name: string, user?: UserNemeses): NemesisKind {
     });
   }
   const known = nemesisKinds.map((each) => each.name);
-  throw noSuchName('unknown-nemesis', 'nemesis', name, known, '`raft-chaos list nemeses` explains them.');
+  throw unknownNameError('unknown-nemesis', 'nemesis', name, known, '`raft-chaos list nemeses` explains them.');
 }

@@ -5,8 +5,8 @@ import { peerPort } from './program/settings.ts';
 
 /** Performs membership changes and leadership transfers on this project's Raft nodes through their client API (src/node/program/client-api.ts). */
 export const raftAdministration: Administration = {
-  changeMembers: (through, { voters, learners }) =>
-    post(through, '/members', { voters: addressesOf(voters), learners: addressesOf(learners) }),
+  changeMembers: (node, { voters, learners }) =>
+    post(node, '/members', { voters: addressesOf(voters), learners: addressesOf(learners) }),
   transferLeadership: (leader, to) => post(leader, '/transfer', { to: to.name }),
 };
 

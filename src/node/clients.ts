@@ -6,16 +6,16 @@ import type { MicroOperation } from './program/commands.ts';
 
 /** The clients for this project's Raft node. Each operation is one request to the node's HTTP API (src/node/program/client-api.ts). */
 export const raftClients: SystemClients = {
-  broadcast: broadcasting,
+  broadcast: broadcastClient,
   sessions: (node) => ({
-    ...broadcasting(node),
+    ...broadcastClient(node),
     openSession: async () => (await post<{ session: number }>(node, '/sessions', {})).session,
     send: async (message, session, number, acknowledged) =>
-      (await post<Place>(node, '/broadcast', { message, session, number, acknowledged })).position,
+      (await post<BroadcastResponse>(node, '/broadcast', { message, session, number, acknowledged })).position,
   }),
   register: (node) => ({
     read: async (key) =>
-      (await answered(node.get<{ value: number | null }>(`/read?key=${encodeURIComponent(key)}`))).value,
+      (await unwrapResponse(node.get<{ value: number | null }>(`/read?key=${encodeURIComponent(key)}`))).value,
     write: (key, value) => post(node, '/write', { key, value }),
     cas: async (key, from, to) => {
       await post(node, '/cas', { key, from, to });
@@ -58,15 +58,15 @@ export const raftClients: SystemClients = {
   }),
 };
 
-interface Place {
+interface BroadcastResponse {
   readonly position: number;
 }
 
-function broadcasting(node: TestedNode) {
+function broadcastClient(node: TestedNode) {
   return {
-    broadcast: async (message: string) => (await post<Place>(node, '/broadcast', { message })).position,
+    broadcast: async (message: string) => (await post<BroadcastResponse>(node, '/broadcast', { message })).position,
     deliveries: (from: number) =>
-      answered(node.get<{ boot: number; messages: readonly string[] }>(`/deliveries?from=${from}`)),
+      unwrapResponse(node.get<{ boot: number; messages: readonly string[] }>(`/deliveries?from=${from}`)),
   };
 }
 
@@ -87,11 +87,11 @@ async function call<Result>(node: TestedNode, procedure: string, key = '', argum
 }
 
 export function post<Body>(node: TestedNode, path: string, body: unknown): Promise<Body> {
-  return answered(node.post<Body>(path, body));
+  return unwrapResponse(node.post<Body>(path, body));
 }
 
 /** Awaits a response from the node. An error response becomes a rejection, which is a `Refused` if the request definitely had no effect. */
-async function answered<Body>(response: Promise<Body>): Promise<Body> {
+async function unwrapResponse<Body>(response: Promise<Body>): Promise<Body> {
   try {
     return await response;
   } catch (thrown) {

@@ -1,7 +1,7 @@
 import { formatAddress } from '../base/ports/network.ts';
 import { recoverCluster } from '../raft/recovery.ts';
-import { bootIn } from '../raft/storage/boot-record.ts';
-import { identityIn } from '../raft/storage/identity.ts';
+import { decodeBoot } from '../raft/storage/boot-record.ts';
+import { decodeIdentity } from '../raft/storage/identity.ts';
 import type { BackupObserver, DirectoryObserver, StoredFiles } from '../system/observer.ts';
 import type { TestedNode } from '../system/tested-node.ts';
 import type { StatusResponse } from './program/client-api.ts';
@@ -18,8 +18,8 @@ export function raftDirectories(): DirectoryObserver {
         own !== null &&
         others.every(
           (other) =>
-            other?.metDirectories.get(node) === own.directoryId &&
-            other.metStarts.get(node)?.id === own.startIds.at(-1),
+            other?.peerDirectoryIds.get(node) === own.directoryId &&
+            other.peerIncarnations.get(node)?.id === own.incarnationIds.at(-1),
         )
       );
     },
@@ -32,7 +32,7 @@ export function raftDirectories(): DirectoryObserver {
 
 function identityOn(disk: StoredFiles | undefined) {
   const [boot, identity] = ['boot', 'identity'].map((name) => disk?.content(`${simulatedDirectory}/${name}`) ?? null);
-  return boot && identity ? { ...bootIn('boot', boot), ...identityIn('identity', identity) } : null;
+  return boot && identity ? { ...decodeBoot('boot', boot), ...decodeIdentity('identity', identity) } : null;
 }
 
 const backups: BackupObserver = {
@@ -46,7 +46,8 @@ const backups: BackupObserver = {
   firstDifference: async (one, other, count) => {
     const [these, those] = await Promise.all([messagesOf(one), messagesOf(other)]);
     // The original may have restarted meanwhile, and then has not applied all of its messages again yet.
-    for (let at = 0; at < Math.min(count, these.length); at++) if (these[at] !== those[at]) return at + 1;
+    for (let index = 0; index < Math.min(count, these.length); index++)
+      if (these[index] !== those[index]) return index + 1;
     return null;
   },
 };

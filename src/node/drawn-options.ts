@@ -2,7 +2,7 @@ import type { Random } from '../base/random.ts';
 import type { NodeLimits } from '../raft/member.ts';
 import type { SwarmLoad, SystemOptions } from '../system/tuning.ts';
 import { raftSettings } from './options.ts';
-import { type ApplicationKind, limitsToText } from './program/settings.ts';
+import { type ApplicationKind, formatLimits } from './program/settings.ts';
 
 type Nemeses = SwarmLoad['nemeses'];
 
@@ -20,7 +20,7 @@ export function drawNodeOptions(random: Random, run: SwarmLoad): SystemOptions {
   const application = bug === null ? drawApplication(random.fork('application'), nemeses) : 'memory';
   const paddingBytes = drawPaddingBytes(random.fork('padding'), operations, nemeses);
   const snapshotEvery = drawSnapshotEvery(random.fork('snapshots'), operations, waitsForSnapshots(nemeses));
-  const limits = limitsToText(drawLimits(random.fork('limits'), run, application));
+  const limits = formatLimits(drawLimits(random.fork('limits'), run, application));
   return {
     ...drawLeases(random.fork('leases'), nemeses),
     'snapshot-every': String(snapshotEvery ?? 'never'),

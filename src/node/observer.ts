@@ -1,37 +1,37 @@
 import { nowMs } from '../base/ports/clock.ts';
 import type { SystemObserver } from '../system/observer.ts';
 import { raftDirectories } from './directories.ts';
+import { ClusterView } from './explanation/cluster-view.ts';
+import { RaftExplainer } from './explanation/raft-explainer.ts';
 import { raftSettings } from './options.ts';
 import { parseTraceLine } from './parse-trace.ts';
 import { allRareStates } from './rare-states.ts';
-import { AvailabilityWatch } from './rules/availability-watch.ts';
-import { ProtocolWatch } from './rules/protocol-watch.ts';
-import { TraceWatch } from './rules/trace-watch.ts';
+import { AvailabilityMonitor } from './rules/availability-monitor.ts';
+import { ProtocolMonitor } from './rules/protocol-monitor.ts';
+import { TraceMonitor } from './rules/trace-monitor.ts';
 import { hasFullSegment, logDamage, storedLog } from './simulated-log.ts';
-import { tellingSteps } from './steps.ts';
-import { ClusterView } from './story/cluster-view.ts';
-import { RaftStory } from './story/raft-story.ts';
+import { withStepListener } from './steps.ts';
 import { TraceCollector } from './trace-summary.ts';
 
 /** Creates the observer for this project's Raft node. It checks Raft's invariants, detects rare states and explains traces. */
 export function raftObserver(): SystemObserver {
   return {
-    watch: (onBroken, onStep, cluster) => {
-      const watch = new ProtocolWatch(onBroken);
+    watch: (onViolation, onStep, cluster) => {
+      const monitor = new ProtocolMonitor(onViolation);
       const { timing } = raftSettings(cluster.options);
-      const availability = new AvailabilityWatch(timing, cluster, (broken) => watch.check(broken));
+      const availability = new AvailabilityMonitor(timing, cluster, (violation) => monitor.check(violation));
       return {
         started: (node, clock, disk) => {
-          const protocol = watch.observer(
+          const protocol = monitor.observer(
             node,
             () => nowMs(clock),
             () => storedLog(disk),
           );
-          return tellingSteps(node, availability.observer(node, protocol), onStep);
+          return withStepListener(node, availability.observer(node, protocol), onStep);
         },
         faultsChanged: (faults) => availability.faultsChanged(faults),
-        leaderAmong: (nodes) => watch.leaderAmong(nodes),
-        reachedStates: (disks) => watch.coverage.states(disks.some(hasFullSegment)),
+        leaderAmong: (nodes) => monitor.leaderAmong(nodes),
+        reachedStates: (disks) => monitor.coverage.states(disks.some(hasFullSegment)),
       };
     },
     rareStates: allRareStates,
@@ -39,10 +39,15 @@ export function raftObserver(): SystemObserver {
     directories: raftDirectories(),
     traces: {
       parse: parseTraceLine,
-      check: (onBroken) => new TraceWatch(onBroken),
+      check: (onViolation) => new TraceMonitor(onViolation),
       summarize: (node) => new TraceCollector(node),
-      explain: (focus, nodes, isExact, tell, options) =>
-        new RaftStory(new ClusterView(nodes, isExact), raftSettings(options).timing.electionTimeoutMs[0], focus, tell),
+      explain: (focus, nodes, isExact, emit, options) =>
+        new RaftExplainer(
+          new ClusterView(nodes, isExact),
+          raftSettings(options).timing.electionTimeoutMs[0],
+          focus,
+          emit,
+        ),
     },
   };
 }

@@ -14,7 +14,7 @@ import type { NodeLimits } from '../raft/member.ts';
 import type { SystemOption } from '../system/definition.ts';
 import type { RunConditions, SystemOptions } from '../system/tuning.ts';
 import { plantedBug, plantedBugs } from './program/bugs.ts';
-import { applications, limitsFromText, mostPaddingBytes, type NodeSettings } from './program/settings.ts';
+import { applications, limitsFromText, maxPaddingBytes, type NodeSettings } from './program/settings.ts';
 
 /** The built-in node's options, which users set with `--option`. */
 export const raftOptions = {
@@ -66,7 +66,7 @@ export function raftSettings(options: SystemOptions): RaftSettings {
       ...(hasLeases && { leaseClockDrift: parse('lease-clock-drift', numberType(0, 1)) }),
     },
     application: parse('application', choiceType(applications)),
-    paddingBytes: parse('padding', integerType(0, mostPaddingBytes)),
+    paddingBytes: parse('padding', integerType(0, maxPaddingBytes)),
     // Some entries are kept, so that a follower that is slightly behind can catch up without the snapshot.
     compaction: snapshotEvery === null ? null : { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) },
     limits: textOf('limits') === 'none' ? {} : parseLimits(textOf('limits')),
@@ -99,7 +99,7 @@ export function validateRaftOptions(options: SystemOptions, run: RunConditions):
     const remedy = 'Threads cannot be simulated. Omit the option, or use Docker.';
     throw new UsageError('wrong-backend', '--option thread=true requires --backend docker', { remedy });
   }
-  if (application === 'deliveries' && bug !== null && plantedBug(bug).of === 'snapshots') {
+  if (application === 'deliveries' && bug !== null && plantedBug(bug).target === 'snapshots') {
     throw bad(`--bug ${bug} is in the snapshots, which application=deliveries lacks`, 'Omit the option application.');
   }
   if (heartbeatIntervalMs > minMs / 2) {

@@ -28,7 +28,7 @@ function isTraceEvent(value: unknown): value is TraceEvent {
   return checks.get(value['event'])?.(value) === true;
 }
 
-const isMembers = isListOf(isRecordWith({ id: isText, standing: isText }));
+const isMembers = isListOf(isRecordWith({ id: isText, role: isText }));
 const isRole: ValueCheck = (value) => roles.includes(value as string);
 const roles: readonly string[] = ['follower', 'pre-candidate', 'candidate', 'leader'];
 const hasIndex = isRecordWith({ index: isNumber });
@@ -64,7 +64,10 @@ const checks: ReadonlyMap<unknown, ValueCheck> = new Map<TraceEvent['event'], Va
   [
     'snapshot',
     isRecordWith({
-      ...{ index: isNumber, installed: isBoolean, term: isNumber, members: isMembers },
+      index: isNumber,
+      installed: isBoolean,
+      term: isNumber,
+      members: isMembers,
       position: isNumber,
     }),
   ],

@@ -46,7 +46,7 @@ export function raftSystem(program = builtFolder): SystemDefinition {
     simulate: async (machine) => {
       const watch = machine.watch as NodeObserver | null;
       const settings = settingsOf(machine.node, machine.cluster, simulatedDirectory);
-      machine.onTerminate(await startNode(settings, { ...machine, watch }));
+      machine.onTerminate(await startNode(settings, { ...machine, observer: watch }));
     },
     observer: raftObserver(),
     tuning: raftTuning,

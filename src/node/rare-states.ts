@@ -18,66 +18,68 @@ type IsReached = (step: NodeStep) => boolean;
  * Situations, such as a split vote, that have exposed bugs in Raft implementations but that many runs never reach. A run can find such a bug only if
  * it reaches the situation, so a swarm counts the runs that reach each one.
  *
- * The predicates are grouped by a part of the node's state, such as `log` or `office` (term and role name). A group is evaluated only after a step
+ * The predicates are grouped by a part of the node's state, such as `log` or `termAndRole` (term and role name). A group is evaluated only after a step
  * that changed that part.
  */
 const rareStates = {
-  office: {
-    'split vote: a candidate stands again': ({ before, after }) =>
+  termAndRole: {
+    'split vote: a candidate starts another election': ({ before, after }) =>
       before.role.name === 'candidate' && after.role.name !== 'leader' && after.term > before.term,
-    'a leader steps down because it hears from no quorum': ({ node, before, after }) =>
+    'a leader steps down after losing quorum': ({ node, before, after }) =>
       before.role.name === 'leader' &&
       after.role.name === 'follower' &&
       after.term === before.term &&
       // Excludes a leader that steps down because it has removed itself from the cluster.
       isMember(node, before),
-    'a leader is told of a later term': ({ before, after }) =>
-      before.role.name === 'leader' && after.term > before.term,
-    'a leader is elected while members change': (step) => isElected(step) && isJoint(latestConfiguration(step.after)),
-    'the leader changes while a follower gets a snapshot': ({ before, after }) =>
+    'a leader sees a higher term': ({ before, after }) => before.role.name === 'leader' && after.term > before.term,
+    'a leader is elected during a membership change': (step) =>
+      isElected(step) && isJoint(latestConfiguration(step.after)),
+    'the leader changes during a snapshot transfer': ({ before, after }) =>
       receivedBytes(before.role) > 0 && receivedBytes(after.role) > 0 && after.term > before.term,
   },
   role: {
     'a leader removes itself': ({ node, after }) => after.role.name === 'leader' && !isMember(node, after),
-    'a leader hands over': ({ before, after }) =>
-      leads(after)?.transfer?.told === true && !leads(before)?.transfer?.told,
-    'new members catch up in several rounds': ({ after }) => (leads(after)?.change?.rounds ?? 0) > 1,
-    'a leader serves reads under a lease': ({ after }) => (leads(after)?.leaseUntilMs ?? 0) > 0,
-    'a leader has as many messages under way as it may': ({ after }) =>
-      leads(after)?.progress.some(
+    'a leader transfers leadership': ({ before, after }) =>
+      asLeader(after)?.transfer?.timeoutNowSent === true && !asLeader(before)?.transfer?.timeoutNowSent,
+    'new members catch up in several rounds': ({ after }) => (asLeader(after)?.change?.rounds ?? 0) > 1,
+    'a leader serves reads under a lease': ({ after }) => (asLeader(after)?.leaseUntilMs ?? 0) > 0,
+    'a leader reaches the in-flight message limit': ({ after }) =>
+      asLeader(after)?.progress.some(
         ({ mode }) => mode.name === 'replicate' && mode.inflight >= after.config.maxInflightMessages,
       ) === true,
-    'a leader takes no more requests because too much is not committed': ({ after }) =>
-      (leads(after)?.uncommittedBytes ?? 0) > after.config.maxUncommittedBytes,
-    'a follower refuses entries because its log differs': ({ before, after }) => {
-      const [was, is] = [leads(before)?.progress, leads(after)?.progress];
+    'a leader reaches the uncommitted bytes limit': ({ after }) =>
+      (asLeader(after)?.uncommittedBytes ?? 0) > after.config.maxUncommittedBytes,
+    'a follower rejects entries because its log conflicts': ({ before, after }) => {
+      const [previous, current] = [asLeader(before)?.progress, asLeader(after)?.progress];
       // `progress` has one item per member, in configuration order, so items are comparable only if the configuration is unchanged.
-      if (was === undefined || latestConfiguration(before) !== latestConfiguration(after)) return false;
-      return is?.some(({ next, mode }, at) => mode.name === 'probe' && next < (was[at]?.next ?? 0)) === true;
+      if (previous === undefined || latestConfiguration(before) !== latestConfiguration(after)) return false;
+      return (
+        current?.some(({ next, mode }, index) => mode.name === 'probe' && next < (previous[index]?.next ?? 0)) === true
+      );
     },
-    'a follower gets a snapshot in several pieces': ({ before, after }) => {
-      const [was, is] = [receivedBytes(before.role), receivedBytes(after.role)];
-      return was > 0 && is > was;
+    'a follower receives a snapshot in several chunks': ({ before, after }) => {
+      const [previous, current] = [receivedBytes(before.role), receivedBytes(after.role)];
+      return previous > 0 && current > previous;
     },
   },
   log: {
-    'uncommitted entries are overwritten': (step) => overwritten(step).length > 0,
+    'uncommitted entries are overwritten': (step) => overwrittenEntries(step).length > 0,
     'an uncommitted configuration is overwritten': (step) =>
-      overwritten(step).some(({ entry }) => entry.kind === 'configuration'),
+      overwrittenEntries(step).some(({ entry }) => entry.kind === 'configuration'),
     'an entry that a majority holds is overwritten (figure 8 of the Raft paper)': (step) =>
-      overwritten(step).some(({ entry, index }) => isHeldByMajority(step, entry, index)),
-    'a follower gets a snapshot': (step) => isRestored(step),
-    'a follower gets a snapshot while members change': (step) =>
+      overwrittenEntries(step).some(({ entry, index }) => isHeldByMajority(step, entry, index)),
+    'a follower installs a snapshot': (step) => isRestored(step),
+    'a follower installs a snapshot during a membership change': (step) =>
       isRestored(step) && [...step.nodes.values()].some((state) => isJoint(latestConfiguration(state))),
   },
   waitingReads: {
-    'a read waits until its node has delivered enough': ({ after }) => after.waitingReads.length > 0,
+    'a read waits for its node to reach the read index': ({ after }) => after.waitingReads.length > 0,
   },
   applied: {
     'a session is open': ({ after }) => after.applied.sessions.length > 0,
-    'a session is dropped because there are too many': ({ before, after }) => {
-      const [was, is] = [before.applied.sessions, after.applied.sessions];
-      return was.length === is.length && was.at(-1)?.id !== is.at(-1)?.id;
+    'a session is evicted at the session limit': ({ before, after }) => {
+      const [previous, current] = [before.applied.sessions, after.applied.sessions];
+      return previous.length === current.length && previous.at(-1)?.id !== current.at(-1)?.id;
     },
   },
 } as const satisfies Readonly<Record<string, Readonly<Record<string, IsReached>>>>;
@@ -87,32 +89,32 @@ type Part = keyof typeof rareStates;
 /** The name of a rare state, which doubles as its display text. */
 export type RareState =
   | { [P in Part]: keyof (typeof rareStates)[P] }[Part]
-  | keyof typeof statesOfLives
+  | keyof typeof restartStates
   | (typeof otherStates)[keyof typeof otherStates];
 
 /**
  * Rare states that are detected when a node restarts. Each predicate compares the node's last state before it went down with the state recovered from
  * disk.
  */
-const statesOfLives = {
-  'a crash takes entries from a log': (last: State, now: State) => now.log.last < last.log.last,
-  'a node starts again from a snapshot': (_: State, now: State) => now.logStart.index > 0,
+const restartStates = {
+  'a crash loses unsynced log entries': (last: State, recovered: State) => recovered.log.last < last.log.last,
+  'a node restarts from a snapshot': (_: State, recovered: State) => recovered.logStart.index > 0,
   // The node went down after storing a snapshot from the leader, but before it had durably reset its log to start after that snapshot.
-  'a node ends before its log goes on from a snapshot of the leader': ({ log, logStart, unsynced }: State) =>
+  'a node crashes while installing a snapshot': ({ log, logStart, unsynced }: State) =>
     logStart.index > 0 && log.last === logStart.index && unsynced.length > 0,
 } as const;
 
 /** Rare states that are detected from a node's files, notices and received messages. */
 const otherStates = {
-  fullFile: 'a file of the log is full',
+  fullFile: 'a log segment is full',
   tornWrite: 'a node drops a torn write when it starts',
   afterTornWrite: 'a node that dropped a torn write appends entries and restarts again',
-  earlierTerm: 'a node that leads again gets the response to a message of its earlier term',
+  earlierTerm: 'a re-elected leader receives a response from its earlier term',
 } as const;
 
 export const allRareStates = [
   ...Object.values(rareStates).flatMap((states) => Object.keys(states)),
-  ...Object.keys(statesOfLives),
+  ...Object.keys(restartStates),
   ...Object.values(otherStates),
 ] as readonly RareState[];
 
@@ -120,9 +122,9 @@ export const allRareStates = [
 export class StateCoverage {
   readonly #reached = new Set<RareState>();
   /** For each node that has dropped a torn write, its last index after that start. Null until the first step. */
-  readonly #torn = new Map<NodeId, number | null>();
+  readonly #tornWriteIndexes = new Map<NodeId, number | null>();
   /** The rare states that no node has reached yet. */
-  readonly #wanted = Object.entries(rareStates).map(([part, states]) => ({
+  readonly #unreached = Object.entries(rareStates).map(([part, states]) => ({
     part: part as Part,
     states: new Map(Object.entries<IsReached>(states) as [RareState, IsReached][]),
   }));
@@ -133,22 +135,22 @@ export class StateCoverage {
   }
 
   /**
-   * Records the rare states detected when a node restarts. `last` is the node's state before it went down, and `now` is the state recovered from
+   * Records the rare states detected when a node restarts. `last` is the node's state before it went down, and `recovered` is the state recovered from
    * disk.
    */
-  restarted(node: NodeId, last: State, now: State): void {
-    const tornAt = this.#torn.get(node);
-    if (tornAt === null) this.#torn.set(node, now.log.last);
-    else if (tornAt !== undefined && last.durableIndex > tornAt) this.#reached.add(otherStates.afterTornWrite);
-    for (const [name, isReached] of Object.entries(statesOfLives)) {
-      if (isReached(last, now)) this.#reached.add(name as keyof typeof statesOfLives);
+  restarted(node: NodeId, last: State, recovered: State): void {
+    const tornIndex = this.#tornWriteIndexes.get(node);
+    if (tornIndex === null) this.#tornWriteIndexes.set(node, recovered.log.last);
+    else if (tornIndex !== undefined && last.durableIndex > tornIndex) this.#reached.add(otherStates.afterTornWrite);
+    for (const [name, isReached] of Object.entries(restartStates)) {
+      if (isReached(last, recovered)) this.#reached.add(name as keyof typeof restartStates);
     }
   }
 
-  noticed(node: NodeId, code: NoticeCode): void {
-    if (code !== 'unfinished-write') return;
+  onNotice(node: NodeId, code: NoticeCode): void {
+    if (code !== 'torn-write') return;
     this.#reached.add(otherStates.tornWrite);
-    if (!this.#torn.has(node)) this.#torn.set(node, null);
+    if (!this.#tornWriteIndexes.has(node)) this.#tornWriteIndexes.set(node, null);
   }
 
   received({ role, term }: State, events: readonly Event[]): void {
@@ -161,7 +163,7 @@ export class StateCoverage {
 
   stepped(node: NodeId, before: State, after: State, nodes: ReadonlyMap<NodeId, State>): void {
     const step = { node, before, after, nodes };
-    for (const { part, states } of this.#wanted) {
+    for (const { part, states } of this.#unreached) {
       if (states.size === 0 || !isChanged(part, before, after)) continue;
       for (const [name, isReached] of states) {
         if (!isReached(step)) continue;
@@ -173,11 +175,11 @@ export class StateCoverage {
 }
 
 function isChanged(part: Part, before: State, after: State): boolean {
-  if (part === 'office') return after.term !== before.term || after.role.name !== before.role.name;
+  if (part === 'termAndRole') return after.term !== before.term || after.role.name !== before.role.name;
   return after[part] !== before[part];
 }
 
-function leads({ role }: State): (Role & { readonly name: 'leader' }) | null {
+function asLeader({ role }: State): (Role & { readonly name: 'leader' }) | null {
   return role.name === 'leader' ? role : null;
 }
 
@@ -199,15 +201,15 @@ function receivedBytes(role: Role): number {
 }
 
 /** The uncommitted entries that the step dropped or replaced. */
-function overwritten({ before, after }: NodeStep): readonly { readonly entry: Entry; readonly index: number }[] {
+function overwrittenEntries({ before, after }: NodeStep): readonly { readonly entry: Entry; readonly index: number }[] {
   if (after.log === before.log || after.logStart.index > before.commitIndex) return [];
-  const lost: { entry: Entry; index: number }[] = [];
+  const overwritten: { entry: Entry; index: number }[] = [];
   for (let index = before.log.last; index > Math.max(before.commitIndex, before.log.first - 1); index--) {
     const entry = before.log.get(index);
     if (index <= after.log.last && after.log.get(index) === entry) break;
-    lost.push({ entry, index });
+    overwritten.push({ entry, index });
   }
-  return lost;
+  return overwritten;
 }
 
 /** Whether more than half of the nodes had the entry before the step. */

@@ -1,19 +1,19 @@
 import { ChaosError } from '../base/errors.ts';
 import { sectorBytes } from '../raft/storage/fragments.ts';
-import { LogReplay, newestRun } from '../raft/storage/log-replay.ts';
+import { LogReplay, liveSegmentNumbers } from '../raft/storage/log-replay.ts';
 import { segmentHeaderBytes, segmentNameOf, segmentNumbers } from '../raft/storage/segments.ts';
 import type { DamageObserver, FlippedBit, StoredFiles } from '../system/observer.ts';
-import type { KnownLog } from './rules/rules.ts';
+import type { LogView } from './rules/rules.ts';
 
 /** The log directory on a simulated node's disk. */
 export const simulatedDirectory = 'data';
 
 /** Corrupts a simulated node's log. The node must detect the corruption and exit with a `corrupt-log` error. */
 export const logDamage: DamageObserver = {
-  placeIn: (files, share) => {
-    const segments = logIn(files);
+  placeIn: (files, fraction) => {
+    const segments = readSegments(files);
     const total = segments.reduce((sum, { bytes }) => sum + bytes.length, 0);
-    let byte = Math.min(total - 1, Math.floor(share * total));
+    let byte = Math.min(total - 1, Math.floor(fraction * total));
     for (const { path, bytes } of segments) {
       if (byte < bytes.length) return { path, byte };
       byte -= bytes.length;
@@ -25,11 +25,14 @@ export const logDamage: DamageObserver = {
    * Whether a node's `corrupt-log` error was caused by the injected bit flips rather than by a bug. The error must point to a sector that contains a
    * flipped bit, and the log must be valid once all flips are undone.
    */
-  explains: (error, met, now, files) => {
+  explains: (error, readFlips, currentFlips, files) => {
     if (!(error instanceof ChaosError) || error.code !== 'corrupt-log') return false;
     const [, path, offset] = /^(\S+) .*\(offset (\d+)\)$/.exec(error.message) ?? [];
     const sector = sectorOf(Number(offset));
-    return met.some((flip) => flip.path === path && sectorOf(flip.byte) === sector) && replayed(files, now) !== null;
+    return (
+      readFlips.some((flip) => flip.path === path && sectorOf(flip.byte) === sector) &&
+      replayLog(files, currentFlips) !== null
+    );
   },
 
   isDiskTimeout: (error) => error instanceof ChaosError && error.code === 'hanging-disk',
@@ -46,8 +49,8 @@ export function hasFullSegment(files: StoredFiles): boolean {
 }
 
 /** The log that a node would read from its disk if it restarted now. Null if the log is damaged, as it is after a fault has flipped a bit. */
-export function storedLog(files: StoredFiles): KnownLog | null {
-  const replay = replayed(files, []);
+export function storedLog(files: StoredFiles): LogView | null {
+  const replay = replayLog(files, []);
   if (replay === null) return null;
   const { start, entries } = replay.image;
   return {
@@ -62,11 +65,11 @@ function sectorOf(byte: number): number {
 }
 
 /** Reads the log with the given bits flipped back. Returns null if it is damaged. */
-function replayed(files: StoredFiles, flipped: readonly FlippedBit[]): LogReplay | null {
+function replayLog(files: StoredFiles, flipped: readonly FlippedBit[]): LogReplay | null {
   const replay = new LogReplay();
   try {
-    for (const { number, path, bytes } of logIn(files)) {
-      for (const { byte, bit } of flipped.filter((one) => one.path === path)) {
+    for (const { number, path, bytes } of readSegments(files)) {
+      for (const { byte, bit } of flipped.filter((flip) => flip.path === path)) {
         bytes[byte] = (bytes[byte] ?? 0) ^ (1 << bit);
       }
       replay.add(number, path, bytes);
@@ -80,8 +83,10 @@ function replayed(files: StoredFiles, flipped: readonly FlippedBit[]): LogReplay
 }
 
 /** Returns the log's segments in order. */
-function logIn(files: StoredFiles): { readonly number: number; readonly path: string; readonly bytes: Uint8Array }[] {
-  return newestRun(files.names(simulatedDirectory)).map((number) => {
+function readSegments(
+  files: StoredFiles,
+): { readonly number: number; readonly path: string; readonly bytes: Uint8Array }[] {
+  return liveSegmentNumbers(files.names(simulatedDirectory)).map((number) => {
     const path = segmentPath(number);
     return { number, path, bytes: files.content(path) ?? new Uint8Array(0) };
   });

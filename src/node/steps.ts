@@ -1,21 +1,21 @@
-import { latestConfiguration } from '../raft/protocol/configuration.ts';
+import { isJoint, latestConfiguration } from '../raft/protocol/configuration.ts';
 import type { State } from '../raft/protocol/state.ts';
 import type { StepKind, TakenStep } from '../system/observer.ts';
 import type { NodeObserver } from './program/node-observer.ts';
 
-/** Returns an observer that calls `tell` whenever a node takes a step that can trigger a fault. The observer also forwards every event to `trace`. */
-export function tellingSteps(node: string, trace: NodeObserver, tell: (step: TakenStep) => void): NodeObserver {
-  tell({ kind: 'start', node });
+/** Returns an observer that calls `onStep` whenever a node takes a step that can trigger a fault. The observer also forwards every event to `trace`. */
+export function withStepListener(node: string, trace: NodeObserver, onStep: (step: TakenStep) => void): NodeObserver {
+  onStep({ kind: 'start', node });
   return {
     ...trace,
-    stepped: (before, after, events, effects) => {
-      trace.stepped(before, after, events, effects);
+    onStep: (before, after, events, effects) => {
+      trace.onStep(before, after, events, effects);
       const kind = stepBetween(before, after);
-      if (kind !== null) tell({ kind, node });
+      if (kind !== null) onStep({ kind, node });
     },
-    message: (event, from, to, message, id) => {
-      trace.message(event, from, to, message, id);
-      if (message.kind === 'install-snapshot' && event !== 'drop') tell({ kind: 'catch-up', node });
+    onMessage: (event, from, to, message, id) => {
+      trace.onMessage(event, from, to, message, id);
+      if (message.kind === 'install-snapshot' && event !== 'drop') onStep({ kind: 'catch-up', node });
     },
   };
 }
@@ -29,6 +29,5 @@ function stepBetween(before: State, after: State): StepKind | null {
 
 /** Whether a membership change is in progress: either new members are catching up, or the cluster is in joint consensus. */
 function isChanging(state: State): boolean {
-  if (state.role.name === 'leader' && state.role.change !== null) return true;
-  return latestConfiguration(state).some(({ standing }) => standing !== 'voter' && standing !== 'learner');
+  return (state.role.name === 'leader' && state.role.change !== null) || isJoint(latestConfiguration(state));
 }

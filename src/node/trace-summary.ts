@@ -1,15 +1,15 @@
 import type { CommitPoint, Milestone, NodeTrace, RoleChange, Silence } from '../system/node-trace.ts';
 import { parseTraceLine } from './parse-trace.ts';
-import { membersInWords, type TraceEvent } from './trace.ts';
+import { formatTracedMembers, type TraceEvent } from './trace.ts';
 
 /** The shortest gap in a node's trace that counts as silence, in nanoseconds. A follower receives several heartbeats in this interval. */
 const silenceNs = 1e9;
 const commitStepNs = 20e6;
 /** The maximum number of role changes kept per node. A chart could not show any more. */
-const mostRoles = 50_000;
-const mostCommits = 50_000;
-const mostSilences = 10_000;
-const mostMilestones = 10_000;
+const maxRoleChanges = 50_000;
+const maxCommits = 50_000;
+const maxSilences = 10_000;
+const maxMilestones = 10_000;
 
 /** Reads a node's trace line by line and keeps only the data needed for the report. */
 export class TraceCollector {
@@ -20,10 +20,10 @@ export class TraceCollector {
   readonly #silences: Silence[] = [];
   readonly #milestones: Milestone[] = [];
   readonly #messages = { send: 0, receive: 0, drop: 0 };
-  #unkeptCommit: CommitPoint | null = null;
+  #skippedCommit: CommitPoint | null = null;
   #lines = 0;
   #badLines = 0;
-  #cutAt: number | null = null;
+  #truncatedAt: number | null = null;
 
   constructor(node: string) {
     this.#node = node;
@@ -38,7 +38,7 @@ export class TraceCollector {
 
   add(event: TraceEvent): void {
     this.#lines++;
-    this.#notice(event.time, event.boot);
+    this.#trackActivity(event.time, event.boot);
     switch (event.event) {
       case 'start':
         // Every Raft node starts as a follower. The trace has no separate line for this initial role.
@@ -54,7 +54,7 @@ export class TraceCollector {
         this.#addMilestone(event.time, event.installed ? 'installed' : 'snapshot', String(event.index));
         return;
       case 'members':
-        this.#addMilestone(event.time, 'members', membersInWords(event.members));
+        this.#addMilestone(event.time, 'members', formatTracedMembers(event.members));
         return;
       case 'send':
       case 'receive':
@@ -71,28 +71,28 @@ export class TraceCollector {
 
   /** Records that the rest of the trace is missing. */
   markCut(): void {
-    this.#cutAt ??= this.#boots.at(-1)?.lastTime ?? 0;
+    this.#truncatedAt ??= this.#boots.at(-1)?.lastTime ?? 0;
   }
 
   finish(): NodeTrace {
     const node = this.#node;
     const lines = this.#lines;
     const badLines = this.#badLines;
-    const cutAt = this.#cutAt;
+    const cutAt = this.#truncatedAt;
     const boots = this.#boots;
     const roles = this.#roles;
     const silences = this.#silences;
     const milestones = this.#milestones;
-    const commits = this.#unkeptCommit === null ? this.#commits : [...this.#commits, this.#unkeptCommit];
+    const commits = this.#skippedCommit === null ? this.#commits : [...this.#commits, this.#skippedCommit];
     const { send: sent, receive: received, drop: dropped } = this.#messages;
     return { node, lines, badLines, cutAt, boots, roles, commits, silences, milestones, sent, received, dropped };
   }
 
-  #notice(time: number, boot: number): void {
+  #trackActivity(time: number, boot: number): void {
     const current = this.#boots.at(-1);
     const restarted = current !== undefined && current.boot !== boot;
     if (current !== undefined && (restarted || time - current.lastTime >= silenceNs)) {
-      if (this.#silences.length >= mostSilences) this.markCut();
+      if (this.#silences.length >= maxSilences) this.markCut();
       else this.#silences.push({ from: current.lastTime, to: time, restarted });
     }
     if (current === undefined || restarted) this.#boots.push({ boot, firstTime: time, lastTime: time });
@@ -100,31 +100,31 @@ export class TraceCollector {
   }
 
   #addRole(change: RoleChange): void {
-    if (this.#roles.length >= mostRoles) this.markCut();
+    if (this.#roles.length >= maxRoleChanges) this.markCut();
     else this.#roles.push(change);
   }
 
   #addMilestone(time: number, kind: Milestone['kind'], what: string): void {
-    if (this.#milestones.length >= mostMilestones) this.markCut();
+    if (this.#milestones.length >= maxMilestones) this.markCut();
     else this.#milestones.push({ time, kind, what });
   }
 
   #addCommit(point: CommitPoint): void {
     const last = this.#commits.at(-1);
-    const before = this.#unkeptCommit;
+    const before = this.#skippedCommit;
     if (last === undefined || point.time - last.time >= commitStepNs || point.commitIndex < last.commitIndex) {
       // Commit points are thinned out for the chart. Before adding this one, also add the last point that was skipped. The chart then shows an idle
       // period as a flat line, followed by a jump.
-      if (before !== null) this.#keepCommit(before);
-      this.#keepCommit(point);
-      this.#unkeptCommit = null;
+      if (before !== null) this.#pushCommit(before);
+      this.#pushCommit(point);
+      this.#skippedCommit = null;
     } else {
-      this.#unkeptCommit = point;
+      this.#skippedCommit = point;
     }
   }
 
-  #keepCommit(point: CommitPoint): void {
-    if (this.#commits.length >= mostCommits) this.markCut();
+  #pushCommit(point: CommitPoint): void {
+    if (this.#commits.length >= maxCommits) this.markCut();
     else this.#commits.push(point);
   }
 }

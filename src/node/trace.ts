@@ -70,7 +70,7 @@ export interface RecoveredTrace extends TraceLine {
 
 export interface TracedMember {
   readonly id: string;
-  readonly standing: string;
+  readonly role: string;
 }
 
 /** Entries were appended to the log, starting at `index`. */
@@ -133,6 +133,6 @@ export type TraceEvent =
   | MembersTrace;
 
 /** Formats a member list, such as `n1, n2, n3 (learner)`. */
-export function membersInWords(members: readonly TracedMember[]): string {
-  return members.map(({ id, standing }) => (standing === 'voter' ? id : `${id} (${standing})`)).join(', ');
+export function formatTracedMembers(members: readonly TracedMember[]): string {
+  return members.map(({ id, role }) => (role === 'voter' ? id : `${id} (${role})`)).join(', ');
 }

@@ -64,10 +64,10 @@ export interface RaftConfig<Result = unknown> {
    */
   readonly seed?: number;
   /**
-   * Receives notices for operators, such as a rejected peer connection. `what` is a human-readable message. Base alerts on `notice.code`, which is
+   * Receives notices for operators, such as a rejected peer connection. `message` is a human-readable message. Base alerts on `notice.code`, which is
    * stable across versions, rather than on that text.
    */
-  readonly onNotice?: (what: string, notice: Notice) => void;
+  readonly onNotice?: (message: string, notice: Notice) => void;
   /**
    * Called when the node has stopped because its disk failed, an invariant was violated or the state machine threw. The error has a `code` and a
    * `remedy`. If this callback is not set, a process warning is emitted instead. A warning is also emitted if any callback throws.
@@ -114,7 +114,7 @@ export interface Membership {
 
 export interface StopOptions {
   /** Whether to wait for in-flight requests and transfer leadership before stopping. Defaults to true. */
-  readonly handOver?: boolean;
+  readonly graceful?: boolean;
 }
 
 /**
@@ -147,10 +147,10 @@ export interface StreamedStateMachine<Result = unknown> {
    */
   snapshot(): AsyncIterable<Uint8Array>;
   /** Like `StateMachine.restore`. No messages are applied until the promise resolves. */
-  restoreFrom(pieces: AsyncIterable<Uint8Array>, position: number): Promise<void>;
+  restoreFrom(chunks: AsyncIterable<Uint8Array>, position: number): Promise<void>;
   /**
    * For a state machine with its own on-disk storage, returns the position of the last stored message, or 0 if there is none. Called at startup;
-   * messages up to that position are not reapplied. The node stops with `other-cluster` if the cluster has fewer messages or a different log. Until
+   * messages up to that position are not reapplied. The node stops with `cluster-mismatch` if the cluster has fewer messages or a different log. Until
    * that is checked, no other method is called, and reads and broadcasts wait.
    */
   storedPosition?(): number | StoredPosition;

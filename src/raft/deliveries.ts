@@ -10,15 +10,15 @@ export interface DeliveredMessage {
   readonly payload: Uint8Array;
 }
 
-type Result = IteratorResult<DeliveredMessage, undefined>;
+type IteratorStep = IteratorResult<DeliveredMessage, undefined>;
 
 /** Holds the delivered messages that are still in memory, so readers can iterate over them at their own pace. */
 export class Deliveries {
   /** The delivered messages that are still in memory, by position. */
-  #kept: Sequence<Delivery> = Sequence.of(1);
+  #retained: Sequence<Delivery> = Sequence.of(1);
   /** The readers waiting for the next message. */
   readonly #waiters: Waiters;
-  #ended: RaftError | null = null;
+  #endError: RaftError | null = null;
 
   constructor(clock: Clock) {
     this.#waiters = new Waiters(clock);
@@ -26,29 +26,29 @@ export class Deliveries {
 
   /** The position of the last message that was delivered on this node. */
   get position(): number {
-    return this.#kept.last;
+    return this.#retained.last;
   }
 
   add(deliveries: readonly Delivery[]): void {
-    this.#kept = this.#kept.append(deliveries);
+    this.#retained = this.#retained.append(deliveries);
     this.#waiters.check();
   }
 
   /** Forgets the messages whose log index is at most `index`. */
   dropUpTo(index: number): void {
-    let first = this.#kept.first;
-    while (first <= this.#kept.last && this.#kept.get(first).index <= index) first++;
-    this.#kept = this.#kept.dropBefore(first);
+    let first = this.#retained.first;
+    while (first <= this.#retained.last && this.#retained.get(first).index <= index) first++;
+    this.#retained = this.#retained.dropBefore(first);
   }
 
   /** Forgets the messages up to `position`, because a snapshot has replaced them. */
   skipTo(position: number): void {
-    this.#kept = Sequence.of(position + 1);
+    this.#retained = Sequence.of(position + 1);
     this.#waiters.check();
   }
 
   end(error: RaftError): void {
-    this.#ended ??= error;
+    this.#endError ??= error;
     this.#waiters.check();
   }
 
@@ -56,16 +56,16 @@ export class Deliveries {
    * Iterates over the messages starting at position `from`. The iterator is written by hand so that `return` ends it immediately. An async generator
    * that is waiting for a message would not handle `return` until that message arrived.
    */
-  from(from: number, signal: AbortSignal | null): AsyncIterableIterator<DeliveredMessage> {
+  iterateFrom(from: number, signal: AbortSignal | null): AsyncIterableIterator<DeliveredMessage> {
     let position = from;
     let hasEnded = false;
     const check = (): void => this.#waiters.check();
-    const end = (): Result => {
+    const end = (): IteratorStep => {
       hasEnded = true;
       signal?.removeEventListener('abort', check);
       return { done: true, value: undefined };
     };
-    const look = (): Result | null => {
+    const poll = (): IteratorStep | null => {
       if (hasEnded) return end();
       try {
         signal?.throwIfAborted();
@@ -80,7 +80,7 @@ export class Deliveries {
     };
     signal?.addEventListener('abort', check, { once: true });
     return {
-      next: () => this.#waiters.until(look),
+      next: () => this.#waiters.until(poll),
       return: async () => {
         const result = end();
         check();
@@ -94,12 +94,12 @@ export class Deliveries {
 
   /** Returns the message at this position, or null if it has not been delivered yet. Throws if this node can no longer deliver it. */
   #read(position: number): DeliveredMessage | null {
-    if (position > this.#kept.last) {
-      if (this.#ended !== null) throw this.#ended;
+    if (position > this.#retained.last) {
+      if (this.#endError !== null) throw this.#endError;
       return null;
     }
-    if (position >= this.#kept.first) return { position, payload: this.#kept.get(position).payload };
-    const first = `the first available message is ${this.#kept.first}`;
-    throw new RaftError('compacted', `a snapshot has replaced message ${position}: ${first}`, true);
+    if (position >= this.#retained.first) return { position, payload: this.#retained.get(position).payload };
+    const first = `the first available message is ${this.#retained.first}`;
+    throw new RaftError('compacted', `message ${position} was compacted: ${first}`, true);
   }
 }

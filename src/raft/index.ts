@@ -13,14 +13,14 @@ export type {
   Network,
   TlsNetwork,
   TlsOptions,
-  ValidTime,
+  ValidityPeriod,
 } from '../base/ports/network.ts';
 export { type Random, seededRandom } from '../base/random.ts';
 export { realClock } from '../base/real/clock.ts';
 export { realDisk } from '../base/real/disk.ts';
 export { tcpNetwork } from '../base/real/network.ts';
 export { tlsNetwork } from '../base/real/tls-network.ts';
-export type { KnownCluster, MetNode, NodeStart } from './codec/directories.ts';
+export type { Incarnation, KnownCluster, KnownPeer } from './codec/directories.ts';
 export type {
   AnyStateMachine,
   Compaction,
@@ -36,16 +36,16 @@ export type {
 export { defaultCompaction } from './config.ts';
 export type { DeliveredMessage } from './deliveries.ts';
 export type { Application } from './driver/application-queue.ts';
-export type { HangingCall } from './driver/disk-watch.ts';
+export type { StalledDiskCall } from './driver/disk-watchdog.ts';
 export { RaftDriver } from './driver/driver.ts';
 export type { DriverEvents, DriverPorts, DriverSettings, DriverTrace } from './driver/driver-ports.ts';
 export type { Leadership } from './driver/leadership.ts';
-export type { SnapshotTimes } from './driver/snapshot-store.ts';
+export type { LogPosition } from './driver/pending-calls.ts';
+export type { SnapshotStats } from './driver/snapshot-store.ts';
 export { defaultTiming, type Timing } from './driver/timers.ts';
-export type { Place } from './driver/waiting-requests.ts';
 export { RaftError } from './errors.ts';
 export type { AppliedMessage } from './local-application.ts';
-export type { Asked, NodeLimits, ProtocolHooks, RaftPorts, ThreadHooks, Told } from './member.ts';
+export type { BroadcastInfo, NodeLimits, ProtocolHooks, RaftPorts, RequestResult, ThreadHooks } from './member.ts';
 export type { RaftMetrics } from './metrics.ts';
 export type { NoticeCode } from './notices.ts';
 export type * from './protocol/events.ts';
@@ -64,10 +64,10 @@ export {
 } from './recovery.ts';
 export type { Session, SessionMessage, SessionPorts } from './requests/session.ts';
 export type { ChangeStatus, FollowerStatus, MemberStatus, RaftStatus } from './status.ts';
-export type { Boot, DirectoryOwner } from './storage/boot-record.ts';
+export type { BootInfo, DirectoryOwner } from './storage/boot-record.ts';
 export { FileStorage, type FileStorageOptions } from './storage/file-storage.ts';
-export type { Recovered, SnapshotPiece, Storage, StorageEvents, StoredPiece } from './storage/storage.ts';
-export type { DirectoryMemory } from './transport/met-directories.ts';
-export type { Trouble } from './transport/outage.ts';
+export type { RecoveredState, SnapshotChunk, SnapshotChunkWrite, Storage, StorageEvents } from './storage/storage.ts';
+export type { ConnectionProblem } from './transport/outage.ts';
+export type { IdentityStore } from './transport/peer-identities.ts';
 export { PeerTransport, type PeerTransportSettings } from './transport/peer-transport.ts';
 export type { Peer, Transport, TransportEvents } from './transport/transport.ts';

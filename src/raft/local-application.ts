@@ -2,7 +2,7 @@ import { type Clock, nowMs } from '../base/ports/clock.ts';
 import type { AnyStateMachine, StoredPosition } from './config.ts';
 import { Deliveries } from './deliveries.ts';
 import type { Application } from './driver/application-queue.ts';
-import { GuardedMachine } from './driver/guarded-machine.ts';
+import { GuardedStateMachine } from './driver/guarded-state-machine.ts';
 import { RaftError } from './errors.ts';
 import type { Delivery } from './protocol/events.ts';
 import { Waiters } from './requests/waiters.ts';
@@ -19,19 +19,19 @@ export class LocalApplication<Result> implements Application {
   readonly deliveries: Deliveries;
   readonly restoreFrom?: NonNullable<Application['restoreFrom']>;
   readonly #clock: Clock;
-  readonly #machine: GuardedMachine<Result> | null;
+  readonly #machine: GuardedStateMachine<Result> | null;
   /** The callers waiting for a message to be applied or for `trim` to be called. */
   readonly #waiters: Waiters;
   /** The position of the last message in the state machine's own storage at startup. */
   #stored: StoredPosition = { position: 0, logId: null };
   /** The highest position passed to `trim`. The user no longer needs the messages up to this position. Used only when there is no state machine. */
   #trimmedPosition = 0;
-  #ended: RaftError | null = null;
+  #endError: RaftError | null = null;
   /**
    * The broadcasts whose callers are waiting for the state machine's result, oldest first. `after` is the position of the last applied message when
    * the broadcast began.
    */
-  readonly #calls = new Set<{ readonly after: number }>();
+  readonly #calls = new Set<{ readonly startPosition: number }>();
   /**
    * The state machine's results, keyed by message position. A message may be applied before its caller learns its position, so it is not yet known
    * which results will be needed. Every result is therefore kept, back to the start of the oldest call that is still waiting.
@@ -42,12 +42,12 @@ export class LocalApplication<Result> implements Application {
     this.#clock = clock;
     this.deliveries = new Deliveries(clock);
     this.#waiters = new Waiters(clock);
-    this.#machine = stateMachine === null ? null : new GuardedMachine(stateMachine);
+    this.#machine = stateMachine === null ? null : new GuardedStateMachine(stateMachine);
     const restoreFrom = this.#machine?.restoreFrom ?? null;
     if (restoreFrom === null) return;
-    this.restoreFrom = async (pieces, position) => {
-      if (position > this.#stored.position) await restoreFrom(pieces, position);
-      this.#restored(position);
+    this.restoreFrom = async (chunks, position) => {
+      if (position > this.#stored.position) await restoreFrom(chunks, position);
+      this.#onRestored(position);
     };
   }
 
@@ -57,40 +57,45 @@ export class LocalApplication<Result> implements Application {
   }
 
   /** Reads the position that the state machine has persisted in its own storage. Called at startup, before any other method. */
-  begin(): StoredPosition {
+  loadStoredPosition(): StoredPosition {
     this.#stored = this.#machine?.storedPosition() ?? this.#stored;
     return this.#stored;
   }
 
-  deliver(deliveries: readonly Delivery[], isOver: () => boolean): number {
-    const count = this.#machine === null ? deliveries.length : this.#apply(this.#machine, deliveries, isOver);
+  deliver(deliveries: readonly Delivery[], shouldYield: () => boolean): number {
+    const count = this.#machine === null ? deliveries.length : this.#apply(this.#machine, deliveries, shouldYield);
     this.deliveries.add(count === deliveries.length ? deliveries : deliveries.slice(0, count));
     this.#waiters.check();
     return count;
   }
 
-  /** Applies messages in order until `isOver` returns true. Returns the number of applied messages. */
-  #apply(machine: GuardedMachine<Result>, deliveries: readonly Delivery[], isOver: () => boolean): number {
+  /** Applies messages in order until `shouldYield` returns true. Returns the number of applied messages. */
+  #apply(machine: GuardedStateMachine<Result>, deliveries: readonly Delivery[], shouldYield: () => boolean): number {
     let count = 0;
     for (const delivery of deliveries) {
       count++;
       if (delivery.position <= this.#stored.position) continue;
       const result = machine.apply(delivery);
       if (this.#calls.size > 0) this.#results.set(delivery.position, result);
-      if (isOver()) break;
+      if (shouldYield()) break;
     }
     return count;
   }
 
   snapshot(): Uint8Array | AsyncIterable<Uint8Array> {
-    return this.#machine?.snapshot(this.position) ?? this.#emptyOnceTrimmed(this.position);
+    return this.#machine?.snapshot(this.position) ?? this.#emptySnapshotAfterTrim(this.position);
   }
 
   trim(position: number): void {
     if (this.#machine !== null) {
-      throw new RaftError('bad-config', 'stateMachine is given, and its snapshots shorten the log', true, {
-        remedy: 'Leave out the call of `trim`.',
-      });
+      throw new RaftError(
+        'bad-config',
+        '`trim` cannot be used with a stateMachine, whose snapshots compact the log',
+        true,
+        {
+          remedy: 'Remove the call to `trim`.',
+        },
+      );
     }
     this.#trimmedPosition = Math.max(this.#trimmedPosition, position);
     this.#waiters.check();
@@ -100,84 +105,89 @@ export class LocalApplication<Result> implements Application {
    * Yields an empty snapshot, which lets a node without a state machine compact its log. The real state is in the user's own database. Compaction
    * discards the messages up to `position`, so this first waits until the user has released them by calling `trim`.
    */
-  async *#emptyOnceTrimmed(position: number): AsyncGenerator<Uint8Array> {
+  async *#emptySnapshotAfterTrim(position: number): AsyncGenerator<Uint8Array> {
     await this.#waiters.until(() => this.#trimmedPosition >= position || null);
     yield new Uint8Array();
   }
 
   restore(data: Uint8Array, position: number): void {
     this.#machine?.restore(data, position);
-    this.#restored(position);
+    this.#onRestored(position);
   }
 
-  #restored(position: number): void {
+  #onRestored(position: number): void {
     this.deliveries.skipTo(position);
     this.#waiters.check();
   }
 
   /** Resolves once the message at `position` has been applied on this node or is covered by a restored snapshot. */
-  async applied(position: number, timeoutMs: number): Promise<void> {
+  async waitUntilApplied(position: number, timeoutMs: number): Promise<void> {
     // The caller goes on to read the database, which may be ahead of the cluster until this node has caught up with it.
-    const needed = Math.max(position, this.#stored.position);
-    const look = () => {
-      if (needed <= this.position) return true;
-      if (this.#ended !== null) throw this.#ended;
+    const target = Math.max(position, this.#stored.position);
+    const poll = () => {
+      if (target <= this.position) return true;
+      if (this.#endError !== null) throw this.#endError;
       return null;
     };
-    const late = () => {
+    const onTimeout = () => {
       const within = `within ${Math.round(timeoutMs)} ms`;
-      const reached = `the last one that it has applied is ${this.position}`;
-      throw new RaftError('timeout', `this node has not applied message ${needed} ${within}: ${reached}`, true);
+      const progress = `the last applied position is ${this.position}`;
+      throw new RaftError('timeout', `this node has not applied message ${target} ${within}: ${progress}`, true);
     };
-    await this.#waiters.until(look, { timeoutMs, late });
+    await this.#waiters.until(poll, { timeoutMs, onTimeout });
   }
 
   /** Broadcasts a message and resolves to the state machine's result. */
-  async resultOf(
+  async broadcastAndApply(
     broadcast: (timeoutMs: number) => Promise<number>,
     timeoutMs: number,
   ): Promise<AppliedMessage<Result>> {
     if (this.#machine === null) {
-      throw new RaftError('bad-config', 'stateMachine is undefined, so nothing applies the message', true, {
-        remedy: 'Give a state machine, or use `broadcast`.',
+      throw new RaftError('bad-config', '`apply` requires a stateMachine', true, {
+        remedy: 'Set `stateMachine`, or use `broadcast`.',
       });
     }
-    const endMs = nowMs(this.#clock) + timeoutMs;
-    const call = { after: this.position };
+    const deadlineMs = nowMs(this.#clock) + timeoutMs;
+    const call = { startPosition: this.position };
     this.#calls.add(call);
     try {
       const position = await broadcast(timeoutMs);
-      await this.applied(position, endMs - nowMs(this.#clock)).catch((error) => {
-        throw unknownResult(position, error.message, error);
+      await this.waitUntilApplied(position, deadlineMs - nowMs(this.#clock)).catch((error) => {
+        throw unknownResultError(position, error.message, error);
       });
       if (this.#results.has(position)) return { position, result: this.#results.get(position) as Result };
-      throw unknownResult(position, 'a snapshot replaced it here, or it was applied before this call');
+      throw unknownResultError(position, 'it was restored from a snapshot, or it was applied before this call');
     } finally {
       this.#calls.delete(call);
-      this.#forgetResults();
+      this.#pruneResults();
     }
   }
 
-  #forgetResults(): void {
+  #pruneResults(): void {
     const [oldest] = this.#calls;
     for (const position of this.#results.keys()) {
-      if (oldest !== undefined && position > oldest.after) return;
+      if (oldest !== undefined && position > oldest.startPosition) return;
       this.#results.delete(position);
     }
   }
 
   /** Rejects all waiting callers with this error, because no more messages will be delivered. */
   end(error: RaftError): void {
-    this.#ended ??= error;
+    this.#endError ??= error;
     this.deliveries.end(error);
     this.#waiters.check();
   }
 }
 
-function unknownResult(position: number, why: string, cause?: unknown): RaftError {
-  return new RaftError('result-unknown', `message ${position} is committed, but its result is unknown: ${why}`, false, {
-    remedy: 'Do not send it again, because every node applies it once. Read its effect from the state.',
-    cause,
-    position,
-  });
+function unknownResultError(position: number, reason: string, cause?: unknown): RaftError {
+  return new RaftError(
+    'result-unknown',
+    `message ${position} is committed, but its result is unknown: ${reason}`,
+    false,
+    {
+      remedy: 'Do not send it again, because every node applies it once. Read its effect from the state.',
+      cause,
+      position,
+    },
+  );
 }

@@ -1,28 +1,28 @@
 import { asChaosError, ChaosError, type Outcome } from '../base/errors.ts';
-import { nowMs, promised } from '../base/ports/clock.ts';
+import { nowMs, toPromise } from '../base/ports/clock.ts';
 import type { TlsNetwork, TlsOptions } from '../base/ports/network.ts';
 import { Certificates } from './certificates.ts';
 import type { LeaderChange, StoredPosition } from './config.ts';
-import type { CheckedConfig } from './config-checks.ts';
-import { DatabaseCheck, readEventually } from './database-check.ts';
+import type { ResolvedRaftConfig } from './config-validation.ts';
 import type { Application } from './driver/application-queue.ts';
 import { withDescriptorRetry } from './driver/descriptor-retry.ts';
-import { DiskWatch } from './driver/disk-watch.ts';
+import { DiskWatchdog } from './driver/disk-watchdog.ts';
 import type { RaftDriver } from './driver/driver.ts';
 import type { DriverEvents, DriverTrace } from './driver/driver-ports.ts';
-import type { Place } from './driver/waiting-requests.ts';
+import type { LogPosition } from './driver/pending-calls.ts';
 import { type Exclusion, RaftError, stoppedError } from './errors.ts';
-import { assembleMember, configuredMembers, differenceOfMembers, type RaftPorts } from './member.ts';
-import { type MemberMetrics, Meter } from './metrics.ts';
+import { assembleMember, configuredMembers, describePeersMismatch, type RaftPorts } from './member.ts';
+import { type MemberMetrics, MetricsCollector } from './metrics.ts';
 import type { NoticeCode } from './notices.ts';
 import { latestConfiguration } from './protocol/configuration.ts';
 import type { Configuration, NodeId, Request } from './protocol/messages.ts';
 import { leaderOf, type State } from './protocol/state.ts';
 import { backUpState, type Recovery } from './recovery.ts';
-import { leadershipOf, membershipOf } from './requests/goals.ts';
-import { Requests } from './requests/requests.ts';
+import { leadershipGoal, membershipGoal } from './requests/goals.ts';
+import { RequestRunner } from './requests/requests.ts';
 import type { RequestOptions } from './requests/retry.ts';
-import { type RaftStatus, statusOf, successorOf } from './status.ts';
+import { pickTransferTarget, type RaftStatus, statusOf } from './status.ts';
+import { readEventually, StoredPositionCheck } from './stored-position-check.ts';
 import type { PeerTransport } from './transport/peer-transport.ts';
 
 /**
@@ -30,14 +30,14 @@ import type { PeerTransport } from './transport/peer-transport.ts';
  * loop or in a separate thread.
  */
 export interface MemberPort {
-  /** Starts the node. Calls `begin`, which returns the application's stored position, just before reading the node's directory. */
-  start(begin: () => StoredPosition): Promise<void>;
+  /** Starts the node. Calls `loadStoredPosition`, which returns the application's stored position, just before reading the node's directory. */
+  start(loadStoredPosition: () => StoredPosition): Promise<void>;
   /** Throws `stopped` if the node is not running. */
-  running(): void;
-  /** Sends a request to the leader. If there is no leader, retries until the request's timeout expires. See `retried` for the retry rules. */
-  ask(request: Request, options: RequestOptions): Promise<Place>;
+  assertRunning(): void;
+  /** Sends a request to the leader. If there is no leader, retries until the request's timeout expires. See `withRetries` for the retry rules. */
+  submit(request: Request, options: RequestOptions): Promise<LogPosition>;
   /** Resolves once the application has received every message that was committed on any node before this call. */
-  read(timeoutMs: number): Promise<Place>;
+  read(timeoutMs: number): Promise<LogPosition>;
   /** Writes a backup to an empty or nonexistent directory. See `Raft.backup`. */
   backup(path: string, timeoutMs: number): Promise<Recovery>;
   transferLeadership(to: NodeId, timeoutMs: number): Promise<void>;
@@ -46,41 +46,41 @@ export interface MemberPort {
   status(): Omit<RaftStatus, 'position'>;
   metrics(): MemberMetrics;
   /** Checks the certificates and switches to new ones, if any. See `Certificates.keep`. */
-  keepCertificates(read: Outcome<TlsOptions>): void;
-  stop(handOver: boolean): Promise<void>;
+  reloadCertificates(loaded: Outcome<TlsOptions>): void;
+  stop(graceful: boolean): Promise<void>;
 }
 
 /** The events, other than messages, that a member reports to its application. */
 export interface MemberEvents {
-  noticed(what: string, code: NoticeCode, count: number): void;
-  leaderChanged(change: LeaderChange): void;
+  onNotice(message: string, code: NoticeCode, count: number): void;
+  onLeaderChange(change: LeaderChange): void;
   /** Called when the entries up to `index` have been dropped from the log. */
-  dropped(index: number): void;
+  onCompacted(index: number): void;
   /** Called when the node has stopped, or could not start. No more messages will be delivered. */
-  ended(error: RaftError): void;
-  /** Called after `ended` if the node stopped because of a failure. */
-  failed(error: ChaosError): void;
+  onStopped(error: RaftError): void;
+  /** Called after `onStopped` if the node stopped because of a failure. */
+  onFailure(error: ChaosError): void;
 }
 
-export interface MemberWorld {
+export interface MemberEnvironment {
   readonly ports: RaftPorts;
   readonly directory: string;
   /** The network in `ports` if it uses TLS with the configured certificates, otherwise null. */
-  readonly secured: TlsNetwork | null;
+  readonly tlsNetwork: TlsNetwork | null;
 }
 
 /** A member whose protocol runs on the application's event loop. */
 export class LocalMember implements MemberPort {
-  readonly #settings: CheckedConfig;
+  readonly #settings: ResolvedRaftConfig;
   readonly #ports: RaftPorts;
   readonly #directory: string;
   readonly #application: Application;
   readonly #events: MemberEvents;
-  readonly #diskWatch: DiskWatch;
-  readonly #meter = new Meter();
-  readonly #requests: Requests;
+  readonly #diskWatchdog: DiskWatchdog;
+  readonly #metrics = new MetricsCollector();
+  readonly #requests: RequestRunner;
   readonly #certificates: Certificates | null;
-  #database: DatabaseCheck | null = null;
+  #positionCheck: StoredPositionCheck | null = null;
   #driver: RaftDriver | null = null;
   #transport: PeerTransport | null = null;
   #boot = 0;
@@ -88,15 +88,15 @@ export class LocalMember implements MemberPort {
   #exclusion: Exclusion | null = null;
   #starting: Promise<void> | null = null;
   /** The promise that `stop` awaits while in-flight requests drain. Null until `stop` is called. Once it is set, the node accepts no new requests. */
-  #leaving: Promise<void> | null = null;
+  #draining: Promise<void> | null = null;
   /** Whether the node was stopped by its user or by a failure. */
   #stopped = false;
   /** The failure that stopped the node, or null if there was none. */
   #failure: ChaosError | null = null;
 
   constructor(
-    settings: CheckedConfig,
-    { ports, directory, secured }: MemberWorld,
+    settings: ResolvedRaftConfig,
+    { ports, directory, tlsNetwork }: MemberEnvironment,
     application: Application,
     events: MemberEvents,
   ) {
@@ -105,79 +105,88 @@ export class LocalMember implements MemberPort {
     this.#application = application;
     this.#events = events;
     const { clock, disk, network } = ports;
-    this.#diskWatch = new DiskWatch(clock, disk, (what, code) => events.noticed(what, code, 1));
+    this.#diskWatchdog = new DiskWatchdog(clock, disk, (message, code) => events.onNotice(message, code, 1));
     const stopError = () => (this.#stopped ? stoppedError(this.#failure, true) : null);
     // The retries wrap the watch, so that waiting for a descriptor is not reported as a hanging disk.
-    const retrying = withDescriptorRetry(clock, this.#diskWatch.disk, events.noticed, stopError);
-    this.#ports = { ...ports, disk: retrying, network: this.#meter.counted(network) };
+    const retryingDisk = withDescriptorRetry(clock, this.#diskWatchdog.disk, events.onNotice, stopError);
+    this.#ports = { ...ports, disk: retryingDisk, network: this.#metrics.instrumentNetwork(network) };
     const { tls } = settings;
-    this.#certificates = tls && secured && new Certificates(clock, secured, tls, events.noticed);
+    this.#certificates = tls && tlsNetwork && new Certificates(clock, tlsNetwork, tls, events.onNotice);
     const state = () => this.#driver?.state ?? null;
-    this.#requests = new Requests({
-      ...{ clock, driver: () => this.#open(), state, exclusion: () => this.#exclusion },
-      troubles: () => this.#transport?.troubles ?? [],
+    this.#requests = new RequestRunner({
+      clock,
+      driver: () => this.#driverForRequest(),
+      state,
+      exclusion: () => this.#exclusion,
+      connectionProblems: () => this.#transport?.connectionProblems ?? [],
     });
   }
 
-  async start(begin: () => StoredPosition): Promise<void> {
-    if (this.#starting !== null || this.#stopped) throw startedTwice();
-    this.#starting = this.#start(begin);
+  async start(loadStoredPosition: () => StoredPosition): Promise<void> {
+    if (this.#starting !== null || this.#stopped) throw alreadyStartedError();
+    this.#starting = this.#start(loadStoredPosition);
     try {
       await this.#starting;
     } catch (error) {
-      this.#end(asChaosError(error, 'start'));
+      this.#markStopped(asChaosError(error, 'start'));
       throw error;
     }
   }
 
-  async #start(begin: () => StoredPosition): Promise<void> {
+  async #start(loadStoredPosition: () => StoredPosition): Promise<void> {
     const { clock } = this.#ports;
-    const database = new DatabaseCheck(clock, begin());
-    this.#database = database;
-    const { driver, boot, founders, transport } = await assembleMember(
+    const positionCheck = new StoredPositionCheck(clock, loadStoredPosition());
+    this.#positionCheck = positionCheck;
+    const { driver, boot, initialMembers, transport } = await assembleMember(
       this.#settings,
       this.#directory,
       this.#ports,
-      database.guard(this.#application),
+      positionCheck.guard(this.#application),
       (boot) => this.#driverEvents(this.#ports.trace?.(boot)),
     );
     this.#driver = driver;
     this.#transport = transport;
     this.#boot = boot;
     if (!this.#stopped) {
-      await promised<void>(clock, (done) => driver.start(done));
+      await toPromise<void>(clock, (done) => driver.start(done));
       const { state } = driver;
       const difference =
         state === null
           ? null
-          : differenceOfMembers(configuredMembers(this.#settings), founders, latestConfiguration(state));
-      if (difference !== null) this.#events.noticed(difference, 'other-members', 1);
+          : describePeersMismatch(configuredMembers(this.#settings), initialMembers, latestConfiguration(state));
+      if (difference !== null) this.#events.onNotice(difference, 'peers-mismatch', 1);
       // A database that is ahead must stop the node even if the application never reads.
-      if (!database.hasPassed) void readEventually(clock, () => this.read(this.#settings.requestTimeoutMs));
+      if (!positionCheck.hasPassed) void readEventually(clock, () => this.read(this.#settings.requestTimeoutMs));
       return;
     }
-    await promised<void>(clock, (done) => driver.stop(done));
+    await toPromise<void>(clock, (done) => driver.stop(done));
     throw stoppedError(null, true);
   }
 
-  ask(request: Request, options: RequestOptions): Promise<Place> {
-    const database = this.#database;
-    const mustWait = request.type === 'broadcast' && database?.hasPassed === false;
-    return mustWait ? this.#askAfterCheck(database, request, options) : this.#requests.ask(request, options);
+  submit(request: Request, options: RequestOptions): Promise<LogPosition> {
+    const positionCheck = this.#positionCheck;
+    const mustWait = request.type === 'broadcast' && positionCheck?.hasPassed === false;
+    return mustWait ? this.#submitAfterCheck(positionCheck, request, options) : this.#requests.submit(request, options);
   }
 
   /** Messages sent before the check could let the cluster catch up with a database that is ahead, and would then be skipped. */
-  async #askAfterCheck(database: DatabaseCheck, request: Request, options: RequestOptions): Promise<Place> {
+  async #submitAfterCheck(
+    positionCheck: StoredPositionCheck,
+    request: Request,
+    options: RequestOptions,
+  ): Promise<LogPosition> {
     const { clock } = this.#ports;
-    const endMs = nowMs(clock) + options.timeoutMs;
-    await database.passed(this.read(options.timeoutMs)).catch(({ code, message, remedy, cause }: RaftError) => {
-      // The error is definite, because the message has not been sent.
-      throw new RaftError(code, message, true, { remedy, cause });
-    });
-    return await this.#requests.ask(request, { ...options, timeoutMs: Math.max(0, endMs - nowMs(clock)) });
+    const deadlineMs = nowMs(clock) + options.timeoutMs;
+    await positionCheck
+      .waitUntilPassed(this.read(options.timeoutMs))
+      .catch(({ code, message, remedy, cause }: RaftError) => {
+        // The error is definite, because the message has not been sent.
+        throw new RaftError(code, message, true, { remedy, cause });
+      });
+    return await this.#requests.submit(request, { ...options, timeoutMs: Math.max(0, deadlineMs - nowMs(clock)) });
   }
 
-  read(timeoutMs: number): Promise<Place> {
+  read(timeoutMs: number): Promise<LogPosition> {
     return this.#requests.read(timeoutMs);
   }
 
@@ -185,25 +194,25 @@ export class LocalMember implements MemberPort {
     await this.read(timeoutMs);
     return await backUpState(this.#ports, { from: this.#directory, path }, this.#settings.clusterId, {
       state: () => this.#state(),
-      snapshotPieces: (index) => this.#running().snapshotPieces(index),
+      readSnapshotChunks: (index) => this.#runningDriver().readSnapshotChunks(index),
     });
   }
 
   async transferLeadership(to: NodeId, timeoutMs: number): Promise<void> {
-    this.#open();
-    const goal = leadershipOf(to);
+    this.#driverForRequest();
+    const goal = leadershipGoal(to);
     const request = { type: 'transfer-leadership', to } as const;
     // A retry would start another transfer, and each one holds writes back for an election timeout.
-    const ask = () => this.#requests.askFor(goal, request, { timeoutMs, isIdempotent: false });
-    await this.#requests.reach(goal, timeoutMs, ask);
+    const submit = () => this.#requests.submitChange(goal, request, { timeoutMs, isIdempotent: false });
+    await this.#requests.waitForGoal(goal, timeoutMs, submit);
   }
 
   async changeMembership(members: Configuration, timeoutMs: number): Promise<void> {
-    this.#open();
-    const goal = membershipOf(members);
+    this.#driverForRequest();
+    const goal = membershipGoal(members);
     const request = { type: 'change-membership', members } as const;
-    const ask = () => this.#requests.askFor(goal, request, { timeoutMs, isIdempotent: false });
-    await this.#requests.reach(goal, timeoutMs, ask);
+    const submit = () => this.#requests.submitChange(goal, request, { timeoutMs, isIdempotent: false });
+    await this.#requests.waitForGoal(goal, timeoutMs, submit);
   }
 
   status(): Omit<RaftStatus, 'position'> {
@@ -211,7 +220,7 @@ export class LocalMember implements MemberPort {
       boot: this.#boot,
       logId: this.#transport?.logId ?? null,
       isRemoved: this.#exclusion === 'removed',
-      hangingDisk: this.#diskWatch.hanging,
+      stalledDiskCall: this.#diskWatchdog.stalledCall,
       clientAddressOf: (member) => this.#transport?.clientAddressOf(member) ?? null,
     });
   }
@@ -219,132 +228,134 @@ export class LocalMember implements MemberPort {
   metrics(): MemberMetrics {
     const driver = this.#driver;
     const state = driver?.state ?? null;
-    return this.#meter.metrics({
+    return this.#metrics.collect({
       isUp: state !== null && !this.#stopped,
       state,
-      disk: this.#diskWatch,
+      disk: this.#diskWatchdog,
       snapshots: driver?.snapshotTimes ?? null,
     });
   }
 
-  keepCertificates(read: Outcome<TlsOptions>): void {
-    this.#certificates?.keep(read);
+  reloadCertificates(loaded: Outcome<TlsOptions>): void {
+    this.#certificates?.reload(loaded);
   }
 
-  async stop(handOver: boolean): Promise<void> {
-    if (handOver && !this.#stopped && (this.#driver?.state ?? null) !== null) {
-      this.#leaving ??= this.#leave();
-      await this.#leaving;
+  async stop(graceful: boolean): Promise<void> {
+    if (graceful && !this.#stopped && (this.#driver?.state ?? null) !== null) {
+      this.#draining ??= this.#drain();
+      await this.#draining;
     }
-    this.#end(null);
-    await this.#diskWatch.unlessHanging(this.#close());
+    this.#markStopped(null);
+    await this.#diskWatchdog.rejectIfStalled(this.#close());
   }
 
   async #close(): Promise<void> {
     const driver = this.#driver;
-    if (driver !== null) await promised<void>(this.#ports.clock, (done) => driver.stop(done));
+    if (driver !== null) await toPromise<void>(this.#ports.clock, (done) => driver.stop(done));
     // There is no driver to stop yet, so wait for any `start` call in progress. That call sees that the node was stopped and unlocks the directory.
     // Its error goes to its own caller, so ignore it here.
     else await this.#starting?.catch(() => {});
   }
 
-  async #leave(): Promise<void> {
-    const [, longestMs] = this.#settings.timing.electionTimeoutMs;
-    await this.#requests.finish(longestMs);
-    await this.handOver();
+  async #drain(): Promise<void> {
+    const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
+    await this.#requests.drain(maxElectionMs);
+    await this.stepDown();
   }
 
   /** If this node is the leader, transfers leadership to the most up-to-date follower. Resolves when the transfer has succeeded or failed. */
-  async handOver(): Promise<void> {
+  async stepDown(): Promise<void> {
     const driver = this.#driver;
-    const [, longestMs] = this.#settings.timing.electionTimeoutMs;
+    const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
     // A node that has not started, or has stopped because of a failure, has no leadership to transfer.
     if ((driver?.state ?? null) === null || driver === null || this.#stopped) return;
-    const to = successorOf(this.status().followers ?? []);
+    const to = pickTransferTarget(this.status().followers ?? []);
     if (to === null) return;
     const request = { type: 'transfer-leadership', to } as const;
-    const ask = () => promised<Place>(this.#ports.clock, (done) => driver.request(request, longestMs, done));
+    const submit = () =>
+      toPromise<LogPosition>(this.#ports.clock, (done) => driver.request(request, maxElectionMs, done));
     // A failed transfer can be ignored, because the other nodes will elect a leader after an election timeout.
-    await this.#requests.reach(leadershipOf(to), longestMs, ask).catch(() => {});
+    await this.#requests.waitForGoal(leadershipGoal(to), maxElectionMs, submit).catch(() => {});
   }
 
   /** Marks the node as stopped and fails its pending requests. `failure` is the cause, or null if the user requested the stop. */
-  #end(failure: ChaosError | null): void {
+  #markStopped(failure: ChaosError | null): void {
     if (!this.#stopped) this.#failure = failure;
     this.#stopped = true;
-    this.#events.ended(stoppedError(this.#failure, true));
+    this.#events.onStopped(stoppedError(this.#failure, true));
     // The error is not marked as `definite`, because a requested change may still happen.
     this.#requests.end(stoppedError(this.#failure, false));
   }
 
-  running(): void {
-    this.#running();
+  assertRunning(): void {
+    this.#runningDriver();
   }
 
   /** Returns the driver for a new request. Throws `stopped` if the node no longer accepts requests. */
-  #open(): RaftDriver {
-    if (this.#leaving !== null) throw new RaftError('stopped', 'the node is being stopped', true);
-    return this.#running();
+  #driverForRequest(): RaftDriver {
+    if (this.#draining !== null) throw new RaftError('stopped', 'the node is shutting down', true);
+    return this.#runningDriver();
   }
 
   #state(): State {
-    const { state } = this.#running();
-    if (state === null) throw notStarted();
+    const { state } = this.#runningDriver();
+    if (state === null) throw notStartedError();
     return state;
   }
 
-  #running(): RaftDriver {
+  #runningDriver(): RaftDriver {
     if (this.#stopped) throw stoppedError(this.#failure, true);
-    if (this.#driver === null) throw notStarted();
+    if (this.#driver === null) throw notStartedError();
     return this.#driver;
   }
 
   #driverEvents(trace: DriverTrace | undefined): DriverEvents {
     return {
-      noticed: (what, code, count) => {
-        if (code === 'removed' || code === 'old-directory') {
+      onNotice: (message, code, count) => {
+        if (code === 'removed' || code === 'stale-directory') {
           this.#exclusion = code;
           // The other members reject this node, so fail its pending requests now rather than wait for a leader that will never respond.
           this.#requests.retryNow();
         }
-        this.#events.noticed(what, code, count);
+        this.#events.onNotice(message, code, count);
       },
-      failed: (error) => {
-        this.#end(error);
-        this.#events.failed(error);
+      onFailure: (error) => {
+        this.#markStopped(error);
+        this.#events.onFailure(error);
       },
       trace: {
-        stepped: (before, after, events, effects) => {
-          if (before.logStart !== after.logStart) this.#events.dropped(after.logStart.index);
-          this.#meter.stepped(before, after);
+        onStep: (before, after, events, effects) => {
+          if (before.logStart !== after.logStart) this.#events.onCompacted(after.logStart.index);
+          this.#metrics.onStep(before, after);
           // A message from a leader proves that this node is a member.
-          if (after.heardMs !== null && after.heardMs !== before.heardMs) this.#exclusion = null;
-          this.#requests.stepped(before, after);
-          if (hasOtherLeader(before, after)) this.#events.leaderChanged({ term: after.term, leader: leaderOf(after) });
-          trace?.stepped(before, after, events, effects);
-          this.#database?.stepped(after, events, effects, this.#transport?.logId ?? null);
+          if (after.lastContactMs !== null && after.lastContactMs !== before.lastContactMs) this.#exclusion = null;
+          this.#requests.onStep(before, after);
+          if (hasLeaderChanged(before, after))
+            this.#events.onLeaderChange({ term: after.term, leader: leaderOf(after) });
+          trace?.onStep(before, after, events, effects);
+          this.#positionCheck?.onStep(after, events, effects, this.#transport?.logId ?? null);
         },
-        message: (event, from, to, message, id) => {
-          this.#meter.message(event);
-          trace?.message(event, from, to, message, id);
+        onMessage: (event, from, to, message, id) => {
+          this.#metrics.onMessage(event);
+          trace?.onMessage(event, from, to, message, id);
         },
       },
     };
   }
 }
 
-export function startedTwice(): ChaosError {
+export function alreadyStartedError(): ChaosError {
   return new ChaosError('bad-config', 'a Raft object can be started only once', {
-    remedy: 'Create a new one to start the node again.',
+    remedy: 'Create a new instance to restart the node.',
   });
 }
 
-export function notStarted(): RaftError {
+export function notStartedError(): RaftError {
   return new RaftError('stopped', 'the node has not started yet: await `start` first', true);
 }
 
 /** Whether the known leader has changed, or the same node is now leader in a later term. */
-function hasOtherLeader(before: State, after: State): boolean {
+function hasLeaderChanged(before: State, after: State): boolean {
   const leader = leaderOf(after);
   return leader !== leaderOf(before) || (leader !== null && after.term !== before.term);
 }

@@ -1,21 +1,21 @@
-import { type Clock, nowMs, promised } from '../base/ports/clock.ts';
+import { type Clock, nowMs, toPromise } from '../base/ports/clock.ts';
 import type { Disk } from '../base/ports/disk.ts';
 import type { Network } from '../base/ports/network.ts';
 import { type Random, seededRandom } from '../base/random.ts';
-import type { CheckedConfig } from './config-checks.ts';
+import type { ResolvedRaftConfig } from './config-validation.ts';
 import type { Application } from './driver/application-queue.ts';
 import { RaftDriver } from './driver/driver.ts';
 import type { DriverEvents, DriverTrace } from './driver/driver-ports.ts';
 import type { Step } from './protocol/events.ts';
 import type { Configuration, NodeId, Request } from './protocol/messages.ts';
 import type { ProtocolConfig } from './protocol/state.ts';
-import type { Boot } from './storage/boot-record.ts';
+import type { BootInfo } from './storage/boot-record.ts';
 import { defaultSizes, FileStorage } from './storage/file-storage.ts';
 import { newId } from './storage/identity.ts';
 import { PeerTransport } from './transport/peer-transport.ts';
 
 /** The default memory limit, in bytes, for pending requests, retained log entries and uncommitted entries. */
-export const defaultBytes = 64 * 1024 * 1024;
+export const defaultMemoryLimitBytes = 64 * 1024 * 1024;
 
 /**
  * A node's limits. Tests lower them so that a light load can reach them.
@@ -39,11 +39,11 @@ export interface NodeLimits
 
 const defaultLimits: NodeLimits = {
   maxEntriesPerMessage: 512,
-  // `maxInflightMessages` messages of this size must fit in a peer's send queue at the same time. The queue holds `maxWaitingBytes` and drops
+  // `maxInflightMessages` messages of this size must fit in a peer's send queue at the same time. The queue holds `maxQueuedBytes` and drops
   // anything beyond that.
   maxBytesPerMessage: 256 * 1024,
   maxInflightMessages: 16,
-  maxUncommittedBytes: 2 * defaultBytes,
+  maxUncommittedBytes: 2 * defaultMemoryLimitBytes,
   chunkBytes: 128 * 1024,
   maxSessions: 1000,
   segmentBytes: defaultSizes.segmentBytes,
@@ -64,7 +64,7 @@ export interface RaftPorts {
    * It returns a callback, which is called when that request completes. The callback receives the outcome and the position of the last message
    * applied on this node.
    */
-  readonly asked?: (message: Asked | null) => (told: Told, applied: number) => void;
+  readonly onRequest?: (message: BroadcastInfo | null) => (result: RequestResult, applied: number) => void;
   /** Overrides the protocol's step function. Tests use this to plant a bug. */
   readonly step?: Step;
   /** Overrides the node's default limits. Tests lower them so that a light load can reach them. */
@@ -82,10 +82,10 @@ export interface ThreadHooks {
   readonly data: unknown;
 }
 
-export type Asked = Pick<Request & { readonly type: 'broadcast' }, 'payload' | 'stamp'>;
+export type BroadcastInfo = Pick<Request & { readonly type: 'broadcast' }, 'payload' | 'stamp'>;
 
 /** The outcome of a broadcast or read, as reported to its caller. */
-export type Told =
+export type RequestResult =
   | { readonly ok: true; readonly position: number }
   | { readonly ok: false; readonly definite: boolean };
 
@@ -94,13 +94,13 @@ interface AssembledMember {
   /** The number of times this node has started, including this time. */
   readonly boot: number;
   /** The initial members of the cluster, as stored at this node's first start. */
-  readonly founders: Configuration;
+  readonly initialMembers: Configuration;
   readonly transport: PeerTransport;
 }
 
 /** Locks the node's directory and wires the storage and transport to a driver. Stopping the driver unlocks the directory. */
 export async function assembleMember(
-  config: CheckedConfig,
+  config: ResolvedRaftConfig,
   directory: string,
   ports: RaftPorts,
   application: Application,
@@ -113,31 +113,37 @@ export async function assembleMember(
   const snapshotChunkBytes = Math.ceil(limits.chunkBytes / 2);
   const storage = new FileStorage(clock, disk, directory, { segmentBytes, snapshotChunkBytes });
   // Mix the time into the random source for the directory ID, so the ID is unique even if every start uses the same seed.
-  const ofDirectory = random.fork(`directory of ${id} made at ${clock.wallMs()} ${clock.nowNs()}`);
-  const claimed = await promised<Boot>(clock, (done) =>
-    storage.claim({ id, clusterId }, configuredMembers(config), ofDirectory, done),
+  const directoryRandom = random.fork(`directory of ${id} made at ${clock.wallMs()} ${clock.nowNs()}`);
+  const bootInfo = await toPromise<BootInfo>(clock, (done) =>
+    storage.claim({ id, clusterId }, configuredMembers(config), directoryRandom, done),
   );
-  const { count: boot, founders, directoryId, startIds, cluster } = claimed;
+  const { count: boot, initialMembers, directoryId, incarnationIds, cluster } = bootInfo;
   const others = Object.entries(addresses).filter(([name]) => name !== id);
   const transport = new PeerTransport(
     clock,
     network,
     {
-      ...{ clusterId, id, boot, listen, address, told: new Map(others), clientAddress },
+      clusterId,
+      id,
+      boot,
+      listen,
+      address,
+      configuredAddresses: new Map(others),
+      clientAddress,
       electionTimeoutMs: timing.electionTimeoutMs,
     },
-    { ownId: directoryId, startIds, ...cluster, remember: (known, done) => storage.remember(known, done) },
+    { directoryId, incarnationIds, ...cluster, saveCluster: (updated, done) => storage.saveCluster(updated, done) },
   );
   const driver = new RaftDriver(
     {
-      config: protocolConfig(config, founders, cluster.logId === null ? newId(ofDirectory) : null, limits),
+      config: protocolConfig(config, initialMembers, cluster.logId === null ? newId(directoryRandom) : null, limits),
       hasLog: cluster.logId !== null,
       boot,
       timing,
       snapshotEvery: compaction?.snapshotEvery ?? null,
-      snapshotBytes: compaction?.snapshotBytes ?? defaultBytes,
+      snapshotBytes: compaction?.snapshotBytes ?? defaultMemoryLimitBytes,
       // One chunk is sent per round trip. If small chunks could not grow much, a follower would need a new snapshot before it has the last one.
-      mostChunkBytes: Math.min(64 * limits.chunkBytes, Math.max(limits.chunkBytes, 8 * defaultLimits.chunkBytes)),
+      maxChunkBytes: Math.min(64 * limits.chunkBytes, Math.max(limits.chunkBytes, 8 * defaultLimits.chunkBytes)),
     },
     {
       clock,
@@ -149,17 +155,17 @@ export async function assembleMember(
     application,
     events(boot),
   );
-  return { driver, boot, founders, transport };
+  return { driver, boot, initialMembers, transport };
 }
 
 /** Returns the initial members listed in `peers`, or an empty list if this node is joining an existing cluster. */
-export function configuredMembers({ join, addresses }: CheckedConfig): Configuration {
-  return join ? [] : votersAt(addresses);
+export function configuredMembers({ join, addresses }: ResolvedRaftConfig): Configuration {
+  return join ? [] : toVoters(addresses);
 }
 
 function protocolConfig(
-  config: CheckedConfig,
-  founders: Configuration,
+  config: ResolvedRaftConfig,
+  initialMembers: Configuration,
   newLogId: number | null,
   limits: Omit<NodeLimits, 'segmentBytes'>,
 ): ProtocolConfig {
@@ -167,11 +173,11 @@ function protocolConfig(
   const [minElectionTimeoutMs] = timing.electionTimeoutMs;
   return {
     id,
-    initial: relocated(founders, configuredMembers(config)),
+    initial: withConfiguredAddresses(initialMembers, configuredMembers(config)),
     newLogId,
     keptEntries: compaction?.keptEntries ?? 0,
     keptForFollowers: 10 * (compaction?.keptEntries ?? 0),
-    keptBytes: compaction?.keptBytes ?? defaultBytes,
+    keptBytes: compaction?.keptBytes ?? defaultMemoryLimitBytes,
     preVote: true,
     checkQuorum: true,
     minElectionTimeoutMs,
@@ -182,50 +188,50 @@ function protocolConfig(
 }
 
 /**
- * Returns the stored members, with each address replaced by the one in `told` (the `peers` option), if any. No member is added or removed, so editing
+ * Returns the stored members, with each address replaced by the one in `result` (the `peers` option), if any. No member is added or removed, so editing
  * `peers` cannot change which nodes form a majority.
  */
-function relocated(members: Configuration, told: Configuration): Configuration {
-  return members.map(({ id, address, standing }) => ({
+function withConfiguredAddresses(members: Configuration, configured: Configuration): Configuration {
+  return members.map(({ id, address, role }) => ({
     id,
-    address: told.find((member) => member.id === id)?.address ?? address,
-    standing,
+    address: configured.find((member) => member.id === id)?.address ?? address,
+    role,
   }));
 }
 
 /** Returns a configuration in which all of the given nodes are voters, sorted by name. */
-export function votersAt(addresses: Readonly<Record<NodeId, string>>): Configuration {
+export function toVoters(addresses: Readonly<Record<NodeId, string>>): Configuration {
   return Object.entries(addresses)
-    .map(([id, address]) => ({ id, address, standing: 'voter' as const }))
+    .map(([id, address]) => ({ id, address, role: 'voter' as const }))
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
 /**
  * Returns a notice for the operator if the `peers` option matches neither the initial members nor the current ones, and null otherwise.
  *
- * - `told`: the members listed in `peers`, or none if `join` is set.
- * - `founders`: the members stored at this node's first start, or none if it joined an existing cluster.
- * - `inForce`: the current members.
+ * - `result`: the members listed in `peers`, or none if `join` is set.
+ * - `initialMembers`: the members stored at this node's first start, or none if it joined an existing cluster.
+ * - `current`: the current members.
  */
-export function differenceOfMembers(
-  told: Configuration,
-  founders: Configuration,
-  inForce: Configuration,
+export function describePeersMismatch(
+  configured: Configuration,
+  initialMembers: Configuration,
+  current: Configuration,
 ): string | null {
-  if (isSame(told, founders) || isSame(told, inForce)) return null;
-  const given = told.length === 0 ? '`join` is set' : `\`peers\` names ${shownMembers(told)}`;
+  if (hasSameMembers(configured, initialMembers) || hasSameMembers(configured, current)) return null;
+  const setting = configured.length === 0 ? '`join` is set' : `\`peers\` lists ${formatMembers(configured)}`;
   const members =
-    inForce.length === 0
+    current.length === 0
       ? 'this node was first started to join a cluster, and waits until `changeMembership` adds it'
-      : `the stored members are ${shownMembers(inForce)}, and only \`changeMembership\` changes them`;
-  return `${given}, which counts at the first start only: ${members}`;
+      : `the stored members are ${formatMembers(current)}, and only \`changeMembership\` changes them`;
+  return `${setting}, which only applies to the first start: ${members}`;
 }
 
-function shownMembers(members: Configuration): string {
+function formatMembers(members: Configuration): string {
   return members.map(({ id, address }) => (id === address ? id : `${id} at ${address}`)).join(', ');
 }
 
-function isSame(some: Configuration, others: Configuration): boolean {
-  const addresses = new Map(others.map(({ id, address }) => [id, address]));
-  return some.length === others.length && some.every(({ id, address }) => addresses.get(id) === address);
+function hasSameMembers(a: Configuration, b: Configuration): boolean {
+  const addresses = new Map(b.map(({ id, address }) => [id, address]));
+  return a.length === b.length && a.every(({ id, address }) => addresses.get(id) === address);
 }

@@ -1,7 +1,7 @@
-import { lengthOf } from '../base/bytes.ts';
+import { totalLength } from '../base/bytes.ts';
 import type { Connection, ConnectionEvents, Network } from '../base/ports/network.ts';
-import type { DiskWatch } from './driver/disk-watch.ts';
-import type { SnapshotTimes } from './driver/snapshot-store.ts';
+import type { DiskWatchdog } from './driver/disk-watchdog.ts';
+import type { SnapshotStats } from './driver/snapshot-store.ts';
 import { leaderOf, type State } from './protocol/state.ts';
 
 /**
@@ -12,7 +12,7 @@ export interface RaftMetrics {
   /** 1 while the node is running, otherwise 0. */
   readonly up: number;
   /** 1 if this node is the leader, otherwise 0. */
-  readonly leads: number;
+  readonly isLeader: number;
   /** 1 if this node is the leader or knows of one, otherwise 0. */
   readonly hasLeader: number;
   readonly term: number;
@@ -49,32 +49,32 @@ export interface RaftMetrics {
 /** The metrics that do not depend on the application. */
 export type MemberMetrics = Omit<RaftMetrics, 'position' | 'pendingRequests' | 'pendingBytes'>;
 
-/** The state that `Meter` needs from other parts of the node to compute the metrics. */
-export interface Measured {
+/** The state that `MetricsCollector` needs from other parts of the node to compute the metrics. */
+export interface MetricsInput {
   readonly isUp: boolean;
   readonly state: State | null;
-  readonly disk: Pick<DiskWatch, 'writes' | 'writesMs' | 'waitingMs'>;
-  readonly snapshots: SnapshotTimes | null;
+  readonly disk: Pick<DiskWatchdog, 'writes' | 'writesMs' | 'oldestCallAgeMs'>;
+  readonly snapshots: SnapshotStats | null;
 }
 
 /** Counts elections, messages and bytes for a node's metrics. */
-export class Meter {
+export class MetricsCollector {
   #elections = 0;
   #leaderChanges = 0;
   readonly #messages = { send: 0, receive: 0, drop: 0 };
   readonly #bytes: ByteCounts = { sent: 0, received: 0 };
 
   /** Wraps the node's network to count the bytes sent and received. */
-  counted(network: Network): Network {
+  instrumentNetwork(network: Network): Network {
     return {
       listen: (address, accept, done) =>
-        network.listen(address, (connection) => accept(new CountedConnection(connection, this.#bytes)), done),
+        network.listen(address, (connection) => accept(new CountingConnection(connection, this.#bytes)), done),
       connect: (address, events) =>
-        new CountedConnection(network.connect(address, countedEvents(events, this.#bytes)), this.#bytes),
+        new CountingConnection(network.connect(address, countReceivedBytes(events, this.#bytes)), this.#bytes),
     };
   }
 
-  stepped(before: State, after: State): void {
+  onStep(before: State, after: State): void {
     if (after.role.name === 'candidate' && (before.role.name !== 'candidate' || before.term < after.term)) {
       this.#elections++;
     }
@@ -82,14 +82,14 @@ export class Meter {
     if (leader !== null && (leader !== leaderOf(before) || before.term < after.term)) this.#leaderChanges++;
   }
 
-  message(event: 'send' | 'receive' | 'drop'): void {
+  onMessage(event: 'send' | 'receive' | 'drop'): void {
     this.#messages[event]++;
   }
 
-  metrics({ isUp, state, disk, snapshots }: Measured): MemberMetrics {
+  collect({ isUp, state, disk, snapshots }: MetricsInput): MemberMetrics {
     return {
       up: Number(isUp),
-      leads: Number(isUp && state?.role.name === 'leader'),
+      isLeader: Number(isUp && state?.role.name === 'leader'),
       hasLeader: Number(isUp && state !== null && leaderOf(state) !== null),
       term: state?.term ?? 0,
       lastIndex: state?.log.last ?? 0,
@@ -106,7 +106,7 @@ export class Meter {
       snapshotSeconds: (snapshots?.lastMs ?? 0) / 1000,
       diskWritesTotal: disk.writes,
       diskWriteSecondsTotal: disk.writesMs / 1000,
-      diskWaitSeconds: disk.waitingMs / 1000,
+      diskWaitSeconds: disk.oldestCallAgeMs / 1000,
     };
   }
 }
@@ -117,7 +117,7 @@ interface ByteCounts {
 }
 
 /** A connection that counts its bytes. */
-class CountedConnection implements Connection {
+class CountingConnection implements Connection {
   readonly #connection: Connection;
   readonly #bytes: ByteCounts;
 
@@ -139,11 +139,11 @@ class CountedConnection implements Connection {
   }
 
   observe(events: ConnectionEvents): void {
-    this.#connection.observe(countedEvents(events, this.#bytes));
+    this.#connection.observe(countReceivedBytes(events, this.#bytes));
   }
 
   write(...parts: readonly Uint8Array[]): void {
-    this.#bytes.sent += lengthOf(parts);
+    this.#bytes.sent += totalLength(parts);
     this.#connection.write(...parts);
   }
 
@@ -152,13 +152,13 @@ class CountedConnection implements Connection {
   }
 }
 
-function countedEvents(events: ConnectionEvents, bytes: ByteCounts): ConnectionEvents {
+function countReceivedBytes(events: ConnectionEvents, bytes: ByteCounts): ConnectionEvents {
   return {
-    lookingUp: (isUnderWay) => events.lookingUp?.(isUnderWay),
+    onLookup: (inProgress) => events.onLookup?.(inProgress),
     opened: () => events.opened(),
-    received: (piece) => {
-      bytes.received += piece.length;
-      events.received(piece);
+    received: (chunk) => {
+      bytes.received += chunk.length;
+      events.received(chunk);
     },
     closed: (error) => events.closed(error),
   };

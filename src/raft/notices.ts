@@ -3,17 +3,17 @@ import { type Clock, nowMs } from '../base/ports/clock.ts';
 /** The kind of notice. Codes are stable across versions, so alerts can rely on them. */
 export type NoticeCode =
   /**
-   * A connecting node was rejected because it is not a member (`unknown-node`), belongs to a different cluster (`other-cluster`), or was trying to
+   * A connecting node was rejected because it is not a member (`unknown-node`), belongs to a different cluster (`cluster-mismatch`), or was trying to
    * reach a different node (`wrong-node`).
    */
   | 'unknown-node'
-  | 'other-cluster'
+  | 'cluster-mismatch'
   | 'wrong-node'
   /**
-   * A connection was closed because the other side did not identify itself (`no-greeting`) or sent invalid data (`bad-connection`), or because there
+   * A connection was closed because the other side did not identify itself (`handshake-timeout`) or sent invalid data (`bad-connection`), or because there
    * were too many connections (`too-many-connections`).
    */
-  | 'no-greeting'
+  | 'handshake-timeout'
   | 'bad-connection'
   | 'too-many-connections'
   /** This node was removed from the cluster. */
@@ -21,18 +21,18 @@ export type NoticeCode =
   /** A removed node is still trying to connect. */
   | 'former-member'
   /** A member is using a different directory than before, so it may have lost its data. */
-  | 'other-directory'
+  | 'directory-mismatch'
   /** This node's directory is a copy or an old backup. It has no record of a later start of this node, which another member remembers. */
-  | 'old-directory'
+  | 'stale-directory'
   /** A delayed connection arrived from a peer's previous process, which has since exited. */
-  | 'earlier-life'
+  | 'stale-incarnation'
   /** A certificate was rejected or belongs to a different node. */
   | 'untrusted'
   /**
-   * This node's certificate expires soon (`ending-certificate`) or has expired (`expired-certificate`), or its replacement is unusable
+   * This node's certificate expires soon (`expiring-certificate`) or has expired (`expired-certificate`), or its replacement is unusable
    * (`bad-certificate`).
    */
-  | 'ending-certificate'
+  | 'expiring-certificate'
   | 'expired-certificate'
   | 'bad-certificate'
   /** Another node rejected this one for a reason that has no dedicated code. */
@@ -43,7 +43,7 @@ export type NoticeCode =
   /** For 5 seconds, this node has had more data for a member than the connection carries. */
   | 'slow-link'
   | 'bad-message'
-  | 'failed-disk'
+  | 'disk-error'
   /** A disk call has been in progress for more than 5 seconds. A `slow-disk` notice follows when it completes. */
   | 'hanging-disk'
   | 'slow-disk'
@@ -51,20 +51,20 @@ export type NoticeCode =
   | 'no-file-descriptors'
   | 'file-descriptors-free'
   /** An incomplete record, not known to have been synced, was dropped from the log at startup. */
-  | 'unfinished-write'
+  | 'torn-write'
   /** At startup, `peers` differed from the stored members. */
-  | 'other-members';
+  | 'peers-mismatch';
 
 /**
- * The reason this node rejects an incoming connection. `who` describes the connecting node. It is inserted after the word "refused" in the notice.
+ * The reason this node rejects an incoming connection. `description` describes the connecting node. It is inserted after the word "refused" in the notice.
  */
-export interface Refusal {
+export interface ConnectionRejection {
   readonly code: NoticeCode;
-  readonly who: string;
+  readonly description: string;
 }
 
 /** Reports a notice to the user. `count` is the number of events that it covers. */
-export type Tell = (what: string, code: NoticeCode, count: number) => void;
+export type NoticeListener = (message: string, code: NoticeCode, count: number) => void;
 
 /** The number of recent notices that this node remembers in order to suppress duplicates. */
 const maxNotices = 64;
@@ -72,56 +72,56 @@ const maxNotices = 64;
  * The rate-limiting window, in milliseconds, for notices that anyone who can connect to this node can trigger. After one is reported, further notices
  * with the same code are suppressed until the window ends. The next report includes their count.
  */
-const countingMs = 60_000;
+const rateLimitWindowMs = 60_000;
 
 /**
  * The codes of notices that anyone who can connect to this node can trigger. Suppressing identical notices is not enough for these, because the
  * sender can vary the text, for example by using a new name each time. They are rate-limited by code instead.
  */
-const causedByOutsiders: readonly NoticeCode[] = [
+const rateLimitedCodes: readonly NoticeCode[] = [
   'unknown-node',
-  'other-cluster',
+  'cluster-mismatch',
   'wrong-node',
-  'no-greeting',
+  'handshake-timeout',
   'bad-connection',
   'too-many-connections',
   'bad-message',
 ];
 
 /** Suppresses duplicate notices, so a node that retries every few milliseconds is reported only once. */
-export class Notices {
+export class NoticeFilter {
   readonly #clock: Clock;
-  readonly #tell: Tell;
-  readonly #told = new Set<string>();
+  readonly #listener: NoticeListener;
+  readonly #reported = new Set<string>();
   /** For each notice code that outsiders can trigger, the time of the last report and the number of events since then. */
-  readonly #counted = new Map<NoticeCode, { sinceMs: number; count: number }>();
+  readonly #rateLimits = new Map<NoticeCode, { sinceMs: number; count: number }>();
 
-  constructor(clock: Clock, tell: Tell) {
+  constructor(clock: Clock, listener: NoticeListener) {
     this.#clock = clock;
-    this.#tell = tell;
+    this.#listener = listener;
   }
 
-  notice(what: string, code: NoticeCode): void {
-    if (this.#told.has(what)) return;
-    const atMs = nowMs(this.#clock);
-    const counted = this.#counted.get(code);
-    if (counted !== undefined && atMs - counted.sinceMs < countingMs) {
-      counted.count++;
+  report(message: string, code: NoticeCode): void {
+    if (this.#reported.has(message)) return;
+    const timeMs = nowMs(this.#clock);
+    const rateLimit = this.#rateLimits.get(code);
+    if (rateLimit !== undefined && timeMs - rateLimit.sinceMs < rateLimitWindowMs) {
+      rateLimit.count++;
       return;
     }
-    const count = 1 + (counted?.count ?? 0);
-    if (causedByOutsiders.includes(code)) this.#counted.set(code, { sinceMs: atMs, count: 0 });
-    for (const oldest of this.#told) {
-      if (this.#told.size < maxNotices) break;
-      this.#told.delete(oldest);
+    const count = 1 + (rateLimit?.count ?? 0);
+    if (rateLimitedCodes.includes(code)) this.#rateLimits.set(code, { sinceMs: timeMs, count: 0 });
+    for (const oldest of this.#reported) {
+      if (this.#reported.size < maxNotices) break;
+      this.#reported.delete(oldest);
     }
-    this.#told.add(what);
-    this.#tell(count === 1 ? what : `${what}; and ${count - 1} more like that since the last notice`, code, count);
+    this.#reported.add(message);
+    this.#listener(count === 1 ? message : `${message} (${count - 1} similar notices suppressed)`, code, count);
   }
 
   /** Forgets earlier notices, so they are reported again if their cause persists. */
-  forget(): void {
-    this.#told.clear();
-    this.#counted.clear();
+  reset(): void {
+    this.#reported.clear();
+    this.#rateLimits.clear();
   }
 }

@@ -1,13 +1,10 @@
 import { asChaosError, failure, type Outcome, success } from '../base/errors.ts';
 import type { Clock, Timer } from '../base/ports/clock.ts';
 import type { TlsOptions } from '../base/ports/network.ts';
-import { callbacksOf } from './callbacks.ts';
-import { certificatesEveryMs } from './certificates.ts';
+import { wrapCallbacks } from './callbacks.ts';
+import { certificateReloadIntervalMs } from './certificates.ts';
 import type { Membership, RaftConfig, StopOptions } from './config.ts';
 import {
-  type CheckedConfig,
-  checkedConfig,
-  checkedTls,
   checkKeys,
   checkMembership,
   checkName,
@@ -17,24 +14,27 @@ import {
   checkStamp,
   checkStopOptions,
   checkTimeout,
-} from './config-checks.ts';
-import { aheadError, readEventually } from './database-check.ts';
+  loadTls,
+  type ResolvedRaftConfig,
+  resolveConfig,
+} from './config-validation.ts';
 import type { DeliveredMessage } from './deliveries.ts';
-import { type Leadership, LeaderWork } from './driver/leadership.ts';
-import { Load } from './driver/load.ts';
-import type { Place } from './driver/waiting-requests.ts';
+import { type Leadership, LeaderTaskRunner } from './driver/leadership.ts';
+import type { LogPosition } from './driver/pending-calls.ts';
+import { RequestLimiter } from './driver/request-limiter.ts';
 import { RaftError } from './errors.ts';
 import { type AppliedMessage, LocalApplication } from './local-application.ts';
 import { LocalMember, type MemberEvents, type MemberPort } from './local-member.ts';
-import { type Asked, defaultBytes, type RaftPorts, type ThreadHooks, votersAt } from './member.ts';
+import { type BroadcastInfo, defaultMemoryLimitBytes, type RaftPorts, type ThreadHooks, toVoters } from './member.ts';
 import type { RaftMetrics } from './metrics.ts';
-import type { NodeId, Request, Stamp } from './protocol/messages.ts';
-import { realWorld } from './real-world.ts';
+import type { NodeId, Request, SessionStamp } from './protocol/messages.ts';
+import { realEnvironment } from './real-environment.ts';
 import type { Recovery } from './recovery.ts';
-import { copied } from './requests/message-bytes.ts';
+import { copyPayload } from './requests/message-bytes.ts';
 import type { RequestOptions } from './requests/retry.ts';
 import { Session } from './requests/session.ts';
 import type { RaftStatus } from './status.ts';
+import { aheadError, readEventually } from './stored-position-check.ts';
 import { ThreadedMember } from './thread/threaded-member.ts';
 
 /**
@@ -42,79 +42,80 @@ import { ThreadedMember } from './thread/threaded-member.ts';
  * majority of its voters are up and connected. Acknowledged messages survive crashes and power failures.
  */
 export class Raft<Result = unknown> {
-  readonly #settings: CheckedConfig;
+  readonly #settings: ResolvedRaftConfig;
   readonly #clock: Clock;
   readonly #application: LocalApplication<Result>;
   readonly #member: MemberPort;
-  readonly #asked: RaftPorts['asked'];
-  readonly #load = new Load(defaultBytes);
-  readonly #work: LeaderWork;
+  readonly #onRequest: RaftPorts['onRequest'];
+  readonly #limiter = new RequestLimiter(defaultMemoryLimitBytes);
+  readonly #leaderTasks: LeaderTaskRunner;
   readonly #readTls: (() => TlsOptions) | null;
-  #nextCertificates: Timer | null = null;
+  #reloadTimer: Timer | null = null;
   /** Resolves a user-supplied path to a path on the node's disk. */
-  readonly #locate: (path: string) => string;
+  readonly #resolvePath: (path: string) => string;
 
   /** Throws `bad-config` if the configuration is invalid. `custom` is for tests: ports without `thread`, and hooks with it. */
   constructor(config: RaftConfig<Result>, custom: RaftPorts | ThreadHooks | null = null) {
-    this.#settings = checkedConfig(config);
+    this.#settings = resolveConfig(config);
     checkPorts(config, custom);
     const [ports, hooks] = custom !== null && 'module' in custom ? [null, custom] : [custom, null];
     const { tls, path } = this.#settings;
-    const asIs = (path: string): string => path;
-    const world = ports === null ? realWorld(tls, path) : { ports, directory: path, secured: null, locate: asIs };
-    this.#locate = world.locate;
-    this.#clock = world.ports.clock;
-    this.#asked = ports?.asked;
+    const identity = (path: string): string => path;
+    const environment =
+      ports === null ? realEnvironment(tls, path) : { ports, directory: path, tlsNetwork: null, resolvePath: identity };
+    this.#resolvePath = environment.resolvePath;
+    this.#clock = environment.ports.clock;
+    this.#onRequest = ports?.onRequest;
     this.#application = new LocalApplication(this.#clock, config.stateMachine ?? null);
-    this.#work = new LeaderWork(this.#clock, this.#settings.self);
-    const callbacks = callbacksOf(config, this.#clock);
+    this.#leaderTasks = new LeaderTaskRunner(this.#clock, this.#settings.self);
+    const callbacks = wrapCallbacks(config, this.#clock);
     const events: MemberEvents = {
       ...callbacks,
-      leaderChanged: (change) => {
-        callbacks.leaderChanged(change);
+      onLeaderChange: (change) => {
+        callbacks.onLeaderChange(change);
         // A leader change may abort the `whileLeading` signal, which runs the user's abort listeners. User code must not run inside a protocol step,
         // so defer this to a microtask. The signal is still aborted before any request fails because of the leader change.
-        void this.#clock.promise<null>((resolve) => resolve(null)).then(() => this.#work.changed(change));
+        void this.#clock.promise<null>((resolve) => resolve(null)).then(() => this.#leaderTasks.onLeaderChange(change));
       },
-      dropped: (index) => this.#application.deliveries.dropUpTo(index),
-      ended: (error) => {
-        this.#nextCertificates?.cancel();
+      onCompacted: (index) => this.#application.deliveries.dropUpTo(index),
+      onStopped: (error) => {
+        this.#reloadTimer?.cancel();
         this.#application.end(error);
-        this.#work.end();
+        this.#leaderTasks.end();
       },
     };
     const source = config.tls;
-    this.#readTls = world.secured === null || source === undefined ? null : () => checkedTls(source);
+    this.#readTls = environment.tlsNetwork === null || source === undefined ? null : () => loadTls(source);
     this.#member =
       config.thread === true
         ? new ThreadedMember(
-            { ...this.#settings, path: world.directory },
+            { ...this.#settings, path: environment.directory },
             hooks,
             this.#clock,
             this.#application,
             events,
           )
-        : new LocalMember(this.#settings, world, this.#application, events);
+        : new LocalMember(this.#settings, environment, this.#application, events);
   }
 
   /** Reads the directory and joins the cluster, without waiting for a quorum. Rejects with a ChaosError if the node cannot start. */
   async start(): Promise<void> {
     await this.#member.start(() => {
-      const stored = this.#application.begin();
-      if (this.#readTls !== null) this.#keepCertificates(this.#readTls);
+      const stored = this.#application.loadStoredPosition();
+      if (this.#readTls !== null) this.#reloadCertificates(this.#readTls);
       return stored;
     });
   }
 
-  #keepCertificates(read: () => TlsOptions): void {
+  #reloadCertificates(read: () => TlsOptions): void {
     let outcome: Outcome<TlsOptions>;
     try {
       outcome = success(read());
     } catch (error) {
       outcome = failure(asChaosError(error, 'tls'));
     }
-    this.#member.keepCertificates(outcome);
-    this.#nextCertificates = this.#clock.setTimer(certificatesEveryMs, () => this.#keepCertificates(read));
+    this.#member.reloadCertificates(outcome);
+    this.#reloadTimer = this.#clock.setTimer(certificateReloadIntervalMs, () => this.#reloadCertificates(read));
   }
 
   /**
@@ -126,11 +127,11 @@ export class Raft<Result = unknown> {
    * `stamp` is for servers whose own clients hold sessions and number their messages. A message with a given session and sequence number is delivered
    * only once, even if the client sends it several times or to several nodes.
    */
-  async broadcast(payload: Uint8Array, timeoutMs?: number, stamp: Stamp | null = null): Promise<number> {
-    const kept = copied(payload);
+  async broadcast(payload: Uint8Array, timeoutMs?: number, stamp: SessionStamp | null = null): Promise<number> {
+    const copy = copyPayload(payload);
     if (stamp !== null) checkStamp(stamp);
     return (
-      await this.#request({ type: 'broadcast', payload: kept, stamp }, timeoutMs, { isIdempotent: stamp !== null })
+      await this.#request({ type: 'broadcast', payload: copy, stamp }, timeoutMs, { isIdempotent: stamp !== null })
     ).position;
   }
 
@@ -141,16 +142,20 @@ export class Raft<Result = unknown> {
    * Rejects with `result-unknown` if the message is committed but this node does not know its result. This happens if the message was not applied in
    * time, was replaced by a snapshot, or has the same `stamp` as a message that was already applied. The error includes the `position`.
    */
-  async apply(payload: Uint8Array, timeoutMs?: number, stamp: Stamp | null = null): Promise<AppliedMessage<Result>> {
-    return await this.#applied((leftMs) => this.broadcast(payload, leftMs, stamp), timeoutMs);
+  async apply(
+    payload: Uint8Array,
+    timeoutMs?: number,
+    stamp: SessionStamp | null = null,
+  ): Promise<AppliedMessage<Result>> {
+    return await this.#broadcastAndApply((remainingMs) => this.broadcast(payload, remainingMs, stamp), timeoutMs);
   }
 
-  async #applied(
-    broadcast: (leftMs: number) => Promise<number>,
+  async #broadcastAndApply(
+    broadcast: (remainingMs: number) => Promise<number>,
     timeoutMs: number = this.#settings.requestTimeoutMs,
   ): Promise<AppliedMessage<Result>> {
     checkTimeout('timeoutMs', timeoutMs);
-    return await this.#application.resultOf(broadcast, timeoutMs);
+    return await this.#application.broadcastAndApply(broadcast, timeoutMs);
   }
 
   /**
@@ -160,8 +165,8 @@ export class Raft<Result = unknown> {
   async applied(position: number, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<void> {
     checkPosition('position', position);
     checkTimeout('timeoutMs', timeoutMs);
-    this.#member.running();
-    await this.#application.applied(position, timeoutMs);
+    this.#member.assertRunning();
+    await this.#application.waitUntilApplied(position, timeoutMs);
   }
 
   /** Opens a session. Its messages are delivered exactly once, even though they are resent after a timeout. */
@@ -171,10 +176,11 @@ export class Raft<Result = unknown> {
     return new Session(index, {
       clock: this.#clock,
       defaultTimeoutMs: this.#settings.requestTimeoutMs,
-      held: (bytes, wait) => this.#load.held(bytes, wait),
-      send: async (payload, stamp, leftMs) =>
-        (await this.#ask({ type: 'broadcast', payload, stamp }, { timeoutMs: leftMs, isIdempotent: true })).position,
-      resultOf: (broadcast, leftMs) => this.#application.resultOf(broadcast, leftMs),
+      trackPending: (bytes, wait) => this.#limiter.track(bytes, wait),
+      send: async (payload, stamp, remainingMs) =>
+        (await this.#submit({ type: 'broadcast', payload, stamp }, { timeoutMs: remainingMs, isIdempotent: true }))
+          .position,
+      broadcastAndApply: (broadcast, remainingMs) => this.#application.broadcastAndApply(broadcast, remainingMs),
     });
   }
 
@@ -186,16 +192,16 @@ export class Raft<Result = unknown> {
    */
   deliveries(from = 1, options: { readonly signal?: AbortSignal } = {}): AsyncIterableIterator<DeliveredMessage> {
     checkPosition('from', from);
-    checkKeys('the options of deliveries', options, ['signal']);
+    checkKeys('the options argument of deliveries', options, ['signal']);
     const { signal = null } = options;
-    if (from <= this.#application.position + 1) return this.#application.deliveries.from(from, signal);
-    const ahead = new AbortController();
+    if (from <= this.#application.position + 1) return this.#application.deliveries.iterateFrom(from, signal);
+    const aheadCheck = new AbortController();
     void readEventually(this.#clock, () => this.#member.read(this.#settings.requestTimeoutMs)).then((read) => {
       const error = read === null ? null : aheadError(from - 1, read);
-      if (error !== null) ahead.abort(error);
+      if (error !== null) aheadCheck.abort(error);
     });
-    const either = signal === null ? ahead.signal : AbortSignal.any([signal, ahead.signal]);
-    return this.#application.deliveries.from(from, either);
+    const combinedSignal = signal === null ? aheadCheck.signal : AbortSignal.any([signal, aheadCheck.signal]);
+    return this.#application.deliveries.iterateFrom(from, combinedSignal);
   }
 
   /**
@@ -214,7 +220,7 @@ export class Raft<Result = unknown> {
    */
   async read(timeoutMs: number = this.#settings.requestTimeoutMs): Promise<number> {
     checkTimeout('timeoutMs', timeoutMs);
-    return (await this.#observed(null, () => this.#load.held(0, () => this.#member.read(timeoutMs)))).position;
+    return (await this.#observe(null, () => this.#limiter.track(0, () => this.#member.read(timeoutMs)))).position;
   }
 
   /**
@@ -226,15 +232,15 @@ export class Raft<Result = unknown> {
    * another node takes over.
    */
   async whileLeading(work: (leadership: Leadership<Result>) => Promise<void>): Promise<void> {
-    await this.#work.run(
+    await this.#leaderTasks.run(
       () => this.read(),
       (term, signal) => {
         const broadcast = async (payload: Uint8Array, timeoutMs?: number): Promise<number> => {
-          const request = { type: 'broadcast', payload: copied(payload), stamp: null, ofTerm: term } as const;
+          const request = { type: 'broadcast', payload: copyPayload(payload), stamp: null, leaderTerm: term } as const;
           return (await this.#request(request, timeoutMs, { isIdempotent: false })).position;
         };
         const apply = (payload: Uint8Array, timeoutMs?: number) =>
-          this.#applied((leftMs) => broadcast(payload, leftMs), timeoutMs);
+          this.#broadcastAndApply((remainingMs) => broadcast(payload, remainingMs), timeoutMs);
         return work({ term, signal, broadcast, apply });
       },
     );
@@ -248,9 +254,9 @@ export class Raft<Result = unknown> {
    * code such as `ENOSPC` if the backup cannot be written.
    */
   async backup(path: string, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<Recovery> {
-    checkPath(path, 'Name the directory of the backup.');
+    checkPath(path, 'Pass the path of the backup directory.');
     checkTimeout('timeoutMs', timeoutMs);
-    return await this.#member.backup(this.#locate(path), timeoutMs);
+    return await this.#member.backup(this.#resolvePath(path), timeoutMs);
   }
 
   /** Returns the node's current status. Throws `stopped` if the node is not running. */
@@ -260,7 +266,7 @@ export class Raft<Result = unknown> {
 
   /** Returns metrics for Prometheus, OpenTelemetry and similar tools (see docs/raft.md). Available even when the node is not running. */
   metrics(): RaftMetrics {
-    const { requests, bytes } = this.#load;
+    const { requests, bytes } = this.#limiter;
     const { position } = this.#application;
     return { ...this.#member.metrics(), position, pendingRequests: requests, pendingBytes: bytes };
   }
@@ -288,8 +294,8 @@ export class Raft<Result = unknown> {
   async changeMembership(members: Membership, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<void> {
     const { voters, learners = {} } = checkMembership(members);
     checkTimeout('timeoutMs', timeoutMs);
-    const learning = votersAt(learners).map((member) => ({ ...member, standing: 'learner' as const }));
-    await this.#member.changeMembership([...votersAt(voters), ...learning], timeoutMs);
+    const learnerMembers = toVoters(learners).map((member) => ({ ...member, role: 'learner' as const }));
+    await this.#member.changeMembership([...toVoters(voters), ...learnerMembers], timeoutMs);
   }
 
   /**
@@ -300,46 +306,48 @@ export class Raft<Result = unknown> {
    * 4. If this node is the leader, transfers leadership to the most up-to-date follower.
    * 5. Shuts down. Unanswered requests reject with `stopped` but may still take effect.
    *
-   * Steps 1, 3 and 4 are each limited to the maximum election timeout. With `handOver: false`, only step 5 runs.
+   * Steps 1, 3 and 4 are each limited to the maximum election timeout. With `graceful: false`, only step 5 runs.
    *
    * Rejects with `hanging-disk` if a disk call takes more than 5 seconds. In that case the node has stopped, but its directory stays locked until the
    * call completes.
    */
   async stop(options: StopOptions = {}): Promise<void> {
-    const { handOver = true } = checkStopOptions(options);
-    const [, longestMs] = this.#settings.timing.electionTimeoutMs;
-    const work = handOver ? this.#work.finish(longestMs) : null;
+    const { graceful = true } = checkStopOptions(options);
+    const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
+    const work = graceful ? this.#leaderTasks.finish(maxElectionMs) : null;
     // Do not `await` unless `whileLeading` work is running. Even `await null` would yield, and a request made right after the call to `stop` would be
     // accepted instead of rejected.
     if (work !== null) await work;
-    await this.#member.stop(handOver);
+    await this.#member.stop(graceful);
   }
 
   async #request(
     request: Request,
     timeoutMs: number = this.#settings.requestTimeoutMs,
     { isIdempotent }: Pick<RequestOptions, 'isIdempotent'>,
-  ): Promise<Place> {
+  ): Promise<LogPosition> {
     checkTimeout('timeoutMs', timeoutMs);
-    return await this.#ask(request, { timeoutMs, isIdempotent });
+    return await this.#submit(request, { timeoutMs, isIdempotent });
   }
 
-  #ask(request: Request, options: RequestOptions): Promise<Place> {
-    if (request.type !== 'broadcast') return this.#load.held(0, () => this.#member.ask(request, options));
+  #submit(request: Request, options: RequestOptions): Promise<LogPosition> {
+    if (request.type !== 'broadcast') return this.#limiter.track(0, () => this.#member.submit(request, options));
     const { payload } = request;
-    return this.#observed(request, () => this.#load.held(payload.length, () => this.#member.ask(request, options)));
+    return this.#observe(request, () =>
+      this.#limiter.track(payload.length, () => this.#member.submit(request, options)),
+    );
   }
 
   /** Performs a broadcast, or a read if `message` is null. Reports its start and outcome to the `RaftPorts.asked` observer, if there is one. */
-  async #observed(message: Asked | null, ask: () => Promise<Place>): Promise<Place> {
-    const told = this.#asked?.(message);
-    if (told === undefined) return await ask();
+  async #observe(message: BroadcastInfo | null, submit: () => Promise<LogPosition>): Promise<LogPosition> {
+    const onResult = this.#onRequest?.(message);
+    if (onResult === undefined) return await submit();
     try {
-      const place = await ask();
-      told({ ok: true, position: place.position }, this.#application.position);
-      return place;
+      const result = await submit();
+      onResult({ ok: true, position: result.position }, this.#application.position);
+      return result;
     } catch (error) {
-      told({ ok: false, definite: error instanceof RaftError && error.definite }, this.#application.position);
+      onResult({ ok: false, definite: error instanceof RaftError && error.definite }, this.#application.position);
       throw error;
     }
   }

@@ -1,24 +1,24 @@
 import { assert } from '../base/assert.ts';
 import { type Callback, ChaosError, failure, success } from '../base/errors.ts';
-import { type Clock, promised, sleep } from '../base/ports/clock.ts';
+import { type Clock, sleep, toPromise } from '../base/ports/clock.ts';
 import type { Disk } from '../base/ports/disk.ts';
 import { seededRandom } from '../base/random.ts';
-import { checkedAddress, checkKeys, checkName } from './config-checks.ts';
-import { votersAt } from './member.ts';
+import { checkKeys, checkName, parseAddressOption } from './config-validation.ts';
+import { toVoters } from './member.ts';
 import type { Write } from './protocol/events.ts';
 import type { Configuration, Entry, NodeId, SnapshotMeta } from './protocol/messages.ts';
 import type { State } from './protocol/state.ts';
 import { configurationsIn } from './protocol/step-context.ts';
-import { realWorld } from './real-world.ts';
-import { type BootRecord, type DirectoryOwner, nobody, readBoot, storeBoot } from './storage/boot-record.ts';
-import { type Directory, directoryAt, isLockName } from './storage/directory.ts';
-import { markName } from './storage/durable-mark.ts';
+import { realEnvironment } from './real-environment.ts';
+import { type BootRecord, backupOwner, type DirectoryOwner, readBoot, storeBoot } from './storage/boot-record.ts';
+import { createDirectoryHandle, type Directory, isLockName } from './storage/directory.ts';
+import { markFileName } from './storage/durable-mark.ts';
 import { logFile } from './storage/file-format.ts';
 import { FileStorage, readStored } from './storage/file-storage.ts';
 import { newId, storeIdentity } from './storage/identity.ts';
-import { corruptBackup, type Manifest, manifestName, storeManifest, verifyManifest } from './storage/manifest.ts';
+import { corruptBackupError, type Manifest, manifestName, storeManifest, verifyManifest } from './storage/manifest.ts';
 import { SnapshotFiles } from './storage/snapshot-files.ts';
-import type { Recovered } from './storage/storage.ts';
+import type { RecoveredState } from './storage/storage.ts';
 
 /**
  * The source and destination of a backup. A backup resembles a node's directory, but a node cannot start from it directly. Use `recoverCluster` to
@@ -56,7 +56,7 @@ export interface Recovery {
   readonly members: readonly NodeId[];
 }
 
-export function contentWords({ lastTerm, lastIndex, members }: Recovery): string {
+export function describeRecovery({ lastTerm, lastIndex, members }: Recovery): string {
   return `the log up to entry ${lastIndex} of term ${lastTerm}, of a cluster with ${members.join(', ')}`;
 }
 
@@ -66,10 +66,10 @@ export interface RecoveryPorts {
 }
 
 /** The chunk size for copying snapshots, in bytes. */
-const pieceBytes = 1024 * 1024;
+const chunkBytes = 1024 * 1024;
 /** The maximum number of attempts to copy a running node's files. The node may replace files while they are being read. */
-const attempts = 10;
-const betweenAttemptsMs = 100;
+const maxAttempts = 10;
+const retryDelayMs = 100;
 
 /**
  * Copies a node's state to a new directory, even while the node is running. The copy reflects the node's disk, so it may lack the newest messages or
@@ -79,11 +79,11 @@ const betweenAttemptsMs = 100;
  * code if `from` is corrupt.
  */
 export async function backUp(config: BackupConfig, ports: RecoveryPorts | null = null): Promise<Recovery> {
-  checkKeys('the configuration of the backup', config, ['from', 'path']);
-  const { clock, disk, from, to } = placesOf(config, ports);
+  checkKeys('the backup configuration', config, ['from', 'path']);
+  const { clock, disk, from, to } = resolveDirectories(config, ports);
   checkOutside(to, from.path);
-  const source = await verifiedSource(from);
-  return await whileFilesChange(clock, to, async () =>
+  const source = await verifySource(from);
+  return await copyWithRetries(clock, to, async () =>
     storeBackup(clock, disk, to, await readState(from, source), source),
   );
 }
@@ -93,31 +93,34 @@ export async function backUpState(
   { clock, disk }: RecoveryPorts,
   { from, path }: BackupConfig,
   clusterId: string,
-  node: { readonly state: () => State; readonly snapshotPieces: (index: number) => AsyncIterable<Uint8Array> },
+  node: { readonly state: () => State; readonly readSnapshotChunks: (index: number) => AsyncIterable<Uint8Array> },
 ): Promise<Recovery> {
-  const to = directoryAt(clock, disk, path);
+  const to = createDirectoryHandle(clock, disk, path);
   checkOutside(to, from);
-  return await whileFilesChange(clock, to, () => {
+  return await copyWithRetries(clock, to, () => {
     const { snapshot, log, commitIndex, term, config } = node.state();
-    const covered = snapshot?.index ?? 0;
-    const entries = commitIndex > covered ? log.slice(covered + 1, commitIndex) : [];
-    const state = { term, snapshot, entries, pieces: () => node.snapshotPieces(covered) };
-    return storeBackup(clock, disk, to, state, { owner: { ...nobody, clusterId }, founders: config.initial });
+    const snapshotIndex = snapshot?.index ?? 0;
+    const entries = commitIndex > snapshotIndex ? log.slice(snapshotIndex + 1, commitIndex) : [];
+    const state = { term, snapshot, entries, chunks: () => node.readSnapshotChunks(snapshotIndex) };
+    return storeBackup(clock, disk, to, state, {
+      owner: { ...backupOwner, clusterId },
+      initialMembers: config.initial,
+    });
   });
 }
 
 /** Calls `copy` to copy a running node's files, and retries if the node replaces a file in the meantime. */
-async function whileFilesChange<T>(clock: Clock, to: Directory, copy: () => Promise<T>): Promise<T> {
-  return await intoEmpty(to, async () => {
+async function copyWithRetries<T>(clock: Clock, to: Directory, copy: () => Promise<T>): Promise<T> {
+  return await writeToEmptyDirectory(to, async () => {
     for (let attempt = 1; ; attempt++) {
       try {
         return await copy();
       } catch (error) {
         const isReplaced =
           error instanceof ChaosError && /^(ENOENT|no-snapshot|corrupt-log|corrupt-snapshot)$/.test(error.code);
-        if (!isReplaced || attempt === attempts) throw error;
-        for (const name of await to.dataNames()) await to.remove(name);
-        await sleep(clock, betweenAttemptsMs);
+        if (!isReplaced || attempt === maxAttempts) throw error;
+        for (const name of await to.listDataFiles()) await to.remove(name);
+        await sleep(clock, retryDelayMs);
       }
     }
   });
@@ -136,87 +139,91 @@ async function whileFilesChange<T>(clock: Clock, to: Directory, copy: () => Prom
  * corrupt. In these cases nothing is written to `path`.
  */
 export async function recoverCluster(config: RecoveryConfig, ports: RecoveryPorts | null = null): Promise<Recovery> {
-  checkKeys('the configuration of the recovery', config, ['from', 'path', 'self', 'address', 'clusterId']);
+  checkKeys('the recovery configuration', config, ['from', 'path', 'self', 'address', 'clusterId']);
   const { self, address } = config;
   checkName('self', self);
-  checkedAddress('address', address);
+  parseAddressOption('address', address);
   if (config.clusterId !== undefined) checkName('clusterId', config.clusterId);
-  const { clock, disk, from, to } = placesOf(config, ports);
+  const { clock, disk, from, to } = resolveDirectories(config, ports);
   checkOutside(to, from.path);
-  const source = await verifiedSource(from);
-  const { owner, founders } = source;
-  const unlock = owner.id === nobody.id ? async () => {} : await lockUnlessReadOnly(from);
+  const source = await verifySource(from);
+  const { owner, initialMembers } = source;
+  const unlock = owner.id === backupOwner.id ? async () => {} : await lockUnlessReadOnly(from);
   try {
     const state = await readState(from, source);
-    const alone = votersAt({ [self]: address });
+    const singleVoter = toVoters({ [self]: address });
     const random = seededRandom(0).fork(`${clock.wallMs()} ${clock.nowNs()}`);
     const logId = newId(random);
-    return await intoEmpty(to, async () => {
+    return await writeToEmptyDirectory(to, async () => {
       const { snapshot, entries } = state;
       await storeState(clock, disk, to, {
         ...state,
-        snapshot: snapshot && { ...snapshot, configuration: alone },
-        entries: entries.map((entry) => renewed(entry, alone, logId)),
+        snapshot: snapshot && { ...snapshot, configuration: singleVoter },
+        entries: entries.map((entry) => rewriteEntry(entry, singleVoter, logId)),
       });
       const { clusterId = owner.clusterId } = config;
-      await storeIdentity(to, { count: 0, startIds: [], logId, metStarts: new Map() });
-      await storeBoot(to, { id: self, clusterId }, { ...noBoot, founders: alone, directoryId: newId(random) });
-      return contentOf(state, founders);
+      await storeIdentity(to, { count: 0, incarnationIds: [], logId, peerIncarnations: new Map() });
+      await storeBoot(
+        to,
+        { id: self, clusterId },
+        { ...emptyBootRecord, initialMembers: singleVoter, directoryId: newId(random) },
+      );
+      return summarizeState(state, initialMembers);
     });
   } finally {
     await unlock();
   }
 }
 
-const noBoot = { count: 0, directoryId: 0, metDirectories: new Map() };
+const emptyBootRecord = { count: 0, directoryId: 0, peerDirectoryIds: new Map() };
 
 /** The state of a node: a snapshot and the entries after it. */
 interface CopiedState {
   readonly term: number;
   readonly snapshot: SnapshotMeta | null;
   /** Streams the snapshot's data. */
-  readonly pieces: () => AsyncIterable<Uint8Array>;
+  readonly chunks: () => AsyncIterable<Uint8Array>;
   readonly entries: readonly Entry[];
 }
 
-function placesOf({ from, path }: BackupConfig, ports: RecoveryPorts | null) {
-  const place = (path: string) => (ports === null ? realWorld(null, path) : { ports, directory: path });
-  const { clock, disk } = place(path).ports;
-  const directory = (path: string) => directoryAt(clock, disk, place(path).directory);
+function resolveDirectories({ from, path }: BackupConfig, ports: RecoveryPorts | null) {
+  const environmentFor = (path: string) => (ports === null ? realEnvironment(null, path) : { ports, directory: path });
+  const { clock, disk } = environmentFor(path).ports;
+  const directory = (path: string) => createDirectoryHandle(clock, disk, environmentFor(path).directory);
   return { clock, disk, from: directory(from), to: directory(path) };
 }
 
-type OwnerRecord = Pick<BootRecord, 'founders'> & { readonly owner: DirectoryOwner };
+type OwnerRecord = Pick<BootRecord, 'initialMembers'> & { readonly owner: DirectoryOwner };
 /** A backup with its manifest, or a node's directory, which has none. */
 type Source = OwnerRecord & { readonly manifest: Manifest | null };
 
-async function verifiedSource(from: Directory): Promise<Source> {
+async function verifySource(from: Directory): Promise<Source> {
   const manifest = await verifyManifest(from);
   const boot = await readBoot(from);
-  if (manifest === null && boot?.owner.id === nobody.id) {
-    throw corruptBackup(
+  if (manifest === null && boot?.owner.id === backupOwner.id) {
+    throw corruptBackupError(
       from.pathOf(manifestName),
-      'is missing: the backup or its copy was not completed, or the backup is older than manifests',
+      'is missing: the backup or its copy was not completed, or the backup predates manifests',
     );
   }
   if (boot !== null) return { ...boot, manifest };
-  const what = `is not the directory of a node or a complete backup: it has neither boot nor ${manifestName}`;
-  throw new ChaosError('wrong-directory', `${from.path} ${what}`, {
-    remedy: 'Name a backup, or the directory that was the `path` of a node.',
+  const problem = `is not a node's data directory or a complete backup: it contains neither boot nor ${manifestName}`;
+  throw new ChaosError('wrong-directory', `${from.path} ${problem}`, {
+    remedy: 'Pass a backup, or the data directory (`path`) of a node.',
   });
 }
 
 /** Throws if the copy would be inside its source, and so would change it and be deleted with it. */
 function checkOutside(to: Directory, source: string): void {
   if (!to.path.startsWith(`${source}/`)) return;
-  throw new ChaosError('wrong-directory', `${to.path} is inside ${source}, the directory that is copied`, {
-    remedy: 'Name a directory outside of it.',
+  throw new ChaosError('wrong-directory', `${to.path} is inside ${source}, the source directory`, {
+    remedy: 'Choose a destination outside the source directory.',
   });
 }
 
 /** Creates the directory and runs `write` under its lock, so that two copies cannot mix. Throws unless the directory is empty. */
-async function intoEmpty<T>(to: Directory, write: () => Promise<T>): Promise<T> {
-  await to.make();
+async function writeToEmptyDirectory<T>(to: Directory, write: () => Promise<T>): Promise<T> {
+  await to.mkdir();
   // The first check keeps lock files out of a directory that is refused. The second one catches a copy that finished in between.
   await checkEmpty(to);
   const unlock = await to.lock();
@@ -231,11 +238,15 @@ async function intoEmpty<T>(to: Directory, write: () => Promise<T>): Promise<T> 
 }
 
 async function checkEmpty(directory: Directory): Promise<void> {
-  const names = await directory.dataNames();
+  const names = await directory.listDataFiles();
   if (names.length === 0) return;
-  throw new ChaosError('wrong-directory', `${directory.path} is not empty: it has ${names.slice(0, 3).join(', ')}`, {
-    remedy: 'Name a directory that is empty or does not exist. The rest of an unfinished copy may be deleted.',
-  });
+  throw new ChaosError(
+    'wrong-directory',
+    `${directory.path} is not empty: it contains ${names.slice(0, 3).join(', ')}`,
+    {
+      remedy: 'Choose a directory that is empty or does not exist. Leftovers of an interrupted copy can be deleted.',
+    },
+  );
 }
 
 /** Locks a directory. Skips the lock if the directory is read-only, because no node can be using it. */
@@ -248,24 +259,24 @@ async function lockUnlessReadOnly(directory: Directory): Promise<() => Promise<v
   }
 }
 
-async function readState(from: Directory, { manifest, founders }: Source): Promise<CopiedState> {
-  const snapshots = new SnapshotFiles(from, pieceBytes);
+async function readState(from: Directory, { manifest, initialMembers }: Source): Promise<CopiedState> {
+  const snapshots = new SnapshotFiles(from, chunkBytes);
   const { snapshot, replay, entries } = await readStored(from, snapshots);
-  if (replay.segments.length === 0) throw logFile.damaged(from.path, 0, 'has a boot record, but no log');
-  async function* pieces(): AsyncGenerator<Uint8Array> {
+  if (replay.segments.length === 0) throw logFile.corruptionError(from.path, 0, 'has a boot record, but no log');
+  async function* chunks(): AsyncGenerator<Uint8Array> {
     for (let [offset, isLast] = [0, false]; !isLast; ) {
-      const piece = await snapshots.read(snapshot?.index ?? 0, offset, pieceBytes);
-      assert(piece !== null, 'the snapshot was found before');
-      yield piece.data;
-      isLast = piece.last;
-      offset += piece.data.length;
+      const chunk = await snapshots.read(snapshot?.index ?? 0, offset, chunkBytes);
+      assert(chunk !== null, 'the snapshot was found before');
+      yield chunk.data;
+      isLast = chunk.last;
+      offset += chunk.data.length;
     }
   }
-  const state = { term: replay.image.term, snapshot, pieces, entries: entries === 'stale' ? [] : entries };
-  const { lastIndex, lastTerm } = contentOf(state, founders);
+  const state = { term: replay.image.term, snapshot, chunks, entries: entries === 'stale' ? [] : entries };
+  const { lastIndex, lastTerm } = summarizeState(state, initialMembers);
   if (manifest === null || (manifest.lastIndex === lastIndex && manifest.lastTerm === lastTerm)) return state;
-  const what = `names entry ${manifest.lastIndex} of term ${manifest.lastTerm} as the last, but the log ends with entry ${lastIndex} of term ${lastTerm}`;
-  throw corruptBackup(from.pathOf(manifestName), what);
+  const problem = `lists entry ${manifest.lastIndex} of term ${manifest.lastTerm} as the last, but the log ends with entry ${lastIndex} of term ${lastTerm}`;
+  throw corruptBackupError(from.pathOf(manifestName), problem);
 }
 
 async function storeBackup(
@@ -273,13 +284,13 @@ async function storeBackup(
   disk: Disk,
   to: Directory,
   state: CopiedState,
-  { owner, founders }: OwnerRecord,
+  { owner, initialMembers }: OwnerRecord,
 ): Promise<Recovery> {
   await storeState(clock, disk, to, state);
-  await to.remove(markName);
-  await storeBoot(to, { ...owner, ...nobody }, { ...noBoot, founders });
-  await storeManifest(to, contentOf(state, founders));
-  return contentOf(state, founders);
+  await to.remove(markFileName);
+  await storeBoot(to, { ...owner, ...backupOwner }, { ...emptyBootRecord, initialMembers });
+  await storeManifest(to, summarizeState(state, initialMembers));
+  return summarizeState(state, initialMembers);
 }
 
 /**
@@ -290,46 +301,46 @@ async function storeState(
   clock: Clock,
   disk: Disk,
   to: Directory,
-  { term, snapshot, pieces, entries }: CopiedState,
+  { term, snapshot, chunks, entries }: CopiedState,
 ): Promise<void> {
   const storage = new FileStorage(clock, disk, to.path, { isLocked: true });
   const lastWrite = entries.length + 1;
-  let ended: Callback<void> = () => {};
+  let onDone: Callback<void> = () => {};
   const events = {
-    durable: (write: number) => {
-      if (write === lastWrite) ended(success(undefined));
+    onDurable: (write: number) => {
+      if (write === lastWrite) onDone(success(undefined));
     },
-    failed: (error: ChaosError) => ended(failure(error)),
+    onFailure: (error: ChaosError) => onDone(failure(error)),
   };
-  await promised<Recovered>(clock, (done) => storage.open(events, done));
+  await toPromise<RecoveredState>(clock, (done) => storage.open(events, done));
   try {
     if (snapshot !== null) {
       let offset = 0;
       const store = async (data: Uint8Array, last: boolean): Promise<void> => {
-        await promised<void>(clock, (done) => storage.receiveSnapshot({ snapshot, offset, data, last }, done));
+        await toPromise<void>(clock, (done) => storage.receiveSnapshot({ snapshot, offset, data, last }, done));
         offset += data.length;
       };
-      for await (const data of pieces()) await store(data, false);
+      for await (const data of chunks()) await store(data, false);
       await store(new Uint8Array(), true);
     }
     const restartAfter = snapshot === null ? null : { index: snapshot.index, term: snapshot.term };
-    const write = (number: number, more: Partial<Write>): void => {
-      const none = { votedFor: null, restartAfter: null, truncateFrom: null, entries: [] };
-      storage.append({ write: number, term, ...none, ...more });
+    const write = (number: number, fields: Partial<Write>): void => {
+      const defaults = { votedFor: null, restartAfter: null, truncateFrom: null, entries: [] };
+      storage.append({ write: number, term, ...defaults, ...fields });
     };
-    await promised<void>(clock, (done) => {
-      ended = done;
+    await toPromise<void>(clock, (done) => {
+      onDone = done;
       write(1, { restartAfter });
-      for (const [at, entry] of entries.entries()) write(at + 2, { entries: [entry] });
+      for (const [index, entry] of entries.entries()) write(index + 2, { entries: [entry] });
     });
   } finally {
-    await promised<void>(clock, (done) => storage.close(done));
+    await toPromise<void>(clock, (done) => storage.close(done));
   }
 }
 
-function contentOf({ snapshot, entries }: CopiedState, founders: Configuration): Recovery {
+function summarizeState({ snapshot, entries }: CopiedState, initialMembers: Configuration): Recovery {
   const first = (snapshot?.index ?? 0) + 1;
-  const { configuration = snapshot?.configuration ?? founders } = configurationsIn(first, entries).at(-1) ?? {};
+  const { configuration = snapshot?.configuration ?? initialMembers } = configurationsIn(first, entries).at(-1) ?? {};
   return {
     lastTerm: entries.at(-1)?.term ?? snapshot?.term ?? 0,
     lastIndex: first - 1 + entries.length,
@@ -341,7 +352,7 @@ function contentOf({ snapshot, entries }: CopiedState, founders: Configuration):
  * Rewrites a log entry for the new cluster. The log's first entry gets the new log ID. A configuration entry gets the new node as its only member,
  * because that node could not win an election if it needed the old members' votes. Other entries are unchanged.
  */
-function renewed(entry: Entry, alone: Configuration, logId: number): Entry {
-  if (entry.kind === 'beginning') return { ...entry, logId };
-  return entry.kind === 'configuration' ? { ...entry, configuration: alone } : entry;
+function rewriteEntry(entry: Entry, singleVoter: Configuration, logId: number): Entry {
+  if (entry.kind === 'log-id') return { ...entry, logId };
+  return entry.kind === 'configuration' ? { ...entry, configuration: singleVoter } : entry;
 }

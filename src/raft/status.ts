@@ -1,6 +1,6 @@
-import type { HangingCall } from './driver/disk-watch.ts';
-import { isJoint, latestConfiguration, settledConfiguration } from './protocol/configuration.ts';
-import type { Configuration, NodeId, Standing } from './protocol/messages.ts';
+import type { StalledDiskCall } from './driver/disk-watchdog.ts';
+import { finalConfiguration, isJoint, latestConfiguration } from './protocol/configuration.ts';
+import type { Configuration, MemberRole, NodeId } from './protocol/messages.ts';
 import { leaderOf, type Progress, type Role, type State } from './protocol/state.ts';
 
 /** A node's status. If the node is partitioned from the others, its view of the cluster may be stale. */
@@ -21,7 +21,7 @@ export interface RaftStatus {
   /** The index of the last durable entry. If it keeps lagging behind `lastIndex`, the disk is slow or hung. */
   readonly durableIndex: number;
   /** The oldest disk call in progress if it has been running for at least 5 seconds, otherwise null. */
-  readonly hangingDisk: HangingCall | null;
+  readonly stalledDiskCall: StalledDiskCall | null;
   /** The index of the last entry that this node knows to be committed. */
   readonly commitIndex: number;
   /** The position of the last message that this node has applied. Positions count only messages, not other log entries. */
@@ -48,7 +48,7 @@ export interface RaftStatus {
 export interface MemberStatus {
   readonly id: NodeId;
   readonly address: string;
-  readonly standing: Standing;
+  readonly role: MemberRole;
 }
 
 export interface ChangeStatus {
@@ -67,9 +67,9 @@ export interface ChangeStatus {
 
 export interface FollowerStatus {
   readonly id: NodeId;
-  readonly standing: Standing;
+  readonly role: MemberRole;
   /** Whether the follower has responded within roughly the last election timeout. A new leader initially reports true for every follower. */
-  readonly answers: boolean;
+  readonly isActive: boolean;
   /** The index of the last entry known to be durable on the follower, or 0 if nothing is known yet. */
   readonly match: number;
   /** The number of entries in the leader's log after `match`. */
@@ -78,18 +78,15 @@ export interface FollowerStatus {
    * The snapshot that the follower is receiving, or null if there is none. A snapshot is sent when the leader has already compacted the entries that
    * the follower needs.
    */
-  readonly snapshot: { readonly index: number; readonly takenBytes: number } | null;
+  readonly snapshot: { readonly index: number; readonly receivedBytes: number } | null;
 }
 
 /** The fields of `RaftStatus` that are not part of the protocol's state. */
-type Surroundings = Pick<RaftStatus, 'boot' | 'logId' | 'isRemoved' | 'hangingDisk'> & {
+type StatusContext = Pick<RaftStatus, 'boot' | 'logId' | 'isRemoved' | 'stalledDiskCall'> & {
   readonly clientAddressOf: (member: NodeId) => string | null;
 };
 
-export function statusOf(
-  state: State,
-  { clientAddressOf, ...surroundings }: Surroundings,
-): Omit<RaftStatus, 'position'> {
+export function statusOf(state: State, { clientAddressOf, ...context }: StatusContext): Omit<RaftStatus, 'position'> {
   const { config, role, term, log, commitIndex, snapshot, configurations } = state;
   return {
     self: config.id,
@@ -108,39 +105,39 @@ export function statusOf(
       }),
     ),
     membersAreCommitted: configurations.length === 1,
-    change: changeOf(state),
+    change: changeStatus(state),
     transferringTo: role.name === 'leader' ? (role.transfer?.to ?? null) : null,
-    followers: role.name === 'leader' ? followersOf(state, role.progress) : null,
+    followers: role.name === 'leader' ? followerStatuses(state, role.progress) : null,
     // Keep this spread last. If the object literal began with it, V8 would create a new hidden class for every status object, which is slow.
-    ...surroundings,
+    ...context,
   };
 }
 
-function changeOf(state: State): ChangeStatus | null {
+function changeStatus(state: State): ChangeStatus | null {
   const latest = latestConfiguration(state);
-  if (isJoint(latest)) return { stage: 'joint', target: settledConfiguration(latest) };
+  if (isJoint(latest)) return { stage: 'joint', target: finalConfiguration(latest) };
   const change = state.role.name === 'leader' ? state.role.change : null;
   if (change === null) return null;
   return { stage: change.finalIndex === null ? 'catching-up' : 'settling', target: change.target };
 }
 
-function followersOf(state: State, progress: readonly Progress[]): FollowerStatus[] {
+function followerStatuses(state: State, progress: readonly Progress[]): FollowerStatus[] {
   const members: Configuration = latestConfiguration(state);
-  return members.flatMap(({ id, standing }, place) => {
-    const known = progress[place];
-    if (id === state.config.id || known === undefined) return [];
-    const { match, missedQuorumChecks, mode } = known;
-    const snapshot = mode.name === 'snapshot' ? { index: mode.snapshot.index, takenBytes: mode.offset } : null;
-    return [{ id, standing, answers: missedQuorumChecks < 2, match, lag: state.log.last - match, snapshot }];
+  return members.flatMap(({ id, role }, index) => {
+    const follower = progress[index];
+    if (id === state.config.id || follower === undefined) return [];
+    const { match, missedQuorumChecks, mode } = follower;
+    const snapshot = mode.name === 'snapshot' ? { index: mode.snapshot.index, receivedBytes: mode.offset } : null;
+    return [{ id, role, isActive: missedQuorumChecks < 2, match, lag: state.log.last - match, snapshot }];
   });
 }
 
 /** Chooses a successor for a leader that is stopping: the responsive voter with the highest match index. Returns null if no voter is responsive. */
-export function successorOf(followers: readonly FollowerStatus[]): NodeId | null {
+export function pickTransferTarget(followers: readonly FollowerStatus[]): NodeId | null {
   let best: FollowerStatus | null = null;
   for (const follower of followers) {
-    const isFit = follower.answers && (follower.standing === 'voter' || follower.standing === 'incoming');
-    if (isFit && (best === null || follower.match > best.match)) best = follower;
+    const isEligible = follower.isActive && (follower.role === 'voter' || follower.role === 'incoming');
+    if (isEligible && (best === null || follower.match > best.match)) best = follower;
   }
   return best?.id ?? null;
 }

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
-import { pageFile } from '../base/real/page-file.ts';
-import { html, type Part, trusted } from './html.ts';
+import { readBrowserAsset } from '../base/real/browser-asset.ts';
+import { type Content, html, rawHtml } from './html.ts';
 
 export interface PageContent {
   readonly title: string;
-  readonly body: Part;
+  readonly body: Content;
   readonly footer: string;
   /** The name of the page's script, which is also the name of its folder in `src/browser`. */
   readonly script?: string;
@@ -18,32 +18,32 @@ export interface PageContent {
  */
 export function renderDocument(page: PageContent): string {
   const { title, body, footer, style = '', asksServer = false } = page;
-  const rules = pageFile('document.css') + style;
-  const script = page.script === undefined ? null : pageFile(`${page.script}.js`);
+  const css = readBrowserAsset('document.css') + style;
+  const script = page.script === undefined ? null : readBrowserAsset(`${page.script}.js`);
   return html`<!doctype html>
 <html lang="en">
 <head>
 <meta charset="utf-8">
-<meta http-equiv="Content-Security-Policy" content="${policy(script, rules, asksServer)}">
+<meta http-equiv="Content-Security-Policy" content="${contentSecurityPolicy(script, css, asksServer)}">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
 <title>${title}</title>
-<style>${trusted(rules)}</style>
+<style>${rawHtml(css)}</style>
 </head>
 <body>
 <main>
 ${body}
 </main>
 <footer>${footer}</footer>
-${script !== null && html`<script>${trusted(script)}</script>`}
+${script !== null && html`<script>${rawHtml(script)}</script>`}
 </body>
 </html>
 `.text;
 }
 
-function policy(script: string | null, rules: string, asksServer: boolean): string {
+function contentSecurityPolicy(script: string | null, css: string, asksServer: boolean): string {
   const hash = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
-  const allowed = script === null ? "'none'" : hash(script);
+  const scriptSource = script === null ? "'none'" : hash(script);
   const connections = asksServer ? "; connect-src 'self'" : '';
-  return `default-src 'none'; style-src ${hash(rules)}; script-src ${allowed}; base-uri 'none'; form-action 'none'${connections}`;
+  return `default-src 'none'; style-src ${hash(css)}; script-src ${scriptSource}; base-uri 'none'; form-action 'none'${connections}`;
 }

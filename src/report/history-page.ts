@@ -1,9 +1,9 @@
-import { formatDuration, plural } from '../base/figures.ts';
+import { formatDuration, plural } from '../base/format.ts';
 import { commandTokens } from './command.ts';
 import { renderDocument } from './document.ts';
-import { verdictWord } from './format.ts';
+import { verdictLabel } from './format.ts';
 import { html } from './html.ts';
-import type { JudgedHistory } from './input.ts';
+import type { ImportedHistory } from './input.ts';
 import { clientCount, clientOperations } from './outcomes.ts';
 import { operationsSection } from './page.ts';
 import { anomaliesSection } from './sections/anomalies-section.ts';
@@ -11,7 +11,7 @@ import { checkersSection } from './sections/faults-section.ts';
 import { verdictBadge, verdictClass } from './sections/header-section.ts';
 
 /** Renders the page that `raft-chaos check --report` writes for an imported history, meaning one that `raft-chaos run` did not record. */
-export function renderHistoryReport(input: JudgedHistory): string {
+export function renderHistoryReport(input: ImportedHistory): string {
   const { name, format, command, results, operations, warnings } = input;
   const pairs = clientOperations(operations);
   const clients = clientCount(pairs);
@@ -21,25 +21,25 @@ export function renderHistoryReport(input: JudgedHistory): string {
     ...(lastNs === undefined ? [] : [`in ${formatDuration(lastNs)}`]),
     `format ${format}`,
   ];
-  const noted =
+  const warningsSection =
     warnings.length > 0 &&
     html`<section><h2>Warnings about the file</h2>
-<ul>${warnings.slice(0, mostWarnings).map((warning) => html`<li>${warning}</li>`)}</ul></section>`;
+<ul>${warnings.slice(0, maxWarnings).map((warning) => html`<li>${warning}</li>`)}</ul></section>`;
   return renderDocument({
-    title: `${verdictWord(results.valid)} · ${name}`,
+    title: `${verdictLabel(results.valid)} · ${name}`,
     body: html`<header class="top ${verdictClass(results.valid)}">
 <h1>${verdictBadge(results.valid)} <span>${name}</span></h1>
 <p class="sentence">${results.summary}</p>
 <p class="note">${facts.join(' · ')}</p>
 </header>
 ${anomaliesSection(input, null)}
-${noted}
+${warningsSection}
 ${checkersSection(input)}
 ${operationsSection(input, pairs)}
-<section><h2 id="again">Judge it again</h2>
+<section><h2 id="again">Rerun the check</h2>
 <pre tabindex="0" aria-labelledby="again"><code>${commandTokens(command)}</code></pre></section>`,
     footer: 'Written by raft-chaos. Operations are numbered from 0 in the order of the history.',
   });
 }
 
-const mostWarnings = 20;
+const maxWarnings = 20;

@@ -1,4 +1,4 @@
-import { visibleLines } from '../base/shown-text.ts';
+import { escapeControlLines } from '../base/escape.ts';
 
 /** Text that is already HTML. Only this module creates instances, which guarantees that all other text on a page is escaped. */
 export class Html {
@@ -10,23 +10,23 @@ export class Html {
 }
 
 /** The values that can be inserted into a template. Strings are escaped, HTML is not, and `null` and `false` insert nothing. */
-export type Part = Html | string | number | null | false | readonly Part[];
+export type Content = Html | string | number | null | false | readonly Content[];
 
 /** A template tag for HTML and SVG. All inserted strings are escaped. */
-export function html(strings: TemplateStringsArray, ...parts: readonly Part[]): Html {
+export function html(strings: TemplateStringsArray, ...parts: readonly Content[]): Html {
   let text = strings[0] ?? '';
-  for (const [at, part] of parts.entries()) text += render(part) + (strings[at + 1] ?? '');
+  for (const [index, part] of parts.entries()) text += render(part) + (strings[index + 1] ?? '');
   return new Html(text);
 }
 
 /** Marks a string as HTML, CSS or JavaScript that needs no escaping. Never use this for data from a run. */
-export function trusted(text: string): Html {
+export function rawHtml(text: string): Html {
   return new Html(text);
 }
 
 /** Escapes text for HTML. Control characters and bidirectional formatting characters are made visible. */
 export function escapeHtml(text: string): string {
-  return visibleLines(text).replace(/[&<>"']/g, (character) => escapes[character] ?? '');
+  return escapeControlLines(text).replace(/[&<>"']/g, (character) => escapes[character] ?? '');
 }
 
 /** Serializes a value as JSON for a `script` element. `<` is escaped so that the JSON cannot close the element. */
@@ -50,7 +50,7 @@ const escapes: Readonly<Record<string, string>> = {
   "'": '&#39;',
 };
 
-function render(part: Part): string {
+function render(part: Content): string {
   if (part === null || part === false) return '';
   if (part instanceof Html) return part.text;
   if (typeof part === 'string') return escapeHtml(part);

@@ -6,13 +6,13 @@ import type { SystemObserver } from '../system/observer.ts';
 import type { Story } from '../system/story.ts';
 
 /** A history and its checker results. */
-export interface Judged {
+export interface AnalyzedHistory {
   readonly results: Results;
   readonly operations: readonly Operation[];
 }
 
 /** A checked history that was imported from a file rather than recorded by `raft-chaos run`. */
-export interface JudgedHistory extends Judged {
+export interface ImportedHistory extends AnalyzedHistory {
   readonly name: string;
   readonly format: string;
   /** The command that repeats the check. */
@@ -21,7 +21,7 @@ export interface JudgedHistory extends Judged {
 }
 
 /** A run as stored in its folder. */
-export interface RunData extends Judged {
+export interface RunData extends AnalyzedHistory {
   readonly test: TestRecord;
   /**
    * The system's observer, which interprets its nodes' traces. It comes from the user's system module, and is undefined if that module is not loaded.
@@ -40,7 +40,7 @@ export interface ReportInput extends RunData {
   /** The traces, keyed by node. Nodes without a trace are omitted. */
   readonly traces: ReadonlyMap<string, NodeTrace>;
   /** The events that led to the first anomaly. Null if they are unknown. */
-  readonly story: Story | null;
+  readonly explanation: Story | null;
   /** The files to link to. Null if the page will not be stored in the run's folder. */
   readonly files: readonly RunFile[] | null;
 }

@@ -1,4 +1,4 @@
-import { visibleLines } from '../base/shown-text.ts';
+import { escapeControlLines } from '../base/escape.ts';
 import type { Validity } from '../checker/verdict.ts';
 
 export interface JunitSuite {
@@ -15,13 +15,13 @@ export interface JunitCase {
   readonly group: string;
   readonly name: string;
   readonly valid: Validity;
-  /** Why the test failed or could not be judged. `message` is a one-sentence summary, and `text` is the full explanation. */
+  /** Why the test failed or was inconclusive. `message` is a one-sentence summary, and `text` is the full explanation. */
   readonly message: string;
   readonly text: string;
 }
 
 /**
- * Creates a JUnit document with one suite. A case that could not be judged is reported as an error rather than skipped, because CI systems treat
+ * Creates a JUnit document with one suite. An inconclusive case is reported as an error rather than skipped, because CI systems treat
  * skipped tests as passing.
  */
 export function junitDocument({ name, startedAt, seconds, properties, cases }: JunitSuite): string {
@@ -29,14 +29,14 @@ export function junitDocument({ name, startedAt, seconds, properties, cases }: J
   const errors = cases.filter(({ valid }) => valid === 'unknown').length;
   const counts = `tests="${cases.length}" failures="${failures}" errors="${errors}" skipped="0"`;
   const time = `time="${seconds.toFixed(3)}"`;
-  const facts = Object.entries(properties).map(
+  const propertyLines = Object.entries(properties).map(
     ([key, value]) => `      <property name=${attribute(key)} value=${attribute(value)}/>`,
   );
   return `<?xml version="1.0" encoding="UTF-8"?>
 <testsuites ${counts} ${time}>
   <testsuite name=${attribute(name)} timestamp=${attribute(startedAt)} ${time} ${counts}>
     <properties>
-${facts.join('\n')}
+${propertyLines.join('\n')}
     </properties>
 ${cases.map(testCase).join('\n')}
   </testsuite>
@@ -46,11 +46,11 @@ ${cases.map(testCase).join('\n')}
 
 /** Escapes text for XML 1.0. Control characters are made visible. Lone surrogates are replaced, because XML does not allow them. */
 export function escapeXml(text: string): string {
-  const allowed = visibleLines(text).replace(notInXml, '\ufffd');
-  return allowed.replace(/[&<>"'\t\n\r]/g, (character) => escapes[character] ?? `&#${character.charCodeAt(0)};`);
+  const sanitized = escapeControlLines(text).replace(invalidXmlChars, '\ufffd');
+  return sanitized.replace(/[&<>"'\t\n\r]/g, (character) => escapes[character] ?? `&#${character.charCodeAt(0)};`);
 }
 
-const notInXml = /[\ufffe\uffff]|\p{Surrogate}/gu;
+const invalidXmlChars = /[\ufffe\uffff]|\p{Surrogate}/gu;
 const escapes: Readonly<Record<string, string>> = {
   '&': '&amp;',
   '<': '&lt;',

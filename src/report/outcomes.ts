@@ -2,12 +2,12 @@ import { assert } from '../base/assert.ts';
 import { type Operation, pairOperations } from '../history/operation.ts';
 
 /** How an operation ended. `open` means that the history contains no completion for it. */
-export type OperationEnd = 'ok' | 'fail' | 'info' | 'open';
+export type OperationOutcome = 'ok' | 'fail' | 'info' | 'open';
 
 export interface ClientOperation {
   readonly invocation: Operation;
   readonly completion: Operation | null;
-  readonly outcome: OperationEnd;
+  readonly outcome: OperationOutcome;
   /** The time from invocation to completion, in nanoseconds. Null if either timestamp is missing. */
   readonly latencyNs: number | null;
 }
@@ -31,9 +31,9 @@ export function clientCount(operations: readonly ClientOperation[]): number {
   return [...names].filter((name) => !names.has(name.replace(/#\d+$/, '')) || !/#\d+$/.test(name)).length;
 }
 
-function outcomeOf(completion: Operation | null): OperationEnd {
+function outcomeOf(completion: Operation | null): OperationOutcome {
   if (completion === null) return 'open';
-  assert(completion.type !== 'invoke', 'an invocation completes nothing');
+  assert(completion.type !== 'invoke', 'a completion never has the type invoke');
   return completion.type;
 }
 

@@ -27,7 +27,7 @@ export interface ReportData {
   readonly latency: LatencyPoints;
   readonly quantiles: LatencySeries;
   readonly bands: readonly FaultBand[];
-  readonly marks: readonly { readonly id: string; readonly at: number }[];
+  readonly marks: readonly { readonly id: string; readonly time: number }[];
 }
 
 export interface FaultBand {
@@ -40,7 +40,7 @@ export interface FaultBand {
   readonly colour: number;
 }
 
-/** The data passed to the script on a night's page, oldest night first. */
+/** The data passed to the script in a nightly report, oldest run first. */
 export interface TrendsData {
   readonly nights: readonly {
     readonly date: string;
@@ -50,10 +50,10 @@ export interface TrendsData {
     readonly disturbed: number;
     /** The median time until the cluster recovered, in milliseconds. Null if there was nothing to recover from. */
     readonly median: number | null;
-    readonly longest: number | null;
+    readonly max: number | null;
   }[];
   /**
-   * The percentage of operations that succeeded during each kind of fault. There is one list per kind, with one value per night. A value is null if
+   * The percentage of operations that succeeded during each kind of fault. There is one list per kind, with one value per nightly run. A value is null if
    * no operations ran during that kind of fault.
    */
   readonly kinds: readonly (readonly (number | null)[])[];

@@ -1,32 +1,32 @@
-import { formatBytes, formatCount, formatDuration, plural, shortened } from '../base/figures.ts';
-import { entryOf } from '../base/multimap.ts';
+import { formatBytes, formatCount, formatDuration, plural, truncateText } from '../base/format.ts';
+import { getOrCreate } from '../base/multimap.ts';
 import { quantile } from '../base/quantile.ts';
 import { isRecord } from '../base/value-checks.ts';
 import { runFiles } from '../controller/run-folder.ts';
 import { optionsOfSpec } from '../controller/spec/command.ts';
 import { traceObserverOf } from '../controller/spec/definitions.ts';
 import { machinesOf } from '../controller/spec/run-spec.ts';
-import { withoutBigints } from '../history/formats/json.ts';
+import { bigintReplacer } from '../history/formats/json.ts';
 import { diagramStyle } from '../model/sequence-diagram.ts';
 import { renderDocument } from './document.ts';
-import { formatTally, verdictWord } from './format.ts';
-import { type Html, html, linkTo, type Part } from './html.ts';
-import type { Judged, ReportInput, RunFile } from './input.ts';
-import { type ClientOperation, clientOperations, type OperationEnd } from './outcomes.ts';
+import { explanationSection } from './explanation/explanation-section.ts';
+import { formatCounts, verdictLabel } from './format.ts';
+import { type Content, type Html, html, linkTo } from './html.ts';
+import type { AnalyzedHistory, ReportInput, RunFile } from './input.ts';
+import { type ClientOperation, clientOperations, type OperationOutcome } from './outcomes.ts';
 import { dataElement, type ReportData } from './page-data.ts';
 import { anomaliesSection } from './sections/anomalies-section.ts';
-import { mostCited } from './sections/cited-operations.ts';
-import { checkersSection, faultsSection, stats } from './sections/faults-section.ts';
+import { maxCitedOperations } from './sections/cited-operations.ts';
+import { checkersSection, faultsSection, statsList } from './sections/faults-section.ts';
 import { headerSection } from './sections/header-section.ts';
-import { storySection } from './story/story-section.ts';
 import { electionSummary, faultStrip, nodeLanes, traceNotes } from './timeline/lanes.ts';
 import { latencyQuantiles, latencyScatter, type Scatter, sortedLatencies, throughput } from './timeline/series.ts';
 import {
   anomalyId,
+  anomalyZoomRange,
   buildTimeline,
-  mostAnomalies,
-  neighbourhood,
-  surroundings,
+  faultZoomRange,
+  maxListedAnomalies,
   type Timeline,
 } from './timeline/timeline.ts';
 
@@ -35,10 +35,11 @@ export function renderReport(input: ReportInput): string {
   const timeline = buildTimeline(input);
   const scatter = latencyScatter(pairs, timeline, citedOperations(input));
   const { options, runId } = input.test;
-  const title = `${verdictWord(input.results.valid)} · ${options.workload.name} on ${options.system.name} · ${runId}`;
-  const story =
-    input.story && storySection(input.story, machinesOf(options), anomalyId(0), input.test.noReturn ?? null);
-  const anomalies = anomaliesSection(input, timeline, story);
+  const title = `${verdictLabel(input.results.valid)} · ${options.workload.name} on ${options.system.name} · ${runId}`;
+  const explanation =
+    input.explanation &&
+    explanationSection(input.explanation, machinesOf(options), anomalyId(0), input.test.noReturn ?? null);
+  const anomalies = anomaliesSection(input, timeline, explanation);
   const data: ReportData = {
     end: timeline.endNs / 1e9,
     bucket: timeline.bucketNs / 1e9,
@@ -48,7 +49,7 @@ export function renderReport(input: ReportInput): string {
     bands: timeline.bands.map(({ id, fault: { nemesis, effective }, fromNs, toNs, colour }) => {
       return { id, nemesis, effective, from: fromNs / 1e9, to: toNs / 1e9, colour };
     }),
-    marks: timeline.marks.map(({ id, atNs }) => ({ id, at: atNs / 1e9 })),
+    marks: timeline.marks.map(({ id, atNs }) => ({ id, time: atNs / 1e9 })),
   };
   return renderDocument({
     title,
@@ -80,100 +81,103 @@ function navigation(hasAnomalies: boolean): Html {
 }
 
 function citedOperations({ results }: ReportInput): Set<number> {
-  const shown = results.anomalies.slice(0, mostAnomalies);
-  return new Set(shown.flatMap((anomaly) => anomaly.operations.slice(0, mostCited)));
+  const listed = results.anomalies.slice(0, maxListedAnomalies);
+  return new Set(listed.flatMap((anomaly) => anomaly.operations.slice(0, maxCitedOperations)));
 }
 
 /** Renders everything that has a time axis: faults, throughput, latency and node roles. */
 function timelineSection(input: ReportInput, timeline: Timeline, scatter: Scatter): Html {
-  const every = formatDuration(timeline.bucketNs);
-  const { legend, absence } = nodesOf(input);
+  const interval = formatDuration(timeline.bucketNs);
+  const { legend, noDataMessage } = nodeLegend(input);
   return html`<section id="timeline" aria-labelledby="timeline-title"><h2 id="timeline-title">Timeline</h2>
 ${toolbar(timeline)}
 <noscript><p class="note">The charts need JavaScript; the faults and the nodes’ lanes do not.</p></noscript>
 <figure><figcaption><h3>Faults</h3></figcaption>${faultStrip(timeline)}</figure>
-${scatter.total === 0 ? noCharts : charts(every, scatter)}
+${scatter.total === 0 ? noChartsNote : charts(interval, scatter)}
 <figure><figcaption><h3>Nodes</h3>${legend}</figcaption>
-${nodeLanes(input, timeline, absence)}
+${nodeLanes(input, timeline, noDataMessage)}
 ${traceNotes(input).map((note) => html`<p class="note">${note}</p>`)}
 ${electionSummary(input)}</figure></section>`;
 }
 
-/** Returns the legend for the node lanes, along with `absence`, the explanation shown for a node with no data. */
-function nodesOf({ test, observer, traces }: ReportInput): { readonly legend: Html; readonly absence: string } {
+/** Returns the legend for the node lanes, along with `noDataMessage`, the explanation shown for a node with no data. */
+function nodeLegend({ test, observer, traces }: ReportInput): {
+  readonly legend: Html;
+  readonly noDataMessage: string;
+} {
   if (traceObserverOf(test.options, observer)?.summarize !== undefined)
-    return { legend: traced, absence: 'it left no trace, and never reported whether it leads' };
+    return { legend: traceLegend, noDataMessage: 'no trace, and the node never reported its role' };
   return traces.size === 0
-    ? { legend: unasked, absence: '' }
-    : { legend: asked, absence: 'it never reported whether it leads' };
+    ? { legend: noStatusNote, noDataMessage: '' }
+    : { legend: statusLegend, noDataMessage: 'the node never reported its role' };
 }
 
-const traced = html`<p>role and term; the line below is the commit index, on one scale for all nodes</p>
-<ul class="legend static"><li class="leader">leader</li><li class="candidate">candidate</li><li class="pre-candidate">pre-candidate</li><li class="follower">follower</li><li class="mixed">many changes</li><li class="silent">nothing heard</li><li class="mark snapshot">snapshot</li><li class="mark installed">snapshot of the leader</li><li class="mark members">members</li></ul>`;
+const traceLegend = html`<p>role and term; the line below is the commit index, on one scale for all nodes</p>
+<ul class="legend static"><li class="leader">leader</li><li class="candidate">candidate</li><li class="pre-candidate">pre-candidate</li><li class="follower">follower</li><li class="mixed">many changes</li><li class="silent">unresponsive</li><li class="mark snapshot">snapshot</li><li class="mark installed">snapshot installed</li><li class="mark members">membership change</li></ul>`;
 
 /** The legend for systems whose nodes write no traces. The only data available is the nodes' responses to status requests. */
-const asked = html`<p>whether each node reported that it leads, and in which term</p>
-<ul class="legend static"><li class="leader">leads</li><li class="follower">does not lead</li><li class="silent">no answer</li></ul>`;
+const statusLegend = html`<p>the role and term that each node reported</p>
+<ul class="legend static"><li class="leader">leader</li><li class="follower">not leader</li><li class="silent">no response</li></ul>`;
 
 /**
  * The note shown instead of a legend if no node has reported whether it is the leader. This is common: most services have no leader, so their system
  * definition has no `status` function to ask with.
  */
-const unasked = html`<p>no node has said whether it leads; the field “status” of the description would ask them</p>`;
+const noStatusNote = html`<p>no node reported its role; add a “status” function to the system definition to query them</p>`;
 
-const noCharts = html`<p class="note">No client operation has both a start and an end time, so there is nothing to chart.</p>`;
+const noChartsNote = html`<p class="note">No client operation has both a start and an end time, so there is nothing to chart.</p>`;
 
-function charts(every: string, scatter: Scatter): Html {
-  return html`${chart('throughput', 'Throughput', `completions a second, in slices of ${every}`, outcomes)}
-${chart('latency', 'Latency of single operations', sampleNote(scatter), outcomes)}
-${chart('quantiles', 'Latency quantiles', `of operations that ended ok, in slices of ${every}`, quantileNames)}`;
+function charts(interval: string, scatter: Scatter): Html {
+  return html`${chart('throughput', 'Throughput', `completions per second, in intervals of ${interval}`, outcomes)}
+${chart('latency', 'Latency per operation', sampleNote(scatter), outcomes)}
+${chart('quantiles', 'Latency quantiles', `of successful operations, in intervals of ${interval}`, quantileNames)}`;
 }
 
 const outcomes = ['ok', 'fail', 'info'] as const;
 const quantileNames = ['p50', 'p95', 'p99', 'max'] as const;
 
 /** Renders a canvas and a legend that toggles each series. The legend uses buttons so that it is keyboard accessible. */
-function chart(id: string, title: string, about: string, series: readonly string[]): Html {
+function chart(id: string, title: string, description: string, series: readonly string[]): Html {
   const buttons = series.map(
-    (name, at) =>
-      html`<li class="${name}"><button type="button" aria-pressed="true" data-chart="${id}" data-series="${at}">${name}</button></li>`,
+    (name, index) =>
+      html`<li class="${name}"><button type="button" aria-pressed="true" data-chart="${id}" data-series="${index}">${name}</button></li>`,
   );
-  return html`<figure><figcaption><h3>${title}</h3><p>${about}</p><ul class="legend" aria-label="Series shown">${buttons}</ul></figcaption>
-<div class="canvas"><canvas id="${id}" role="img" aria-label="${title}, ${about}. The figures are in the tables under Operations."></canvas></div></figure>
+  return html`<figure><figcaption><h3>${title}</h3><p>${description}</p><ul class="legend" aria-label="Series shown">${buttons}</ul></figcaption>
+<div class="canvas"><canvas id="${id}" role="img" aria-label="${title}, ${description}. The values are in the tables under Operations."></canvas></div></figure>
 `;
 }
 
-function sampleNote({ shown, total }: Scatter): string {
-  if (shown === total) return `all ${formatCount(total)} completed operations, at the time they began`;
-  return `a sample of ${formatCount(shown)} of ${formatCount(total)} operations, including the slowest ones and those that anomalies cite`;
+function sampleNote({ plotted, total }: Scatter): string {
+  if (plotted === total) return `all ${formatCount(total)} completed operations, at the time they began`;
+  return `a sample of ${formatCount(plotted)} of ${formatCount(total)} operations, including the slowest ones and those that anomalies cite`;
 }
 
 /** The controls that select the visible part of the run. */
 function toolbar(timeline: Timeline): Html {
   const { endNs, marks, bands } = timeline;
-  const whole = option(`Whole run`, [0, endNs]);
-  const toAnomalies = marks.map((mark) => option(`${mark.id} ${mark.anomaly.kind}`, neighbourhood(mark, endNs)));
-  const toFaults = bands.map((band) =>
-    option(`${band.id} ${band.fault.nemesis} ${band.fault.description}`, surroundings(band, endNs)),
+  const wholeRun = option(`Whole run`, [0, endNs]);
+  const anomalyOptions = marks.map((mark) => option(`${mark.id} ${mark.anomaly.kind}`, anomalyZoomRange(mark, endNs)));
+  const faultOptions = bands.map((band) =>
+    option(`${band.id} ${band.fault.nemesis} ${band.fault.description}`, faultZoomRange(band, endNs)),
   );
-  return html`<div class="toolbar" role="group" aria-label="Part of the run that is shown">
-<label for="view">Show</label> <select id="view">${whole}${group('Anomalies', toAnomalies)}${group('Faults', toFaults)}<option value="" hidden>Chosen by hand</option></select>
+  return html`<div class="toolbar" role="group" aria-label="Visible time range">
+<label for="view">Show</label> <select id="view">${wholeRun}${group('Anomalies', anomalyOptions)}${group('Faults', faultOptions)}<option value="" hidden>Custom range</option></select>
 <button type="button" data-move="-1" aria-label="Earlier">←</button><button type="button" data-move="1" aria-label="Later">→</button>
 <button type="button" data-zoom="0.5" aria-label="Zoom in">+</button><button type="button" data-zoom="2" aria-label="Zoom out">−</button>
 <span class="note mouse">or drag across a chart</span><output id="shown"></output></div>`;
 }
 
-function group(name: string, options: readonly Html[]): Part {
+function group(name: string, options: readonly Html[]): Content {
   return options.length > 0 && html`<optgroup label="${name}">${options}</optgroup>`;
 }
 
 function option(name: string, [from, to]: readonly [number, number]): Html {
-  return html`<option value="${from / 1e9},${to / 1e9}">${shortened(name, 60)}</option>`;
+  return html`<option value="${from / 1e9},${to / 1e9}">${truncateText(name, 60)}</option>`;
 }
 
 /** The maximum number of files listed. A typical run has fewer. */
-const mostFiles = 200;
-const deepest = 4;
+const maxListedFiles = 200;
+const maxFactDepth = 4;
 
 /** Renders the run's environment: options, versions, cluster, traces and files. */
 function environmentSection(input: ReportInput): Html {
@@ -204,12 +208,12 @@ function factList(facts: Readonly<Record<string, unknown>>, depth = 0): Html {
 }
 
 function factValue(value: unknown, depth: number): Html {
-  if (isRecord(value) && Object.keys(value).length > 0 && depth < deepest) return factList(value, depth + 1);
+  if (isRecord(value) && Object.keys(value).length > 0 && depth < maxFactDepth) return factList(value, depth + 1);
   if (Array.isArray(value) && value.every((item) => typeof item === 'string' || typeof item === 'number')) {
-    return html`${shortened(value.join(' '), 1000)}`;
+    return html`${truncateText(value.join(' '), 1000)}`;
   }
-  if (typeof value === 'string') return html`${shortened(value, 1000)}`;
-  return html`${shortened(JSON.stringify(value, withoutBigints) ?? String(value), 1000)}`;
+  if (typeof value === 'string') return html`${truncateText(value, 1000)}`;
+  return html`${truncateText(JSON.stringify(value, bigintReplacer) ?? String(value), 1000)}`;
 }
 
 function traceTable({ test, traces }: ReportInput): Html {
@@ -226,14 +230,14 @@ function traceTable({ test, traces }: ReportInput): Html {
 
 function fileList(files: readonly RunFile[]): Html {
   const generated = [runFiles.junit, runFiles.summary].map((path) => html`<li><a href="${path}">${path}</a></li>`);
-  const stored = files.slice(0, mostFiles).map(({ path, bytes }) => {
+  const stored = files.slice(0, maxListedFiles).map(({ path, bytes }) => {
     return html`<li><a href="${linkTo(path)}">${path}</a> <span class="note">${formatBytes(bytes)}</span></li>`;
   });
   const rest = files.length - stored.length;
   return html`<ul class="files">${stored}${generated}</ul>${rest > 0 && html`<p class="note">And ${formatCount(rest)} more.</p>`}`;
 }
 
-const outcomeNames: readonly { readonly outcome: OperationEnd; readonly meaning: string }[] = [
+const outcomeNames: readonly { readonly outcome: OperationOutcome; readonly meaning: string }[] = [
   { outcome: 'ok', meaning: 'happened' },
   { outcome: 'fail', meaning: 'certainly did not happen' },
   { outcome: 'info', meaning: 'may have happened' },
@@ -241,17 +245,17 @@ const outcomeNames: readonly { readonly outcome: OperationEnd; readonly meaning:
 ];
 
 /** Renders tables of client operations, by function and by outcome. */
-export function operationsSection({ results }: Judged, pairs: readonly ClientOperation[]): Html {
-  const empty = html`<p class="note">The history holds no operation of a client.</p>`;
-  const facts = stats(results.stats);
+export function operationsSection({ results }: AnalyzedHistory, pairs: readonly ClientOperation[]): Html {
+  const empty = html`<p class="note">The history contains no client operations.</p>`;
+  const facts = statsList(results.stats);
   return html`<section id="operations" aria-labelledby="operations-title"><h2 id="operations-title">Operations</h2>
-${pairs.length === 0 ? empty : html`${byFunction(pairs)}${byOutcome(pairs)}`}
+${pairs.length === 0 ? empty : html`${functionTable(pairs)}${outcomeTable(pairs)}`}
 ${facts !== null && html`<details><summary>Statistics as in results.json</summary>${facts}</details>`}</section>`;
 }
 
-function byFunction(pairs: readonly ClientOperation[]): Html {
+function functionTable(pairs: readonly ClientOperation[]): Html {
   const groups = new Map<string, ClientOperation[]>();
-  for (const pair of pairs) entryOf(groups, pair.invocation.f, () => []).push(pair);
+  for (const pair of pairs) getOrCreate(groups, pair.invocation.f, () => []).push(pair);
   const rows = [...groups].map(([f, group]) => functionRow(f, group));
   const total = groups.size > 1 && functionRow('all', pairs);
   return html`<div class="scroll" role="group" aria-label="Operations by function" tabindex="0"><table class="compact">
@@ -260,7 +264,7 @@ function byFunction(pairs: readonly ClientOperation[]): Html {
 }
 
 function functionRow(f: string, pairs: readonly ClientOperation[]): Html {
-  const counts: Record<OperationEnd, number> = { ok: 0, fail: 0, info: 0, open: 0 };
+  const counts: Record<OperationOutcome, number> = { ok: 0, fail: 0, info: 0, open: 0 };
   const errors = new Map<string, number>();
   for (const { outcome, completion } of pairs) {
     counts[outcome]++;
@@ -268,18 +272,18 @@ function functionRow(f: string, pairs: readonly ClientOperation[]): Html {
     if (code !== undefined) errors.set(code, (errors.get(code) ?? 0) + 1);
   }
   const cells = outcomeNames.map(({ outcome }) => html`<td class="num">${formatCount(counts[outcome])}</td>`);
-  return html`<tr><td class="code">${f}</td><td class="num">${formatCount(pairs.length)}</td>${cells}<td class="code wide">${formatTally(errors)}</td></tr>
+  return html`<tr><td class="code">${f}</td><td class="num">${formatCount(pairs.length)}</td>${cells}<td class="code wide">${formatCounts(errors)}</td></tr>
 `;
 }
 
-function byOutcome(pairs: readonly ClientOperation[]): Html {
+function outcomeTable(pairs: readonly ClientOperation[]): Html {
   return html`<h3>Latency by outcome</h3>
 <div class="scroll" role="group" aria-label="Latency by outcome" tabindex="0"><table class="compact">
 <thead><tr><th>outcome</th><th>meaning</th><th class="num">operations</th><th class="num">p50</th><th class="num">p95</th><th class="num">p99</th><th class="num">max</th></tr></thead>
 <tbody>${outcomeNames.map(({ outcome, meaning }) => outcomeRow(outcome, meaning, pairs))}</tbody></table></div>`;
 }
 
-function outcomeRow(outcome: OperationEnd, meaning: string, pairs: readonly ClientOperation[]): Part {
+function outcomeRow(outcome: OperationOutcome, meaning: string, pairs: readonly ClientOperation[]): Content {
   const count = pairs.filter((pair) => pair.outcome === outcome).length;
   if (count === 0) return null;
   const sorted = sortedLatencies(pairs, outcome);

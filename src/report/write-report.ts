@@ -1,30 +1,30 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { allFilesIn, fileIn } from '../base/real/folder-files.ts';
-import type { NodeRole } from '../checker/health/never-hit.ts';
+import { listFilesRecursive, resolveFile } from '../base/real/folder-files.ts';
+import type { NodeRole } from '../checker/health/fault-coverage.ts';
 import { linesOf } from '../controller/merged-traces.ts';
 import { runFiles, writeRunFile } from '../controller/run-folder.ts';
 import { traceObserverOf } from '../controller/spec/definitions.ts';
 import type { Operation } from '../history/operation.ts';
 import type { NodeTrace, RoleChange, Silence } from '../system/node-trace.ts';
 import type { TraceObserver, TraceSummary } from '../system/observer.ts';
+import { readExplanation } from './explanation/read-explanation.ts';
 import type { ReportInput, RunData } from './input.ts';
 import { renderJunit } from './junit.ts';
 import { renderReport } from './page.ts';
-import { readStory } from './story/read-story.ts';
 import { renderSummary } from './summary.ts';
 
 /** The files that make up the report. They are excluded from its file listing, so that regenerating the report produces identical bytes. */
-const generated: readonly string[] = [runFiles.report, runFiles.junit, runFiles.summary];
+const reportFiles: readonly string[] = [runFiles.report, runFiles.junit, runFiles.summary];
 
 /** Writes `report.html`, `junit.xml` and `summary.md` to a run's folder. If `discardTraces` is true, the node traces are deleted afterwards. */
 export async function writeReport(folder: string, run: RunData, discardTraces = false): Promise<void> {
   // Write the CI files first, because they are small and do not need the traces.
   writeRunFile(folder, runFiles.junit, renderJunit(run));
   writeRunFile(folder, runFiles.summary, renderSummary(run));
-  const all = allFilesIn(folder).filter(({ path }) => !generated.includes(path));
-  const discarded = discardTraces ? all.filter(({ path }) => path.endsWith('/trace.jsonl')) : [];
-  const files = all.filter((file) => !discarded.includes(file));
+  const allFiles = listFilesRecursive(folder).filter(({ path }) => !reportFiles.includes(path));
+  const discarded = discardTraces ? allFiles.filter(({ path }) => path.endsWith('/trace.jsonl')) : [];
+  const files = allFiles.filter((file) => !discarded.includes(file));
   writeRunFile(folder, runFiles.report, await renderRunReport(folder, run, files));
   for (const { path } of discarded) rmSync(join(folder, path));
 }
@@ -37,7 +37,7 @@ export async function renderRunReport(folder: string, run: RunData, files: Repor
     observer?.summarize === undefined
       ? new Map<string, NodeTrace>()
       : await readTraces(folder, options.nodes, observer.summarize);
-  const story = await readStory(folder, run);
+  const explanation = await readExplanation(folder, run);
   const traceOffsetsNs: { [node: string]: number } = { ...run.test.traceOffsetsNs };
   for (const [node, trace] of observedRoles(run.operations, run.operations.at(-1)?.time ?? 0)) {
     if (traces.has(node)) continue;
@@ -45,7 +45,7 @@ export async function renderRunReport(folder: string, run: RunData, files: Repor
     traceOffsetsNs[node] = 0;
   }
   const test = { ...run.test, traceOffsetsNs };
-  return renderReport({ ...run, test, traces, story, files });
+  return renderReport({ ...run, test, traces, explanation, files });
 }
 
 /** Reads the traces in a run's folder, keyed by node. Throws a UsageError if a trace is not a regular file. */
@@ -53,18 +53,18 @@ export async function readTraces(
   folder: string,
   nodes: readonly string[],
   summarize: NonNullable<TraceObserver['summarize']>,
-  mostBytes?: number,
+  maxBytes?: number,
 ): Promise<Map<string, NodeTrace>> {
   const traces = new Map<string, NodeTrace>();
   for (const node of nodes) {
-    const path = fileIn(folder, `${runFiles.nodes}/${node}/trace.jsonl`);
-    if (path !== null) traces.set(node, await readTrace(path, summarize(node), mostBytes));
+    const path = resolveFile(folder, `${runFiles.nodes}/${node}/trace.jsonl`);
+    if (path !== null) traces.set(node, await readTrace(path, summarize(node), maxBytes));
   }
   return traces;
 }
 
-async function readTrace(path: string, summary: TraceSummary, mostBytes?: number): Promise<NodeTrace> {
-  for await (const lines of linesOf(path, mostBytes)) {
+async function readTrace(path: string, summary: TraceSummary, maxBytes?: number): Promise<NodeTrace> {
+  for await (const lines of linesOf(path, maxBytes)) {
     if (lines === null) summary.markCut();
     else for (const line of lines) summary.addLine(line);
   }
@@ -72,27 +72,27 @@ async function readTrace(path: string, summary: TraceSummary, mostBytes?: number
 }
 
 /**
- * Builds a substitute trace for each node from the `node-role` events in the history, which record the node's answers to status requests. The report
+ * Builds a substitute trace for each node from the `node-role` events in the history, which record the node's responses to status requests. The report
  * uses it to draw the roles of nodes that wrote no trace. Times are on the run's clock.
  */
 export function observedRoles(operations: readonly Operation[], endNs: number): ReadonlyMap<string, NodeTrace> {
-  const seen = new Map<string, { readonly time: number; readonly value: NodeRole }[]>();
+  const changesByNode = new Map<string, { readonly time: number; readonly value: NodeRole }[]>();
   for (const { process, type, f, time = 0, value } of operations) {
     if (process !== 'nemesis' || f !== 'node-role' || type !== 'info') continue;
     const { node } = value as NodeRole;
-    seen.set(node, [...(seen.get(node) ?? []), { time, value: value as NodeRole }]);
+    changesByNode.set(node, [...(changesByNode.get(node) ?? []), { time, value: value as NodeRole }]);
   }
   const traces = new Map<string, NodeTrace>();
-  for (const [node, changes] of seen) {
+  for (const [node, changes] of changesByNode) {
     const roles: RoleChange[] = [];
     const silences: Silence[] = [];
-    for (const [at, { time, value }] of changes.entries()) {
+    for (const [index, { time, value }] of changes.entries()) {
       const { role, term } = value;
-      if (role === 'silent') silences.push({ from: time, to: changes[at + 1]?.time ?? endNs, restarted: true });
+      if (role === 'silent') silences.push({ from: time, to: changes[index + 1]?.time ?? endNs, restarted: true });
       else roles.push({ time, boot: 0, role, term });
     }
-    const nothing = { lines: 0, badLines: 0, cutAt: null, boots: [], commits: [], milestones: [] };
-    if (roles.length > 0) traces.set(node, { node, ...nothing, roles, silences, sent: 0, received: 0, dropped: 0 });
+    const emptyTrace = { lines: 0, badLines: 0, cutAt: null, boots: [], commits: [], milestones: [] };
+    if (roles.length > 0) traces.set(node, { node, ...emptyTrace, roles, silences, sent: 0, received: 0, dropped: 0 });
   }
   return traces;
 }

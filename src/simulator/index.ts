@@ -6,12 +6,12 @@
 export type { Callback, Outcome } from '../base/errors.ts';
 export { ChaosError } from '../base/errors.ts';
 export type { Clock, Timer } from '../base/ports/clock.ts';
-export { nowMs, promised, sleep } from '../base/ports/clock.ts';
+export { nowMs, sleep, toPromise } from '../base/ports/clock.ts';
 export type {
   ClockChange,
-  Delays,
+  DelayDistribution,
   DiskCounters,
-  DiskImpairment,
+  DiskFault,
   DiskOperationKind,
   LinkCondition,
   LinkTraffic,
@@ -38,7 +38,7 @@ export { httpRequestClient } from '../base/real/request-client.ts';
 export { httpRequestServer } from '../base/real/request-server.ts';
 export type { VirtualClock } from './world/clock.ts';
 export { lostTransmission } from './world/connection.ts';
-export type { DiskFate, MemoryDisk, MemoryDiskOptions } from './world/disk.ts';
+export type { DiskDecision, MemoryDisk, MemoryDiskOptions } from './world/disk.ts';
 export type { DiskOperation } from './world/file-calls.ts';
 export type { MemoryNetwork, MemoryNetworkOptions } from './world/network.ts';
 export {

@@ -1,7 +1,7 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
-import { notSent } from '../checker/health/unsent.ts';
+import { notSentCode } from '../checker/health/unsent.ts';
 import type { ClusterPlan, OpenClient } from './definition.ts';
 import { programEnded, Refused, startingPrograms, type TestedNode } from './tested-node.ts';
 
@@ -49,7 +49,7 @@ class ClientProcess {
     // `detached` starts the program in its own session. Linux can divide CPU time by session, so the program would otherwise have to share the
     // harness's portion on a busy machine.
     this.#process = spawn(file, words, { stdio: ['pipe', 'pipe', 'pipe'], detached: true });
-    this.#process.on('error', (error) => this.#end(`cannot be started: ${error.message}`, notSent));
+    this.#process.on('error', (error) => this.#end(`cannot be started: ${error.message}`, notSentCode));
     this.#process.on('close', (status, signal) => this.#end(`ended with ${signal ?? `status ${status}`}`));
     // Ignore a broken pipe, because the program's exit status says more about the cause.
     this.#process.stdin.on('error', () => undefined);
@@ -64,7 +64,7 @@ class ClientProcess {
 
   /** Resolves to the operation names, which the program prints as its first line. */
   async operations(): Promise<readonly string[]> {
-    const timer = setTimeout(() => this.#end(`printed nothing within ${startMs / 1000} s`, notSent), startMs);
+    const timer = setTimeout(() => this.#end(`printed nothing within ${startMs / 1000} s`, notSentCode), startMs);
     const { operations } = await this.#nextAnswer().finally(() => clearTimeout(timer));
     if (Array.isArray(operations) && operations.every((name) => typeof name === 'string')) return operations;
     this.close();

@@ -1,4 +1,4 @@
-import { nearestTo, UsageError } from '../base/errors.ts';
+import { closestMatch, UsageError } from '../base/errors.ts';
 import { type Fields, foundText, isRecord, isText, isTexts, recordOf } from '../base/value-checks.ts';
 import type {
   Administration,
@@ -239,7 +239,7 @@ export function wrongFields(
     if (value === undefined) return [];
     const shape = Object.hasOwn(shapes, name) ? shapes[name] : undefined;
     if (shape === undefined) {
-      const nearest = nearestTo(name, Object.keys(shapes));
+      const nearest = closestMatch(name, Object.keys(shapes));
       return [`there is no ${prefix}${name}${nearest === null ? '' : `; did you mean ${prefix}${nearest}?`}`];
     }
     const [expected, is] = shape;

@@ -388,7 +388,7 @@ export interface SystemMember {
   /** The address at which other members reach this one, if the system reports it. */
   readonly address?: string;
   /** The member's role in the cluster: `voter`, `learner` or a system-specific name. */
-  readonly standing: string;
+  readonly role: string;
 }
 
 /** Operator commands for a running cluster, used by the `membership`, `transfer` and `upgrade` nemeses. */

@@ -1,6 +1,6 @@
 import type { Clock } from '../base/ports/clock.ts';
 import type { Disk } from '../base/ports/disk.ts';
-import type { BrokenRule } from '../checker/protocol.ts';
+import type { RuleViolation } from '../checker/protocol.ts';
 import type { Pair } from '../history/operation.ts';
 import type { NodeTrace } from './node-trace.ts';
 import type { Focus, StoryStep } from './story.ts';
@@ -17,7 +17,7 @@ export interface SystemObserver {
    * something that a fault can be timed to, such as starting an election or storing a snapshot.
    */
   readonly watch?: (
-    onBroken: (broken: BrokenRule) => void,
+    onBroken: (broken: RuleViolation) => void,
     onStep: (step: TakenStep) => void,
     cluster: WatchedCluster,
   ) => ClusterWatch;
@@ -141,7 +141,7 @@ export interface TraceObserver {
   /** Parses a trace line. Returns null if the line is malformed. */
   parse(line: string): TracedEvent | null;
   /** Checks all nodes' traces for protocol rule violations. Calls `onBroken` once for each violated rule. */
-  check?(onBroken: (broken: BrokenRule) => void): TraceCheck;
+  check?(onBroken: (broken: RuleViolation) => void): TraceCheck;
   /** Summarizes a node's trace for that node's lane in the report. */
   summarize?(node: string): TraceSummary;
   /** Explains an anomaly in terms of the nodes' actions. `isExact` is true if all times come from a single clock, as in a simulation. */

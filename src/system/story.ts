@@ -1,4 +1,4 @@
-import type { BrokenRule } from '../checker/protocol.ts';
+import type { RuleViolation } from '../checker/protocol.ts';
 import type { Anomaly } from '../checker/verdict.ts';
 import type { Operation, Pair } from '../history/operation.ts';
 
@@ -8,7 +8,7 @@ export interface Focus {
   readonly fromNs: number;
   readonly untilNs: number;
   /** The protocol rule that the nodes violated. Null for other kinds of anomaly. */
-  readonly rule: BrokenRule | null;
+  readonly rule: RuleViolation | null;
   /**
    * The client operations that the story shows: those that the anomaly cites, plus the most recent writes to the same key that are needed to explain
    * the values read.

@@ -1,4 +1,4 @@
-import { isUserCode, locationsIn } from '../base/subprocess/call-stack.ts';
+import { isUserCode, parseStack } from '../base/subprocess/call-stack.ts';
 import type { OperationError } from '../history/operation.ts';
 
 /** The error code of an operation whose client threw a ReferenceError or TypeError in its own code. */
@@ -8,7 +8,7 @@ export const clientBugCode = 'client-bug';
 export function clientBugOf(thrown: unknown): OperationError | null {
   const { name, message = '', stack = '' } = (thrown ?? {}) as Partial<Error>;
   if (name !== 'ReferenceError' && name !== 'TypeError') return null;
-  const [location] = locationsIn(stack);
+  const [location] = parseStack(stack);
   // The workload itself calls the method that a client lacks.
   if (!isUserCode(location)) return / is not a function$/.test(message) ? { code: clientBugCode, message } : null;
   if (location === undefined || location.includes('node_modules')) return null;

@@ -22,7 +22,7 @@ export async function readAll(reads: readonly FinalRead[], clock: Clock, perform
   for (let left = reads; left.length > 0; await sleep(clock, pauseMs)) {
     const failed: FinalRead[] = [];
     for (const read of left) {
-      if (deadline.isOver()) return false;
+      if (deadline.isExpired()) return false;
       const { type } = await perform(read.node, read.invocation);
       if (type !== 'ok') failed.push(read);
     }

@@ -1,5 +1,5 @@
 import { present } from '../base/assert.ts';
-import { entryOf } from '../base/multimap.ts';
+import { getOrCreate } from '../base/multimap.ts';
 import type { Invocation } from '../system/tested-node.ts';
 import { Keys } from './keys.ts';
 import type { IdleClient, OperationGenerator, WorkloadContext, WorkloadRun } from './workload.ts';
@@ -25,7 +25,7 @@ export function perKey(
   const objects = new Map<string, ObjectRun>();
   const over = new Set<string>();
   const keys = new Keys(context, atATime, ({ name, drawn }) => drawn >= operations || over.has(name));
-  const objectOf = (key: string): ObjectRun => entryOf(objects, key, () => start(key));
+  const objectOf = (key: string): ObjectRun => getOrCreate(objects, key, () => start(key));
   const draw = (client: IdleClient, from: 'next' | 'nextRead'): ReturnType<OperationGenerator> => {
     const { name } = keys.draw();
     // If one key has no operation for the client, another key may have one.

@@ -27,14 +27,18 @@ export const requests: Workload<KeyedRequestClient> = {
   checkers: {
     'exactly-once': (history, { promise }) =>
       independently((part) =>
-        checkSetFull(part, { linearizable: promise === 'linearizable', eventual: promise === 'eventual', words }),
+        checkSetFull(part, {
+          linearizable: promise === 'linearizable',
+          eventual: promise === 'eventual',
+          labels: words,
+        }),
       )(history),
   },
 };
 
 const words = {
   noun: 'request',
-  made: 'made',
+  verb: 'made',
   present: 'have taken effect',
   repeated: (request: string) => `Request ${request} took effect more than once`,
   stayed: 'took effect once',

@@ -1,7 +1,7 @@
 import { present } from '../base/assert.ts';
 import { asChaosError } from '../base/errors.ts';
 import type { Clock, Timer } from '../base/ports/clock.ts';
-import { notSent } from '../checker/health/unsent.ts';
+import { notSentCode } from '../checker/health/unsent.ts';
 import type { OperationError } from '../history/operation.ts';
 import { type Client, type Completion, isRefused, type LoggedRequest } from '../system/tested-node.ts';
 import type { ClosableClient } from '../system/typed-clients.ts';
@@ -73,7 +73,8 @@ export function typedClient(
       const [beginNs, lostBeforeMs] = [clock.nowNs(), lostMs()];
       const late = (): OperationError => {
         if (isSent) return { code: 'timeout', message: `${node} did not answer within ${timeoutMs} ms` };
-        if (isStarting()) return { code: notSent, message: `the program that is to ask ${node} has not started yet` };
+        if (isStarting())
+          return { code: notSentCode, message: `the program that is to ask ${node} has not started yet` };
         if (++waits === mostWaits) close();
         return { code: 'timeout', message: `${node} took no connection within ${timeoutMs} ms` };
       };

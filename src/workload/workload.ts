@@ -52,10 +52,10 @@ export interface Judging {
   /** The time and memory limits for a checker's search. */
   readonly budget: Budget;
   /**
-   * Returns the value to pass as the `sideBySide` option of `checkLinearizability`, which makes it check keys in parallel on several threads. `model`
+   * Returns the value to pass as the `checkParallel` option of `checkLinearizability`, which makes it check keys in parallel on several threads. `model`
    * names the model to check against, such as `mutex`.
    */
-  readonly sideBySide: (model: string) => NonNullable<LinearizabilityOptions['sideBySide']>;
+  readonly sideBySide: (model: string) => NonNullable<LinearizabilityOptions['checkParallel']>;
 }
 
 export interface WorkloadContext {

@@ -1,4 +1,4 @@
-import { didYouMean, noSuchName, UsageError } from '../base/errors.ts';
+import { didYouMean, UsageError, unknownNameError } from '../base/errors.ts';
 import type { OpenClient, SystemDefinition } from '../system/definition.ts';
 import { bank } from './catalog/bank.ts';
 import { broadcast } from './catalog/broadcast.ts';
@@ -37,7 +37,7 @@ export const workloads: readonly Workload[] = [
 export function workloadNamed(name: string): Workload {
   const workload = workloads.find((candidate) => candidate.name === name);
   if (workload !== undefined) return workload;
-  throw noSuchName('unknown-workload', 'workload', name, namesOf(workloads));
+  throw unknownNameError('unknown-workload', 'workload', name, namesOf(workloads));
 }
 
 /** The largest value of a workload's option. */

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatAddress, parseAddress } from '../../src/base/ports/network.ts';
 
-describe('an address', () => {
+describe('parseAddress', () => {
   it.each([
     ['n1:7000', { host: 'n1', port: 7000 }],
     ['127.0.0.1:1', { host: '127.0.0.1', port: 1 }],
@@ -10,7 +10,7 @@ describe('an address', () => {
     ['[::1]:7000', { host: '::1', port: 7000 }],
     ['[fe80::1%eth0]:7000', { host: 'fe80::1%eth0', port: 7000 }],
     ['[::ffff:10.0.0.1]:80', { host: '::ffff:10.0.0.1', port: 80 }],
-  ])('%s is read, and written the same', (text, address) => {
+  ])('round-trips %s', (text, address) => {
     expect(parseAddress(text)).toEqual(address);
     expect(formatAddress(address)).toBe(text);
   });
@@ -32,16 +32,16 @@ describe('an address', () => {
     ],
     ...['::1:7000', '[::1]', '[::1]7000', '[n1]:7000', '[]:7000', 'http://n1:7000', 'n1:7000/', 'n1,n2:7000'],
     `${'n'.repeat(255)}:7000`,
-  ])('%j is refused, and the error says what to give', (text) => {
+  ])('rejects %j with a remedy', (text) => {
     const bad = {
       code: 'bad-address',
-      message: expect.stringContaining('not the address'),
+      message: expect.stringContaining('not a valid peer address'),
       remedy: expect.any(String),
     };
     expect(() => parseAddress(text)).toThrow(expect.objectContaining(bad));
   });
 
-  it('is whatever is written back to the same text, or nothing', () => {
+  it('accepts only strings that format back to themselves', () => {
     const text = fc.oneof(fc.string(), fc.stringMatching(/^[[\]:.%\w-]{0,12}:\d{0,6}$/));
     fc.assert(
       fc.property(text, (one) => {

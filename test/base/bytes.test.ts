@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteReader, ByteWriter, putU32, u32At } from '../../src/base/bytes.ts';
+import { ByteReader, ByteWriter, readU32, writeU32 } from '../../src/base/bytes.ts';
 import { ChaosError } from '../../src/base/errors.ts';
 
 const field = fc.oneof(
@@ -36,8 +36,8 @@ function codeOf(read: () => unknown): string {
   }
 }
 
-describe('bytes', () => {
-  it('are read as they were written, whatever the capacity the writer began with', () => {
+describe('ByteWriter and ByteReader', () => {
+  it('round-trip values for any initial capacity', () => {
     fc.assert(
       fc.property(fc.array(field), fc.integer({ min: 0, max: 300 }), (fields, capacity) => {
         const writer = new ByteWriter(capacity);
@@ -52,7 +52,7 @@ describe('bytes', () => {
     );
   });
 
-  it('that are cut off anywhere are malformed', () => {
+  it('reject input truncated at any offset', () => {
     fc.assert(
       fc.property(fc.array(field, { minLength: 1 }), fc.nat(), (fields, cut) => {
         const writer = new ByteWriter();
@@ -64,7 +64,7 @@ describe('bytes', () => {
     );
   });
 
-  it('of any content are read or malformed, and nothing else', () => {
+  it('throw only `malformed` on arbitrary input', () => {
     const kinds = fc.array(fc.constantFrom('u8', 'u32', 'u53', 'bytes', 'string', 'finish'), { minLength: 1 });
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), kinds, (bytes, reads) => {
@@ -74,14 +74,14 @@ describe('bytes', () => {
     );
   });
 
-  it('are read inside a larger array too', () => {
+  it('read a range of a larger array', () => {
     const outer = new Uint8Array([9, 9, 1, 2, 0, 0, 0, 3, 9]);
     const reader = new ByteReader(outer.subarray(2, 8));
     expect([reader.u8(), reader.u32(), reader.u8()]).toEqual([1, 2, 3]);
     reader.finish();
   });
 
-  it('have a layout that is fixed', () => {
+  it('use a fixed layout', () => {
     const written = new ByteWriter(1)
       .u8(1)
       .u32(0x01020304)
@@ -92,14 +92,14 @@ describe('bytes', () => {
     expect([...written]).toEqual([1, 4, 3, 2, 1, 5, 0, 0, 0, 0, 1, 0, 0, 2, 0, 0, 0, 0xc3, 0xa9, 7]);
   });
 
-  it('let a length or a checksum be set afterwards', () => {
+  it('allow a length or checksum to be patched in later', () => {
     const bytes = new ByteWriter(0).u32(0).u8(5).finish();
-    putU32(bytes, 0, bytes.length);
+    writeU32(bytes, 0, bytes.length);
     expect([...bytes]).toEqual([5, 0, 0, 0, 5]);
-    expect(u32At(bytes, 1)).toBe(5 * 2 ** 24);
+    expect(readU32(bytes, 1)).toBe(5 * 2 ** 24);
   });
 
-  it('that a writer handed over stay as they are when it goes on', () => {
+  it('never modify bytes returned by finish', () => {
     const writer = new ByteWriter();
     const first = writer.string('first').finish();
     writer.string('begun, and given up').clear();
@@ -108,18 +108,18 @@ describe('bytes', () => {
     expect([...second]).toEqual([1]);
   });
 
-  it('left over, integers beyond 2^53 and bad UTF-8 are malformed', () => {
+  it('reject trailing bytes, integers above 2^53 and invalid UTF-8', () => {
     expect(codeOf(() => new ByteReader(new Uint8Array(1)).finish())).toBe('malformed');
     expect(codeOf(() => new ByteReader(new Uint8Array(8).fill(0xff)).u53())).toBe('malformed');
     expect(codeOf(() => new ByteReader(new Uint8Array([1, 0, 0, 0, 0xff])).string())).toBe('malformed');
   });
 
-  it('of text keep a byte order mark, and refuse what UTF-8 cannot say', () => {
+  it('preserve a byte order mark and reject lone surrogates', () => {
     expect(new ByteReader(new ByteWriter().string('\ufeffx').finish()).string()).toBe('\ufeffx');
     expect(codeOf(() => new ByteWriter().string('a\ud800b'))).toBe('malformed');
   });
 
-  it('refuse a value that does not fit: that is a bug', () => {
+  it('assert that integers are in range', () => {
     for (const value of [-1, 256, 1.5, Number.NaN]) expect(() => new ByteWriter().u8(value)).toThrow('an integer from');
     expect(() => new ByteWriter().u32(2 ** 32)).toThrow('an integer from');
     expect(() => new ByteWriter().u53(2 ** 53)).toThrow('an integer from');

@@ -20,7 +20,7 @@ afterEach(async () => {
   rmSync(root, { recursive: true });
 });
 
-/** A process that tries to take the lock, and what it said of it. */
+/** A process that tries to acquire the lock, and the result that it reported. */
 async function holder(directory: string): Promise<{ child: ChildProcess; said: string }> {
   const child = spawn(process.execPath, [join(import.meta.dirname, 'lock-holder.mjs'), root, directory], {
     stdio: ['pipe', 'pipe', 'inherit'],
@@ -37,7 +37,7 @@ async function killed(child: ChildProcess): Promise<void> {
   await once(child, 'exit');
 }
 
-/** It releases the lock, and ends then. */
+/** The process releases the lock and exits. */
 async function released(child: ChildProcess): Promise<void> {
   child.stdin?.end();
   await once(child, 'exit');
@@ -49,7 +49,7 @@ const directories = [`${'a-long-name/'.repeat(12)}data`, ...(isLong ? ['data'] :
 describe.each(directories)('a lock on the directory %s', (directory) => {
   beforeEach(() => void mkdirSync(join(root, directory), { recursive: true }));
 
-  it('is held by one process at a time, and free as soon as that was killed', async () => {
+  it('is exclusive, and free as soon as its holder is killed', async () => {
     let { child, said } = await holder(directory);
     expect(said).toBe('locked');
     for (let round = 0; round < rounds; round++) {
@@ -58,23 +58,20 @@ describe.each(directories)('a lock on the directory %s', (directory) => {
       ({ child, said } = await holder(directory));
       expect(said).toBe('locked');
     }
-    // Of all of them one name is left.
+    // Only one lock file is left.
     expect(readdirSync(join(root, directory))).toEqual([`lock-${rounds + 1}`]);
   });
 
-  it.runIf(isLong)(
-    'leaves a directory that can be copied when it is released, also after holders that were killed',
-    async () => {
-      await killed((await holder(directory)).child);
-      const { child } = await holder(directory);
-      await released(child);
-      cpSync(join(root, directory), join(root, 'copy'), { recursive: true });
-      expect(readdirSync(join(root, 'copy'))).toEqual(['lock-2']);
-      for (const each of [directory, 'copy']) expect((await holder(each)).said).toBe('locked');
-    },
-  );
+  it.runIf(isLong)('leaves a copyable directory after release, even if earlier holders were killed', async () => {
+    await killed((await holder(directory)).child);
+    const { child } = await holder(directory);
+    await released(child);
+    cpSync(join(root, directory), join(root, 'copy'), { recursive: true });
+    expect(readdirSync(join(root, 'copy'))).toEqual(['lock-2']);
+    for (const each of [directory, 'copy']) expect((await holder(each)).said).toBe('locked');
+  });
 
-  it.runIf(isLong)('is released to one of those who come at that time', async () => {
+  it.runIf(isLong)('goes to exactly one concurrent contender after release', async () => {
     let { child } = await holder(directory);
     for (let round = 0; round < rounds; round++) {
       const starters = Array.from({ length: 5 }, () => holder(directory));
@@ -86,25 +83,22 @@ describe.each(directories)('a lock on the directory %s', (directory) => {
     }
   });
 
-  it.runIf(isLong)(
-    'stays with the holder of a directory that was made anew, when that of the old one releases it',
-    async () => {
-      const { child } = await holder(directory);
-      rmSync(join(root, directory), { recursive: true });
-      mkdirSync(join(root, directory));
-      expect((await holder(directory)).said).toBe('locked');
-      await released(child);
-      expect((await holder(directory)).said).toBe('directory-in-use');
-    },
-  );
+  it.runIf(isLong)('stays with the holder of a recreated directory when the old holder releases', async () => {
+    const { child } = await holder(directory);
+    rmSync(join(root, directory), { recursive: true });
+    mkdirSync(join(root, directory));
+    expect((await holder(directory)).said).toBe('locked');
+    await released(child);
+    expect((await holder(directory)).said).toBe('directory-in-use');
+  });
 
-  it.runIf(isLong)('is held by a process that stands still', async () => {
+  it.runIf(isLong)('stays with a paused process', async () => {
     const { child } = await holder(directory);
     child.kill('SIGSTOP');
     expect((await holder(directory)).said).toBe('directory-in-use');
   });
 
-  it.runIf(isLong)('goes to one of those who find its holder dead at the same time', async () => {
+  it.runIf(isLong)('goes to exactly one of several processes that find the holder dead', async () => {
     for (let round = 0; round < rounds; round++) {
       const starters = await Promise.all(Array.from({ length: 6 }, () => holder(directory)));
       const words = starters.map(({ said }) => said);

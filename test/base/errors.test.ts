@@ -8,7 +8,7 @@ import { RaftError } from '../../src/raft/errors.ts';
 const copyOf = async <T>(path: string): Promise<T> =>
   await import(`${pathToFileURL(join(import.meta.dirname, '../../dist', path))}?copy`);
 
-it('errors of another copy are instances of the same class', async () => {
+it('instanceof recognizes errors from another copy of the module', async () => {
   const copy = await copyOf<typeof import('../../src/base/errors.ts')>('base/errors.js');
   const full = new copy.ChaosError('ENOSPC', 'the disk is full', { remedy: 'Make room.' });
   const usage = new copy.UsageError('bad-option', 'no such option');
@@ -23,13 +23,13 @@ it('errors of another copy are instances of the same class', async () => {
   expect(new Copy('timeout', 'no answer', false)).toBeInstanceOf(RaftError);
 });
 
-it('classes that extend them have only their own instances', () => {
-  class OwnError extends ChaosError {}
-  expect(new OwnError('own', '')).toBeInstanceOf(OwnError);
-  expect(new OwnError('own', '')).toBeInstanceOf(ChaosError);
-  expect(new ChaosError('other', '')).not.toBeInstanceOf(OwnError);
+it('subclasses match only their own instances', () => {
+  class CustomError extends ChaosError {}
+  expect(new CustomError('own', '')).toBeInstanceOf(CustomError);
+  expect(new CustomError('own', '')).toBeInstanceOf(ChaosError);
+  expect(new ChaosError('other', '')).not.toBeInstanceOf(CustomError);
 });
 
-it.each([null, undefined, 'text', new Error('text'), { code: 'ENOSPC' }])('%s is no ChaosError', (thrown) => {
+it.each([null, undefined, 'text', new Error('text'), { code: 'ENOSPC' }])('%s is not a ChaosError', (thrown) => {
   expect(thrown instanceof ChaosError).toBe(false);
 });

@@ -4,17 +4,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
-  allFilesIn,
   checkOutput,
-  fileIn,
-  namesIn,
+  listDirectory,
+  listFilesRecursive,
   replaceFile,
+  resolveFile,
   writeOutput,
 } from '../../src/base/real/folder-files.ts';
 
 let root: string;
 let folder: string;
-/** Stands beside the folder, and must neither be read nor changed. */
+/** A file outside the folder, which must be neither read nor changed. */
 let outside: string;
 
 beforeEach(() => {
@@ -31,44 +31,44 @@ afterEach(() => rmSync(root, { recursive: true }));
 const isUnsafe = expect.objectContaining({ name: 'UsageError', code: 'unsafe-file' });
 
 describe('reading in a folder', () => {
-  it('finds files and names, and nothing where there is nothing', () => {
-    expect(fileIn(folder, 'nodes/n1/log')).toBe(join(folder, 'nodes/n1/log'));
-    expect(fileIn(folder, 'nodes/n2/log')).toBeNull();
-    expect(namesIn(folder, 'nodes')).toEqual(['n1']);
-    expect(namesIn(folder, 'missing')).toEqual([]);
-    expect(allFilesIn(folder)).toEqual([{ path: 'nodes/n1/log', bytes: 3 }]);
+  it('finds files and directory entries, and tolerates missing ones', () => {
+    expect(resolveFile(folder, 'nodes/n1/log')).toBe(join(folder, 'nodes/n1/log'));
+    expect(resolveFile(folder, 'nodes/n2/log')).toBeNull();
+    expect(listDirectory(folder, 'nodes')).toEqual(['n1']);
+    expect(listDirectory(folder, 'missing')).toEqual([]);
+    expect(listFilesRecursive(folder)).toEqual([{ path: 'nodes/n1/log', bytes: 3 }]);
   });
 
-  it('takes a folder that is itself a link, as runs/latest is', () => {
+  it('accepts a folder that is a symlink, such as runs/latest', () => {
     symlinkSync('folder', join(root, 'latest'));
-    expect(fileIn(join(root, 'latest'), 'nodes/n1/log')).not.toBeNull();
+    expect(resolveFile(join(root, 'latest'), 'nodes/n1/log')).not.toBeNull();
   });
 
-  it('follows no link, neither to a file nor to a directory', () => {
+  it('does not follow symlinks to files or directories', () => {
     symlinkSync('../outside/secret', join(folder, 'file'));
     symlinkSync('../outside', join(folder, 'directory'));
     symlinkSync('.', join(folder, 'circle'));
-    for (const path of ['file', 'directory/secret']) expect(() => fileIn(folder, path)).toThrow(isUnsafe);
-    expect(() => namesIn(folder, 'directory')).toThrow(isUnsafe);
-    expect(allFilesIn(folder)).toHaveLength(1);
+    for (const path of ['file', 'directory/secret']) expect(() => resolveFile(folder, path)).toThrow(isUnsafe);
+    expect(() => listDirectory(folder, 'directory')).toThrow(isUnsafe);
+    expect(listFilesRecursive(folder)).toHaveLength(1);
   });
 
   it.each(['../outside/secret', 'nodes/../../outside/secret', '/etc/passwd', 'nodes//n1', '.', '', 'a\0b'])(
-    'does not leave the folder by %j',
+    'rejects path traversal via %j',
     (path) => {
-      expect(() => fileIn(folder, path)).toThrow(isUnsafe);
+      expect(() => resolveFile(folder, path)).toThrow(isUnsafe);
     },
   );
 
-  it('opens no pipe, which would wait for ever, and nothing too large', () => {
+  it('rejects pipes and oversized files', () => {
     execFileSync('mkfifo', [join(folder, 'pipe')]);
-    expect(() => fileIn(folder, 'pipe')).toThrow(isUnsafe);
-    expect(() => fileIn(folder, 'nodes/n1/log', 2)).toThrow(isUnsafe);
+    expect(() => resolveFile(folder, 'pipe')).toThrow(isUnsafe);
+    expect(() => resolveFile(folder, 'nodes/n1/log', 2)).toThrow(isUnsafe);
   });
 });
 
 describe('writing into a folder', () => {
-  it('replaces a file whole, or leaves what was there', () => {
+  it('replaces a file atomically', () => {
     const path = join(folder, 'report');
     replaceFile(path, ['one ', 'two']);
     expect(readFileSync(path, 'utf8')).toBe('one two');
@@ -81,7 +81,7 @@ describe('writing into a folder', () => {
     expect(readdirSync(folder).sort()).toEqual(['nodes', 'report']);
   });
 
-  it('writes through no link, whether it leads somewhere or nowhere', () => {
+  it('does not write through symlinks, dangling or not', () => {
     for (const target of ['../outside/secret', '../outside/new']) {
       const path = join(folder, 'report');
       symlinkSync(target, path);
@@ -93,7 +93,7 @@ describe('writing into a folder', () => {
     expect(readFileSync(join(outside, 'secret'), 'utf8')).toBe('secret');
   });
 
-  it('writes to a device only where the user names it', () => {
+  it('writes to a device only for a user-specified output', () => {
     expect(() => replaceFile('/dev/null', ['text'])).toThrow(isUnsafe);
     writeOutput('/dev/null', ['text']);
     expect(() => writeOutput('/dev/full', ['text'])).toThrow('ENOSPC');

@@ -2,7 +2,7 @@ import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ChaosError } from '../../src/base/errors.ts';
-import { type Clock, promised, sleep } from '../../src/base/ports/clock.ts';
+import { type Clock, sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { Address, ApiRequest } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { httpRequestClient } from '../../src/base/real/request-client.ts';
@@ -16,7 +16,7 @@ afterEach(() => {
   for (const end of atEnd.splice(0)) end();
 });
 
-/** A server that speaks what `onRequest` makes it speak; every piece of a request is one call. */
+/** A raw TCP server that calls `onRequest` for each chunk of a request. */
 async function rawServer(onRequest: (socket: Socket, request: number) => void): Promise<Address> {
   let requests = 0;
   const sockets = new Set<Socket>();
@@ -39,15 +39,15 @@ function client(ownClock = clock) {
   const requests = httpRequestClient(ownClock);
   atEnd.push(() => requests.close());
   return (address: Address): Promise<unknown> =>
-    promised(clock, (done) => requests.call(address, { method: 'GET', path: '/' }, 2000, done)).then(
+    toPromise(clock, (done) => requests.call(address, { method: 'GET', path: '/' }, 2000, done)).then(
       (response) => response,
       (error: ChaosError) => error.code,
     );
 }
 
-const answerOf = (type: string, text: string): string =>
+const rawResponse = (type: string, text: string): string =>
   `HTTP/1.1 200 OK\r\ncontent-type: ${type}\r\ncontent-length: ${text.length}\r\n\r\n${text}`;
-const jsonAnswer = (json: string): string => answerOf('application/json', json);
+const jsonAnswer = (json: string): string => rawResponse('application/json', json);
 
 describe('httpRequestClient', () => {
   it.each([
@@ -55,7 +55,7 @@ describe('httpRequestClient', () => {
     ['an answer without content', 'HTTP/1.1 204 No Content\r\n\r\n', { status: 204, body: null }],
     ['an answer that is not JSON', jsonAnswer('<html>'), 'bad-response'],
     ['an empty answer', jsonAnswer(''), 'bad-response'],
-    ['the text of a health check', answerOf('text/plain', 'OK'), { status: 200, body: 'OK' }],
+    ['the text of a health check', rawResponse('text/plain', 'OK'), { status: 200, body: 'OK' }],
     ['a status without a body', 'HTTP/1.1 201 Created\r\ncontent-length: 0\r\n\r\n', { status: 201, body: '' }],
     [
       'an answer that is not UTF-8',
@@ -65,12 +65,12 @@ describe('httpRequestClient', () => {
     ['an end without an answer', '', 'connection-lost'],
     ['an end in the middle of the head', 'HTTP/1.1 200 OK\r\ncontent-le', 'connection-lost'],
     ['an end in the middle of the body', 'HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\n{"a":', 'connection-lost'],
-  ])('takes %s as what it is', async (_title, bytes, outcome) => {
+  ])('classifies %s', async (_title, bytes, outcome) => {
     const address = await rawServer((socket) => socket.end(bytes));
     expect(await client()(address)).toEqual(outcome);
   });
 
-  it('sends the headers that a client of a system gives to its node', async () => {
+  it('sends custom request headers', async () => {
     const server = createHttpServer(({ headers }, response) => response.end(`${headers['x-key']}`));
     await new Promise<void>((resolve) => void server.listen(0, HOST, resolve));
     const address = { host: HOST, port: (server.address() as AddressInfo).port };
@@ -88,12 +88,12 @@ describe('httpRequestClient', () => {
     expect(await node.post('/', {}, { 'x-key': 'two' })).toBe('two');
   });
 
-  it('takes the reset of a new connection as lost: the request may have left', async () => {
+  it('reports a reset on a new connection as connection-lost', async () => {
     const address = await rawServer((socket) => socket.resetAndDestroy());
     expect(await client()(address)).toBe('connection-lost');
   });
 
-  it('takes the reset of a kept connection as lost: the request may have left', async () => {
+  it('reports a reset on a reused connection as connection-lost', async () => {
     const address = await rawServer((socket, request) => {
       if (request === 0) socket.write(jsonAnswer('1'));
       else socket.resetAndDestroy();
@@ -103,13 +103,13 @@ describe('httpRequestClient', () => {
     expect(await call(address)).toBe('connection-lost');
   });
 
-  it('is refused where the host has no address', async () => {
+  it('reports an unresolvable host as connection-refused', async () => {
     expect(await client()({ host: 'no-such-host.invalid', port: 80 })).toBe('connection-refused');
   });
 
-  it('ends the connection of a call that timed out, so that nothing of it can leave or come later', async () => {
+  it('closes the connection after a timeout', async () => {
     let expire = (): void => {};
-    const clockOfTheTest: Clock = {
+    const fakeClock: Clock = {
       ...clock,
       setTimer: (_delayMs, fire) => {
         expire = fire;
@@ -120,12 +120,12 @@ describe('httpRequestClient', () => {
       socket.on('close', () => ends.push('at the server'));
       expire();
     });
-    const ends: unknown[] = [await client(clockOfTheTest)(address)];
+    const ends: unknown[] = [await client(fakeClock)(address)];
     while (ends.length < 2) await sleep(clock, 1);
     expect(ends).toEqual(['timeout', 'at the server']);
   });
 
-  it('takes an answer that is there in time, even if this process is late to read it', async () => {
+  it('accepts a response that arrived in time while this process was busy', async () => {
     const address = await rawServer((socket) => {
       socket.write(jsonAnswer('7'));
       const busyUntilMs = performance.now() + 200;
@@ -133,11 +133,11 @@ describe('httpRequestClient', () => {
     });
     const requests = httpRequestClient(clock);
     atEnd.push(() => requests.close());
-    const answer = promised(clock, (done) => requests.call(address, { method: 'GET', path: '/' }, 100, done));
-    expect(await answer).toEqual({ status: 200, body: 7 });
+    const reply = toPromise(clock, (done) => requests.call(address, { method: 'GET', path: '/' }, 100, done));
+    expect(await reply).toEqual({ status: 200, body: 7 });
   });
 
-  it('keeps its connection for the next call', async () => {
+  it('reuses its connection', async () => {
     const sockets = new Set<Socket>();
     const address = await rawServer((socket) => {
       sockets.add(socket);
@@ -150,10 +150,10 @@ describe('httpRequestClient', () => {
 });
 
 describe('httpRequestServer', () => {
-  /** The answer of the server to raw bytes, and the requests that reached its handler. */
-  async function answerTo(raw: string): Promise<{ answer: string; handled: ApiRequest[] }> {
+  /** The server's response to raw bytes, and the requests that reached its handler. */
+  async function sendRaw(raw: string): Promise<{ answer: string; handled: ApiRequest[] }> {
     const handled: ApiRequest[] = [];
-    const { address, close } = await promised<{ address: Address; close(): void }>(clock, (done) => {
+    const { address, close } = await toPromise<{ address: Address; close(): void }>(clock, (done) => {
       const handler = (request: ApiRequest, respond: (response: { status: number; body: unknown }) => void): void => {
         handled.push(request);
         respond({ status: 200, body: 'handled' });
@@ -163,7 +163,7 @@ describe('httpRequestServer', () => {
     atEnd.push(close);
     const socket = connect(address.port, HOST, () => socket.write(raw));
     atEnd.push(() => socket.destroy());
-    const answer = await new Promise<string>((resolve) => {
+    const reply = await new Promise<string>((resolve) => {
       let text = '';
       socket.on('data', (chunk: Buffer) => {
         text += chunk.toString();
@@ -171,14 +171,14 @@ describe('httpRequestServer', () => {
       });
       socket.on('close', () => resolve(text));
     });
-    return { answer, handled };
+    return { answer: reply, handled };
   }
   const post = (body: string | Buffer): string =>
     `POST /x HTTP/1.1\r\nhost: n\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
 
-  it('answers what curl sends, without a content type of JSON', async () => {
-    const { answer, handled } = await answerTo(post('{"message":"hello"}'));
-    expect(answer).toContain('200 OK');
+  it('accepts a request without a JSON content type, as curl sends it', async () => {
+    const { answer: reply, handled } = await sendRaw(post('{"message":"hello"}'));
+    expect(reply).toContain('200 OK');
     expect(handled).toEqual([{ method: 'POST', path: '/x', body: { message: 'hello' } }]);
   });
 
@@ -186,14 +186,14 @@ describe('httpRequestServer', () => {
     ['a body that is not JSON', post('{"message":'), 400, 'bad-json'],
     ['a method it does not know', 'DELETE /x HTTP/1.1\r\nhost: n\r\n\r\n', 405, 'bad-method'],
     ['a body that is announced as too large', post('x'.repeat(1_100_000)), 413, 'too-large'],
-  ])('refuses %s, and says that it had no effect', async (_title, raw, status, code) => {
-    const { answer, handled } = await answerTo(raw);
-    expect(answer).toContain(`HTTP/1.1 ${status}`);
-    expect(answer).toMatch(new RegExp(`"error":\\{"code":"${code}","message":".*","definite":true\\}`));
+  ])('rejects %s with a definite error', async (_title, raw, status, code) => {
+    const { answer: reply, handled } = await sendRaw(raw);
+    expect(reply).toContain(`HTTP/1.1 ${status}`);
+    expect(reply).toMatch(new RegExp(`"error":\\{"code":"${code}","message":".*","definite":true\\}`));
     expect(handled).toEqual([]);
   });
 
-  it('takes a post without a body as one', async () => {
-    expect((await answerTo(post(''))).handled).toEqual([{ method: 'POST', path: '/x' }]);
+  it('accepts a POST without a body', async () => {
+    expect((await sendRaw(post(''))).handled).toEqual([{ method: 'POST', path: '/x' }]);
   });
 });

@@ -1,15 +1,15 @@
 import { expect, it } from 'vitest';
-import { type Random, renewableRandom } from '../../src/base/random.ts';
+import { type Random, reseedableRandom } from '../../src/base/random.ts';
 
 const draws = (random: Random, count: number): readonly number[] =>
   Array.from({ length: count }, () => random.integer(0, 999));
 
-it('draws the same at the same moment, whatever was drawn before', () => {
+it('draws the same numbers at the same time, regardless of earlier draws', () => {
   let nowNs = 0;
   const drawn = (before: number): readonly number[] => {
     nowNs = 0;
-    const random = renewableRandom(7)
-      .byMoment(() => nowNs)
+    const random = reseedableRandom(7)
+      .timeSeeded(() => nowNs)
       .fork('link');
     draws(random, before);
     nowNs = 80e6;
@@ -18,13 +18,13 @@ it('draws the same at the same moment, whatever was drawn before', () => {
   expect(drawn(0)).toEqual(drawn(100));
 });
 
-it('draws other numbers in each moment, from each stream and once it is renewed, evenly', () => {
+it('draws uniform numbers that differ per interval, per stream and after reseeding', () => {
   let nowNs = 0;
-  const root = renewableRandom(1);
-  const streams = ['a', 'b'].map((label) => root.byMoment(() => nowNs).fork(label));
+  const root = reseedableRandom(1);
+  const streams = ['a', 'b'].map((label) => root.timeSeeded(() => nowNs).fork(label));
   const seen: number[] = [];
   for (const renewal of ['first', 'second']) {
-    root.renew(renewal);
+    root.reseed(renewal);
     for (nowNs = 0; nowNs < 1e9; nowNs += 10e6) for (const stream of streams) seen.push(...draws(stream, 10));
   }
   const tenths = Array.from({ length: 10 }, (_, tenth) => seen.filter((value) => Math.floor(value / 100) === tenth));
@@ -32,6 +32,6 @@ it('draws other numbers in each moment, from each stream and once it is renewed,
   for (const { length } of tenths) expect(Math.abs(length - 400)).toBeLessThan(95);
   // 4000 draws out of 1000 numbers leave 18 of them out on average.
   expect(new Set(seen).size).toBeGreaterThan(950);
-  const beginnings = new Set(Array.from({ length: 400 }, (_, place) => seen.slice(10 * place, 10 * place + 10).join()));
-  expect(beginnings.size).toBe(400);
+  const prefixes = new Set(Array.from({ length: 400 }, (_, index) => seen.slice(10 * index, 10 * index + 10).join()));
+  expect(prefixes.size).toBe(400);
 });

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { pageFile } from '../../src/base/real/page-file.ts';
+import { readBrowserAsset } from '../../src/base/real/browser-asset.ts';
 
 const scripts = readdirSync(join(import.meta.dirname, '../../dist/browser')).filter((name) => name.endsWith('.js'));
 
@@ -10,7 +10,7 @@ it('each page has its script', () => {
 });
 
 it.each(scripts)('%s can be embedded in a page', (name) => {
-  const script = pageFile(name);
+  const script = readBrowserAsset(name);
   expect(script).not.toMatch(/<\/script|<!--/i);
   expect(script).not.toMatch(/\b(import|require)\(|sourceMappingURL/);
 });

@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest';
-import { wordsHere } from '../../src/browser/explorer/words.ts';
+import { propertyNote } from '../../src/browser/explorer/property-note.ts';
 import { matchesWords } from '../../src/browser/runs/words.ts';
 
 describe('the description of a property in a state', () => {
   it.each([
-    ['always', false, 3, 'broken here'],
-    ['always', true, 1, 'broken at step 1'],
+    ['always', false, 3, 'violated here'],
+    ['always', true, 1, 'violated at step 1'],
     ['always', true, null, undefined],
     ['sometimes', true, 3, 'holds here'],
-    ['sometimes', true, 1, 'holds here, and first at step 1'],
+    ['sometimes', true, 1, 'holds here, first held at step 1'],
     ['sometimes', false, 1, 'holds at step 1'],
   ] as const)('%s, holds: %s, decided at step %s of 3: %s', (expectation, holds, decidedAt, words) => {
-    expect(wordsHere({ name: '', expectation, holds, decidedAt }, 3)?.words).toBe(words);
+    expect(propertyNote({ name: '', expectation, holds, decidedAt }, 3)?.text).toBe(words);
   });
 });
 

@@ -1,6 +1,6 @@
 import type { BroadcastValue, DeliveriesValue, Operation } from '../../src/history/operation.ts';
 
-/** The promises of total-order broadcast about a history, read off word by word and at any cost. */
+/** A naive, slow reference implementation of the total-order broadcast guarantees. */
 export interface Expected {
   readonly valid: boolean | 'unknown';
   /** `kind subject` of every anomaly but `reordered`, sorted. */
@@ -72,9 +72,9 @@ export function bruteForce(history: readonly Operation[]): Expected {
     else if (broadcast !== undefined && completionOf(broadcast)?.type === 'fail') {
       found.push(`failed-but-delivered ${message}`);
     }
-    const places = delivered(message);
-    const twice = places.some((a) =>
-      places.some((b) => {
+    const deliveredAt = delivered(message);
+    const twice = deliveredAt.some((a) =>
+      deliveredAt.some((b) => {
         if (a.position === b.position) return false;
         if (a.node === b.node && a.boot === b.boot) return true;
         return !contested(a.position) && !contested(b.position);
@@ -83,41 +83,49 @@ export function bruteForce(history: readonly Operation[]): Expected {
     if (twice) found.push(`duplicated ${message}`);
   }
   for (const read of reads) {
-    const { asked, from, messages } = read;
-    if (typeof asked === 'number' && asked < from && messages.length > 0 && from - 1 > restoredBy(read, reads)) {
-      found.push(`gap ${asked}`);
+    const { asked: targetNodes, from, messages } = read;
+    if (
+      typeof targetNodes === 'number' &&
+      targetNodes < from &&
+      messages.length > 0 &&
+      from - 1 > restoredBy(read, reads)
+    ) {
+      found.push(`gap ${targetNodes}`);
     }
   }
   for (const { message, value } of acked) if (value.message !== message) found.push(`wrong-ack ${message}`);
   for (const { message, position } of acks) {
-    const places = delivered(message);
-    if (places.length > 0 && places.every((each) => each.position !== position)) found.push(`wrong-ack ${message}`);
+    const deliveredAt = delivered(message);
+    if (deliveredAt.length > 0 && deliveredAt.every((each) => each.position !== position))
+      found.push(`wrong-ack ${message}`);
   }
 
   let unjudged = 0;
-  const asked = invocations.filter(({ f }) => f === 'broadcast' || f === 'deliveries').map(({ node }) => node);
+  const targetNodes = invocations.filter(({ f }) => f === 'broadcast' || f === 'deliveries').map(({ node }) => node);
   const departed = history.filter(({ f }) => f === 'leave').map(({ value }) => (value as { node: string }).node);
-  const nodes = distinct([...asked, ...reads.map(({ node }) => node)]).filter(
+  const nodes = distinct([...targetNodes, ...reads.map(({ node }) => node)]).filter(
     (node) => node !== undefined && !departed.includes(node),
   );
   for (const ack of acks) {
-    const fates = nodes.map((node) =>
-      fateOn(
+    const outcomes = nodes.map((node) =>
+      deliveryOutcome(
         ack,
         reads.filter((read) => read.node === node),
       ),
     );
-    if (fates.includes('lost')) found.push(`lost ${ack.message}`);
-    const isUnseen = fates.includes('restored') && delivered(ack.message).length === 0;
-    if (fates.includes('unknown') || isUnseen || nodes.length === 0) unjudged++;
+    if (outcomes.includes('lost')) found.push(`lost ${ack.message}`);
+    const isUnseen = outcomes.includes('restored') && delivered(ack.message).length === 0;
+    if (outcomes.includes('unknown') || isUnseen || nodes.length === 0) unjudged++;
   }
 
   for (const { value, index } of broadcasts) {
     const message = value as string;
     const agreed = deliveries.filter(({ position }) => !contested(position));
-    const own = [...agreed, ...acks].filter((each) => each.message === message).map((each) => each.position);
+    const claimedPositions = [...agreed, ...acks]
+      .filter((each) => each.message === message)
+      .map((each) => each.position);
     const taken = [...agreed, ...acks].filter(({ completed }) => completed < index).map((each) => each.position);
-    if (premature(message) || !own.some((position) => taken.some((other) => position <= other))) continue;
+    if (premature(message) || !claimedPositions.some((position) => taken.some((other) => position <= other))) continue;
     found.push(`realtime ${message}`);
   }
 
@@ -125,8 +133,8 @@ export function bruteForce(history: readonly Operation[]): Expected {
   if (found.length === 0 && reordered.size === 0) {
     const lasts = reads.flatMap((read) => deliveries.filter((each) => each.completed === read.completed).slice(-1));
     for (const { message, position, completed } of [...acks, ...lasts]) {
-      const begun = broadcasts.filter(({ index }) => index < completed).length;
-      if (position > begun) found.push(`gap ${position} ${message}`);
+      const invokedCount = broadcasts.filter(({ index }) => index < completed).length;
+      if (position > invokedCount) found.push(`gap ${position} ${message}`);
     }
   }
   const unknown = acks.length === 0 || reads.length === 0 || unjudged > 0;
@@ -134,17 +142,20 @@ export function bruteForce(history: readonly Operation[]): Expected {
   return { valid, found: found.sort(), reordered };
 }
 
-type Fate = 'delivered' | 'restored' | 'lost' | 'unknown';
+type DeliveryOutcome = 'delivered' | 'restored' | 'lost' | 'unknown';
 
-/** The messages that a snapshot brought, by a read's own word or because it begins late in a boot that had a boot before it. */
+/** The messages received in a snapshot: either the read reports it, or it starts late after a restart. */
 function restoredBy(read: Read, reads: readonly Read[]): number {
-  const { asked, from, node, boot, snapshot = 0 } = read;
-  if (typeof asked !== 'number' || from <= asked || boot === 1) return snapshot;
+  const { asked: targetNodes, from, node, boot, snapshot = 0 } = read;
+  if (typeof targetNodes !== 'number' || from <= targetNodes || boot === 1) return snapshot;
   const others = reads.filter((other) => other.node === node && other.boot === boot && other.messages.length > 0);
   return others.every((other) => other.from >= from) ? Math.max(snapshot, from - 1) : snapshot;
 }
 
-function fateOn(ack: { message: string; position: number; completed: number }, reads: readonly Read[]): Fate {
+function deliveryOutcome(
+  ack: { message: string; position: number; completed: number },
+  reads: readonly Read[],
+): DeliveryOutcome {
   const lastBoot = Math.max(...reads.map((read) => read.boot));
   const ofLastBoot = reads.filter((read) => read.boot === lastBoot);
   const restored = Math.max(0, ...ofLastBoot.map((read) => restoredBy(read, reads)));
@@ -152,14 +163,14 @@ function fateOn(ack: { message: string; position: number; completed: number }, r
     restored,
     ...ofLastBoot.filter((r) => r.messages.length > 0).map((r) => r.from + r.messages.length - 1),
   );
-  const shown = (position: number): { message: string; completed: number } | undefined =>
+  const deliveryAt = (position: number): { message: string; completed: number } | undefined =>
     reads
       .filter(() => position <= reach)
       .filter(({ from, messages }) => from <= position && position < from + messages.length)
       .map((read) => ({ ...read, message: read.messages[position - read.from] as string }))
       .sort((a, b) => a.boot - b.boot || a.completed - b.completed)
       .at(-1);
-  const here = shown(ack.position);
+  const here = deliveryAt(ack.position);
   const endedBefore = ofLastBoot.some(
     ({ final, from, messages, invoked }) =>
       final &&
@@ -171,7 +182,7 @@ function fateOn(ack: { message: string; position: number; completed: number }, r
   if (endedBefore) return 'lost';
   if (here === undefined) return ack.position <= restored ? 'restored' : 'unknown';
   const positions = Array.from({ length: reach }, (_, at) => at + 1);
-  return positions.some((position) => shown(position)?.message === ack.message) ? 'delivered' : 'lost';
+  return positions.some((position) => deliveryAt(position)?.message === ack.message) ? 'delivered' : 'lost';
 }
 
 function reorderedBetween(reads: readonly Read[]): Set<string> {

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
-import { composed, independently, splitByKey } from '../../src/checker/compose.ts';
+import { compose, independently, splitByKey } from '../../src/checker/compose.ts';
 import { checkAvailability } from '../../src/checker/health/availability.ts';
 import { checkLogs } from '../../src/checker/health/log-patterns.ts';
 import { checkCounter } from '../../src/checker/invariants/counter.ts';
@@ -11,7 +11,7 @@ import type { CheckerResult, Validity } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { script, sequential } from './invariants/random-histories.ts';
 
-const saying = (valid: Validity, reason = `${valid}`): (() => CheckerResult) => {
+const fixedChecker = (valid: Validity, reason = `${valid}`): (() => CheckerResult) => {
   const anomalies = valid === false ? [{ kind: 'bad', sentence: 'It is bad.', operations: [0] }] : [];
   return () => ({ valid, reason, anomalies });
 };
@@ -21,15 +21,15 @@ describe('composition', () => {
     [true, [true, true]],
     ['unknown', [true, 'unknown']],
     [false, ['unknown', false, true]],
-  ])('says %s of %s', (valid, parts) => {
-    const result = composed(Object.fromEntries(parts.map((part, at) => [`part ${at}`, saying(part)])))([]);
+  ])('gives %s for %s', (valid, parts) => {
+    const result = compose(Object.fromEntries(parts.map((part, at) => [`part ${at}`, fixedChecker(part)])))([]);
     expect(result.valid).toBe(valid);
     expect(Object.keys(result.stats?.['parts'] as object)).toHaveLength(parts.length);
   });
 
   it('treats a checker that throws as unknown, but passes on errors about malformed input', () => {
-    const failing = composed({
-      fine: saying(true),
+    const failing = compose({
+      fine: fixedChecker(true),
       broken: () => {
         throw new RangeError('out of stack');
       },
@@ -38,7 +38,7 @@ describe('composition', () => {
       valid: 'unknown',
       reason: expect.stringMatching(/^broken: the checker failed at .*: out of stack$/),
     });
-    const refusing = composed({
+    const refusing = compose({
       refusing: () => {
         throw new UsageError('bad-history', 'no history');
       },
@@ -47,8 +47,8 @@ describe('composition', () => {
   });
 
   it('keeps the anomalies of all checkers, and counts those that are not listed', () => {
-    const many = (): CheckerResult => ({ ...saying(false)(), unlisted: { bad: 5 } });
-    expect(composed({ one: many, other: many })([])).toMatchObject({
+    const many = (): CheckerResult => ({ ...fixedChecker(false)(), unlisted: { bad: 5 } });
+    expect(compose({ one: many, other: many })([])).toMatchObject({
       anomalies: [{ kind: 'bad' }, { kind: 'bad' }],
       unlisted: { bad: 10 },
     });
@@ -60,9 +60,9 @@ describe('independent keys', () => {
     const never = script(['invoke', 0, 'add', 1], ['info', 0, 'add', 1]).map((each) => ({ ...each, key: 'never' }));
     const some = sequential([1, 'add', 1, 1, 'some'], [1, 'read', null, [1], 'some']);
     const both = [...never, ...some].map((operation, index) => ({ ...operation, index }));
-    const judged = independently((part) => checkSetFull(part));
-    expect(judged(both)).toMatchObject({ valid: true, reason: expect.stringContaining('acknowledged on 1 key more') });
-    expect(judged(never).valid).toBe('unknown');
+    const perKey = independently((part) => checkSetFull(part));
+    expect(perKey(both)).toMatchObject({ valid: true, reason: expect.stringContaining('acknowledged on 1 other key') });
+    expect(perKey(never).valid).toBe('unknown');
   });
 
   const history: Operation[] = sequential(
@@ -72,7 +72,7 @@ describe('independent keys', () => {
     [1, 'read', null, 6, 'y'],
   );
 
-  it('are judged separately, with the indices of the whole history', () => {
+  it('are checked separately, with the indices of the whole history', () => {
     const result = independently(checkCounter)(history);
     expect(result).toMatchObject({
       valid: false,
@@ -133,7 +133,7 @@ describe('availability', () => {
     at(2310, 'info', 0),
   ].map((operation, index) => ({ index, ...operation }));
 
-  it('measures the share of successes, the longest outage, and the recovery from each fault', () => {
+  it('measures the success rate, the longest outage, and the recovery from each fault', () => {
     expect(checkAvailability(history)).toMatchObject({
       valid: true,
       stats: {
@@ -153,8 +153,8 @@ describe('availability', () => {
       valid: false,
       anomalies: [{ kind: 'outage', operations: [1, 9] }],
     });
-    expect(checkAvailability(history, { maxOutageMs: 2190, minOkShare: 0.5 }).valid).toBe(true);
-    expect(checkAvailability(history, { minOkShare: 0.6 })).toMatchObject({
+    expect(checkAvailability(history, { maxOutageMs: 2190, minOkRate: 0.5 }).valid).toBe(true);
+    expect(checkAvailability(history, { minOkRate: 0.6 })).toMatchObject({
       valid: false,
       anomalies: [{ kind: 'unavailable' }],
     });
@@ -170,7 +170,9 @@ describe('availability', () => {
 
   it('is unknown without times or successes', () => {
     expect(checkAvailability([]).valid).toBe('unknown');
-    expect(checkAvailability(history.map(({ time: _, ...rest }) => rest)).reason).toBe('the operations have no times');
+    expect(checkAvailability(history.map(({ time: _, ...rest }) => rest)).reason).toBe(
+      'the operations have no timestamps',
+    );
     expect(checkAvailability(history.filter(({ type }) => type !== 'ok')).valid).toBe('unknown');
   });
 });
@@ -189,7 +191,7 @@ describe('logs', () => {
         {
           kind: 'crash',
           nodes: ['n1'],
-          sentence: 'n1 wrote in line 2 of stdout: panic: runtime error: index out of range',
+          sentence: 'n1 logged at line 2 of stdout: panic: runtime error: index out of range',
           operations: [],
         },
         { kind: 'crash', nodes: ['n2'], details: { line: 1 } },
@@ -213,7 +215,7 @@ describe('logs', () => {
     "terminate called after throwing an instance of 'std::runtime_error'",
     '261217 10:00:00 [ERROR] mysqld got signal 11 ;',
     '# A fatal error has been detected by the Java Runtime Environment:',
-  ])('show the last words of many programs: %s', (line) => {
+  ])('match the crash output of many programs: %s', (line) => {
     expect(checkLogs([log('n1', line)]).anomalies).toHaveLength(1);
   });
 

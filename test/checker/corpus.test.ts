@@ -23,10 +23,10 @@ interface Entry {
 const corpus = needsCorpus();
 
 /** Verdicts that differ from those of the history's source, with reason: see test/checker/elle/README.md. */
-const judgedOtherwise: Readonly<Record<string, Validity>> = { 'elle-cli/rw-register.edn': false };
+const verdictOverrides: Readonly<Record<string, Validity>> = { 'elle-cli/rw-register.edn': false };
 
 describe.skipIf(corpus === false)('histories with known verdicts', () => {
-  // Also what is skipped is gone through once.
+  // Skipped histories are still read once.
   const entries = (corpus === false ? '' : readFileSync(`${corpus}/manifest.jsonl`, 'utf8'))
     .split('\n')
     .filter((line) => line !== '')
@@ -38,16 +38,16 @@ describe.skipIf(corpus === false)('histories with known verdicts', () => {
     for (const { file, format, model, valid, options = {} } of entries) {
       const { operations } = readHistory(`${corpus}/${file}`, format);
       const { initial, 'nil-read': nilRead, 'failed-cas': failedCas, 'group-size': groupSize } = options;
-      const asked = {
+      const request = {
         ...(initial === undefined ? {} : { initial }),
         ...(nilRead === undefined ? {} : { nilRead }),
         ...(failedCas === undefined ? {} : { failedCas }),
         ...(groupSize === undefined ? {} : { groupSize }),
       };
       const start = performance.now();
-      const results = judgeHistory(operations, { model, format, ...asked });
+      const results = judgeHistory(operations, { model, format, ...request });
       checkMs += performance.now() - start;
-      const expected = judgedOtherwise[file] ?? valid;
+      const expected = verdictOverrides[file] ?? valid;
       expect([file, results.valid]).toEqual([file, expected]);
       if (expected === false) expect(results.anomalies.length).toBeGreaterThan(0);
       counts[model] = (counts[model] ?? 0) + 1;

@@ -19,26 +19,24 @@ test('a node that ends without a fault is a node-crash, with its last output', (
   const { valid, anomalies } = checkCrashes(nemesis('node-crash', value));
   expect(valid).toBe(false);
   expect(anomalies).toMatchObject([{ kind: 'node-crash', nodes: ['n2'], operations: [1] }]);
-  expect(anomalies[0]?.sentence).toBe(
-    'The process of n2 ended by itself with exit code 1: stopped: the term never goes back.',
-  );
+  expect(anomalies[0]?.sentence).toBe('The process of n2 crashed with exit code 1: stopped: the term never goes back.');
 });
 
-test('a node that needs more memory than its container may have is a node-crash', () => {
+test('a node that exceeds its container memory limit is a node-crash', () => {
   const value = { node: 'n2', cause: 'memory-limit', exitCode: 137, output: '' };
   const { valid, anomalies } = checkCrashes(nemesis('node-crash', value));
   expect(valid).toBe(false);
-  expect(anomalies[0]?.sentence).toContain('used more memory than its container may have');
+  expect(anomalies[0]?.sentence).toContain('OOM-killed');
 });
 
 test.each([
-  ['machine-memory', 'the machine had no memory left'],
-  ['operator', 'somebody stopped, killed or removed its container'],
-  ['unknown-signal', 'it got SIGKILL, which neither the harness nor the engine had sent'],
-])('a node that was ended from outside (%s) is not to blame, but leaves nothing to rely on', (cause, culprit) => {
+  ['machine-memory', 'the host ran out of memory'],
+  ['operator', 'its container was stopped'],
+  ['unknown-signal', 'it received a SIGKILL that came from neither the harness nor Docker'],
+])('a node that was killed externally (%s) makes the verdict unknown', (cause, culprit) => {
   const result = checkCrashes(nemesis('node-crash', { node: 'n2', cause, exitCode: 137, output: '' }));
   expect(result).toMatchObject({ valid: 'unknown', anomalies: [] });
-  expect(result.reason).toContain(`n2 was ended from outside: ${culprit}`);
+  expect(result.reason).toContain(`n2 was killed externally: ${culprit}`);
 });
 
 test('a node that a supervisor restarted is only mentioned, unless it stays down', () => {
@@ -46,12 +44,11 @@ test('a node that a supervisor restarted is only mentioned, unless it stays down
   const restarts = [1, 2].flatMap((restart) => nemesis('node-crash', { ...ended, restart }));
   expect(checkCrashes(restarts)).toMatchObject({
     valid: true,
-    reason: '2 times a node ended by itself and was started again (n2)',
+    reason: '2 node crashes followed by a restart (n2)',
   });
   expect(checkCrashes([...restarts, ...nemesis('node-crash', ended)]).anomalies).toMatchObject([
     {
-      sentence:
-        'The process of n2 ended by itself with exit code 1: left the cluster. It had been started again 2 times.',
+      sentence: 'The process of n2 crashed with exit code 1: left the cluster. It had been restarted 2 times.',
     },
   ]);
 });
@@ -60,11 +57,11 @@ test('is valid without crashes', () => {
   expect(checkCrashes([])).toMatchObject({ valid: true, anomalies: [] });
 });
 
-test('a node that does not answer in time after the heal is no-recovery', () => {
+test('a node that does not respond in time after the heal is no-recovery', () => {
   const silent = { n2: { error: 'connect ECONNREFUSED 10.0.0.2:1 (ECONNREFUSED)', output: 'starting\nno cookie\n\n' } };
   const members = [
-    { id: 'n1', standing: 'voter' },
-    { id: 'n2', standing: 'learner' },
+    { id: 'n1', role: 'voter' },
+    { id: 'n2', role: 'learner' },
   ];
   const states = { n1: { leads: true, term: 3, lastIndex: 20, commitIndex: 18, members }, n2: null };
   const value = { timeoutMs: 30_000, recovered: false, answeredAfterMs: { n1: 12, n2: null }, silent, states };
@@ -72,25 +69,25 @@ test('a node that does not answer in time after the heal is no-recovery', () => 
   expect(valid).toBe(false);
   expect(anomalies).toMatchObject([{ kind: 'no-recovery', nodes: ['n2'], operations: [1] }]);
   expect(anomalies[0]?.sentence).toBe(
-    'n2 did not complete an operation within 30 s after all faults were undone. ' +
-      'At the end n1 led in term 3, with 20 entries, 18 committed, of the members n1 and n2 (learner); n2 did not answer. ' +
-      'The last error of n2: connect ECONNREFUSED 10.0.0.2:1 (ECONNREFUSED). The last it printed: no cookie.',
+    'n2 did not complete an operation within 30 s after all faults were healed. ' +
+      'At the end n1 led in term 3, with 20 entries, 18 committed, of the members n1 and n2 (learner); n2 did not respond. ' +
+      'The last error of n2: connect ECONNREFUSED 10.0.0.2:1 (ECONNREFUSED). Its last output: no cookie.',
   );
 });
 
-test('no-recovery does not claim that all faults were undone if one was not', () => {
+test('no-recovery does not claim that all faults were healed if one was not', () => {
   const value = { timeoutMs: 30_000, recovered: false, answeredAfterMs: { n1: null } };
   const fault = nemesis('start-membership', { fault: 'membership-1', description: 'n1 is left out' });
   const history = [...fault, ...nemesis('recovery', value)];
   expect(checkRecovery(history).reason).toBe(
-    'n1 did not complete an operation within 30 s after the last attempt to undo the faults.',
+    'n1 did not complete an operation within 30 s after the last attempt to heal the faults.',
   );
 });
 
-test('the first sentence mentions an unfinished change of members', () => {
+test('the first sentence mentions an unfinished membership change', () => {
   const members = [
-    { id: 'n1', standing: 'voter' },
-    { id: 'n2', standing: 'incoming' },
+    { id: 'n1', role: 'voter' },
+    { id: 'n2', role: 'incoming' },
   ];
   const states = { n1: { leads: true, term: 3, lastIndex: 20, commitIndex: 20, members }, n2: null };
   const value = {
@@ -101,18 +98,18 @@ test('the first sentence mentions an unfinished change of members', () => {
     states,
   };
   expect(checkRecovery(nemesis('recovery', value)).reason).toBe(
-    'Not all nodes became voters again within 30 s after all faults were undone: the leader n1 had not ended a change of members, with n2 (incoming).',
+    'Not all nodes became voters again within 30 s after all faults were healed: the leader n1 had not finished a membership change, with n2 (incoming).',
   );
 });
 
-test('the first sentence quotes an error that all silent nodes had', () => {
+test('the first sentence quotes an error shared by all unresponsive nodes', () => {
   const node = (error: string) => ({ error, output: 'ready' });
   const value = { timeoutMs: 30_000, recovered: false, answeredAfterMs: { n1: null, n2: null, n3: null } };
   const firstWith = (...errors: readonly string[]): string | undefined => {
     const silent = Object.fromEntries(errors.map((error, place) => [`n${place + 1}`, node(error)]));
     return checkRecovery(nemesis('recovery', { ...value, silent })).reason;
   };
-  const failure = 'n1, n2, n3 did not complete an operation within 30 s after all faults were undone';
+  const failure = 'n1, n2, n3 did not complete an operation within 30 s after all faults were healed';
   expect(firstWith('too much waits', 'too much waits', 'too much waits')).toBe(`${failure}: too much waits.`);
   expect(firstWith('too much waits', 'no leader', 'no leader')).toBe(`${failure}.`);
 });
@@ -125,7 +122,7 @@ test('names the missing entries of a node that does not recover', () => {
   };
   const value = { timeoutMs: 30_000, recovered: false, answeredAfterMs: { n1: null, n2: 4, n3: null }, states };
   expect(checkRecovery(nemesis('recovery', value)).anomalies[0]?.sentence).toMatch(
-    /^n1, n3 did .* undone: the log of n1 ended at entry 14, and entry 104 was committed; the leader n2 had matchIndex 13 for it\. At the end/,
+    /^n1, n3 did .* healed: the log of n1 ended at entry 14, and entry 104 was committed; the leader n2 had matchIndex 13 for it\. At the end/,
   );
 });
 
@@ -151,20 +148,20 @@ test('a run that ended before recovery was tried is unknown', () => {
   expect(checkRecovery(nemesis('recovery', {}).slice(0, 1)).valid).toBe('unknown');
 });
 
-test('a node that no client asked is not at fault', () => {
+test('a node that received no requests is not at fault', () => {
   const value = { timeoutMs: 30_000, recovered: false, answeredAfterMs: { n1: 12, n2: null } };
   const [begun, ended] = nemesis('recovery', value) as [Operation, Operation];
-  const asked = { process: 1, f: 'read', node: 'n2' };
+  const request = { process: 1, f: 'read', node: 'n2' };
   const error = { code: 'not-sent', message: 'the program that is to ask n2 has not started yet' };
   const history: readonly Operation[] = [
     begun,
-    { index: 1, time: 1, type: 'invoke', ...asked },
-    { index: 2, time: 2, type: 'fail', ...asked, error },
+    { index: 1, time: 1, type: 'invoke', ...request },
+    { index: 2, time: 2, type: 'fail', ...request, error },
     { ...ended, index: 3 },
   ];
   const { valid, reason } = checkRecovery(history);
   expect(valid).toBe('unknown');
   expect(reason).toMatch(
-    /^n2 did not complete an operation within 30 s .*, but clients were not open, so most operations were never sent$/,
+    /^n2 did not complete an operation within 30 s .*, but clients were not connected, so most operations were never sent$/,
   );
 });

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { effectInWords, faultsOf } from '../../src/checker/health/faults.ts';
-import { checkGuards } from '../../src/checker/judge.ts';
+import { checkGuards } from '../../src/checker/analyze.ts';
+import { describeEffect, extractFaults } from '../../src/checker/health/faults.ts';
 import { NemesisScript } from './nemesis-script.ts';
 
 function guardsOf(script: NemesisScript) {
-  return checkGuards(script.history, faultsOf(script.history));
+  return checkGuards(script.history, extractFaults(script.history));
 }
 
 describe('valid', () => {
@@ -52,7 +52,7 @@ describe('unknown', () => {
     expect(guardsOf(script.end(late, 'ok').success()).valid).toBe('unknown');
   });
 
-  test('a read that one node answers alone is no success', () => {
+  test('a local read does not count as a success', () => {
     const script = new NemesisScript();
     script.client('deliveries', 'ok');
     expect(guardsOf(script).valid).toBe('unknown');
@@ -70,7 +70,9 @@ describe('unknown', () => {
   test('a fault is not said to be without effect if the run ended before it was healed', () => {
     const script = new NemesisScript();
     script.start('network-1', { effective: false }).success();
-    expect(faultsOf(script.history).map(effectInWords)).toEqual(['the run ended before its effect could be measured']);
+    expect(extractFaults(script.history).map(describeEffect)).toEqual([
+      'the run ended before its effect could be measured',
+    ]);
     expect(guardsOf(script)).toMatchObject({
       valid: 'unknown',
       reason: 'the run ended before any fault was seen to take effect: network (of network-1)',

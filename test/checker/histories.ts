@@ -1,6 +1,6 @@
 import type { DeliveriesValue, NewOperation, Operation } from '../../src/history/operation.ts';
 
-/** Decisions from a list of numbers, so that a failing list can be shrunk; zero when it is used up. */
+/** Draws choices from a list of numbers, so that a failing list can be shrunk. Returns zero once the list is exhausted. */
 export class Choices {
   readonly #numbers: readonly number[];
   #next = 0;
@@ -24,7 +24,7 @@ interface Node {
   boot: number;
   /** How much of the log this boot has delivered. */
   delivered: number;
-  /** How much of that it had from a snapshot, and whether it says so. */
+  /** How much of that came from a snapshot, and whether the node reports it. */
   restored: number;
   says: boolean;
 }
@@ -35,7 +35,7 @@ interface Client {
   underWay: { message: string; committed: boolean } | { from: number } | null;
 }
 
-/** A system that keeps every promise, its clients, and the history they record. */
+/** A correct system, its clients, and the history that they record. */
 export class CorrectSystem {
   readonly history: Operation[] = [];
   readonly log: string[] = [];
@@ -60,7 +60,7 @@ export class CorrectSystem {
     }
   }
 
-  /** Every node delivers everything and is read for the last time, from position 1 on; some have left by then. */
+  /** Every node delivers everything and gets a final read from position 1. Some may have left by then. */
   finalReads(departed: readonly string[] = []): void {
     for (const node of departed) this.record({ process: 'nemesis', type: 'info', f: 'leave', value: { node } });
     for (const node of this.nodes) {
@@ -85,10 +85,10 @@ export class CorrectSystem {
       node.delivered += choices.below(this.log.length - node.delivered + 1);
       return;
     }
-    // The first node takes no snapshots, so that every message is seen by somebody.
+    // The first node takes no snapshots, so that every message is observed at least once.
     const hasSnapshots = node !== this.nodes[0];
     if (step === 1 && hasSnapshots) {
-      // A node that lags far behind is sent one while it runs, and can't be read below it any more.
+      // A node that lags far behind receives a snapshot, and earlier positions can no longer be read from it.
       node.delivered += choices.below(this.log.length - node.delivered + 1);
       node.restored = node.delivered;
       node.says = true;
@@ -112,7 +112,7 @@ export class CorrectSystem {
     const common = { process, node: node.name, f: isBroadcast ? 'broadcast' : 'deliveries' };
     if (outcome === 0) {
       this.record({ ...common, type: 'info', error: { code: 'timeout', message: 'no answer' } });
-      // The request may still be on its way: it takes effect now or never.
+      // The request may still be in flight: it takes effect now or never.
       if (isBroadcast && choices.below(2) === 0) this.#commit(underWay);
       client.process += this.#clients.length;
     } else if (isBroadcast && !underWay.committed) {
@@ -157,7 +157,7 @@ function deliveriesOf(node: Node, log: readonly string[], from: number): Deliver
   return { node: node.name, boot: node.boot, from: first, messages, ...snapshot };
 }
 
-/** Changes something that clients were told, in a way that may or may not break a promise. */
+/** Mutates a response, which may or may not violate a guarantee. */
 export function mutate(history: readonly Operation[], choices: Choices): Operation[] {
   const mutated = structuredClone(history) as { -readonly [K in keyof Operation]: Operation[K] }[];
   const pick = (f: string, type: string) =>

@@ -1,22 +1,22 @@
 import { describe, expect, test } from 'vitest';
+import { analyzeHistory } from '../../src/checker/analyze.ts';
 import { MachineLoad, type MachineLoadValue } from '../../src/checker/health/machine.ts';
 import { checkProgress } from '../../src/checker/health/progress.ts';
 import { checkRecovery } from '../../src/checker/health/recovery.ts';
-import { judge } from '../../src/checker/judge.ts';
 import { checkTotalOrder } from '../../src/checker/total-order.ts';
 import { NemesisScript } from './nemesis-script.ts';
 
 const tolerance = { nodesMs: 225, controllerMs: 2500, remedy: 'Use fewer nodes.' };
 
-const calm: MachineLoadValue = {
+const idleLoad: MachineLoadValue = {
   timersLateMs: { controller: 900, n1: 100, n2: 30 },
   processorWaitMs: { n1: 150 },
   diskWriteMs: { n1: 40, n2: 60 },
   pressurePercent: { cpu: 100, io: 90, memory: 0 },
 };
-const starved: MachineLoadValue = { ...calm, timersLateMs: { controller: 900, n1: 100, n2: 2300 } };
+const starved: MachineLoadValue = { ...idleLoad, timersLateMs: { controller: 900, n1: 100, n2: 2300 } };
 
-/** Measures second by second; `loads` are what was found in each. */
+/** Records one measurement from `loads` per second. */
 function measured(script: NemesisScript, fromSecond: number, loads: readonly MachineLoadValue[]): NemesisScript {
   loads.forEach((value, place) => {
     script.at(fromSecond + place).record({ process: 'nemesis', type: 'invoke', f: 'machine-load' });
@@ -29,28 +29,28 @@ function loadOf({ history }: NemesisScript): MachineLoad {
   return new MachineLoad(history, tolerance);
 }
 
-describe('the load of the machine', () => {
+describe('machine load', () => {
   test('counts the time during which a delay was longer than tolerated, and names the worst', () => {
-    const load = loadOf(measured(new NemesisScript(), 0, [calm, starved, starved, calm]));
+    const load = loadOf(measured(new NemesisScript(), 0, [idleLoad, starved, starved, idleLoad]));
     expect(load.lostNs()).toBe(2e9);
     expect(load.lostNs(1.5e9, 10e9)).toBe(1.5e9);
-    expect(load.inWords()).toBe(
+    expect(load.describe()).toBe(
       'The machine was too busy for 2 s of the run: timers were up to 2.3 s late (n2). Use fewer nodes.',
     );
   });
 
   test.each<[string, Partial<MachineLoadValue>]>([
-    ['nodes waited for a processor for up to 0.8 s (n3)', { processorWaitMs: { n1: 10, n3: 800 } }],
+    ['nodes waited for a CPU for up to 0.8 s (n3)', { processorWaitMs: { n1: 10, n3: 800 } }],
     ['small writes to the disk took up to 1.4 s (n1)', { diskWriteMs: { n1: 1400 } }],
     ['timers were up to 3.0 s late (controller)', { timersLateMs: { controller: 3000, n1: 20 } }],
-  ])('knows other delays too: %s', (words, delays) => {
-    expect(loadOf(measured(new NemesisScript(), 0, [{ ...calm, ...delays }])).inWords()).toContain(words);
+  ])('detects other delays: %s', (words, delays) => {
+    expect(loadOf(measured(new NemesisScript(), 0, [{ ...idleLoad, ...delays }])).describe()).toContain(words);
   });
 
-  test('tolerated delays are no excuse, nor are unmeasured ones', () => {
-    for (const load of [loadOf(measured(new NemesisScript(), 0, [calm, calm])), loadOf(new NemesisScript())]) {
+  test('ignores tolerated and unmeasured delays', () => {
+    for (const load of [loadOf(measured(new NemesisScript(), 0, [idleLoad, idleLoad])), loadOf(new NemesisScript())]) {
       expect(load.lostNs()).toBe(0);
-      expect(load.inWords()).toBeNull();
+      expect(load.describe()).toBeNull();
     }
   });
 });
@@ -62,10 +62,10 @@ test('ignores malformed measurements', () => {
   }
 });
 
-describe('a system with unknown time-outs', () => {
-  const foreign = { slowedFromMs: 100, nodesMs: 1000, controllerMs: 1000, remedy: 'Use fewer nodes.' };
+describe('a system with unknown timeouts', () => {
+  const unknownTimeouts = { slowedFromMs: 100, nodesMs: 1000, controllerMs: 1000, remedy: 'Use fewer nodes.' };
   const slow = (delayMs: number): MachineLoadValue => ({
-    ...calm,
+    ...idleLoad,
     timersLateMs: { controller: 5, n1: delayMs },
     processorWaitMs: {},
   });
@@ -77,7 +77,7 @@ describe('a system with unknown time-outs', () => {
     [1001, 10],
   ])('is slowed by delays of %i ms for %d of 10 s', (delayMs, lostS) => {
     const script = measured(new NemesisScript(), 0, new Array<MachineLoadValue>(10).fill(slow(delayMs)));
-    expect(new MachineLoad(script.history, foreign).lostNs()).toBe(lostS * 1e9);
+    expect(new MachineLoad(script.history, unknownTimeouts).lostNs()).toBe(lostS * 1e9);
   });
 
   test('is responsible for an outage that is longer than the delays explain', () => {
@@ -87,15 +87,15 @@ describe('a system with unknown time-outs', () => {
         script.at(second).client('write', 'info', 'n2');
         measured(script, second, [slow(400)]);
       }
-      return checkProgress(script.history, 5000, new MachineLoad(script.history, foreign)).valid;
+      return checkProgress(script.history, 5000, new MachineLoad(script.history, unknownTimeouts)).valid;
     };
     expect(verdict(15)).toBe('unknown');
     expect(verdict(25)).toBe(false);
   });
 });
 
-describe('a machine that was too busy excuses lack of progress', () => {
-  /** A recovery of ten seconds in which n2 never answered. */
+describe('an overloaded machine excuses lack of progress', () => {
+  /** A ten-second recovery in which n2 never responded. */
   const recovery = (loads: readonly MachineLoadValue[]): NemesisScript => {
     const script = new NemesisScript();
     script.record({ process: 'nemesis', type: 'invoke', f: 'recovery', value: { timeoutMs: 5000 } });
@@ -105,14 +105,14 @@ describe('a machine that was too busy excuses lack of progress', () => {
     return script;
   };
 
-  test('a node that does not answer is unknown if the machine left it too little time', () => {
+  test('an unresponsive node is unknown if overload left it too little time', () => {
     const script = recovery(new Array<MachineLoadValue>(6).fill(starved));
     const result = checkRecovery(script.history, loadOf(script));
     expect(result).toMatchObject({ valid: 'unknown', anomalies: [] });
     expect(result.reason).toContain('n2 did not complete an operation');
   });
 
-  test('and invalid if there was enough time nevertheless', () => {
+  test('an unresponsive node is invalid if it had enough time despite overload', () => {
     const script = recovery(new Array<MachineLoadValue>(5).fill(starved));
     expect(checkRecovery(script.history, loadOf(script)).valid).toBe(false);
   });
@@ -127,8 +127,8 @@ describe('a machine that was too busy excuses lack of progress', () => {
     return script.stop('kill-1').success();
   };
 
-  test('an outage counts without the time in which the machine was too busy', () => {
-    for (const [load, valid] of [[calm, false] as const, [starved, 'unknown'] as const]) {
+  test('an outage is measured without the time lost to overload', () => {
+    for (const [load, valid] of [[idleLoad, false] as const, [starved, 'unknown'] as const]) {
       const script = outage(load);
       expect(checkProgress(script.history, 3000, loadOf(script)).valid).toBe(valid);
     }
@@ -143,7 +143,7 @@ describe('a machine that was too busy excuses lack of progress', () => {
   });
 });
 
-test('no delay excuses a broken promise', () => {
+test('no delay excuses a safety violation', () => {
   const script = new NemesisScript();
   const broadcast = (process: number, message: string, position: number): void => {
     script.record({ process, type: 'invoke', f: 'broadcast', value: message });
@@ -155,14 +155,14 @@ test('no delay excuses a broken promise', () => {
   const delivered = { node: 'n1', boot: 1, from: 1, messages: ['b'] };
   script.record({ process: 1, type: 'ok', f: 'deliveries', value: delivered, node: 'n1' });
   measured(script, 0, [starved, starved]);
-  const results = judge(script.history, { 'total-order': checkTotalOrder }, loadOf(script));
+  const results = analyzeHistory(script.history, { 'total-order': checkTotalOrder }, loadOf(script));
   expect(results.valid).toBe(false);
   expect(results.summary).not.toContain('too busy');
 });
 
 test('an unknown verdict says that the machine was too busy', () => {
   const script = measured(new NemesisScript(), 0, [starved]);
-  const { valid, summary } = judge(script.history, {}, loadOf(script));
+  const { valid, summary } = analyzeHistory(script.history, {}, loadOf(script));
   expect(valid).toBe('unknown');
   expect(summary).toMatch(/The machine was too busy for 1 s of the run: .*\. Use fewer nodes\.$/);
 });

@@ -3,17 +3,17 @@ import type { NewOperation, Operation, OperationType } from '../../src/history/o
 export interface StartOptions {
   readonly effective?: boolean;
   readonly leavesQuorum?: boolean;
-  /** The nodes that it hits, as far as it says so. */
+  /** The nodes that the fault reports as affected. */
   readonly reach?: { readonly hit: readonly string[]; readonly hub?: string; readonly nodeCount: number };
 }
 
-/** Builds histories with faults by hand. Time stands still but for `at`. A fault's nemesis is its name up to the dash. */
+/** Builds histories with faults by hand. Only `at` advances time. A fault's nemesis is the part of its name before the dash. */
 export class NemesisScript {
   readonly history: Operation[] = [];
   #time = 0;
   #process = 0;
 
-  /** From here on it is this many seconds since the run began. */
+  /** Sets the current time, in seconds since the start of the run. */
   at(seconds: number): this {
     this.#time = seconds * 1e9;
     return this;
@@ -48,7 +48,7 @@ export class NemesisScript {
     return this;
   }
 
-  /** It was to be stopped, and could not be. */
+  /** Records a failed attempt to heal the fault. */
   stopInVain(fault: string): this {
     const value = { fault, evidence: [`${fault} goes on`], effective: true, stillInForce: true };
     this.beginStop(fault).#nemesis('info', `stop-${nemesisOf(fault)}`, value);

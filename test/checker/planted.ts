@@ -22,7 +22,7 @@ export class Script {
     return this.record({ process, f, node, ...completion });
   }
 
-  /** A read of a node from a position on; returns the index of its completion. */
+  /** Reads a node's deliveries from a position. Returns the index of the completion. */
   read(
     node: string,
     messages: readonly string[],

@@ -1,26 +1,26 @@
 import { describe, expect, test } from 'vitest';
+import { checkGuards } from '../../src/checker/analyze.ts';
 import { firstOperations } from '../../src/checker/health/healthy-windows.ts';
 import { checkProgress } from '../../src/checker/health/progress.ts';
-import { checkGuards } from '../../src/checker/judge.ts';
 import { NemesisScript } from './nemesis-script.ts';
 
 const one = { reach: { hit: ['n1'], nodeCount: 5 } };
 
-/** From second to second, one operation each at a node that the fault leaves alone. */
+/** Adds one operation per second in a time range, at a node that the fault does not affect. */
 function deniedFrom(script: NemesisScript, from: number, to: number, f = 'broadcast'): NemesisScript {
   for (let second = from; second < to; second++) script.at(second).client(f, 'info', 'n2');
   return script;
 }
 
 describe('no-progress', () => {
-  test('nothing succeeded for longer than the patience, though a fault left a majority healthy', () => {
+  test('nothing succeeded for longer than the outage limit, though a majority was healthy', () => {
     const script = new NemesisScript().success().start('kill-1', one);
     deniedFrom(script, 0, 8).stop('kill-1').success();
     const result = checkProgress(script.history);
     expect(result.valid).toBe(false);
     expect(result.anomalies).toMatchObject([{ kind: 'no-progress', nodes: ['n2'], details: { f: 'broadcast' } }]);
     expect(result.anomalies[0]?.sentence).toBe(
-      'No broadcast succeeded for 7.0 s, from 0.0 s to 7.0 s, while kill (of kill-1) left a majority healthy: 4 operations at n2 failed or got no answer.',
+      'No broadcast succeeded for 7.0 s, from 0.0 s to 7.0 s, while kill (of kill-1) left a majority healthy: 4 operations at n2 failed or got no response.',
     );
   });
 
@@ -38,7 +38,7 @@ describe('no-progress', () => {
     expect(anomalies.map(({ details }) => details?.['f'])).toEqual(['write']);
   });
 
-  test('operations that wait to the end of the fault count as denied', () => {
+  test('operations that are pending until the fault ends count as failed', () => {
     const script = new NemesisScript().success().start('kill-1', one);
     for (const node of ['n2', 'n3', 'n4']) script.begin('broadcast', node);
     expect(checkProgress(script.at(6).stop('kill-1').history).valid).toBe(false);
@@ -75,7 +75,7 @@ describe('an operation that was never sent', () => {
     const { valid, reason, stats } = checkProgress(script.history);
     expect(valid).toBe('unknown');
     expect(reason).toMatch(
-      /^No broadcast succeeded for 7\.0 s, .*, but some were never sent, since no client was open$/,
+      /^No broadcast succeeded for 7\.0 s, .*, but some were never sent, since no client was connected$/,
     );
     expect(stats).toMatchObject({ attempted: 2, answered: 2 });
     expect(checkGuards(script.history, []).reason).toBe('2 of 2 operations succeeded');
@@ -88,23 +88,23 @@ describe('an operation that was never sent', () => {
 });
 
 describe('a lock', () => {
-  const asked = (script: NemesisScript, second: number, type: 'ok' | 'info', key: string) => {
+  const request = (script: NemesisScript, second: number, type: 'ok' | 'info', key: string) => {
     const operation = { process: script.history.length, f: 'acquire', key, value: 'owner-1', node: 'n2' };
     script.at(second).record({ ...operation, type: 'invoke' });
     script.at(second + 0.9).record({ ...operation, type });
   };
 
-  test('that one client holds for long is no outage', () => {
+  test('that one client holds for a long time is not an outage', () => {
     const script = new NemesisScript();
-    asked(script, 0, 'ok', 'k1');
-    for (let second = 1; second < 20; second++) asked(script, second, 'info', 'k1');
+    request(script, 0, 'ok', 'k1');
+    for (let second = 1; second < 20; second++) request(script, second, 'info', 'k1');
     expect(checkProgress(script.history).valid).toBe(true);
   });
 
   test('that nobody holds must be granted', () => {
     const script = new NemesisScript();
-    asked(script, 0, 'ok', 'k0');
-    for (let second = 1; second < 20; second++) asked(script, second, 'info', `k${second}`);
+    request(script, 0, 'ok', 'k0');
+    for (let second = 1; second < 20; second++) request(script, second, 'info', `k${second}`);
     expect(checkProgress(script.history).valid).toBe(false);
   });
 });
@@ -118,12 +118,11 @@ test('the verdict is unknown if one kind of operation never succeeds, and quotes
   }
   expect(checkProgress(script.history)).toMatchObject({
     valid: 'unknown',
-    reason:
-      'not one read succeeded, though clients tried 20 times; the last error: rows is not a function (client-error)',
+    reason: 'no read ever succeeded in 20 attempts; the last error: rows is not a function (client-error)',
   });
 });
 
-test('a system may take long only until it has served its first clients', () => {
+test('startup time is allowed only until the first clients are served', () => {
   const script = new NemesisScript();
   const starting = (type: 'invoke' | 'info') => script.record({ process: 'nemesis', type, f: firstOperations });
   starting('invoke');
@@ -196,7 +195,7 @@ describe('progress is not required', () => {
       },
     ],
     [
-      'once a node has ended by itself',
+      'once a node has crashed',
       (script) => {
         script.record({ process: 'nemesis', type: 'info', f: 'node-crash', value: { node: 'n1' } });
         deniedFrom(script, 0, 9);
@@ -249,7 +248,7 @@ test('progress is required if two faults together leave a majority', () => {
   expect(checkProgress(deniedFrom(script, 0, 8).stop('k-1').stop('p-1').history).valid).toBe(false);
 });
 
-test('a fault during which no client asked proves nothing', () => {
+test('a fault without client requests proves nothing', () => {
   const script = new NemesisScript().success().start('p-1', one).at(5).stop('p-1');
   expect(checkProgress(script.history)).toMatchObject({ valid: 'unknown' });
 });

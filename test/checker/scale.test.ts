@@ -11,7 +11,7 @@ const batch = 100;
 
 const messages = isLong ? 200_000 : 40_000;
 
-/** Every node is read in batches. A split node delivers two messages fewer, so that all its later positions are contested. */
+/** Every node is read in batches. A diverged node delivers two messages fewer, so that all its later positions conflict. */
 function largeHistory(messages: number, split: boolean): readonly Operation[] {
   const script = new Script();
   const log = Array.from({ length: messages }, (_, at) => `m${at + 1}`);
@@ -48,12 +48,12 @@ test.each([false, true])('the work is linear in the length of the history (split
   expect(twice).toBeLessThan(2.1 * once);
 });
 
-test(`${5 * messages} deliveries are judged`, () => {
+test(`checks ${5 * messages} deliveries`, () => {
   const result = checkTotalOrder(largeHistory(messages, false));
   expect(result).toMatchObject({ valid: true, stats: { deliveries: 5 * messages, acknowledged: messages } });
 });
 
-test(`${5 * messages} deliveries are judged where a node is two messages short`, () => {
+test(`checks ${5 * messages} deliveries with one node missing two messages`, () => {
   const result = checkTotalOrder(largeHistory(messages, true));
   expect(result.valid).toBe(false);
   expect(result.anomalies.filter(({ kind }) => kind === 'lost')).toMatchObject([

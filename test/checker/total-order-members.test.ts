@@ -13,7 +13,7 @@ function delivered(): Script {
   return script;
 }
 
-/** A read that was asked for everything and is answered from a position on, perhaps with the word of a snapshot. */
+/** A read of the whole log whose response starts at a later position, optionally reporting a snapshot. */
 function readLate(
   script: Script,
   node: string,
@@ -88,7 +88,7 @@ describe('snapshots', () => {
   it('need a valid last position', () => {
     const script = delivered();
     readLate(script, 'n2', 3, { snapshot: -1 });
-    expect(() => checkTotalOrder(script.history)).toThrow('perhaps with "snapshot"');
+    expect(() => checkTotalOrder(script.history)).toThrow('optionally with "snapshot"');
   });
 });
 
@@ -97,7 +97,7 @@ describe('members', () => {
     script.record({ type: 'info', process: 'nemesis', f, value });
 
   it.each(['n2', ['n2'], { node: 'n2' }, { nodes: ['n2', 'n3'] }])(
-    'that left for good are owed nothing: %j',
+    'that left permanently need not deliver anything: %j',
     (value) => {
       const script = delivered();
       script.read('n2', ['a']);
@@ -115,7 +115,7 @@ describe('members', () => {
     expect(kindsOf(script)).toEqual(['lost', 'lost', 'lost']);
   });
 
-  it('lack a message if any later final read ends before it', () => {
+  it('are missing a message if any later final read ends before it', () => {
     const script = delivered();
     script.read('n2', ['c', 'd'], { from: 3, final: true });
     script.read('n2', ['a'], { final: true });

@@ -21,7 +21,7 @@ function kindsOf(script: Script): string[] {
 }
 
 describe('valid', () => {
-  test('every acknowledged message everywhere, over a restart that delivers again', () => {
+  test('all nodes deliver every acknowledged message, and redeliver after a restart', () => {
     const script = fourMessages();
     script.read('n1', ['a', 'b', 'c', 'd']);
     script.read('n2', ['a', 'b']);
@@ -43,7 +43,7 @@ describe('valid', () => {
     expect(checkTotalOrder(script.history).valid).toBe(true);
   });
 
-  test('concurrent broadcasts may stand in either order', () => {
+  test('concurrent broadcasts may be delivered in either order', () => {
     const script = new Script();
     const [first, second] = [script.begin('a'), script.begin('b')];
     script.end(first, { type: 'ok', value: { message: 'a', position: 2 } });
@@ -96,7 +96,7 @@ describe('lost', () => {
     expect(kindsOf(script)).toEqual(['lost']);
   });
 
-  test('a restart forgot what was delivered before', () => {
+  test('a restart loses earlier deliveries', () => {
     const script = fourMessages();
     script.read('n1', ['a', 'b', 'c', 'd']);
     script.read('n1', ['a', 'b', 'c'], { boot: 2, final: true });
@@ -121,7 +121,7 @@ describe('lost', () => {
   });
 });
 
-describe('one order', () => {
+describe('total order', () => {
   test('two messages swapped on one node', () => {
     const script = fourMessages();
     const good = script.read('n1', ['a', 'b', 'c', 'd']);
@@ -187,12 +187,12 @@ describe('one order', () => {
     expect(anomaliesOf(script, 'duplicated')).toMatchObject([{ operations: [first, second], nodes: ['n1', 'n2'] }]);
   });
 
-  test('an answer begins after the position that was asked for', () => {
+  test('a response starts after the requested position', () => {
     const script = fourMessages();
-    const asked = script.record({ type: 'invoke', process: 99, f: 'deliveries', value: { from: 1 }, node: 'n1' });
+    const invocation = script.record({ type: 'invoke', process: 99, f: 'deliveries', value: { from: 1 }, node: 'n1' });
     const value = { node: 'n1', boot: 1, from: 3, messages: ['c', 'd'] };
-    const read = script.end(asked, { type: 'ok', value });
-    expect(anomaliesOf(script, 'gap')).toMatchObject([{ operations: [asked, read], nodes: ['n1'] }]);
+    const read = script.end(invocation, { type: 'ok', value });
+    expect(anomaliesOf(script, 'gap')).toMatchObject([{ operations: [invocation, read], nodes: ['n1'] }]);
   });
 
   test('a position is beyond the number of messages', () => {
@@ -209,7 +209,7 @@ describe('integrity', () => {
     expect(anomaliesOf(script, 'phantom')).toEqual([
       {
         kind: 'phantom',
-        sentence: `n1 delivered "ghost" at position 5 (operation ${read}), which nobody broadcast.`,
+        sentence: `n1 delivered "ghost" at position 5 (operation ${read}), which was never broadcast.`,
         operations: [read],
         nodes: ['n1'],
         details: { message: 'ghost', position: 5 },
@@ -220,17 +220,17 @@ describe('integrity', () => {
   test('a message that was delivered before it was broadcast', () => {
     const script = fourMessages();
     const read = script.read('n1', ['a', 'b', 'c', 'd', 'e']);
-    const begun = script.begin('e');
-    expect(anomaliesOf(script, 'phantom')).toMatchObject([{ operations: [read, begun] }]);
+    const invoked = script.begin('e');
+    expect(anomaliesOf(script, 'phantom')).toMatchObject([{ operations: [read, invoked] }]);
     expect(kindsOf(script)).toEqual(['phantom']);
   });
 
   test('a message whose broadcast failed', () => {
     const script = fourMessages();
-    const begun = script.begin('e');
-    const failed = script.end(begun, { type: 'fail' });
+    const invoked = script.begin('e');
+    const failed = script.end(invoked, { type: 'fail' });
     const read = script.read('n1', ['a', 'b', 'c', 'd', 'e']);
-    expect(anomaliesOf(script, 'failed-but-delivered')).toMatchObject([{ operations: [begun, failed, read] }]);
+    expect(anomaliesOf(script, 'failed-but-delivered')).toMatchObject([{ operations: [invoked, failed, read] }]);
   });
 
   test('an acknowledgement with another position, or of another message', () => {
@@ -252,7 +252,7 @@ describe('real time', () => {
     expect(anomaliesOf(script, 'realtime')).toEqual([
       {
         kind: 'realtime',
-        sentence: `Message "b" was broadcast (operation 4) after "a" had been acknowledged at position 2 (operation ${ack}), and yet it stands at position 1 (operation ${later}).`,
+        sentence: `Message "b" was broadcast (operation 4) after "a" had been acknowledged at position 2 (operation ${ack}), but it is at position 1 (operation ${later}).`,
         operations: [ack, 4, later],
         details: { message: 'b', position: 1, before: 'a' },
       },
@@ -264,9 +264,9 @@ describe('real time', () => {
     script.begin('x');
     script.begin('y');
     const seen = script.read('n1', ['y'], { from: 2 });
-    const begun = script.begin('z');
+    const invoked = script.begin('z');
     const read = script.read('n2', ['z', 'y']);
-    expect(anomaliesOf(script, 'realtime')).toMatchObject([{ operations: [seen, begun, read] }]);
+    expect(anomaliesOf(script, 'realtime')).toMatchObject([{ operations: [seen, invoked, read] }]);
   });
 });
 
@@ -287,11 +287,11 @@ describe('unknown', () => {
     const result = checkTotalOrder(script.history);
     expect(result.valid).toBe('unknown');
     expect(result.reason).toBe(
-      '2 of 4 acknowledged messages could not be judged: no read shows what n2 delivered there (the first is "c" at position 3)',
+      '2 of 4 acknowledged messages could not be checked: no read shows what n2 delivered there (the first is "c" at position 3)',
     );
   });
 
-  test('a node that was asked, but never answered a read', () => {
+  test('a node that never responded to a read', () => {
     const script = new Script();
     script.ack('a', 1, 'n3');
     script.read('n1', ['a']);
@@ -338,7 +338,7 @@ test('a message that is broadcast twice is malformed', () => {
   expect(() => checkTotalOrder(script.history)).toThrow('operation 2: message "a" is broadcast twice');
 });
 
-describe('a message that its client sends again', () => {
+describe('a retried message', () => {
   type End = 'ok' | 'fail' | 'info';
   /** Attempts to send one message, each by another process, and what a node delivers then. */
   function sent(ends: readonly End[], delivered: readonly string[]): Script {
@@ -380,6 +380,6 @@ describe('a message that its client sends again', () => {
   test('is malformed without a name', () => {
     const script = new Script();
     script.record({ type: 'invoke', process: 0, f: 'send', value: 'a' });
-    expect(() => checkTotalOrder(script.history)).toThrow('operation 0 (send): it names no message');
+    expect(() => checkTotalOrder(script.history)).toThrow('operation 0 (send): the message is missing');
   });
 });

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { withDirectory } from '../cli/command-line.ts';
-import { withGitHub } from '../report/night/github-api.ts';
+import { withGitHub } from '../report/nightly/github-api.ts';
 import { isLong } from '../support/long.ts';
 import {
   action,
@@ -102,7 +102,7 @@ it.runIf(isLong)(
       const row = /^\| `accepts-before-durable` \| .* \| \d+ \| \w.* \|.*\|$/m;
       expect(readFileSync(page, 'utf8')).toMatch(row);
       // Two runs may find one of these, but not both.
-      const rare = ['only-beginner-ends-change', 'window-stays-full'];
+      const rare = ['new-leader-stays-joint', 'window-stays-full'];
       expect(plant('--runs', '2', '--shrink', '0', ...rare).status).toBe(1);
       expect(readFileSync(page, 'utf8')).toMatch(row);
       expect(readFileSync(page, 'utf8')).toContain('| not found |');

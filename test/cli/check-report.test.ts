@@ -45,7 +45,7 @@ describe('check --report', () => {
       writeFileSync(file, valid);
       await run(['check', file, '--report', inDirectory(directory)]);
       const page = readFileSync(inDirectory(directory), 'utf8');
-      expect(textOf(page)).toMatch(/Judge it again raft-chaos check \S+history\.jsonl /);
+      expect(textOf(page)).toMatch(/Rerun the check raft-chaos check \S+history\.jsonl /);
     });
   });
 

@@ -52,8 +52,8 @@ describe('histories from elsewhere', () => {
 it.each([
   ['', 'The history is empty'],
   ['\n\n  \n', 'The history is empty'],
-  ['{"type":"invoke","process":0,"f":"read"}', 'it holds only invocations'],
-  ['{"type":"info","process":"nemesis","f":"start"}', 'no operation of a client'],
+  ['{"type":"invoke","process":0,"f":"read"}', 'contains only invocations'],
+  ['{"type":"info","process":"nemesis","f":"start"}', 'only nemesis operations'],
 ])('says why there is nothing to judge in %j', async (text, why) => {
   const { status, stdout } = await check(text);
   expect(stdout).toContain(why);
@@ -139,8 +139,8 @@ describe('operations that only some checkers know', () => {
 
   it('are refused by all others, with the line and what knows them', async () => {
     const { status, stderr } = await check(calls(['enqueue', 1], ['pop', 1]), '--checker', 'total-queue');
-    expect(stderr).toContain('line 2: operation 2 (pop): queue cannot judge this operation');
-    expect(stderr).toContain('stack can judge pop');
+    expect(stderr).toContain('line 2: operation 2 (pop): queue does not support this operation');
+    expect(stderr).toContain('stack can check pop');
     expect(status).toBe(254);
   });
 
@@ -227,12 +227,12 @@ it.runIf(isLong)("judges the nodes' logs of a run", async () => {
   await withDirectory(async (directory) => {
     await runAlone(['run', '--backend', 'sim', '--seed', '1', '--time-limit', '2', '--runs-dir', directory]);
     const folder = join(directory, 'latest');
-    expect((await run(['check', folder, '--checker', 'logs'])).stdout).toContain('nothing of note in');
+    expect((await run(['check', folder, '--checker', 'logs'])).stdout).toContain('no error patterns in');
     writeFileSync(join(folder, 'nodes', 'n1', 'stderr.log'), 'all is well\npanic: no leader\n');
     const patterns = join(directory, 'patterns.json');
     writeFileSync(patterns, '[{"kind": "boast", "pattern": "well$"}]');
     const crash = await run(['check', folder, '--checker', 'logs']);
-    expect(crash.stdout).toContain('crash: n1 wrote in line 2 of stderr.log: panic: no leader');
+    expect(crash.stdout).toContain('crash: n1 logged at line 2 of stderr.log: panic: no leader');
     expect((await run(['check', folder, '--checker', 'logs', '--log-patterns', patterns])).stdout).toContain(
       'boast: n1',
     );
@@ -294,7 +294,10 @@ describe('transactions', () => {
   it('are judged with what rules out which models, and the observations', async () => {
     const { stdout } = await check(skewed, '--json');
     const { checkers, anomalies } = JSON.parse(stdout) as Results;
-    expect(checkers['list-append']?.stats).toMatchObject({ not: ['repeatable-read'], asked: 'strong-serializable' });
+    expect(checkers['list-append']?.stats).toMatchObject({
+      not: ['repeatable-read'],
+      requested: 'strong-serializable',
+    });
     expect(anomalies).toMatchObject([{ kind: 'G2-item', details: { edges: [{ kind: 'rw' }, { kind: 'rw' }] } }]);
   });
 });
@@ -305,7 +308,11 @@ describe('bad usage', () => {
     [['--model', 'cas-regsiter'], 'there is no model "cas-regsiter"', 'Did you mean cas-register?'],
     [['--checker', 'juggling'], 'there is no checker "juggling"', 'linearizability'],
     [['--model', 'long-fork', '--group-size', '1'], '--group-size "1"', 'an integer'],
-    [['--model', 'bank'], 'line 1: operation 0 (write): bank cannot judge this operation', 'register, cas-register'],
+    [
+      ['--model', 'bank'],
+      'line 1: operation 0 (write): bank does not support this operation',
+      'register, cas-register',
+    ],
     [
       ['--consistency-models', 'perfect', '--model', 'list-append'],
       'no consistency model "perfect"',
@@ -317,8 +324,8 @@ describe('bad usage', () => {
     [['--checker', 'total-order', '--model', 'register'], 'does not use a model', 'Leave out'],
     [
       ['--model', 'mutex'],
-      'line 1: operation 0 (write): mutex cannot judge this operation',
-      'mutex judges acquire, release',
+      'line 1: operation 0 (write): mutex does not support this operation',
+      'mutex supports acquire, release',
     ],
     [['--model', 'sessions', '--nil-read', 'absent'], 'sessions does not know --nil-read', 'linearizability'],
     [['--memory', 'lots'], '--memory "lots"', '512M'],

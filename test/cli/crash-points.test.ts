@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Operation } from '../../src/history/operation.ts';
 import { runHere } from './command-line.ts';
 
-describe('crash-points', { timeout: 30_000 }, () => {
+describe('crash-points', () => {
   let runs: string;
   beforeEach(() => {
     runs = mkdtempSync(join(tmpdir(), 'crash-points-'));

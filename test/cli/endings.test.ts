@@ -79,7 +79,7 @@ it.each([
   [['run', '--op-timeout', '1ms'], 'clients would time out'],
   [['run', '--backend', 'sim', '--latency', 'link=200ms'], 'an election takes up to 404 ms'],
   [['run', '--backend', 'sim', '--latency', 'sync=400ms'], 'too long for election-timeout'],
-  [['run', '--option', 'limits=segmentBytes=1'], 'segmentBytes=1 is no limit of a node'],
+  [['run', '--option', 'limits=segmentBytes=1'], 'invalid node limit: segmentBytes=1'],
   [['check', 'no-such-file'], 'there is no file or folder'],
   [['run', '--no-such-option'], 'unknown option'],
 ])('is one document and one sentence for bad usage: %j', async (words, sentence) => {

@@ -37,7 +37,7 @@ it('takes the folder of a run, and warns of what is odd about its history', asyn
     const { status, stdout, stderr } = await runHere(['export', directory, '--format', 'edn']);
     expect([status, stdout]).toEqual([0, edn]);
     expect(stderr).toContain('warning:');
-    expect(stderr).toContain('was not written to its end');
+    expect(stderr).toContain('truncated last line');
   });
 });
 

@@ -80,7 +80,7 @@ it('ends where a pipe, an endless file or endless nesting stands in place of a f
   writeFileSync(join(folder, 'results.json'), `${'['.repeat(100_000)}${']'.repeat(100_000)}`);
   expect((await runHere(['report', folder])).stderr).toContain('nested more than 1000 deep');
   truncateSync(join(folder, 'results.json'), 2 ** 40);
-  expect((await runHere(['report', folder])).stderr).toContain('results.json has more than');
+  expect((await runHere(['report', folder])).stderr).toContain('results.json is larger than');
 });
 
 it('lets no name of a node lead out of a folder', async () => {

@@ -4,21 +4,21 @@ import { describe, expect, it } from 'vitest';
 import { isLong } from '../support/long.ts';
 import { runHere, start, withDirectory } from './command-line.ts';
 
-const check = (...words: string[]) => runHere(['model', 'check', ...words]);
+const check = (...args: string[]) => runHere(['model', 'check', ...args]);
 
 describe('model check', () => {
-  it('finds nothing wrong with the core up to a depth, shows its examples, and says how far it has seen', async () => {
+  it('finds no violation up to a depth, and reports examples and coverage', async () => {
     const { status, stdout, stderr } = await check('--nodes', '3', '--depth', '7');
     expect(status).toBe(0);
     expect(stdout).toMatch(/^Done\. states=\d+, unique=\d+, depth=7, sec=/);
-    expect(stdout).toContain('Every state up to depth 7 has been seen; longer paths have not.');
-    expect(stdout).toMatch(/Discovered "Election Liveness" example Path\[5\]:\n- n\d: election time-out\n/);
+    expect(stdout).toContain('All states up to depth 7 were visited; longer paths were not.');
+    expect(stdout).toMatch(/Discovered "Election Liveness" example Path\[5\]:\n- n\d: election timeout\n/);
     expect(stdout).toMatch(/Fingerprint path: [0-9a-f]{16}(\/[0-9a-f]{16}){5}\n/);
     expect(stdout).toContain('Leader Completeness: no counterexample so far');
     expect(stderr).not.toContain('Discovered');
   });
 
-  it('leaves no listener for signals behind', async () => {
+  it('removes its signal listeners', async () => {
     const before = process.listenerCount('SIGINT');
     await check('--nodes', '3', '--depth', '2');
     expect(process.listenerCount('SIGINT')).toBe(before);
@@ -34,16 +34,16 @@ describe('model check', () => {
     });
   });
 
-  it('refuses a diagram that cannot be written before it searches', async () => {
+  it('rejects an unwritable diagram path before searching', async () => {
     const { status, stdout, stderr } = await check('--bug', 'forgotten-vote', '--diagram', '/nonexistent/x.svg');
     expect([status, stdout]).toEqual([255, '']);
-    expect(stderr).toContain('the diagram /nonexistent/x.svg');
+    expect(stderr).toContain('diagram /nonexistent/x.svg');
   });
 
   it('exits with 1 for a counterexample whose diagram cannot be written in the end', async () => {
     const { status, stdout, stderr } = await check('--bug', 'forgotten-vote', '--diagram', '/dev/full');
     expect(stdout).toContain('Discovered "Election Safety" counterexample');
-    expect(stderr).toContain('the diagram /dev/full');
+    expect(stderr).toContain('diagram /dev/full');
     expect(status).toBe(1);
   });
 
@@ -52,7 +52,7 @@ describe('model check', () => {
       const file = join(directory, 'none.svg');
       const { status, stderr } = await check('--depth', '2', '--diagram', file);
       expect(status).toBe(0);
-      expect(stderr).toContain('there is no path to draw');
+      expect(stderr).toContain('no diagram written');
       expect(existsSync(file)).toBe(false);
     });
   });
@@ -61,7 +61,7 @@ describe('model check', () => {
     const short = await check('--depth', '6', '--json');
     expect(short.status).toBe(0);
     expect(short.stderr).toContain(
-      'no example of Log Liveness up to this depth: properties of what it shows say little; try a greater --depth',
+      'no example of Log Liveness up to this depth: the check may be vacuous; try a greater --depth',
     );
     expect(short.stderr).not.toContain('no example of Election Liveness');
     expect(JSON.parse(short.stdout).withoutExample).toContain('Log Liveness');
@@ -78,44 +78,44 @@ describe('model check', () => {
     expect(found).toMatchObject({ name: 'Election Safety', expectation: 'always' });
     expect(found.path.fingerprints).toHaveLength(found.path.steps.length + 1);
     expect(found.path.steps[0]).toMatchObject({
-      words: expect.stringMatching(/^n\d: election time-out$/),
+      description: expect.stringMatching(/^n\d: election timeout$/),
       kind: 'timeout',
       lifeline: expect.any(Number),
     });
   });
 
-  it('searches a change of the members completely', async () => {
+  it('searches a membership change exhaustively', async () => {
     const scope = ['--nodes', '2', '--members', '1', '--change', 'n2', '--broadcasts', '0', '--depth', 'none'];
     const { status, stdout } = await check(...scope);
     expect(status).toBe(0);
-    expect(stdout).toContain('Every state within the scope has been seen.');
+    expect(stdout).toContain('All states within the scope were visited.');
     expect(stdout).toMatch(/Discovered "Membership Changed" example/);
-    expect(stdout).toContain('is asked to change the members to n2');
+    expect(stdout).toContain('change membership to n2');
   });
 
-  it("searches a user's model, also on threads, and says that everything has been seen", async () => {
+  it('searches a user-defined model exhaustively, including on worker threads', async () => {
     const { status, stdout } = await check('--model', 'examples/two-phase-commit.ts');
     expect(status).toBe(0);
     expect(stdout).toMatch(/unique=288,/);
-    expect(stdout).toContain('Every state within the scope has been seen.\nConsistency: holds');
+    expect(stdout).toContain('All states within the scope were visited.\nConsistency: holds');
   });
 
-  it('exits with 2 if the time limit came first', async () => {
+  it('exits with 2 if the time limit is reached', async () => {
     const { status, stdout } = await check('--depth', '40', '--time', '1');
     expect(status).toBe(2);
-    expect(stdout).toMatch(/The time limit ended the search\. Every state up to depth \d+ has been seen\./);
+    expect(stdout).toMatch(/Stopped at the time limit\. All states up to depth \d+ were visited\./);
   });
 
-  it('exits with 2 if a depth-first search was cut', async () => {
+  it('exits with 2 if a depth-first search hits the depth limit', async () => {
     const { status, stdout } = await check('--search', 'dfs', '--depth', '6');
     expect(status).toBe(2);
-    expect(stdout).toContain('Stopped at depth 6: no depth has been seen completely.');
+    expect(stdout).toContain('Stopped at depth 6: no depth was searched exhaustively.');
   });
 
-  it('makes the given number of random walks', async () => {
+  it('runs the given number of random walks', async () => {
     const { status, stdout } = await check('--search', 'simulation', '--walks', '10', '--seed', '3');
     expect(status).toBe(0);
-    expect(stdout).toContain('10 walks at random');
+    expect(stdout).toContain('10 random walks');
   });
 
   it("has raft-lite's nondeterminism, and the properties of its model", async () => {
@@ -126,23 +126,20 @@ describe('model check', () => {
       'Election Liveness',
       'Log Liveness',
       'Delivered In Order',
-      'No Broken Invariant',
+      'No Assertion Failure',
       'Election Safety',
       'State Machine Safety',
     ]);
   });
 
-  it.runIf(isLong).each(['1', '2'])(
-    'tells at the first Ctrl-C what it has found so far, with %s workers',
-    async (workers) => {
-      const running = start(['model', 'check', '--depth', 'none', '--workers', workers]);
-      await running.saying('Checking.');
-      running.kill('SIGINT');
-      const { status, stdout } = await running.finished;
-      expect(status).toBe(2);
-      expect(stdout).toContain('Interrupted.');
-    },
-  );
+  it.runIf(isLong).each(['1', '2'])('reports partial results on the first Ctrl-C, with %s workers', async (workers) => {
+    const running = start(['model', 'check', '--depth', 'none', '--workers', workers]);
+    await running.saying('Checking.');
+    running.kill('SIGINT');
+    const { status, stdout } = await running.finished;
+    expect(status).toBe(2);
+    expect(stdout).toContain('Interrupted.');
+  });
 
   it.each([
     [['--bug', 'nothing'], 'Allowed choices are early-ack, lost-ack'],
@@ -150,23 +147,23 @@ describe('model check', () => {
     [['--nodes', 'x'], '--nodes "x"'],
     [['--network', 'pigeons'], 'pigeons'],
     [['--model', 'nothing.ts'], 'there is no such file'],
-    [['--model', 'systems/etcd.ts'], 'its default export is no model'],
-    [['--model', 'examples/two-phase-commit.ts', '--crashes', '1'], '--crashes: --model takes no options'],
+    [['--model', 'systems/etcd.ts'], 'the default export is not a model'],
+    [['--model', 'examples/two-phase-commit.ts', '--crashes', '1'], '--crashes: cannot be combined with --model'],
     [['--model', 'examples/two-phase-commit.ts', '--diagram', 'x.svg'], 'no actors to draw'],
     [['--memory', 'much'], '--memory "much"'],
     [['--compat', 'raft-lite', '--crashes', '9', '--reads', '5', '--lossy'], '--lossy, --reads, --crashes: --compat'],
-    [['--compat', 'raft-lite', '--no-recovery'], '--no-recovery: --compat raft-lite takes only'],
+    [['--compat', 'raft-lite', '--no-recovery'], '--no-recovery: --compat raft-lite supports only'],
     [['--compat', 'raft-lite', '--no-lost-writes', '--max-term', '3'], '--max-term, --no-lost-writes: --compat'],
-    [['--compat', 'raft-lite', '--bug', 'lost-ack'], '--bug: --compat raft-lite takes only'],
+    [['--compat', 'raft-lite', '--bug', 'lost-ack'], '--bug: --compat raft-lite supports only'],
     [['--members', '4'], '--members "4"'],
-    [['--members', '2', '--symmetry'], 'the nodes are not alike'],
-    [['--change', 'n2,n4'], 'Give some of n1, n2, n3'],
-    [['--change', 'n1~'], 'at least one that is no learner'],
-    [['--broadcasts', '20', '--reads', '10', '--snapshots', '1'], 'clients ask for 31 things in all'],
+    [['--members', '2', '--symmetry'], 'cannot be combined with --members'],
+    [['--change', 'n2,n4'], 'List distinct nodes from n1, n2, n3'],
+    [['--change', 'n1~'], 'at least one voter'],
+    [['--broadcasts', '20', '--reads', '10', '--snapshots', '1'], 'too many client requests: 31'],
     [['--compat', 'raft-lite', '--change', 'n2', '--prevote'], '--change, --prevote: --compat'],
-  ])('%s is bad usage', async (words, said) => {
-    const { status, stderr } = await check(...words);
+  ])('%s is bad usage', async (args, output) => {
+    const { status, stderr } = await check(...args);
     expect(status).toBe(254);
-    expect(stderr).toContain(said);
+    expect(stderr).toContain(output);
   });
 });

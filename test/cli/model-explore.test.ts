@@ -5,7 +5,7 @@ import { freePort, runHere, start } from './command-line.ts';
 
 describe('raft-chaos model explore', () => {
   it.each(isLong ? (['SIGINT', 'SIGTERM'] as const) : (['SIGINT'] as const))(
-    'prints its address, serves the model asked for, and ends with %s',
+    'prints its address, serves the requested model, and exits on %s',
     async (signal) => {
       const port = await freePort();
       const running = start(['model', 'explore', '--model', 'examples/two-phase-commit.ts', '--port', String(port)]);
@@ -25,24 +25,27 @@ describe('raft-chaos model explore', () => {
     },
   );
 
-  it.runIf(isLong)('explores Raft with the scope asked for, symmetry off', async () => {
+  it.runIf(isLong)('explores Raft with the requested scope, symmetry off', async () => {
     const port = await freePort();
     const running = start(['model', 'explore', '--nodes', '2', '--crashes', '0', '--port', String(port)]);
     await running.saying('Ctrl-C');
-    const place = (await (await fetch(`http://127.0.0.1:${port}/api/state`)).json()) as {
-      actions: { words: string }[];
+    const response = (await (await fetch(`http://127.0.0.1:${port}/api/state`)).json()) as {
+      actions: { description: string }[];
     };
-    expect(place.actions.map(({ words }) => words)).toEqual(['n1: election time-out', 'n2: election time-out']);
+    expect(response.actions.map(({ description }) => description)).toEqual([
+      'n1: election timeout',
+      'n2: election timeout',
+    ]);
     running.kill('SIGINT');
     expect((await running.finished).status).toBe(0);
   });
 
-  it('reports a port that is taken: status 255', async () => {
+  it('reports a port that is in use: status 255', async () => {
     const port = await freePort();
     const server = createServer().listen(port, '127.0.0.1');
     const { status, stdout, stderr } = await runHere(['model', 'explore', '--port', String(port)]);
     server.close();
-    expect(stderr).toContain(`port ${port} of 127.0.0.1 is taken`);
+    expect(stderr).toContain(`port ${port} on 127.0.0.1 is already in use`);
     expect(stderr).toContain('--port 0');
     expect(stderr).not.toMatch(/\n\s+at /);
     expect(stdout).toBe('');
@@ -55,8 +58,8 @@ describe('raft-chaos model explore', () => {
     [['--time', 'soon'], 'soon'],
     [['--memory', 'much'], '--memory'],
     [['--nodes', '0'], '--nodes'],
-  ])('refuses %j: status 254', async (words, problem) => {
-    const { status, stderr } = await runHere(['model', 'explore', ...words]);
+  ])('rejects %j: status 254', async (args, problem) => {
+    const { status, stderr } = await runHere(['model', 'explore', ...args]);
     expect(stderr).toContain(problem);
     expect(status).toBe(254);
   });

@@ -33,7 +33,7 @@ describe.skipIf(!(await needsDocker()))('the end of a run on Docker', () => {
         execFileSync('docker', ['kill', container]);
         const { status, stdout } = await running.finished;
         expect(stdout).toContain(
-          'UNKNOWN  Crashes: n2 was ended from outside: somebody stopped, killed or removed its container',
+          'UNKNOWN  Crashes: n2 was killed externally: its container was stopped, killed or removed',
         );
         expect(stdout).not.toContain('\u001b');
         expect(status).toBe(2);

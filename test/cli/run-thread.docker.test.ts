@@ -23,7 +23,7 @@ async function resultsOf(runs: string, args: readonly string[]): Promise<Results
 
 function expectValid({ valid, summary, checkers, faults }: Results): void {
   expect(valid, summary).toBe(true);
-  expect(checkers['protocol']?.reason).toMatch(/show no step that broke a safety rule/);
+  expect(checkers['protocol']?.reason).toMatch(/show no violation of a Raft safety invariant/);
   expect(faults.filter(({ effective }) => effective)).not.toEqual([]);
 }
 

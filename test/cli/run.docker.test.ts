@@ -20,7 +20,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       const results = JSON.parse(stdout) as Results & { folder: string };
       expect(results.valid, `${results.summary}\n${stderr}`).toBe(true);
       expect(results.checkers['protocol']?.reason).toMatch(
-        /^the traces of 3 nodes show no step that broke a safety rule/,
+        /^the traces of 3 nodes show no violation of a Raft safety invariant/,
       );
       expect(status).toBe(0);
       expect(results.faults.map(({ nemesis }) => nemesis)).toEqual(['partition', 'pause', 'kill']);
@@ -72,7 +72,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
         expect(status).toBe(0);
         expect(new Set(results.faults.map(({ nemesis }) => nemesis)).size).toBe(2);
         for (const fault of results.faults) expect(fault.effective, fault.evidence.join('; ')).toBe(true);
-        expect(results.checkers['logs']?.reason).toMatch(/^nothing of note in \d+ lines of 10 logs$/);
+        expect(results.checkers['logs']?.reason).toMatch(/^no error patterns in \d+ lines of 10 logs$/);
         const history = readFileSync(join(runs, 'latest', 'history.jsonl'), 'utf8');
         for (const f of ['read', 'write', 'cas']) expect(history).toMatch(new RegExp(`"type":"ok".*"f":"${f}"`));
         expect(leftoversIn(results.folder)).toEqual([]);

@@ -9,7 +9,7 @@ it('serves what there is, refuses a port that is taken, and ends with Ctrl-C', a
     await running.saying('Ctrl-C');
     expect(await (await fetch(`http://127.0.0.1:${port}/`)).text()).toContain('There are none yet');
     const second = await runHere(words);
-    expect(second.stderr).toContain(`port ${port} of 127.0.0.1 is taken`);
+    expect(second.stderr).toContain(`port ${port} on 127.0.0.1 is already in use`);
     expect(second.status).toBe(255);
     running.kill('SIGINT');
     expect(await running.finished).toMatchObject({ status: 0, stdout: `http://127.0.0.1:${port}/\n` });

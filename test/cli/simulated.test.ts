@@ -50,7 +50,7 @@ describe('raft-chaos run without an engine', () => {
         runs,
       ];
       const { status, stdout, stderr } = await run(words, noEngine);
-      expect(stderr).toContain('simulating the cluster in this process: no Docker engine answers');
+      expect(stderr).toContain('simulating the cluster in this process: cannot connect to the Docker engine');
       expect(stdout).toMatch(/^VALID/);
       expect(stdout).toMatch(/history: sha256 [0-9a-f]{64}/);
       expect(status).toBe(0);

@@ -12,7 +12,7 @@ beforeEach(() => {
 afterEach(() => rmSync(proc, { recursive: true }));
 
 /**
- * A line of `/proc/PID/schedstat` in nanoseconds: time running, time waiting for a processor, and the number of times it was scheduled.
+ * A line of `/proc/PID/schedstat` in nanoseconds: time running, time waiting for a CPU, and the number of times it was scheduled.
  */
 function thread(name: string, waitedMs: number, ranMs = 5): string {
   const directory = join(proc, name);
@@ -21,41 +21,41 @@ function thread(name: string, waitedMs: number, ranMs = 5): string {
   return directory;
 }
 
-test('measures how long the busiest thread waited for a processor', () => {
+test('measures how long the busiest thread waited for a CPU', () => {
   const threads = [thread('12', 40_000), thread('13', 0, 700)];
   const meter = loadMeter(() => threads);
-  expect(meter.take().processorWaitMs).toBeNull();
+  expect(meter.takeSample().processorWaitMs).toBeNull();
   thread('12', 43_000);
   thread('13', 800, 710);
-  expect(meter.take().processorWaitMs).toBe(800);
-  expect(meter.take().processorWaitMs).toBe(0);
+  expect(meter.takeSample().processorWaitMs).toBe(800);
+  expect(meter.takeSample().processorWaitMs).toBe(0);
 });
 
-test('a thread that was busy when the server started, and sleeps since, says nothing', () => {
+test('ignores a thread that was busy at startup and has been idle since', () => {
   const started = thread('1', 0, 60_000);
   const workers = Array.from({ length: 300 }, (_, number) => thread(`worker-${number}`, 0, 1));
   const meter = loadMeter(() => [started, ...workers]);
   for (let second = 1; second <= 12; second++) {
-    meter.take();
+    meter.takeSample();
     thread('worker-200', 0, 100 * second);
   }
   thread('worker-200', 700, 1250);
-  expect(meter.take().processorWaitMs).toBe(700);
+  expect(meter.takeSample().processorWaitMs).toBe(700);
 });
 
-test('handles threads that end, and kernels without statistics', () => {
+test('handles threads that exit, and kernels without statistics', () => {
   const meter = loadMeter(() => [join(proc, 'ended')]);
-  meter.take();
-  expect(meter.take().processorWaitMs).toBeNull();
+  meter.takeSample();
+  expect(meter.takeSample().processorWaitMs).toBeNull();
 });
 
 test('measures late timers and slow writes', async () => {
   const meter = loadMeter(() => []);
-  meter.take();
+  meter.takeSample();
   await sleep(100);
   const busyUntilMs = performance.now() + 300;
   while (performance.now() < busyUntilMs);
-  const { timersLateMs, diskWriteMs } = meter.take();
+  const { timersLateMs, diskWriteMs } = meter.takeSample();
   expect(timersLateMs).toBeGreaterThan(200);
   expect(diskWriteMs).toBeGreaterThan(0);
 });

@@ -6,7 +6,7 @@ import { parseStat } from '../../src/cluster/docker/agent/process-stat.ts';
 import { nodeProcesses } from '../../src/cluster/docker/agent/processes.ts';
 
 /** Uses a directory with the same files as `/proc`, to test the behaviour of other kernels. */
-describe('the processes that an agent finds', () => {
+describe('process discovery by the agent', () => {
   let proc: string;
   beforeEach(() => {
     proc = mkdtempSync(join(tmpdir(), 'raft-chaos-proc-'));
@@ -30,7 +30,7 @@ describe('the processes that an agent finds', () => {
     const fields = [state, parent, ...new Array<number>(17).fill(0), started, 0];
     writeFileSync(join(directory, 'stat'), `${pid} (a (strange) name) ${fields.join(' ')}\n`);
     writeFileSync(join(directory, 'wchan'), wchan);
-    for (const [kind, name] of Object.entries({ mnt: mount, net: mount === 'keeper' ? 'none' : 'pod' })) {
+    for (const [kind, name] of Object.entries({ mnt: mount, net: mount === 'sidecar' ? 'none' : 'pod' })) {
       rmSync(join(directory, 'ns', kind), { force: true });
       symlinkSync(`${kind}:[${name}]`, join(directory, 'ns', kind));
     }
@@ -44,14 +44,14 @@ describe('the processes that an agent finds', () => {
     add(40, { started: 500 });
     add(41, { parent: 40, started: 100 });
     add(50, { mount: 'agent', started: 1 });
-    add(51, { mount: 'keeper', started: 1 });
+    add(51, { mount: 'sidecar', started: 1 });
     add(60, { state: 'Z', started: 2 });
-    expect(await nodeProcesses(proc).sight()).toEqual({ pid: 40, paused: false, detail: 'S (sleeping)' });
+    expect(await nodeProcesses(proc).inspect()).toEqual({ pid: 40, paused: false, detail: 'S (sleeping)' });
   });
 
   it('finds no node among the agent and dead processes', async () => {
     add(40, { state: 'Z' });
-    expect(await nodeProcesses(proc).sight()).toBeNull();
+    expect(await nodeProcesses(proc).inspect()).toBeNull();
     expect(await nodeProcesses(proc, () => undefined).signal('SIGSTOP')).toBe(0);
   });
 
@@ -71,33 +71,33 @@ describe('the processes that an agent finds', () => {
     ['D', 'hrtimer_nanosleep', 'frozen: D (disk sleep) in hrtimer_nanosleep'],
     ['S', 'do_freezer_trap', 'frozen: S (sleeping) in do_freezer_trap'],
     ['S', '0', 'frozen: S (sleeping), not scheduled for 150 ms'],
-  ])('sees that %s in %s is paused', async (state, wchan, detail) => {
+  ])('reports state %s in %s as paused', async (state, wchan, detail) => {
     add(40, { state, wchan });
-    expect(await nodeProcesses(proc).sight()).toEqual({ pid: 40, paused: true, detail });
+    expect(await nodeProcesses(proc).inspect()).toEqual({ pid: 40, paused: true, detail });
   });
 
   it.each([
     ['R', '0', 'R (running)'],
     ['D', 'jbd2_log_wait_commit', 'D (disk sleep)'],
     ['t', 'ptrace_stop', 't (tracing stop)'],
-  ])('sees that %s in %s is not', async (state, wchan, detail) => {
+  ])('reports state %s in %s as not paused', async (state, wchan, detail) => {
     add(40, { state, wchan });
-    expect(await nodeProcesses(proc).sight()).toEqual({ pid: 40, paused: false, detail });
+    expect(await nodeProcesses(proc).inspect()).toEqual({ pid: 40, paused: false, detail });
   });
 
-  it('treats a scheduled process as running if the kernel hides where it waits', async () => {
+  it('treats a scheduled process as running if the kernel hides its wait channel', async () => {
     add(40, { wchan: '0' });
-    const sighted = nodeProcesses(proc).sight();
+    const inspected = nodeProcesses(proc).inspect();
     switched(40, 2);
-    expect(await sighted).toEqual({ pid: 40, paused: false, detail: 'S (sleeping)' });
+    expect(await inspected).toEqual({ pid: 40, paused: false, detail: 'S (sleeping)' });
   });
 
-  it('sees a frozen process as paused although it leaves the processor only while it is observed', async () => {
+  it('reports a frozen process as paused even if it is descheduled only during the observation', async () => {
     add(40, { state: 'D', wchan: '0' });
-    const sighted = nodeProcesses(proc).sight();
+    const inspected = nodeProcesses(proc).inspect();
     add(40, { state: 'D', wchan: '__refrigerator' });
     switched(40, 2);
-    expect(await sighted).toMatchObject({ pid: 40, paused: true });
+    expect(await inspected).toMatchObject({ pid: 40, paused: true });
   });
 
   it('also signals newly forked processes, and waits for all that are not frozen', async () => {
@@ -115,7 +115,7 @@ describe('the processes that an agent finds', () => {
 });
 
 describe('parsing `/proc/PID/stat`', () => {
-  it('works for any name of the process', () => {
+  it('handles any process name', () => {
     const text = `7 (a) S) b ( ) T 3 ${new Array(17).fill(0).join(' ')} 4711 0`;
     expect(parseStat(text)).toEqual({ state: 'T', parent: 3, startedTicks: '4711' });
     expect(parseStat('')).toBeNull();

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { listeningAddresses, outboundAddresses } from '../../src/cluster/docker/agent/sockets.ts';
 
-it('finds the outgoing connections of a node, without clients and internal ones, and its own port', () => {
+it('finds the listening port and outbound connections of a node, ignoring inbound and local ones', () => {
   const table = [
     '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode',
     '   0: 0B00007F:B017 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1 0 100 0',

@@ -27,7 +27,7 @@ describe('forwarded ports', () => {
   const relays: ReturnType<typeof relayHere>['relay'][] = [];
 
   beforeAll(async () => {
-    // A server that only answers after its client has closed its side of the connection.
+    // A server that responds only after its client has closed its side of the connection.
     server = createServer({ allowHalfOpen: true }, (socket) => {
       let heard = 'heard ';
       socket.setEncoding('utf8').on('error', () => undefined);
@@ -52,17 +52,17 @@ describe('forwarded ports', () => {
   });
   afterAll(() => server.close());
 
-  const say = async (words: string): Promise<string> => {
-    const socket = connect({ ...addresses.of('n1'), allowHalfOpen: true });
+  const log = async (words: string): Promise<string> => {
+    const socket = connect({ ...addresses.addressOf('n1'), allowHalfOpen: true });
     socket.end(words);
     return text(socket);
   };
 
-  it('transfer data and the end of each direction for many simultaneous connections', async () => {
+  it('forward data and half-closes for many concurrent connections', async () => {
     const long = 'x'.repeat(300_000);
-    expect(await say(long)).toBe(`heard ${long}`);
-    const words = Array.from({ length: 50 }, (_, place) => `number ${place}`);
-    expect(await Promise.all(words.map(say))).toEqual(words.map((each) => `heard ${each}`));
+    expect(await log(long)).toBe(`heard ${long}`);
+    const words = Array.from({ length: 50 }, (_, index) => `number ${index}`);
+    expect(await Promise.all(words.map(log))).toEqual(words.map((each) => `heard ${each}`));
     expect(relays).toHaveLength(1);
   });
 
@@ -72,14 +72,14 @@ describe('forwarded ports', () => {
     expect(await once(socket, 'error')).toMatchObject([{ code: 'ECONNRESET' }]);
   });
 
-  it('reset open connections when the relay ends, and start another relay', async () => {
-    const socket = connect(addresses.of('n1'));
+  it('reset open connections when the relay exits, and start another relay', async () => {
+    const socket = connect(addresses.addressOf('n1'));
     socket.write('unfinished');
     await once(socket, 'connect');
-    await say('the first has arrived too');
+    await log('the first has arrived too');
     relays[0]?.kill('SIGKILL');
     expect(await once(socket, 'error')).toMatchObject([{ code: 'ECONNRESET' }]);
-    expect(await say('again')).toBe('heard again');
+    expect(await log('again')).toBe('heard again');
     expect(relays).toHaveLength(2);
   });
 
@@ -87,7 +87,7 @@ describe('forwarded ports', () => {
     const ended = once(relays[1] ?? fail(), 'exit');
     addresses.close();
     await ended;
-    await expect(say('anybody')).rejects.toMatchObject({ code: 'ECONNREFUSED' });
+    await expect(log('anybody')).rejects.toMatchObject({ code: 'ECONNREFUSED' });
   });
 });
 

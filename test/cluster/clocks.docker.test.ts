@@ -14,9 +14,9 @@ import { defineSystem } from '../../src/system/define-system.ts';
 import { TestedNode } from '../../src/system/tested-node.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker, needsProgram } from '../support/needs.ts';
-import { newRunId, say, until } from './docker-support.ts';
+import { log, newRunId, until } from './docker-support.ts';
 
-/** Answers with what waits.cpp prints: `/old` asks a program that has run from the start, `/new` starts another. `/time` waits for nothing. */
+/** Responds with the output of waits.cpp: `/old` queries a program that has run from the start, `/new` starts another. `/time` waits for nothing. */
 const server = `
   const { spawn } = require('node:child_process');
   const old = spawn('/waits');
@@ -31,7 +31,7 @@ const server = `
 const hourMs = 3_600_000;
 type Told = Readonly<Record<string, number>>;
 
-describe.runIf(isLong && (await needsDocker()) && needsProgram('g++', '--version'))('wrong clocks in Docker', () => {
+describe.runIf(isLong && (await needsDocker()) && needsProgram('g++', '--version'))('clock faults in Docker', () => {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-waits-'));
   const system = defineSystem({
     name: 'waits',
@@ -51,43 +51,43 @@ describe.runIf(isLong && (await needsDocker()) && needsProgram('g++', '--version
 
   const ask = (cluster: DockerCluster, path: string) => new TestedNode('n1', cluster, 10_000).get<Told>(path);
   const hoursAhead = (seconds = Number.NaN): number => Math.round((seconds * 1000 - Date.now()) / hourMs) + 0;
-  const clocksOf = ({ clocks }: DockerCluster) => present(clocks, 'the cluster was made with clock faults');
+  const clocksOf = ({ clocks }: DockerCluster) => present(clocks, 'the cluster was created with clock faults');
 
   describe('that the harness has started', () => {
-    const options = { say, system, hurtsClocks: true };
+    const options = { log, system, clockFaultsEnabled: true };
     const cluster = new DockerCluster({ runId: newRunId(), nodes: ['n1'], seed: 1 }, options);
     beforeAll(() => cluster.start());
     afterEach(() => cluster.healAll());
     afterAll(() => cluster.stop());
 
-    /** Returns what the program says of its wall clock. A busy machine makes waits longer, but by far less than a wrong clock would. */
-    const expectTrueWaits = async (path: string): Promise<Told> => {
+    /** Returns the wall clock that the program reports. A busy machine makes waits longer, but by far less than a skewed clock would. */
+    const expectCorrectWaits = async (path: string): Promise<Told> => {
       const { startedS = 0, nowS = 0, ...waits } = await ask(cluster, path);
       expect(Object.keys(waits)).toHaveLength(6);
       expect(Object.entries(waits).filter(([, ms]) => ms < 99 || ms > 1500)).toEqual([]);
       return { started: hoursAhead(startedS), now: hoursAhead(nowS) };
     };
 
-    it.each([1, -1])('leave waits as long as asked after a jump by %i h, also in new programs', async (hours) => {
+    it.each([1, -1])('preserve wait durations after a jump by %i h, also in new programs', async (hours) => {
       await clocksOf(cluster).set('n1', { jumpMs: hours * hourMs });
-      expect(await expectTrueWaits('/old')).toEqual({ started: 0, now: hours });
-      expect(await expectTrueWaits('/new')).toEqual({ started: hours, now: hours });
+      expect(await expectCorrectWaits('/old')).toEqual({ started: 0, now: hours });
+      expect(await expectCorrectWaits('/new')).toEqual({ started: hours, now: hours });
     });
 
-    it('leave waits as long as asked during a drift, and after it', async () => {
+    it('preserve wait durations during a drift, and after it', async () => {
       await clocksOf(cluster).set('n1', { rate: 5 });
       await sleep(1000);
-      await expectTrueWaits('/old');
+      await expectCorrectWaits('/old');
       await cluster.healAll();
-      await expectTrueWaits('/old');
+      await expectCorrectWaits('/old');
     });
 
-    it('let a node be paused and killed amid its waits, and stay wrong after its restart', async () => {
+    it('allow pausing and killing a waiting node, and stay skewed after its restart', async () => {
       await clocksOf(cluster).set('n1', { jumpMs: hourMs });
-      for (const how of ['signal', 'freezer'] as const) {
-        const waited = expectTrueWaits('/old');
+      for (const method of ['signal', 'freezer'] as const) {
+        const waited = expectCorrectWaits('/old');
         await sleep(50);
-        await cluster.pause('n1', how);
+        await cluster.pause('n1', method);
         await cluster.resume('n1');
         await waited;
       }
@@ -96,7 +96,7 @@ describe.runIf(isLong && (await needsDocker()) && needsProgram('g++', '--version
       await cluster.kill('n1');
       await Promise.all([lost, cluster.restart('n1')]);
       await until('n1 answers', 20_000, () => ask(cluster, '/time'));
-      expect(await expectTrueWaits('/old')).toEqual({ started: 1, now: 1 });
+      expect(await expectCorrectWaits('/old')).toEqual({ started: 1, now: 1 });
     });
   });
 
@@ -107,13 +107,13 @@ describe.runIf(isLong && (await needsDocker()) && needsProgram('g++', '--version
     let cluster: DockerCluster;
     const attach = () => {
       const image = { compose: project, services: ['n1'] };
-      const options = { say, system: { ...system, image }, hurtsClocks: true };
+      const options = { log, system: { ...system, image }, clockFaultsEnabled: true };
       cluster = new DockerCluster({ runId: newRunId(), nodes: ['n1'], seed: 1 }, options);
       return cluster.start();
     };
     beforeAll(async () => {
       ({ docker } = await connectEngine());
-      const { node } = await podImages(docker, { system, environment: process.env, say });
+      const { node } = await podImages(docker, { system, environment: process.env, log });
       const labels = { 'com.docker.compose.project': project };
       await createNetwork(docker, { name: project, labels, nodeCount: 1, engineCount: 1, subnet: null });
       container = await docker.createContainer({
@@ -129,7 +129,7 @@ describe.runIf(isLong && (await needsDocker()) && needsProgram('g++', '--version
       await docker.getNetwork(project).remove();
     });
 
-    it('change while the container is stopped, and are true again when the controller goes without a word', async () => {
+    it('change while the container is stopped, and are restored when the controller dies', async () => {
       await attach();
       await cluster.kill('n1');
       await clocksOf(cluster).set('n1', { jumpMs: -hourMs });
@@ -140,14 +140,12 @@ describe.runIf(isLong && (await needsDocker()) && needsProgram('g++', '--version
       expect(hoursAhead((await ask(cluster, '/time'))['nowS'])).toBe(0);
     });
 
-    it('end the run if a wait hangs, and are refused before the next', async () => {
+    it('abort the run if a wait hangs, and are rejected at the next start', async () => {
       await attach();
       await clocksOf(cluster).set('n1', { jumpMs: hourMs });
       void ask(cluster, '/old').catch(() => null);
       await sleep(1500);
-      await expect(cluster.healAll()).rejects.toThrow(
-        /cannot hurt n1: it waits until a point in time \(futex of waits\)/,
-      );
+      await expect(cluster.healAll()).rejects.toThrow(/n1: it waits with an absolute timeout \(futex of waits\)/);
       await cluster.stop();
       await expect(attach()).rejects.toMatchObject({ code: 'uncorrected-wait' });
     });

@@ -5,10 +5,10 @@ import { Readable } from 'node:stream';
 import type Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ChaosError, UsageError } from '../../src/base/errors.ts';
-import { promised, sleep } from '../../src/base/ports/clock.ts';
+import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { ApiRequest, ApiResponse } from '../../src/base/ports/network.ts';
 import { builtFolder } from '../../src/base/real/package-folder.ts';
-import type { Cluster, ClusterFacts, Link } from '../../src/cluster/cluster.ts';
+import type { Cluster, ClusterMetadata, Link } from '../../src/cluster/cluster.ts';
 import { cleanDocker } from '../../src/cluster/docker/cleanup/clean.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { dockerDoctor } from '../../src/cluster/docker/doctor.ts';
@@ -18,31 +18,31 @@ import { raftSystem } from '../../src/node/raft.ts';
 import { lockClean } from '../support/clean-lock.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
-import { leftovers, newRunId, say, until } from './docker-support.ts';
+import { leftovers, log, newRunId, until } from './docker-support.ts';
 
 const nodes = ['n1', 'n2', 'n3'];
 
-function makeCluster(
+function createCluster(
   runId: string,
   environment: NodeJS.ProcessEnv = {},
   program = builtFolder,
-  told: (line: string) => void = say,
+  told: (line: string) => void = log,
 ): Cluster {
   return new DockerCluster(
     { runId, nodes, seed: 7 },
-    { say: told, environment: { ...process.env, ...environment }, system: raftSystem(program) },
+    { log: told, environment: { ...process.env, ...environment }, system: raftSystem(program) },
   );
 }
 
 function call(cluster: Cluster, node: string, request: ApiRequest): Promise<ApiResponse> {
-  return promised(cluster.clock, (done) => cluster.call(node, request, 2_000, done));
+  return toPromise(cluster.clock, (done) => cluster.call(node, request, 2_000, done));
 }
 
 const links: Link[] = nodes.flatMap((from) => nodes.filter((to) => to !== from).map((to) => ({ from, to })));
 const names = (some: readonly Link[]) => some.map(({ from, to }) => `${from}>${to}`).sort();
 const allBut = (...cut: string[]) => names(links).filter((name) => !cut.includes(name));
 
-/** A failed build leaves its steps behind as images without names. */
+/** A failed build leaves its steps behind as dangling images. */
 async function removeWithDescendants(docker: Docker, id: string): Promise<void> {
   const all = await docker.listImages({ all: true });
   for (const { Id } of all.filter(({ ParentId }) => ParentId === id)) await removeWithDescendants(docker, Id);
@@ -53,7 +53,7 @@ async function removeWithDescendants(docker: Docker, id: string): Promise<void> 
     .catch(() => undefined);
 }
 
-describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 }, () => {
+describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
   let docker: Docker;
   beforeAll(async () => {
     docker = (await connectEngine()).docker;
@@ -62,10 +62,10 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
   describe('a running cluster', () => {
     const runId = newRunId();
     let cluster: Cluster;
-    let facts: ClusterFacts;
+    let facts: ClusterMetadata;
 
     beforeAll(async () => {
-      cluster = makeCluster(runId);
+      cluster = createCluster(runId);
       facts = await cluster.start();
     }, 120_000);
     afterAll(() => cluster.stop(), 30_000);
@@ -95,7 +95,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
       expect(new Set(added)).toEqual(new Set(['agent: NET_ADMIN,SYS_PTRACE false', 'node: none false']));
     });
 
-    it('has no closed links without a partition', async () => {
+    it('has no cut links without a partition', async () => {
       expect(names(await cluster.partitions.probe())).toEqual(names(links));
       expect(await cluster.partitions.dropped()).toEqual([]);
     });
@@ -128,7 +128,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
       const after = await cluster.partitions.dropped();
       expect(names(after)).toEqual(['n2>n1', 'n3>n1']);
       const count = (counts: typeof after) => counts.find(({ from }) => from === 'n2')?.packets ?? 0;
-      // Two more tests have sent six packets each. If the counter had started again, it would be lower.
+      // Two more probes have sent six packets each. If the counter had been reset, it would be lower.
       expect(count(after)).toBeGreaterThanOrEqual(count(before) + 10);
       await cluster.healAll();
       expect(names(await cluster.partitions.probe())).toEqual(names(links));
@@ -159,7 +159,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
     });
 
     it.runIf(isLong)('does not affect another cluster', async () => {
-      const other = makeCluster(newRunId());
+      const other = createCluster(newRunId());
       try {
         const otherFacts = await other.start();
         expect(otherFacts['subnet']).not.toEqual(facts['subnet']);
@@ -182,9 +182,9 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
 
     it.runIf(isLong)('does not share its subnet with another cluster', async () => {
       const subnet = String(facts['subnet']);
-      const other = makeCluster(newRunId(), { RAFT_CHAOS_SUBNET: subnet });
+      const other = createCluster(newRunId(), { RAFT_CHAOS_SUBNET: subnet });
       await expect(other.start()).rejects.toMatchObject({
-        code: 'address-range-taken',
+        code: 'subnet-in-use',
         message: expect.stringContaining(runId),
       });
       await other.stop();
@@ -209,7 +209,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
       }
     });
 
-    it('leaves nothing when stopped, and can be stopped twice', async () => {
+    it('leaks nothing when stopped, and can be stopped twice', async () => {
       expect(await leftovers(docker, runId)).toHaveLength(7);
       await cluster.stop();
       expect(await leftovers(docker, runId)).toEqual([]);
@@ -223,9 +223,9 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
     it.runIf(isLong).each([
       ['10.9.0.0', /not an IPv4 range/],
       ['10.9.0.5/28', /not an IPv4 range/],
-      ['10.9.0.0/30', /no room for 3 nodes/],
-    ])('refuses the subnet %s', async (subnet, message) => {
-      const cluster = makeCluster(newRunId(), { RAFT_CHAOS_SUBNET: subnet });
+      ['10.9.0.0/30', /too small for 3 nodes/],
+    ])('rejects the subnet %s', async (subnet, message) => {
+      const cluster = createCluster(newRunId(), { RAFT_CHAOS_SUBNET: subnet });
       const failure = await cluster.start().catch((error: unknown) => error);
       expect(failure).toBeInstanceOf(UsageError);
       expect(failure).toMatchObject({ code: 'bad-subnet', message: expect.stringMatching(message) });
@@ -233,7 +233,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
     });
 
     it('names the missing base image', async () => {
-      const cluster = makeCluster(newRunId(), { RAFT_CHAOS_BASE_IMAGE: 'localhost:1/no/such:image' });
+      const cluster = createCluster(newRunId(), { RAFT_CHAOS_BASE_IMAGE: 'localhost:1/no/such:image' });
       await expect(cluster.start()).rejects.toMatchObject({
         code: 'no-base-image',
         message: expect.stringContaining('localhost:1/no/such:image'),
@@ -248,16 +248,16 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
       (await docker.importImage(archive as unknown as string, { repo: 'raft-chaos-test', tag: 'empty' })).resume();
       await until('the empty image', 5_000, () => docker.getImage(empty).inspect());
       // Other tests may have containers at the same time.
-      const ofTheAttempt = { all: true, filters: { ancestor: [empty] } };
+      const attemptContainers = { all: true, filters: { ancestor: [empty] } };
       try {
-        const cluster = makeCluster(newRunId(), { RAFT_CHAOS_BASE_IMAGE: empty });
+        const cluster = createCluster(newRunId(), { RAFT_CHAOS_BASE_IMAGE: empty });
         await expect(cluster.start()).rejects.toMatchObject({
           code: 'image-build-failed',
           message: expect.stringContaining('/bin/sh'),
         });
         await cluster.stop();
         await until('no container of the attempt', 5_000, async () =>
-          (await docker.listContainers(ofTheAttempt)).length === 0 ? true : null,
+          (await docker.listContainers(attemptContainers)).length === 0 ? true : null,
         );
       } finally {
         await removeWithDescendants(docker, (await docker.getImage(empty).inspect()).Id);
@@ -271,10 +271,10 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
       try {
         await cp(builtFolder, join(directory, 'dist'), { recursive: true });
         await writeFile(join(directory, 'dist/node/program/main.js'), "console.log('no such disk'); process.exit(3);");
-        const cluster = makeCluster(runId, {}, join(directory, 'dist'), (line) => said.push(line));
+        const cluster = createCluster(runId, {}, join(directory, 'dist'), (line) => said.push(line));
         const error = (await cluster.start().catch((thrown: unknown) => thrown)) as ChaosError;
         expect(error).toMatchObject({ code: 'node-not-up', message: expect.stringContaining('no such disk') });
-        // The first node that ended. The others may not have written anything yet.
+        // The first node that exited. The others may not have written anything yet.
         const [node = ''] = error.message.split(' ');
         await cluster.collect(join(directory, 'nodes'));
         expect(await readFile(join(directory, 'nodes', node, 'stdout.log'), 'utf8')).toBe('no such disk\n');
@@ -287,10 +287,10 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
       }
     });
 
-    it.runIf(isLong)('leaves nothing when stopped at any time', async () => {
+    it.runIf(isLong)('leaks nothing when stopped at any time', async () => {
       for (const afterMs of [0, 100, 300, 600, 900]) {
         const runId = newRunId();
-        const cluster = makeCluster(runId);
+        const cluster = createCluster(runId);
         const start = cluster.start().then(
           () => 'started',
           (error: { code: string }) => error.code,
@@ -305,7 +305,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
   });
 
   it('finds no problems on this machine, and leaves nothing behind', async () => {
-    const checks = await dockerDoctor({ system: raftSystem(), say });
+    const checks = await dockerDoctor({ system: raftSystem(), log });
     expect(checks.filter(({ ok }) => !ok)).toEqual([]);
     expect(checks.map(({ name }) => name)).toContain('partitions (nft)');
     const left = await docker.listNetworks({ filters: { label: [labelNames.run] } });

@@ -13,11 +13,11 @@ import { TestedNode } from '../../src/system/tested-node.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker, needsProgram } from '../support/needs.ts';
 import { store, storeProgram } from './disk-store.ts';
-import { containerOf, leftovers, newRunId, say, until } from './docker-support.ts';
+import { containerOf, leftovers, log, newRunId, until } from './docker-support.ts';
 
 const canRun = isLong && (await needsDocker()) && needsProgram('docker-compose', 'version');
 
-describe.skipIf(!canRun)('the disks of a compose project', { timeout: 120_000 }, () => {
+describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 }, () => {
   const project = newRunId();
   const runId = newRunId();
   let directory: string;
@@ -25,7 +25,7 @@ describe.skipIf(!canRun)('the disks of a compose project', { timeout: 120_000 },
   const clusterOf = (...nodes: readonly string[]) =>
     new DockerCluster(
       { runId, nodes, seed: 1 },
-      { say, system: { ...store, image: { compose: project, services: nodes } }, hurtsDisks: true },
+      { log, system: { ...store, image: { compose: project, services: nodes } }, diskFaultsEnabled: true },
     );
   const ask = (cluster: DockerCluster, path: string) => new TestedNode('db', cluster, 10_000).get<string>(path);
   const restarted = async (cluster: DockerCluster) => {
@@ -36,7 +36,7 @@ describe.skipIf(!canRun)('the disks of a compose project', { timeout: 120_000 },
 
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'compose disks-'));
-    const { reference: image } = await baseImage((await connectEngine()).docker, process.env, say);
+    const { reference: image } = await baseImage((await connectEngine()).docker, process.env, log);
     // The entrypoint has a variable that is not meant for docker-compose.
     const db = { image, user: 'nobody', entrypoint: ['sh', '-c', 'exec node -e "$$0"'], command: [storeProgram] };
     const services = { db, web: { ...db, scale: 2 } };
@@ -48,14 +48,14 @@ describe.skipIf(!canRun)('the disks of a compose project', { timeout: 120_000 },
     rmSync(directory, { recursive: true });
   }, 120_000);
 
-  it('cannot be hurt if all containers are replicas', async () => {
+  it('are rejected if all containers are replicas', async () => {
     const cluster = clusterOf('web-1', 'web-2');
     await expect(cluster.start().finally(() => cluster.stop())).rejects.toThrow(
       'web-1 and web-2 cannot run under the launcher',
     );
   });
 
-  it('are hurt after the restart that the error names', async () => {
+  it('work after the restart command that the error suggests', async () => {
     const refused = clusterOf('db', 'web-1');
     const error = (await refused.start().catch((thrown: unknown) => thrown)) as ChaosError;
     await refused.stop();
@@ -66,7 +66,7 @@ describe.skipIf(!canRun)('the disks of a compose project', { timeout: 120_000 },
     try {
       await cluster.start();
       const disks = present(cluster.disks, 'disks were asked for');
-      expect(cluster.notTried).toEqual([expect.stringContaining('web-1 cannot run under the launcher')]);
+      expect(cluster.skippedFaults).toEqual([expect.stringContaining('web-1 cannot run under the launcher')]);
       await ask(cluster, '/synced/a');
       expect(await ask(cluster, '/unsynced/b')).toBe('ab');
       await disks.impair('full', 'db', { kind: 'full' });
@@ -79,7 +79,7 @@ describe.skipIf(!canRun)('the disks of a compose project', { timeout: 120_000 },
       // The new agent has the container's new network, and the faults have outlasted the change of agents.
       await until('both links are open', 10_000, async () => (await cluster.partitions.probe())[1] ?? null);
       expect(await ask(cluster, '/synced/d')).toBe('ENOSPC');
-      // Nobody is left to undo the faults but the keeper.
+      // With no agent left, the sidecar must heal the faults.
       await (await containerOf(runId, 'db', 'agent')).kill();
       await expect.poll(() => ask(cluster, '/synced/e')).toBe('ae');
     } finally {

@@ -1,7 +1,7 @@
 import type Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { noLinkFaults } from '../../src/cluster/docker/agent/protocol.ts';
-import { attachPods, type GuestAgent } from '../../src/cluster/docker/compose/attach-pods.ts';
+import { attachPods, type ComposeAgent } from '../../src/cluster/docker/compose/attach-pods.ts';
 import { clientNetworks, findServices, restoreServices } from '../../src/cluster/docker/compose/compose-project.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { clusterLabels, connectEngine, labelNames } from '../../src/cluster/docker/engine.ts';
@@ -13,7 +13,7 @@ import { raftSystem } from '../../src/node/raft.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { clusterConformance } from './conformance.ts';
-import { leftovers, newRunId, say, until } from './docker-support.ts';
+import { leftovers, log, newRunId, until } from './docker-support.ts';
 
 const system = raftSystem();
 const services = ['db1', 'db2', 'db3', 'db4', 'db5'];
@@ -23,7 +23,7 @@ let docker: Docker;
 
 /** Starts containers with the labels of docker-compose and a restart policy. */
 async function composeUp(): Promise<void> {
-  const images = await podImages(docker, { system, environment: process.env, say });
+  const images = await podImages(docker, { system, environment: process.env, log });
   const labels = { 'com.docker.compose.project': project };
   const network = await createNetwork(docker, {
     name: project,
@@ -32,7 +32,7 @@ async function composeUp(): Promise<void> {
     engineCount: 1,
     subnet: null,
   });
-  const nodes = services.map((name, place) => ({ name, host: network.addresses[place] ?? '' }));
+  const nodes = services.map((name, index) => ({ name, host: network.addresses[index] ?? '' }));
   await Promise.all(
     nodes.map(async (node) => {
       const { environment } = plannedContainer(system, node, {
@@ -73,13 +73,13 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     const image = { compose: project, services: nodes };
     return new DockerCluster(
       { runId, nodes, seed: 1 },
-      { say, system: { ...system, image, keep: /^/ }, hurtsClocks: true },
+      { log, system: { ...system, image, keep: /^/ }, clockFaultsEnabled: true },
     );
   };
 
   if (isLong) {
     clusterConformance('A compose project', () => ({
-      isGuest: true,
+      isAttached: true,
       cluster: attached(newRunId()),
       crash: async (node) => {
         const found = (await containersOf()).find(({ Labels }) => Labels['com.docker.compose.service'] === node);
@@ -88,7 +88,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     }));
   }
 
-  it('run as before when the cluster stops, whatever the faults', async () => {
+  it('are restored when the cluster stops, regardless of active faults', async () => {
     const before = (await containersOf()).map(({ Id }) => Id).sort();
     const cluster = attached(newRunId());
     await cluster.start();
@@ -128,22 +128,22 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
   it.runIf(isLong)('have a single agent each, despite simultaneous requests', async () => {
     const runId = newRunId();
     const labels = clusterLabels(runId, runId);
-    const { agent } = await podImages(docker, { system, environment: process.env, say });
+    const { agent } = await podImages(docker, { system, environment: process.env, log });
     const services = await findServices(docker, project, ['db1']);
-    const links: GuestAgent[] = [];
+    const links: ComposeAgent[] = [];
     const watches: NodeWatch[] = [];
     const ignore = () => undefined;
     await attachPods(await connectEngine(), {
-      ...{ services, runId, labels, portOf: () => 8000, agentImage: agent.reference, hurtsDisks: false },
+      ...{ services, runId, labels, portOf: () => 8000, agentImage: agent.reference, diskFaultsEnabled: false },
       ...{
-        ended: async () => undefined,
-        started: () => undefined,
-        made: ignore,
-        startedAgain: () => Promise.resolve(),
-        faultsAt: () => noLinkFaults,
+        onExit: async () => undefined,
+        onStart: () => undefined,
+        onPodCreated: ignore,
+        onRestart: () => Promise.resolve(),
+        linkFaultsFor: () => noLinkFaults,
       },
-      watching: (begun) => void watches.push(begun),
-      linked: (_, guest) => void links.push(guest),
+      onWatch: (begun) => void watches.push(begun),
+      onAgentStarted: (_, agent) => void links.push(agent),
     });
     const [link] = links;
     await Promise.all([link?.attach(), link?.request('probe', { round: 1, peers: [], waitMs: 1 }), link?.attach()]);
@@ -170,7 +170,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     expect(restarted).toBe(before.RestartCount + 1);
   });
 
-  it('are refused if faults would also hit other processes', async () => {
+  it('are rejected if faults would also hit other processes', async () => {
     const labels = { 'com.docker.compose.project': project, 'com.docker.compose.service': 'odd' };
     const [image] = await containersOf();
     const odd = await docker.createContainer({
@@ -179,14 +179,14 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     });
     await odd.start();
     const found = await findServices(docker, project, ['db1', 'odd']);
-    await expect(clientNetworks(docker, found)).rejects.toThrow('the service odd has the processes of host');
+    await expect(clientNetworks(docker, found)).rejects.toThrow('the service odd uses the PID mode host');
     await odd.remove({ force: true });
   });
 
   it.each([
-    ['nothing', ['db1'], /no container of the project nothing runs; the engine has the projects .+/],
-    [project, ['db1', 'db6'], /runs no service db6; it runs db1, db2, db3, db4, db5/],
-  ])('are named by an error if others are asked for: %s, %s', async (name, asked, message) => {
+    ['nothing', ['db1'], /project nothing has no running containers; available projects: .+/],
+    [project, ['db1', 'db6'], /no running service db6; running services: db1, db2, db3, db4, db5/],
+  ])('are listed in the error for an unknown project or service: %s, %s', async (name, asked, message) => {
     await expect(findServices(docker, name, asked)).rejects.toThrow(message);
   });
 });

@@ -10,9 +10,9 @@ import {
   sampleUntil,
   status,
   until,
-  untilAnswers,
   untilBroadcast,
   untilDelivered,
+  untilResponds,
 } from './conformance-steps.ts';
 
 type Part = 'network' | 'power' | 'disks' | 'clocks' | 'addresses';
@@ -25,10 +25,10 @@ const parts: readonly (readonly [nemesis: string, part: Part])[] = [
 ];
 
 /**
- * Tests the faults that only some backends support, such as a cut of the power. This is part of the conformance suite. All scenarios
+ * Tests the faults that only some backends support, such as a power cut. This is part of the conformance suite. All scenarios
  * share a cluster, and each must leave it healthy.
  */
-export function faultConformance(subject: () => Cluster, isGuest: () => boolean): void {
+export function faultConformance(subject: () => Cluster, isAttached: () => boolean): void {
   /** Skipped if the cluster does not support the fault. Another test checks which faults it supports. */
   const scenario = <P extends Part>(
     title: string,
@@ -43,12 +43,12 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
     });
   };
 
-  it('supports certain faults, as the nemeses report', () => {
+  it('reports which faults it supports', () => {
     const cluster = subject();
     const has = parts.filter(([, part]) => cluster[part] !== null).map(([nemesis]) => nemesis);
     const lacks = parts.flatMap(([nemesis]) => (has.includes(nemesis) ? [] : [nemesis]));
-    const lacksInDocker = [...(isGuest() ? ['power', 'disk'] : []), 'restart:addresses=new'];
-    expect(lacks).toEqual(cluster.backend === 'sim' ? [] : lacksInDocker);
+    const unsupportedInDocker = [...(isAttached() ? ['power', 'disk'] : []), 'restart:addresses=new'];
+    expect(lacks).toEqual(cluster.backend === 'sim' ? [] : unsupportedInDocker);
     const injectable = parts.filter(([nemesis]) => isInjectable(parseNemesis(nemesis), cluster));
     expect(injectable.map(([nemesis]) => nemesis)).toEqual(has);
   });
@@ -66,30 +66,30 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
             cluster,
             'all echoes are answered',
             () => network.echo(link, 50, 64),
-            ({ answered }) => answered === 50,
+            ({ received: answered }) => answered === 50,
           );
         const whole = await answeredEchoes();
-        expect(whole).toMatchObject({ sent: 50, answered: 50, repeated: 0, overtaken: 0 });
+        expect(whole).toMatchObject({ sent: 50, received: 50, duplicated: 0, reordered: 0 });
 
         await network.degrade('slow', [link], { delay: { kind: 'constant', ns: 20e6 } });
         const slow = await answeredEchoes();
-        expect(slow).toMatchObject({ answered: 50, repeated: 0, overtaken: 0 });
+        expect(slow).toMatchObject({ received: 50, duplicated: 0, reordered: 0 });
         // The latency of the network itself varies with the load, so the difference between the medians may be less than the delay.
         expect(slow.medianMs).toBeGreaterThan(Math.max(19, whole.medianMs ?? 0));
         await network.restore('slow');
 
         await network.degrade('lossy', [link], { lossRatio: 0.5 });
         const lossy = await network.echo(link, 50, 64);
-        expect(lossy.answered).toBeGreaterThan(5);
-        expect(lossy.answered).toBeLessThan(45);
+        expect(lossy.received).toBeGreaterThan(5);
+        expect(lossy.received).toBeLessThan(45);
         await network.restore('lossy');
 
         await network.degrade('echoing', [link], { duplicateRatio: 0.5 });
-        expect((await network.echo(link, 50, 64)).repeated).toBeGreaterThan(5);
+        expect((await network.echo(link, 50, 64)).duplicated).toBeGreaterThan(5);
         await network.restore('echoing');
 
         await network.degrade('confused', [link], { reorderRatio: 0.5 });
-        expect((await network.echo(link, 50, 64)).overtaken).toBeGreaterThan(5);
+        expect((await network.echo(link, 50, 64)).reordered).toBeGreaterThan(5);
         expect(await network.traffic(link)).toMatchObject({
           lost: expect.any(Number),
           duplicated: expect.any(Number),
@@ -97,17 +97,17 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
         });
         await cluster.healAll();
         const healed = await answeredEchoes();
-        expect(healed).toMatchObject({ sent: 50, answered: 50, repeated: 0, overtaken: 0 });
+        expect(healed).toMatchObject({ sent: 50, received: 50, duplicated: 0, reordered: 0 });
       },
     );
   });
 
   describe('power', () => {
-    scenario('takes what was not synced, and nothing that was acknowledged', 'power', async (power, cluster) => {
+    scenario('cut loses unsynced writes, but no acknowledged ones', 'power', async (power, cluster) => {
       const { nodes } = cluster;
       const [node, other] = named(nodes);
       await untilBroadcast(cluster, node, 'before the power went');
-      const { starts } = await cluster.observe(node);
+      const { startCount: starts } = await cluster.observe(node);
       await Promise.all(nodes.map((each) => power.cut(each)));
       expect(await cluster.observe(node)).toMatchObject({
         state: 'dead',
@@ -119,35 +119,35 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
       expect(await codeOf(callNode(cluster, node, status, 500))).toBe('timeout');
       await power.cut(node);
       await Promise.all(nodes.map((each) => cluster.restart(each)));
-      for (const each of nodes) await untilAnswers(cluster, each);
-      expect((await cluster.observe(node)).starts).toBe(starts + 1);
+      for (const each of nodes) await untilResponds(cluster, each);
+      expect((await cluster.observe(node)).startCount).toBe(starts + 1);
       await untilBroadcast(cluster, other, 'after it came back');
       for (const each of nodes) await untilDelivered(cluster, each, ['before the power went', 'after it came back']);
       await until(cluster, 'all links are open', async () => (await cluster.partitions.probe()).length === 20);
     });
 
-    scenario('goes just before a chosen call to the disk', 'power', async (power, cluster) => {
+    scenario('can be cut just before a chosen disk system call', 'power', async (power, cluster) => {
       const [node, other] = named(cluster.nodes);
       const cut: (string | null)[] = [];
       for (const call of [1, 2]) {
         const stopped = power.cutBefore(node, call, 5000);
-        // A node may store a message by a single call.
+        // A node may store a message with a single system call.
         for (let number = 1; number <= call; number++)
           await untilBroadcast(cluster, other, `${number} at call ${call}`);
         cut.push(await stopped);
         expect(await cluster.observe(node)).toMatchObject({ state: 'dead', detail: 'power off' });
         await cluster.restart(node);
-        await untilAnswers(cluster, node);
+        await untilResponds(cluster, node);
         await untilDelivered(cluster, node, [`1 at call ${call}`]);
       }
-      // After a restart a node also notes the starts of its peers in its identity file.
+      // After a restart a node also records the boots of its peers in its identity file.
       for (const call of cut) expect(call).toMatch(/^(write|fdatasync|rename) of .*(log-|identity|durable|data$)/);
       expect(await power.cutBefore(node, 1_000_000, 10)).toBeNull();
       await cluster.restart(node);
-      await untilAnswers(cluster, node);
+      await untilResponds(cluster, node);
     });
 
-    scenario('is taken from killed and from paused nodes too', 'power', async (power, cluster) => {
+    scenario('can be cut for killed and paused nodes too', 'power', async (power, cluster) => {
       const { nodes } = cluster;
       const [killed, paused] = named(nodes);
       await cluster.kill(killed);
@@ -162,13 +162,13 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
         });
         await cluster.resume(node);
         await cluster.restart(node);
-        await untilAnswers(cluster, node);
+        await untilResponds(cluster, node);
       }
     });
   });
 
   describe('disks', () => {
-    scenario('that refuse end a node, which is no crash; mended, it starts again', 'disks', async (disks, cluster) => {
+    scenario('with I/O errors stop a node without a crash until healed', 'disks', async (disks, cluster) => {
       for (const impairment of [
         { kind: 'full' },
         { kind: 'error', code: 'EIO', ratio: 1, operations: ['write', 'fdatasync'] },
@@ -182,17 +182,17 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
         await disks.impair('broken', node, impairment);
         await untilBroadcast(cluster, other, `while the disk is ${impairment.kind}`);
         await until(cluster, 'the node ends', async () => (await cluster.observe(node)).state === 'dead');
-        expect(await cluster.lastWords(node)).toMatch(impairment.kind === 'full' ? /ENOSPC/ : /EIO/);
-        if (cluster.backend === 'docker') expect(await cluster.lastWords(node, /is ready/)).toMatch(/^.* is ready.*$/);
+        expect(await cluster.lastOutput(node)).toMatch(impairment.kind === 'full' ? /ENOSPC/ : /EIO/);
+        if (cluster.backend === 'docker') expect(await cluster.lastOutput(node, /is ready/)).toMatch(/^.* is ready.*$/);
         expect(await refusals()).toBeGreaterThan(before);
-        await disks.mend('broken');
+        await disks.heal('broken');
         await cluster.restart(node);
-        await untilAnswers(cluster, node);
+        await untilResponds(cluster, node);
         await untilDelivered(cluster, node, [`while the disk is ${impairment.kind}`]);
       }
     });
 
-    scenario('that are slow slow the node down', 'disks', async (disks, cluster) => {
+    scenario('with added latency slow the node down', 'disks', async (disks, cluster) => {
       const [node] = named(cluster.nodes);
       await disks.impair('slow', node, {
         kind: 'slow',
@@ -220,26 +220,26 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
           await cluster.restart(node);
           await until(cluster, 'the node refuses', async () => (await cluster.observe(node)).state === 'dead');
         }
-        expect(await cluster.lastWords(node)).toMatch(/cannot start.*offset/);
-        await disks.mend('rot');
+        expect(await cluster.lastOutput(node)).toMatch(/cannot start.*offset/);
+        await disks.heal('rot');
         await cluster.restart(node);
-        await untilAnswers(cluster, node);
+        await untilResponds(cluster, node);
         await untilDelivered(cluster, node, ['slowly']);
       },
     );
   });
 
   describe('clocks', () => {
-    scenario('drift and jump as they are set', 'clocks', async (clocks, cluster) => {
+    scenario('drift and jump as configured', 'clocks', async (clocks, cluster) => {
       const { clock } = cluster;
       const [node] = named(cluster.nodes);
       // Requests to a container may be late by some milliseconds.
       const digits = cluster.backend === 'sim' ? 2 : 1;
       const sample = async () => {
-        const trueNs = clock.nowNs();
+        const realNs = clock.nowNs();
         const status = await nodeStatus(cluster, node, 2000);
-        const roundTripNs = status === null ? Number.POSITIVE_INFINITY : clock.nowNs() - trueNs;
-        return { trueNs, roundTripNs, nowNs: status?.nowNs ?? 0, wallMs: status?.wallMs ?? 0 };
+        const roundTripNs = status === null ? Number.POSITIVE_INFINITY : clock.nowNs() - realNs;
+        return { trueNs: realNs, roundTripNs, nowNs: status?.nowNs ?? 0, wallMs: status?.wallMs ?? 0 };
       };
       // The round trip bounds the error of a reading, so slow ones are discarded.
       const look = () => sampleUntil(cluster, 'a prompt response', sample, ({ roundTripNs }) => roundTripNs < 50e6);

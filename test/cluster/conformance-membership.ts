@@ -1,18 +1,18 @@
 import { expect, it } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import {
-  administer,
   awaitMembership,
   changeMembership,
   isMajority,
   type MemberNames,
   plannedNodes,
   restoreMembership,
+  runAdmin,
 } from '../../src/cluster/membership.ts';
 import { leaderStatus, nodeStatus } from '../../src/cluster/status.ts';
 import { named, until, untilBroadcast, untilDelivered } from './conformance-steps.ts';
 
-const patienceMs = 20_000;
+const timeoutMs = 20_000;
 
 /**
  * Tests membership changes and the transfer of leadership. This is part of the conformance suite. All scenarios share a cluster, and each
@@ -26,13 +26,13 @@ export function membershipConformance(subject: () => Cluster): void {
     });
   };
 
-  scenario('knows where its nodes reach each other', async (cluster) => {
+  scenario('reports the peer addresses of its nodes', async (cluster) => {
     const addresses = Object.fromEntries(cluster.plan.nodes.map(({ name, host }) => [name, `${host}:7000`]));
     const status = await nodeStatus(cluster, cluster.nodes[0] as string, 2000);
     expect(Object.fromEntries(status?.members?.map(({ id, address }) => [id, address]) ?? [])).toEqual(addresses);
   });
 
-  scenario('leaves a node out, goes on without it, and takes it back with all that it missed', async (cluster) => {
+  scenario('removes a node, keeps working, and re-adds it so that it catches up', async (cluster) => {
     const [node, other] = named(cluster.nodes);
     await becomes(cluster, without(cluster, node));
     await untilBroadcast(cluster, other, 'while one is left out');
@@ -41,7 +41,7 @@ export function membershipConformance(subject: () => Cluster): void {
     await untilBroadcast(cluster, node, 'after it came back');
   });
 
-  scenario('leaves out who leads, and has another lead', async (cluster) => {
+  scenario('removes the leader, and elects a new one', async (cluster) => {
     const leader = await untilLeader(cluster);
     await becomes(cluster, without(cluster, leader));
     expect(await untilLeader(cluster, (node) => node !== leader)).not.toBe(leader);
@@ -49,7 +49,7 @@ export function membershipConformance(subject: () => Cluster): void {
     await untilBroadcast(cluster, leader, 'after who led came back');
   });
 
-  scenario('lets the smaller part of the nodes decide where the rest is left out or learns', async (cluster) => {
+  scenario('commits with a minority of the nodes if the rest are removed or learners', async (cluster) => {
     const [one, two, three, four, five] = named(cluster.nodes);
     await becomes(cluster, { voters: [one, two], learners: [three] });
     await Promise.all([four, five].map((node) => cluster.kill(node)));
@@ -60,7 +60,7 @@ export function membershipConformance(subject: () => Cluster): void {
     for (const node of [four, five]) await untilDelivered(cluster, node, ['by two of five']);
   });
 
-  scenario('lets one node take the place of another in one change', async (cluster) => {
+  scenario('replaces one node with another in a single change', async (cluster) => {
     const [one, two] = named(cluster.nodes);
     await becomes(cluster, without(cluster, one));
     await becomes(cluster, without(cluster, two));
@@ -69,19 +69,19 @@ export function membershipConformance(subject: () => Cluster): void {
     await untilDelivered(cluster, two, ['by who took the place']);
   });
 
-  scenario('hands its leadership over, whichever node is asked', async (cluster) => {
+  scenario('transfers leadership, whichever node receives the request', async (cluster) => {
     for (const asked of cluster.nodes.slice(0, 3)) {
       const leader = await leaderStatus(cluster, 2000);
       const transferee = cluster.nodes.find((node) => node !== leader?.node) as string;
-      const witness = cluster.nodes.find((node) => node !== transferee) as string;
+      const observer = cluster.nodes.find((node) => node !== transferee) as string;
       const [to] = plannedNodes(cluster, [transferee]);
       await until(cluster, `${asked} hands over to ${transferee}`, async () => {
-        await administer(
+        await runAdmin(
           cluster,
           asked,
           ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan),
         );
-        const status = await nodeStatus(cluster, witness, 2000);
+        const status = await nodeStatus(cluster, observer, 2000);
         return status?.leader === transferee && status.term > (leader?.term ?? 0);
       });
       await untilBroadcast(cluster, asked, `under ${transferee}, asked at ${asked}`);
@@ -94,13 +94,13 @@ function without({ nodes }: Cluster, left: string): MemberNames {
 }
 
 async function becomes(cluster: Cluster, membership: MemberNames): Promise<void> {
-  expect(await changeMembership(cluster, membership, patienceMs)).toMatchObject({ ok: true });
-  const seeing = await awaitMembership(cluster, membership, patienceMs);
-  expect(isMajority(seeing, membership), seeing.join()).toBe(true);
+  expect(await changeMembership(cluster, membership, timeoutMs)).toMatchObject({ ok: true });
+  const reportingNodes = await awaitMembership(cluster, membership, timeoutMs);
+  expect(isMajority(reportingNodes, membership), reportingNodes.join()).toBe(true);
 }
 
 async function restores(cluster: Cluster): Promise<void> {
-  expect(await restoreMembership(cluster, patienceMs)).toMatchObject({ ok: true });
+  expect(await restoreMembership(cluster, timeoutMs)).toMatchObject({ ok: true });
 }
 
 async function untilLeader(cluster: Cluster, fits: (node: string) => boolean = () => true): Promise<string> {

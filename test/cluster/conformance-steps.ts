@@ -1,5 +1,5 @@
 import { ChaosError } from '../../src/base/errors.ts';
-import { promised, sleep } from '../../src/base/ports/clock.ts';
+import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { ApiRequest, ApiResponse } from '../../src/base/ports/network.ts';
 import type { Cluster, Link, PauseMethod } from '../../src/cluster/cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
@@ -7,16 +7,16 @@ import { nodeStatus } from '../../src/cluster/status.ts';
 export const pauseMethods: readonly PauseMethod[] = ['freezer', 'signal'];
 export const status: ApiRequest = { method: 'GET', path: '/status' };
 /** Long enough for a slow machine, so that only a real failure exceeds it. */
-const patienceMs = 20_000;
+const timeoutMs = 20_000;
 
 export function callNode(cluster: Cluster, node: string, request: ApiRequest, timeoutMs: number): Promise<ApiResponse> {
-  return promised(cluster.clock, (done) => cluster.call(node, request, timeoutMs, done));
+  return toPromise(cluster.clock, (done) => cluster.call(node, request, timeoutMs, done));
 }
 
 export async function until(cluster: Cluster, what: string, reached: () => Promise<boolean>): Promise<void> {
-  const deadlineNs = cluster.clock.nowNs() + patienceMs * 1e6;
+  const deadlineNs = cluster.clock.nowNs() + timeoutMs * 1e6;
   while (!(await reached())) {
-    if (cluster.clock.nowNs() > deadlineNs) throw new Error(`not within ${patienceMs} ms: ${what}`);
+    if (cluster.clock.nowNs() > deadlineNs) throw new Error(`timed out after ${timeoutMs} ms: ${what}`);
     await sleep(cluster.clock, 20);
   }
 }
@@ -36,7 +36,7 @@ export async function sampleUntil<T>(
   return sample;
 }
 
-export async function untilAnswers(cluster: Cluster, node: string): Promise<unknown> {
+export async function untilResponds(cluster: Cluster, node: string): Promise<unknown> {
   let answer: unknown = null;
   await until(cluster, `${node} answers`, async () => {
     answer = await nodeStatus(cluster, node, 500);
@@ -55,12 +55,12 @@ export function untilBroadcast(cluster: Cluster, node: string, message: string):
   );
 }
 
-export function untilDelivered(cluster: Cluster, node: string, wanted: readonly string[]): Promise<void> {
-  return until(cluster, `${node} has delivered ${wanted.join(', ')}`, () =>
+export function untilDelivered(cluster: Cluster, node: string, expected: readonly string[]): Promise<void> {
+  return until(cluster, `${node} has delivered ${expected.join(', ')}`, () =>
     callNode(cluster, node, { method: 'GET', path: '/deliveries?from=1' }, 2_000).then(
       ({ body }) => {
         const { messages = [] } = body as { messages?: readonly string[] };
-        return wanted.every((message) => messages.includes(message));
+        return expected.every((message) => messages.includes(message));
       },
       () => false,
     ),
@@ -76,7 +76,7 @@ export function everyOrder(cluster: Cluster): Promise<unknown>[] {
     cluster.healAll(),
     cluster.partitions.dropped(),
     cluster.partitions.probe(),
-    ...pauseMethods.map((how) => cluster.pause(node, how)),
+    ...pauseMethods.map((method) => cluster.pause(node, method)),
     cluster.resume(node),
     cluster.kill(node),
     cluster.restart(node),

@@ -4,7 +4,7 @@ import { raft } from '../../src/node/raft.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { clusterConformance } from './conformance.ts';
-import { killContainer, newRunId, say } from './docker-support.ts';
+import { killContainer, log, newRunId } from './docker-support.ts';
 
 describe.skipIf(!(await needsDocker()))('the port', { timeout: 120_000 }, () => {
   for (const clientAddresses of isLong ? (['container', 'loopback'] as const) : (['loopback'] as const)) {
@@ -14,7 +14,7 @@ describe.skipIf(!(await needsDocker()))('the port', { timeout: 120_000 }, () => 
       return {
         cluster: new DockerCluster(
           { runId, nodes, seed: 11 },
-          { system: raft, say, clientAddresses, hurtsDisks: true, hurtsClocks: true },
+          { system: raft, log, clientAddresses, diskFaultsEnabled: true, clockFaultsEnabled: true },
         ),
         crash: (node) => killContainer(runId, node),
       };

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
-import type { Cluster, ClusterFacts, NodeCrash, PauseMethod } from '../../src/cluster/cluster.ts';
+import type { Cluster, ClusterMetadata, NodeCrash, PauseMethod } from '../../src/cluster/cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
 import { faultConformance } from './conformance-faults.ts';
 import { membershipConformance } from './conformance-membership.ts';
@@ -18,18 +18,18 @@ import {
   pauseMethods,
   status,
   until,
-  untilAnswers,
   untilBroadcast,
   untilDelivered,
+  untilResponds,
 } from './conformance-steps.ts';
 
 /** A cluster to test, which has not been started. */
 export interface ClusterSubject {
   readonly cluster: Cluster;
-  /** Ends a node's process without the cluster's knowledge. */
+  /** Kills a node's process without the cluster's knowledge. */
   crash(node: string): Promise<void>;
   /** Set if the nodes are existing containers. Dead nodes then have no address, and no node can be upgraded. */
-  readonly isGuest?: true;
+  readonly isAttached?: true;
 }
 
 /**
@@ -40,14 +40,14 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
   describe(`${name} as a cluster`, () => {
     let subject: ClusterSubject;
     let cluster: Cluster;
-    let facts: ClusterFacts;
+    let facts: ClusterMetadata;
     let nodes: readonly string[];
     const crashes: NodeCrash[] = [];
     const scenario = (title: string, body: () => Promise<void>): void => {
       it(title, () => cluster.drive(body()));
     };
 
-    const connectionToDead = () => (subject.isGuest ? 'timeout' : 'refused');
+    const connectionToDead = () => (subject.isAttached ? 'timeout' : 'refused');
 
     beforeAll(async () => {
       subject = make();
@@ -65,24 +65,24 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       crashes.length = 0;
     });
 
-    scenario('has nodes that answer, each under its own name, once it is started', async () => {
+    scenario('starts nodes that respond with their own names', async () => {
       expect(facts).toBeTypeOf('object');
       for (const node of nodes) expect(await nodeStatus(cluster, node, 2_000)).toMatchObject({ node, boot: 1 });
     });
 
-    scenario('sees every node running at first', async () => {
+    scenario('reports every node as running after the start', async () => {
       for (const node of nodes) {
         expect(await cluster.observe(node)).toEqual({
           state: 'running',
           detail: expect.stringMatching(/./),
           pid: expect.any(Number),
-          starts: 1,
+          startCount: 1,
           connection: 'accepted',
         });
       }
     });
 
-    scenario('cuts a link, sees it cut, and heals it', async () => {
+    scenario('cuts a link, verifies the cut, and heals it', async () => {
       const [a, b] = named(nodes);
       expect(await cluster.partitions.dropped()).toEqual([]);
       expect(namesOf(await cluster.partitions.probe())).toEqual(namesOf(allLinks(nodes)));
@@ -98,7 +98,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       expect(await cluster.partitions.dropped()).toEqual([]);
     });
 
-    scenario('keeps a link cut as long as one fault has it cut', async () => {
+    scenario('keeps a link cut until all of its faults are healed', async () => {
       const [a, b, c] = named(nodes);
       await cluster.partitions.cut('one', [...between(a, b), ...between(b, c)]);
       await cluster.partitions.cut('two', between(a, b));
@@ -109,18 +109,18 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       expect(namesOf(await cluster.partitions.probe())).toEqual(namesOf(allLinks(nodes)));
     });
 
-    for (const how of pauseMethods) {
+    for (const method of pauseMethods) {
       scenario(
-        `pauses a node by ${how}: it lives, its kernel accepts, nobody answers until it is resumed`,
+        `pauses a node by ${method}: it lives, its kernel accepts, nobody answers until it is resumed`,
         async () => {
           const [node] = named(nodes);
           const before = await cluster.observe(node);
-          await cluster.pause(node, how);
+          await cluster.pause(node, method);
           const paused = await cluster.observe(node);
           expect(paused).toMatchObject({
             state: 'paused',
             pid: before.pid,
-            starts: before.starts,
+            startCount: before.startCount,
             connection: 'accepted',
           });
           expect(paused.detail).not.toEqual(before.detail);
@@ -129,26 +129,26 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
           expect(await cluster.observe(node)).toMatchObject({
             state: 'running',
             pid: before.pid,
-            starts: before.starts,
+            startCount: before.startCount,
           });
-          expect(await untilAnswers(cluster, node)).toMatchObject({ boot: before.starts });
+          expect(await untilResponds(cluster, node)).toMatchObject({ boot: before.startCount });
         },
       );
 
-      scenario(`kills a node that is paused by ${how}, and the next life is not paused`, async () => {
+      scenario(`kills a node paused by ${method}, and restarts it unpaused`, async () => {
         const [, node] = named(nodes);
-        const { starts } = await cluster.observe(node);
-        await cluster.pause(node, how);
+        const { startCount: starts } = await cluster.observe(node);
+        await cluster.pause(node, method);
         await cluster.kill(node);
         expect(await cluster.observe(node)).toMatchObject({ state: 'dead', pid: null, connection: connectionToDead() });
         await cluster.restart(node);
-        expect(await cluster.observe(node)).toMatchObject({ state: 'running', starts: starts + 1 });
-        expect(await untilAnswers(cluster, node)).toMatchObject({ boot: starts + 1 });
+        expect(await cluster.observe(node)).toMatchObject({ state: 'running', startCount: starts + 1 });
+        expect(await untilResponds(cluster, node)).toMatchObject({ boot: starts + 1 });
       });
     }
 
     for (const [first, second] of [pauseMethods, [...pauseMethods].reverse()] as [PauseMethod, PauseMethod][]) {
-      scenario(`resumes a node at once that was paused by ${first} and then by ${second}`, async () => {
+      scenario(`needs one resume for a node paused by ${first} and then by ${second}`, async () => {
         const [, , node] = named(nodes);
         await cluster.pause(node, first);
         await cluster.pause(node, second);
@@ -156,11 +156,11 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
         expect(await cluster.observe(node)).toMatchObject({ state: 'paused', connection: 'accepted' });
         await cluster.resume(node);
         expect(await cluster.observe(node)).toMatchObject({ state: 'running' });
-        await untilAnswers(cluster, node);
+        await untilResponds(cluster, node);
       });
     }
 
-    scenario('kills a node and starts it again with what it had written', async () => {
+    scenario('kills a node and restarts it with its data', async () => {
       const [node, other] = named(nodes);
       const message = 'written before the kill';
       await untilBroadcast(cluster, node, message);
@@ -170,7 +170,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
         state: 'dead',
         detail: expect.stringMatching(/./),
         pid: null,
-        starts: before.starts,
+        startCount: before.startCount,
         connection: connectionToDead(),
       });
       await expect(callNode(cluster, node, status, 2_000)).rejects.toMatchObject({
@@ -179,14 +179,14 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       await untilBroadcast(cluster, other, 'written without it');
       await cluster.restart(node);
       const after = await cluster.observe(node);
-      expect(after).toMatchObject({ state: 'running', starts: before.starts + 1 });
-      // In a container of its own, the process always has the id 1.
-      if (!subject.isGuest) expect(after.pid).not.toEqual(before.pid);
-      expect(await untilAnswers(cluster, node)).toMatchObject({ boot: before.starts + 1 });
+      expect(after).toMatchObject({ state: 'running', startCount: before.startCount + 1 });
+      // In a container of its own, the process always has PID 1.
+      if (!subject.isAttached) expect(after.pid).not.toEqual(before.pid);
+      expect(await untilResponds(cluster, node)).toMatchObject({ boot: before.startCount + 1 });
       await untilDelivered(cluster, node, [message, 'written without it']);
     });
 
-    scenario('lets a node end in good order, which is no crash, and ends a paused one too', async () => {
+    scenario('terminates a node gracefully without reporting a crash, even a paused one', async () => {
       const [node, paused] = named(nodes);
       await untilBroadcast(cluster, node, 'written before the end');
       await cluster.terminate(node);
@@ -197,42 +197,46 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       for (const each of [node, paused]) {
         expect(await cluster.observe(each)).toMatchObject({ state: 'dead' });
         await cluster.restart(each);
-        await untilAnswers(cluster, each);
+        await untilResponds(cluster, each);
         await untilDelivered(cluster, each, ['written before the end']);
       }
     });
 
-    scenario('goes on with the data of a node when it is upgraded, alive or dead', async () => {
-      if (subject.isGuest) return;
+    scenario('keeps the data of an upgraded node, alive or dead', async () => {
+      if (subject.isAttached) return;
       const [alive, dead] = named(nodes);
       const message = 'written before the upgrade';
       await untilBroadcast(cluster, alive, message);
       await cluster.kill(dead);
       for (const node of [alive, dead]) {
-        const { starts } = await cluster.observe(node);
+        const { startCount: starts } = await cluster.observe(node);
         expect(await cluster.upgrade(node)).toMatch(/./);
-        expect(await cluster.observe(node)).toMatchObject({ state: 'running', starts: starts + 1 });
-        expect(await untilAnswers(cluster, node)).toMatchObject({ boot: starts + 1 });
+        expect(await cluster.observe(node)).toMatchObject({ state: 'running', startCount: starts + 1 });
+        expect(await untilResponds(cluster, node)).toMatchObject({ boot: starts + 1 });
         await untilDelivered(cluster, node, [message]);
       }
     });
 
-    scenario('does nothing where nothing is to be done', async () => {
+    scenario('treats redundant calls as no-ops', async () => {
       const [node] = named(nodes);
       const before = await cluster.observe(node);
       await cluster.resume(node);
       await cluster.restart(node);
-      expect(await cluster.observe(node)).toMatchObject({ state: 'running', pid: before.pid, starts: before.starts });
+      expect(await cluster.observe(node)).toMatchObject({
+        state: 'running',
+        pid: before.pid,
+        startCount: before.startCount,
+      });
       await cluster.kill(node);
       await cluster.kill(node);
-      for (const how of pauseMethods) await cluster.pause(node, how);
+      for (const method of pauseMethods) await cluster.pause(node, method);
       await cluster.resume(node);
-      expect(await cluster.observe(node)).toMatchObject({ state: 'dead', starts: before.starts });
+      expect(await cluster.observe(node)).toMatchObject({ state: 'dead', startCount: before.startCount });
       await cluster.restart(node);
-      expect(await cluster.observe(node)).toMatchObject({ state: 'running', starts: before.starts + 1 });
+      expect(await cluster.observe(node)).toMatchObject({ state: 'running', startCount: before.startCount + 1 });
     });
 
-    scenario('obeys calls for one node in their order, without being waited for', async () => {
+    scenario('runs concurrent calls for one node in call order', async () => {
       const [node, , other] = named(nodes);
       const before = await Promise.all([cluster.observe(node), cluster.observe(other)]);
       const [seenPaused, seenDead] = await Promise.all([
@@ -250,23 +254,29 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
         cluster.resume(node),
         cluster.restart(other),
       ]);
-      expect(await cluster.observe(node)).toMatchObject({ state: 'running', starts: (before[0]?.starts ?? 0) + 2 });
-      expect(await cluster.observe(other)).toMatchObject({ state: 'running', starts: (before[1]?.starts ?? 0) + 1 });
-      for (const each of [node, other]) await untilAnswers(cluster, each);
+      expect(await cluster.observe(node)).toMatchObject({
+        state: 'running',
+        startCount: (before[0]?.startCount ?? 0) + 2,
+      });
+      expect(await cluster.observe(other)).toMatchObject({
+        state: 'running',
+        startCount: (before[1]?.startCount ?? 0) + 1,
+      });
+      for (const each of [node, other]) await untilResponds(cluster, each);
     });
 
-    scenario('kills all nodes at once and starts them again, and what was acknowledged is there', async () => {
+    scenario('keeps acknowledged writes when all nodes are killed and restarted', async () => {
       const message = 'before all die';
       await untilBroadcast(cluster, nodes[0] as string, message);
       await Promise.all(nodes.map((node) => cluster.kill(node)));
       for (const node of nodes) expect(await cluster.observe(node)).toMatchObject({ state: 'dead', pid: null });
       await Promise.all(nodes.map((node) => cluster.restart(node)));
-      for (const node of nodes) await untilAnswers(cluster, node);
+      for (const node of nodes) await untilResponds(cluster, node);
       await untilBroadcast(cluster, nodes[1] as string, 'after all died');
       for (const node of nodes) await untilDelivered(cluster, node, [message, 'after all died']);
     });
 
-    scenario('tells of an exit that nobody asked for, once, and of no other', async () => {
+    scenario('reports only unexpected exits as crashes, once each', async () => {
       expect(crashes).toEqual([]);
       const [node, other, third] = named(nodes);
       // The other nodes are stopped on purpose at the same time.
@@ -276,7 +286,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       await subject.crash(third);
       await until(cluster, 'the second crash is told of', async () => crashes.length > 1);
       await cluster.healAll();
-      for (const each of [node, other, third]) await untilAnswers(cluster, each);
+      for (const each of [node, other, third]) await untilResponds(cluster, each);
       await sleep(cluster.clock, 500);
       expect(crashes.map((crash) => crash.node)).toEqual([node, third]);
       for (const { exitCode, output } of crashes) {
@@ -286,7 +296,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       crashes.length = 0;
     });
 
-    scenario('undoes every fault at once', async () => {
+    scenario('heals all faults at once', async () => {
       const [cut, frozen, stopped, dead, twice] = named(nodes);
       await Promise.all([
         cluster.partitions.cut('isolated', between(cut, frozen)),
@@ -303,7 +313,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       await cluster.healAll();
       expect(new Set(await states())).toEqual(new Set(['running']));
       expect(await cluster.partitions.dropped()).toEqual([]);
-      for (const node of nodes) await untilAnswers(cluster, node);
+      for (const node of nodes) await untilResponds(cluster, node);
       expect(namesOf(await cluster.partitions.probe())).toEqual(namesOf(allLinks(nodes)));
       await untilBroadcast(cluster, cut, 'whole again');
       await cluster.healAll();
@@ -313,10 +323,10 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
 
     faultConformance(
       () => cluster,
-      () => subject.isGuest === true,
+      () => subject.isAttached === true,
     );
 
-    it('collects the files of nodes in every state, from all their starts', async () => {
+    it('collects the files of nodes in every state, across restarts', async () => {
       const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
       const [running, frozen, stopped, dead] = named(nodes);
       try {
@@ -327,14 +337,14 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
             .trim()
             .split('\n');
           const boots = lines.map((line) => JSON.parse(line) as { event: string; boot: number });
-          const lives = boots.filter(({ event }) => event === 'start').map(({ boot }) => boot);
-          expect(lives.length).toBeGreaterThan(1);
+          const incarnations = boots.filter(({ event }) => event === 'start').map(({ boot }) => boot);
+          expect(incarnations.length).toBeGreaterThan(1);
           // A process that was killed immediately may have written nothing, but the others appear in order.
-          expect(lives).toEqual([...new Set(lives)].sort((one, other) => one - other));
+          expect(incarnations).toEqual([...new Set(incarnations)].sort((one, other) => one - other));
           const printed = readFileSync(join(directory, node, 'stdout.log'), 'utf8');
           const ready = [...printed.matchAll(/is ready, boot (\d+)/g)].map(([, boot]) => Number(boot));
           expect(ready.length).toBeGreaterThan(1);
-          expect(ready).toEqual(lives.filter((boot) => ready.includes(boot)));
+          expect(ready).toEqual(incarnations.filter((boot) => ready.includes(boot)));
         }
       } finally {
         rmSync(directory, { recursive: true });
@@ -349,7 +359,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       }
     });
 
-    scenario('stops in whatever state its nodes are, twice if asked, and refuses everything afterwards', async () => {
+    scenario('stops idempotently in any node state, and rejects all later calls', async () => {
       const [, frozen, stopped, dead] = named(nodes);
       await cluster.pause(frozen, 'freezer');
       await cluster.pause(stopped, 'signal');
@@ -361,7 +371,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       expect(await codeOf(callNode(cluster, frozen, status, 500))).toBe('connection-refused');
     });
 
-    it('refuses all calls before its start, and can be stopped without it', async () => {
+    it('rejects all calls before its start, and can be stopped unstarted', async () => {
       const other = make();
       const codes = await other.cluster.drive(Promise.all(everyOrder(other.cluster).map(codeOf)));
       expect(new Set(codes)).toEqual(new Set(['not-started']));

@@ -14,12 +14,12 @@ import { raft } from '../../src/node/raft.ts';
 import { lockClean } from '../support/clean-lock.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
-import { leftovers, newRunId, processesOf, say, until } from './docker-support.ts';
+import { leftovers, log, newRunId, processesOf, until } from './docker-support.ts';
 
 const program = join(import.meta.dirname, '../support/docker-controller.mjs');
 /** The short form leaves out cases that only differ from others in the signal or the time. */
 /** It takes a few seconds on an idle machine. Each test reports how long it took. */
-const goneWithinMs = 30_000;
+const cleanupTimeoutMs = 30_000;
 
 interface Controller {
   readonly runId: string;
@@ -43,10 +43,10 @@ function startController(
 
 const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
-describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed', { timeout: 90_000 }, () => {
+describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed', () => {
   let docker: Docker;
   const bystanderId = newRunId();
-  const bystander = new DockerCluster({ runId: bystanderId, nodes: ['b1'], seed: 5 }, { system: raft, say });
+  const bystander = new DockerCluster({ runId: bystanderId, nodes: ['b1'], seed: 5 }, { system: raft, log });
 
   beforeAll(async () => {
     docker = (await connectEngine()).docker;
@@ -59,13 +59,13 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
   const expectGone = async (runId: string, what: string): Promise<void> => {
     const killedMs = Date.now();
     let left: string[] = [];
-    await until(what, goneWithinMs, async () => {
+    await until(what, cleanupTimeoutMs, async () => {
       left = [...(await leftovers(docker, runId)), ...processesOf(runId).map(({ command }) => command)];
       return left.length === 0 ? true : null;
     }).catch(() => expect(left, what).toEqual([]));
-    say(`${what}: nothing left after ${Date.now() - killedMs} ms`);
+    log(`${what}: nothing left after ${Date.now() - killedMs} ms`);
     expect(await leftovers(docker, bystanderId)).toHaveLength(3);
-    expect(await bystander.observe('b1')).toMatchObject({ state: 'running', starts: 1, connection: 'accepted' });
+    expect(await bystander.observe('b1')).toMatchObject({ state: 'running', startCount: 1, connection: 'accepted' });
     expect(await nodeStatus(bystander, 'b1', 2_000)).toMatchObject({ node: 'b1', boot: 1 });
   };
 
@@ -86,7 +86,7 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
     moments.push(['as soon as its cluster is up', ({ started }) => started]);
   }
 
-  it.concurrent.each(moments)('leaves nothing: %s', async (moment, reached) => {
+  it.concurrent.each(moments)('leaks nothing: %s', async (moment, reached) => {
     const controller = startController();
     const ended = new Promise((resolve) => controller.child.once('exit', resolve));
     await reached(controller);
@@ -96,7 +96,7 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
   });
 
   it.concurrent.each([...(isLong ? (['SIGTERM', 'SIGHUP'] as const) : []), 'SIGINT', 'SIGKILL'] as const)(
-    'leaves nothing after %s to its whole process group',
+    'leaks nothing after %s to its whole process group',
     async (signal) => {
       const { child, runId, started } = startController();
       await started;
@@ -105,7 +105,7 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
     },
   );
 
-  it.concurrent('leaves nothing if the watchdog receives signals', async () => {
+  it.concurrent('leaks nothing if the watchdog receives signals', async () => {
     const { child, runId, started } = startController();
     await started;
     const [watchdog] = processesOf(runId).filter(({ command }) => command.includes('watchdog'));
@@ -117,14 +117,14 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
   it.concurrent.each([
     ['when its first container is there', firstContainer],
     ['amid faults', amidFaults],
-  ] as const)('leaves nothing if the engine does not answer at that moment: %s', async (moment, reached) => {
+  ] as const)('leaks nothing if the engine is unresponsive at that moment: %s', async (moment, reached) => {
     const socket = join(tmpdir(), `${newRunId()}.sock`);
     const engine = await engineBehind(socket);
     try {
       const controller = startController('faults', `unix://${socket}`);
       await reached(controller);
       engine.hold(3_000);
-      // Gives the engine time to receive requests that it will carry out after the death of their sender.
+      // Gives the engine time to receive requests that it will execute after their sender has died.
       await sleep(200);
       controller.child.kill('SIGKILL');
       await expectGone(controller.runId, `killed ${moment} while the engine did not answer for 3 s`);
@@ -141,15 +141,15 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
     const containersOf = ({ runId }: Controller) =>
       docker.listContainers({ filters: { label: [`${labelNames.run}=${runId}`] } });
     const Image = (await containersOf(idle))[0]?.Image ?? '';
-    const stranger = await docker.createContainer({ Image, Labels: { 'raft-chaos.stranger': 'yes' } });
+    const nonMember = await docker.createContainer({ Image, Labels: { 'raft-chaos.stranger': 'yes' } });
     try {
       for (const { runId, child } of [idle, busy]) {
         const ended = new Promise((resolve) => child.once('exit', resolve));
         for (const { pid } of processesOf(runId)) process.kill(pid, 'SIGKILL');
         await ended;
       }
-      // A frozen process outlives its namespace. All others end with their agent.
-      await until('the pods are dead', goneWithinMs, async () =>
+      // A frozen process outlives its namespace. All others exit with their agent.
+      await until('the pods are dead', cleanupTimeoutMs, async () =>
         (await containersOf(idle)).length === 0 ? true : null,
       );
       const { removed, kept } = await cleanDocker();
@@ -160,9 +160,9 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
         await expectGone(runId, 'cleaned');
       }
       expect(kept.map(({ run }) => run)).toContain(bystanderId);
-      expect((await stranger.inspect()).Config.Labels).toMatchObject({ 'raft-chaos.stranger': 'yes' });
+      expect((await nonMember.inspect()).Config.Labels).toMatchObject({ 'raft-chaos.stranger': 'yes' });
     } finally {
-      await stranger.remove({ force: true });
+      await nonMember.remove({ force: true });
     }
   }, 180_000);
 });

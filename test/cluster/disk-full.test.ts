@@ -20,20 +20,20 @@ describe.skipIf(process.platform !== 'linux')('collecting logs on a full disk', 
   });
   afterEach(() => rmSync(directory, { recursive: true }));
 
-  /** A tar archive in several pieces, as the engine sends it. */
+  /** A tar archive in several chunks, as the engine sends it. */
   function packed(name: string, content: Buffer): Readable {
     writeFileSync(join(directory, 'in', name), content);
     const archive = execFileSync('tar', ['-c', '-C', join(directory, 'in'), name], { maxBuffer: 1e9 });
-    const pieces: Buffer[] = [];
-    for (let at = 0; at < archive.length; at += 65_536) pieces.push(archive.subarray(at, at + 65_536));
-    return Readable.from(pieces);
+    const chunks: Buffer[] = [];
+    for (let at = 0; at < archive.length; at += 65_536) chunks.push(archive.subarray(at, at + 65_536));
+    return Readable.from(chunks);
   }
 
   const refusal = (path: string) => ({
     name: 'ChaosError',
     code: 'ENOSPC',
     message: expect.stringContaining(path),
-    remedy: expect.stringMatching(/room.*--runs-dir/),
+    remedy: expect.stringMatching(/disk space.*--runs-dir/),
   });
 
   it.each([10, 64 * 1024, 10_000_000])('reports an error for a file of %d bytes', async (size) => {
@@ -50,7 +50,7 @@ describe.skipIf(process.platform !== 'linux')('collecting logs on a full disk', 
     });
   });
 
-  it('passes on errors of the archive unchanged', async () => {
+  it('rethrows archive stream errors unchanged', async () => {
     const broken = new Error('connection reset');
     async function* torn() {
       yield (packed('file', Buffer.alloc(5000)).read() as Buffer).subarray(0, 1000);

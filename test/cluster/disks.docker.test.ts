@@ -10,17 +10,17 @@ import { TestedNode } from '../../src/system/tested-node.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { store } from './disk-store.ts';
-import { newRunId, say, until } from './docker-support.ts';
+import { log, newRunId, until } from './docker-support.ts';
 
-describe.skipIf(!isLong || !(await needsDocker()))('disks in Docker', { timeout: 60_000 }, () => {
+describe.skipIf(!isLong || !(await needsDocker()))('disks in Docker', () => {
   let images: PodImages;
   beforeAll(async () => {
-    images = await podImages((await connectEngine()).docker, { system: raft, environment: process.env, say });
+    images = await podImages((await connectEngine()).docker, { system: raft, environment: process.env, log });
   }, 180_000);
   const clusterOf = (changes: Partial<SystemDefinition> = {}) =>
     new DockerCluster(
       { runId: newRunId(), nodes: ['n1'], seed: 1 },
-      { say, system: { ...store, image: images.base.reference, ...changes }, hurtsDisks: true },
+      { log, system: { ...store, image: images.base.reference, ...changes }, diskFaultsEnabled: true },
     );
 
   describe('of a running node', () => {
@@ -37,7 +37,7 @@ describe.skipIf(!isLong || !(await needsDocker()))('disks in Docker', { timeout:
       return until('the node answers', 30_000, () => new TestedNode('n1', cluster, 1000).get<string>('/'));
     };
 
-    it('end slow calls at the healing', async () => {
+    it('release delayed calls when healed', async () => {
       const { operations } = await disks().counters('n1');
       const extra = { kind: 'constant', ns: 3600e9 } as const;
       await disks().impair('stuck', 'n1', { kind: 'slow', operations: ['fdatasync'], extra });
@@ -48,23 +48,23 @@ describe.skipIf(!isLong || !(await needsDocker()))('disks in Docker', { timeout:
       expect(await answer).toBe('a');
     });
 
-    it('flip a bit back only if the node has not written to its place', async () => {
+    it('flip a bit back only if the node has not overwritten it', async () => {
       await cluster.kill('n1');
       await disks().flipBit('rot', 'n1', 0, 1);
       expect(await restarted()).toBe('c');
       await ask('/replace/x');
-      await disks().mend('rot');
+      await disks().heal('rot');
       expect(await ask('/')).toBe('x');
     });
 
-    it('lose what was not synced with the power', async () => {
+    it('lose unsynced writes in a power cut', async () => {
       await ask('/unsynced/b');
       await cluster.power?.cut('n1');
       expect(await restarted()).toBe('x');
     });
 
     // Each cut tears this write with a chance of almost one half.
-    it('tear a long write at the end of a sector', { timeout: 180_000 }, async () => {
+    it('tear a long write at a sector boundary', { timeout: 180_000 }, async () => {
       const written = 'y'.repeat(8000);
       let kept = 'x';
       for (let cuts = 0; cuts < 30 && kept === 'x'; cuts++) {
@@ -78,12 +78,12 @@ describe.skipIf(!isLong || !(await needsDocker()))('disks in Docker', { timeout:
     });
   });
 
-  it('name a program that the launcher does not find', async () => {
+  it('report a program that the launcher cannot find', async () => {
     const cluster = clusterOf({ command: () => ['nothing'] });
-    await expect(cluster.start().finally(() => cluster.stop())).rejects.toThrow('found no program nothing');
+    await expect(cluster.start().finally(() => cluster.stop())).rejects.toThrow('cannot execute nothing');
   });
 
-  it('are refused with the reason where a system call is forbidden', async () => {
+  it('are rejected with the reason if a system call is forbidden', async () => {
     const { docker } = await connectEngine();
     const profile = {
       defaultAction: 'SCMP_ACT_ALLOW',

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { CutTable } from '../../src/cluster/cut-table.ts';
+import { CutLinkTable } from '../../src/cluster/cut-table.ts';
 import {
   clusterLabels,
   connectEngine,
@@ -25,7 +25,7 @@ import {
 describe('subnets', () => {
   const subnet = (text: string) => parseSubnet(text) as Subnet;
 
-  it.each(['10.9.0.0/28', '0.0.0.0/0', '255.255.255.255/32', '192.168.128.0/17'])('reads and writes %s', (text) => {
+  it.each(['10.9.0.0/28', '0.0.0.0/0', '255.255.255.255/32', '192.168.128.0/17'])('parses and formats %s', (text) => {
     expect(formatSubnet(subnet(text))).toBe(text);
   });
 
@@ -47,12 +47,12 @@ describe('subnets', () => {
   });
 });
 
-describe('the table of cuts', () => {
+describe('the table of cut links', () => {
   const link = { from: 'a', to: 'b' };
   const back = { from: 'b', to: 'a' };
 
   it('keeps a link cut until the last fault that cut it is healed', () => {
-    const table = new CutTable();
+    const table = new CutLinkTable();
     table.add('one', [link, back]);
     table.add('two', [{ ...link }]);
     expect(table.links()).toEqual([link, back]);
@@ -64,7 +64,7 @@ describe('the table of cuts', () => {
   });
 
   it('adds links to the same fault', () => {
-    const table = new CutTable();
+    const table = new CutLinkTable();
     expect(table.add('one', [link])).toEqual([link]);
     expect(table.add('one', [link, back])).toEqual([back]);
     expect(table.links()).toEqual([link, back]);
@@ -105,7 +105,7 @@ describe('unpacking an archive', () => {
   const write = (name: string, content: string | Buffer) => writeFileSync(join(directory, 'in', name), content);
   const read = (name: string) => readFileSync(join(directory, 'out', name));
   const pack = (format: string) => spawn('tar', [`--format=${format}`, '-c', '-C', join(directory, 'in'), '.']).stdout;
-  const place = (path: string) => join(directory, 'out', path);
+  const index = (path: string) => join(directory, 'out', path);
 
   it.each(['ustar', 'gnu', 'pax'])('extracts every file of a %s archive', async (format) => {
     // Longer than the 100 bytes of the normal field. The format ustar has a second field for directories; the others use an extended
@@ -117,7 +117,7 @@ describe('unpacking an archive', () => {
     write('small', 'x'.repeat(512));
     write(long, 'long name');
     write('deep/big', big);
-    await untar(pack(format), place);
+    await untar(pack(format), index);
     expect(read('empty')).toHaveLength(0);
     expect(read('small').toString()).toBe('x'.repeat(512));
     expect(read(long).toString()).toBe('long name');
@@ -127,7 +127,7 @@ describe('unpacking an archive', () => {
   it('skips files without a target path', async () => {
     write('wanted', 'yes');
     write('other', 'no');
-    await untar(pack('gnu'), (path) => (path.endsWith('wanted') ? place('here') : null));
+    await untar(pack('gnu'), (path) => (path.endsWith('wanted') ? index('here') : null));
     expect(read('here').toString()).toBe('yes');
     expect(() => read('other')).toThrow('ENOENT');
   });
@@ -139,12 +139,12 @@ describe('unpacking an archive', () => {
       yield whole.subarray(0, 700);
       yield whole.subarray(700, 512 + 3000);
     }
-    await untar(torn(), place);
+    await untar(torn(), index);
     expect(read('only').toString()).toBe('y'.repeat(3000));
   });
 });
 
-describe('an engine that is not there', () => {
+describe('a missing Docker engine', () => {
   afterEach(() => void vi.unstubAllEnvs());
 
   it('is reported with instructions to install one', async () => {

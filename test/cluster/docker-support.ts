@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import type Docker from 'dockerode';
 import { connectEngine, labelNames } from '../../src/cluster/docker/engine.ts';
 
-export const say = (line: string): boolean => process.stderr.write(`${line}\n`);
+export const log = (line: string): boolean => process.stderr.write(`${line}\n`);
 
 export function newRunId(): string {
   return `test-${randomBytes(4).toString('hex')}`;
@@ -36,7 +36,7 @@ export function processesOf(runId: string): { pid: number; command: string }[] {
   return readdirSync('/proc').flatMap((name) => {
     if (!/^\d+$/.test(name) || Number(name) === process.pid) return [];
     try {
-      // A zombie process has no arguments. It has ended, but its parent has not noticed yet.
+      // A zombie process has no arguments. It has exited, but its parent has not reaped it yet.
       const command = readFileSync(`/proc/${name}/cmdline`, 'utf8').replaceAll('\0', ' ').trim();
       return command.includes(runId) ? [{ pid: Number(name), command }] : [];
     } catch {

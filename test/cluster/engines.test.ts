@@ -11,10 +11,10 @@ import { type NodeExit, watchNodes } from '../../src/cluster/docker/node-watch.t
 /** A fake engine that only supports these calls. */
 const dockerOf = (calls: object) => calls as Docker;
 const engineOf = (address: string, calls: object): Engine => {
-  return { docker: dockerOf(calls), address, version: '', apiVersion: '', kernel: '', share: {} };
+  return { docker: dockerOf(calls), address, version: '', apiVersion: '', kernel: '', cgroup: {} };
 };
 
-/** A fake engine that selects the answer by the last part of the path. By default it returns an empty list. */
+/** A fake engine that selects the response by the last part of the path. By default it returns an empty list. */
 async function withEngine(answers: object, use: (address: string) => Promise<void>): Promise<void> {
   const known = new Map(Object.entries({ version: { Os: 'linux' }, ...answers }));
   const server = createServer(({ url = '' }, response) => {
@@ -60,15 +60,19 @@ describe('removing a cluster', () => {
 });
 
 describe('cleaning', () => {
-  it('cleans the engines that answer, and names the others', async () => {
+  it('cleans the engines that respond, and names the others', async () => {
     await withEngine({}, async (address) => {
-      const { removed, silent } = await cleanDocker({ engines: ['unix:///nowhere/docker.sock', address] });
+      const { removed, engineErrors: silent } = await cleanDocker({
+        engines: ['unix:///nowhere/docker.sock', address],
+      });
       expect(removed).toEqual([]);
-      expect(silent).toEqual([expect.stringContaining('no Docker engine answers at unix:///nowhere/docker.sock')]);
+      expect(silent).toEqual([
+        expect.stringContaining('cannot connect to the Docker engine at unix:///nowhere/docker.sock'),
+      ]);
     });
   });
 
-  it('fails if no engine answers', async () => {
+  it('fails if no engine responds', async () => {
     const engines = ['unix:///nowhere/docker.sock', 'unix:///nowhere/else.sock'];
     await expect(cleanDocker({ engines })).rejects.toMatchObject({ code: 'no-engine' });
   });
@@ -80,16 +84,16 @@ describe('several engines', () => {
   const nodes = [{ ID: 'node-a' }, { ID: 'node-b' }];
 
   it.each([
-    ['are taken if they form a swarm', manager, worker, null],
-    ['are refused if they are one', manager, manager, /^tcp:.* and tcp:.* are the same Docker engine$/],
-    ['are refused if the first is no manager', worker, manager, 'manages no Docker Swarm'],
+    ['are accepted if they form a swarm', manager, worker, null],
+    ['are rejected if they are the same', manager, manager, /^tcp:.* and tcp:.* are the same Docker engine$/],
+    ['are rejected if the first is not a manager', worker, manager, 'is not a Docker Swarm manager'],
     [
-      'are refused if one is in another swarm',
+      'are rejected if one is in another swarm',
       manager,
       { ...worker, Swarm: { NodeID: 'c' } },
       'is not in the Docker Swarm',
     ],
-    ['are refused if one is in no swarm', manager, { ...worker, Swarm: { NodeID: '' } }, 'is not in the Docker Swarm'],
+    ['are rejected if one is in no swarm', manager, { ...worker, Swarm: { NodeID: '' } }, 'is not in the Docker Swarm'],
   ])('%s', async (_, first, second, refusal) => {
     await withEngine({ info: first, nodes }, (one) =>
       withEngine({ info: second }, async (other) => {
@@ -101,13 +105,13 @@ describe('several engines', () => {
   });
 });
 
-describe('the watch of the nodes', () => {
-  const watched = { nodes: ['n1'], filters: {}, nodeOf: () => 'n1', started: () => undefined };
+describe('watching node events', () => {
+  const watched = { nodes: ['n1'], filters: {}, nodeOf: () => 'n1', onStart: () => undefined };
 
   it('closes all connections if one engine refuses', async () => {
     const stream = new PassThrough();
     const engines = [{ getEvents: async () => stream }, { getEvents: () => Promise.reject(new Error('refused')) }];
-    await expect(watchNodes(engines.map(dockerOf), { ...watched, ended: async () => undefined })).rejects.toThrow(
+    await expect(watchNodes(engines.map(dockerOf), { ...watched, onExit: async () => undefined })).rejects.toThrow(
       'refused',
     );
     expect(stream.destroyed).toBe(true);
@@ -118,19 +122,19 @@ describe('the watch of the nodes', () => {
     ['SIGTERM just before', 15, 5, 0, true],
     ['SIGHUP just before', 1, 5, 1, false],
     ['SIGUSR1 long before, which the exit code names', 10, 600, 138, true],
-  ])('knows whether a signal ended a node: %s', async (_, signal, afterS, exitCode, signalled) => {
+  ])('detects whether a signal terminated a node: %s', async (_, signal, afterS, exitCode, signalled) => {
     const stream = new PassThrough();
     const exits: NodeExit[] = [];
     const watch = await watchNodes([dockerOf({ getEvents: async () => stream })], {
       ...watched,
-      ended: async (exit) => void exits.push(exit),
+      onExit: async (exit) => void exits.push(exit),
     });
     const report = (Action: string, time: number, Attributes = {}) =>
       stream.write(`${JSON.stringify({ Action, time, Actor: { ID: 'c1', Attributes } })}\n`);
     report('start', 1000);
     report('kill', 1000, { signal: `${signal}` });
     report('die', 1000 + afterS, { exitCode: `${exitCode}` });
-    await watch.life('n1').until(({ exitCode: code }) => code !== null, 'n1 ended');
+    await watch.lifecycle('n1').waitUntil(({ exitCode: code }) => code !== null, 'n1 ended');
     expect(exits).toMatchObject([{ exitCode, signalled }]);
     watch.close();
   });

@@ -10,7 +10,7 @@ import { type ImageSource, imageOf } from '../../src/system/definition.ts';
 import { withDirectory, writeFiles } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
-import { say } from './docker-support.ts';
+import { log } from './docker-support.ts';
 
 /** Does what `micromamba create` does with a package that has a program and a link to it. */
 const installer = `#!/bin/sh
@@ -55,13 +55,13 @@ it.runIf(isLong && (await needsDocker()))('copies programs with their links befo
     const image = { files: { '/usr/local/bin': './bin', '/a text': './text.txt' }, run: ['cp "/a text" /greeting'] };
     const { definition } = await preparedSystem({ ...system, image: () => image }, 'own', join(folder, 'own.ts'));
     const { docker } = await connectEngine();
-    const { node } = await podImages(docker, { system: definition, environment: process.env, say });
+    const { node } = await podImages(docker, { system: definition, environment: process.env, log });
     expect(await printedBy(node?.reference ?? '', 'alias')).toBe('hello');
   });
 });
 
 it.each([undefined, { files: { 'usr/bin/server': './server' } }])(
-  'refuses %j as the image for an option',
+  'rejects %j as the image for an option',
   async (wrong) => {
     const { definition } = await preparedSystem({ ...system, image: () => wrong as ImageSource }, 'own', null);
     expect(() => imageOf(definition, {})).toThrow(/the function `image` of a system returned/);
@@ -73,11 +73,11 @@ describe.runIf(await needsDocker())('an image with packages of conda-forge', () 
 
   const imageFor = async (version: string): Promise<string> => {
     const { docker } = await connectEngine();
-    const { node } = await podImages(docker, { system, systemOptions: { version }, environment: process.env, say });
+    const { node } = await podImages(docker, { system, systemOptions: { version }, environment: process.env, log });
     return node?.reference ?? '';
   };
 
-  it('has the version that an option asks for, with its links and programs', async () => {
+  it('has the version that an option selects, with its links and programs', async () => {
     await withDirectory(async (folder) => {
       writeFileSync(join(folder, 'micromamba'), installer);
       chmodSync(join(folder, 'micromamba'), 0o755);
@@ -87,13 +87,13 @@ describe.runIf(await needsDocker())('an image with packages of conda-forge', () 
     });
   });
 
-  it('needs micromamba, and says so', async () => {
+  it('reports that micromamba is missing', async () => {
     vi.stubEnv('PATH', '/nowhere');
     await expect(imageFor('2.0')).rejects.toMatchObject({ code: 'no-micromamba' });
   });
 });
 
-it('copies the libraries that Node.js brings with it into the base image, apart from those of Debian', () => {
+it('copies libraries bundled with Node.js into the base image, separately from those of Debian', () => {
   const libc = '/lib/x86_64-linux-gnu/libc.so.6';
   const uploads = (hooks: readonly string[]) => hooks.filter((hook) => hook.startsWith('upload'));
   expect(uploads(nodeHooks('/usr/bin/node', [libc]))).toEqual(["upload '/usr/bin/node' /usr/local/bin/node"]);

@@ -7,7 +7,7 @@ it('shows the message of the last error, whatever Node.js prints after it', () =
   expect(lastLines(stderr)).toMatch(/^Error: Cannot find module 'no-such-package'$/m);
 });
 
-it('shows the last five lines if an error was long ago', () => {
-  const lines = Array.from({ length: 20 }, (_, place) => `line ${place}`);
+it('shows the last five lines if the last error is far from the end', () => {
+  const lines = Array.from({ length: 20 }, (_, index) => `line ${index}`);
   expect(lastLines(['Error: long ago', ...lines].join('\n'))).toBe(lines.slice(-5).join('\n'));
 });

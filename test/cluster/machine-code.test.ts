@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { processors, systemCalls } from '../../src/cluster/docker/agent/system-calls.ts';
+import { processors, readSyscallNumbers } from '../../src/cluster/docker/agent/system-calls.ts';
 import { launcherFile } from '../../src/cluster/docker/launcher.ts';
 import { needsProgram } from '../support/needs.ts';
 
@@ -14,7 +14,7 @@ afterAll(() => rmSync(made, { recursive: true }));
 const canAssemble = ['x86_64-linux-gnu-as', 'aarch64-linux-gnu-as'].every((name) => needsProgram(name, '--version'));
 
 describe.skipIf(!canAssemble)('the machine code for containers', () => {
-  it('is what its commented source says', () => {
+  it('matches its assembly source', () => {
     execFileSync(`${folder}/assemble.sh`, [made]);
     const names = readdirSync(folder).filter((name) => name.endsWith('.bin'));
     expect(names).toEqual(readdirSync(made));
@@ -25,7 +25,7 @@ describe.skipIf(!canAssemble)('the machine code for containers', () => {
     const shifts = 'shifts:\n  .quad 0, 3600000000000, 0\n  .quad 0, 0, 0x80000000\n';
     const code = readFileSync(`${folder}/clock-arm64.s`, 'utf8').replace(/shifts:\n.*\n.*\n/, shifts);
     expect(code).toContain(shifts);
-    // The program prints five times, 16 bytes each: the true wall clock, the shifted one, the same for a monotonic clock, and gettimeofday.
+    // The program prints five times, 16 bytes each: the real wall clock, the shifted one, the same for a monotonic clock, and gettimeofday.
     const program = `
 ${code}
 .global _start
@@ -58,8 +58,8 @@ buffer: .fill 80, 1, 0
     execFileSync('aarch64-linux-gnu-as', ['-o', object, source]);
     execFileSync('aarch64-linux-gnu-ld', ['-N', '-o', executable, object]);
     const printed = execFileSync('qemu-aarch64', [executable]);
-    const timeAt = (place: number, unitS: number): number =>
-      Number(printed.readBigInt64LE(place)) + Number(printed.readBigInt64LE(place + 8)) * unitS;
+    const timeAt = (index: number, unitS: number): number =>
+      Number(printed.readBigInt64LE(index)) + Number(printed.readBigInt64LE(index + 8)) * unitS;
     expect(timeAt(16, 1e-9) - timeAt(0, 1e-9)).toBeCloseTo(3600, 0);
     expect(timeAt(48, 1e-9) / timeAt(32, 1e-9)).toBeCloseTo(1.5, 2);
     expect(timeAt(64, 1e-6) - timeAt(0, 1e-9)).toBeCloseTo(3600, 0);
@@ -92,13 +92,13 @@ describe.skipIf(!needsProgram('qemu-aarch64', '--version'))('the launcher for ar
   });
 });
 
-// arm64 has the numbers that Linux gives to all newer processors.
+// arm64 uses the generic system call numbers of Linux.
 const headers = { 'x86-64': 'asm/unistd_64.h', arm64: 'asm-generic/unistd.h' };
 
 it.skipIf(process.arch !== 'x64' || !needsProgram('cpp', '--version')).each(processors)(
-  'has the numbers of system calls that the headers of Linux have for %s',
+  'has the same system call numbers as the Linux headers for %s',
   (processor) => {
-    const numbers = [...systemCalls('node-image', processor)];
+    const numbers = [...readSyscallNumbers('node-image', processor)];
     const input = `#include <${headers[processor]}>\n${numbers.map(([name]) => `__NR_${name}`).join(' ')}`;
     const found = execFileSync('cpp', ['-P', '-D__ARCH_WANT_RENAMEAT'], { input, encoding: 'utf8' });
     expect(numbers.length).toBeGreaterThan(20);
@@ -106,7 +106,7 @@ it.skipIf(process.arch !== 'x64' || !needsProgram('cpp', '--version')).each(proc
   },
 );
 
-/** Calls a clock function with a clock's number and the place in the buffer for its answer. */
-function call(instructions: string, clock: number, place: number): string {
-  return `mov x0, #${clock}\n  add x1, x19, #${place}\n  ${instructions}`;
+/** Calls a clock function with a clock ID and the buffer offset for its result. */
+function call(instructions: string, clock: number, index: number): string {
+  return `mov x0, #${clock}\n  add x1, x19, #${index}\n  ${instructions}`;
 }

@@ -12,7 +12,7 @@ function agent(load: AgentLoad | null): AgentLink {
   };
 }
 
-test('combines the measurements of all agents that answer', async () => {
+test('combines the measurements of all agents that respond', async () => {
   const links = new Map([
     ['n1', agent({ timersLateMs: 12.4, processorWaitMs: 80.2, diskWriteMs: 3.1 })],
     ['n2', agent({ timersLateMs: 20, processorWaitMs: null, diskWriteMs: 0 })],

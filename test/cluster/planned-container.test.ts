@@ -13,7 +13,7 @@ function planned(functions: object) {
   return plannedContainer(system, node, plan);
 }
 
-it('asks the definition for each node, and otherwise uses the defaults of the image', () => {
+it('calls the system definition for each node, and otherwise uses the defaults of the image', () => {
   expect(planned({})).toEqual({ command: undefined, environment: {}, files: {} });
   const command = ({ host }: typeof node, { nodes }: typeof plan) => ['serve', host, String(nodes.length)];
   expect(planned({ command }).command).toEqual(['serve', '10.0.0.1', '2']);
@@ -31,11 +31,11 @@ it.each([
     },
     'files of the system store, asked for n1: no such template',
   ],
-])('says which function is wrong, and how', (functions, problem) => {
+])('reports which function failed, and why', (functions, problem) => {
   expect(() => planned(functions)).toThrow(problem);
 });
 
-it('gives a program its port and the names of the nodes, unless the system says otherwise', () => {
+it('gives a program its port and the names of the nodes, unless the system overrides them', () => {
   const program = { program: '/shop/server.ts' };
   expect(planned(program).environment).toEqual({ PORT: '80', NODE_NAME: 'n1', NODES: 'n1,n2' });
   const environment = () => ({ PORT: '8080', DEBUG: 'yes' });

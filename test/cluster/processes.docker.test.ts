@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { promised, sleep } from '../../src/base/ports/clock.ts';
+import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { ApiResponse } from '../../src/base/ports/network.ts';
 import type { Cluster, NodeCrash } from '../../src/cluster/cluster.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
@@ -8,17 +8,17 @@ import { nodeStatus } from '../../src/cluster/status.ts';
 import { raft } from '../../src/node/raft.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
-import { containerOf, killContainer, leftovers, newRunId, processesOf, say, until } from './docker-support.ts';
+import { containerOf, killContainer, leftovers, log, newRunId, processesOf, until } from './docker-support.ts';
 
 /** Pauses, kills and crashes that are specific to Docker. The conformance suite has the others. */
-describe.skipIf(!(await needsDocker()))('processes in Docker', { timeout: 60_000 }, () => {
+describe.skipIf(!(await needsDocker()))('processes in Docker', () => {
   const runId = newRunId();
   const nodes = ['n1', 'n2', 'n3'];
   const crashes: NodeCrash[] = [];
   let cluster: Cluster;
 
   beforeAll(async () => {
-    cluster = new DockerCluster({ runId, nodes, seed: 3 }, { system: raft, say });
+    cluster = new DockerCluster({ runId, nodes, seed: 3 }, { system: raft, log });
     cluster.onCrash((crash) => crashes.push(crash));
     await cluster.start();
   }, 120_000);
@@ -64,9 +64,9 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', { timeout: 60_000
 
   it.each([
     ['SIGKILL', 137],
-    // The node's program ends in good order.
+    // The node's program shuts down gracefully.
     ['SIGTERM', 0],
-  ])('reports a node that %s ended, with its code and what it printed', async (signal, exitCode) => {
+  ])('reports a node terminated by %s, with its exit code and output', async (signal, exitCode) => {
     await (await containerOf(runId, 'n2', 'node')).kill({ signal });
     expect(await crashOf('n2')).toMatchObject({ exitCode, output: expect.stringContaining('n2 is ready, boot') });
     expect((await cluster.observe('n2')).detail).toBe(`exited with ${exitCode}`);
@@ -76,7 +76,7 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', { timeout: 60_000
     expect(crashes).toHaveLength(1);
   });
 
-  it('reports a paused node that somebody else killed, and restarts it without the pause', async () => {
+  it('reports a paused node that was killed externally, and restarts it unpaused', async () => {
     await cluster.pause('n3', 'freezer');
     await killContainer(runId, 'n3');
     expect(await crashOf('n3')).toMatchObject({ cause: 'operator' });
@@ -85,8 +85,8 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', { timeout: 60_000
     expect(crashes).toHaveLength(1);
   });
 
-  it.runIf(isLong)('reports a node that exited by itself just before it was to be killed', async () => {
-    // If the process exits by itself first, its exit code shows that the kill came too late.
+  it.runIf(isLong)('reports a node that crashed just before it was killed', async () => {
+    // If the process exits on its own first, its exit code shows that the kill came too late.
     const container = await containerOf(runId, 'n1', 'node');
     for (let round = 0; round < 3; round++) {
       crashes.length = 0;
@@ -110,9 +110,9 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', { timeout: 60_000
     const message = 'x'.repeat(60_000);
     for (let sent = 0; crashes.length === 0 && sent < 3_000; sent += 8) {
       await Promise.allSettled(
-        Array.from({ length: 8 }, (_, place) =>
-          promised<ApiResponse>(cluster.clock, (done) => {
-            const body = { message: `${sent + place} ${message}` };
+        Array.from({ length: 8 }, (_, index) =>
+          toPromise<ApiResponse>(cluster.clock, (done) => {
+            const body = { message: `${sent + index} ${message}` };
             cluster.call('n2', { method: 'POST', path: '/broadcast', body }, 1_000, done);
           }),
         ),

@@ -8,20 +8,20 @@ function manifest(...dependencies: string[]): string {
   return JSON.stringify({ dependencies: Object.fromEntries(dependencies.map((name) => [name, '*'])) });
 }
 
-/** The context without what runs TypeScript, which is the same for all programs. */
+/** The build context without the TypeScript loader, which is the same for all programs. */
 async function contextFor(files: Readonly<Record<string, string>>, links: Readonly<Record<string, string>> = {}) {
   return withDirectory(async (directory) => {
     writeFiles(directory, files);
-    for (const [place, target] of Object.entries(links)) {
-      mkdirSync(join(directory, place, '..'), { recursive: true });
-      symlinkSync(target, join(directory, place));
+    for (const [index, target] of Object.entries(links)) {
+      mkdirSync(join(directory, index, '..'), { recursive: true });
+      symlinkSync(target, join(directory, index));
     }
     const context = await programContext(join(directory, 'packages/shop/src/server.ts'));
     return new Map([...context].filter(([path]) => !path.startsWith('packages/raft-chaos/')));
   });
 }
 
-it('takes what a program of a monorepo needs, and leaves out the other packages', async () => {
+it('includes the dependencies of a program in a monorepo, and omits the other packages', async () => {
   const context = await contextFor(
     {
       'package.json': manifest('for-all'),
@@ -60,9 +60,9 @@ it('takes what a program of a monorepo needs, and leaves out the other packages'
   expect(context.get('packages/app/node_modules/words')).toEqual({ link: '../packages/words' });
 });
 
-it('refuses a program that .dockerignore names', async () => {
+it('rejects a program that .dockerignore excludes', async () => {
   const files = { 'packages/shop/package.json': '{}', 'packages/shop/src/server.ts': '' };
   await expect(contextFor({ ...files, 'packages/shop/.dockerignore': 'src' })).rejects.toThrow(
-    /shop\/\.dockerignore names the program .*server\.ts/,
+    /shop\/\.dockerignore excludes the program .*server\.ts/,
   );
 });

@@ -8,9 +8,9 @@ import { TestedNode } from '../../src/system/tested-node.ts';
 import { writeFiles } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
-import { newRunId, say } from './docker-support.ts';
+import { log, newRunId } from './docker-support.ts';
 
-/** Keeps a number. Node.js alone runs neither the `enum` nor the import without an extension. */
+/** Stores a number. Node.js alone runs neither the `enum` nor the import without an extension. */
 const program = `
   import { existsSync, readFileSync, writeFileSync } from 'node:fs';
   import { createServer } from 'node:http';
@@ -26,7 +26,7 @@ const program = `
   // Programs do this to tell whether they are run or imported.
   if (require.main === module) server.listen(PORT);`;
 
-describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker', { timeout: 60_000 }, () => {
+describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker', () => {
   const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
   const system = defineSystem({
     name: 'numbers',
@@ -35,7 +35,7 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
     port: 8080,
     clients: { register: () => ({ read: async () => null, write: async () => undefined }) },
   });
-  const cluster = new DockerCluster({ runId: newRunId(), nodes: ['n1', 'n2', 'n3'], seed: 1 }, { say, system });
+  const cluster = new DockerCluster({ runId: newRunId(), nodes: ['n1', 'n2', 'n3'], seed: 1 }, { log, system });
 
   beforeAll(async () => {
     writeFiles(directory, {
@@ -62,13 +62,11 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
     });
   });
 
-  it.runIf(isLong)('is told which port it should have, after the time that it has to start', async () => {
+  it.runIf(isLong)('on the wrong port is reported after the startup timeout', async () => {
     const wrong = { ...system, environment: () => ({ PORT: '4000' }), ready: { nodeTimeoutMs: 3000 } };
-    const other = new DockerCluster({ runId: newRunId(), nodes: ['n1'], seed: 1 }, { say, system: wrong });
+    const other = new DockerCluster({ runId: newRunId(), nodes: ['n1'], seed: 1 }, { log, system: wrong });
     const beginMs = performance.now();
-    await expect(other.start()).rejects.toThrow(
-      /after 3 s.*: nothing listens on port 8080, but on 4000: .*correct `port`/,
-    );
+    await expect(other.start()).rejects.toThrow(/after 3 s.*: port 8080, only on 4000: .*correct `port`/);
     expect(performance.now() - beginMs).toBeLessThan(30_000);
     await other.stop();
   });
@@ -77,7 +75,7 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
     const node = new TestedNode('n1', cluster, 2000);
     expect(await node.get('/add')).toBe(1);
     await cluster.kill('n1');
-    await expect(node.get('/')).rejects.toThrow(/n1 does not run/);
+    await expect(node.get('/')).rejects.toThrow(/n1 is not running/);
     await cluster.restart('n1');
     await expect.poll(() => node.get('/').catch(() => null)).toBe(1);
   });

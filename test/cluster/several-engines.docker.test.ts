@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
 import { connectEngine, connectEngines, type Engines } from '../../src/cluster/docker/engine.ts';
-import { imageCopies, podImages } from '../../src/cluster/docker/images/images.ts';
+import { imageCopier, podImages } from '../../src/cluster/docker/images/images.ts';
 import { raftSystem } from '../../src/node/raft.ts';
 import { type Running, start, withDirectory } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker, needsEngines } from '../support/needs.ts';
 import { type TwoMachines, twoMachines } from '../support/swarm.ts';
-import { leftovers, say, until } from './docker-support.ts';
+import { leftovers, log, until } from './docker-support.ts';
 
 describe.runIf(isLong && (await needsDocker()) && needsEngines())('nodes on two machines', () => {
   let machines: TwoMachines;
@@ -20,9 +20,9 @@ describe.runIf(isLong && (await needsDocker()) && needsEngines())('nodes on two 
     engines = await connectEngines(machines.addresses);
     // Pulled by the engine of this machine, because the others have no access to the Internet.
     const { docker } = await connectEngine();
-    const options = { system: raftSystem(), environment: process.env, say };
+    const options = { system: raftSystem(), environment: process.env, log };
     const { base, agent, node, upgrade } = await podImages(docker, options);
-    const copy = imageCopies(docker, say);
+    const copy = imageCopier(docker, log);
     for (const made of [base, agent, node, upgrade]) await copy(engines[0], made?.reference);
   });
   afterAll(() => machines?.remove());
@@ -72,7 +72,7 @@ describe.runIf(isLong && (await needsDocker()) && needsEngines())('nodes on two 
     });
   });
 
-  it('are removed from one engine if the other does not answer', async () => {
+  it('are removed from one engine if the other does not respond', async () => {
     await withDirectory(async (runs) => {
       const running = begin(runs, '--time-limit', '60');
       try {

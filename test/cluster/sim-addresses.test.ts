@@ -3,10 +3,10 @@ import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { preparedSystem } from '../../src/controller/spec/user-module.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
-import { withProgramFiles } from '../support/hosted-world.ts';
+import { withProgramFiles } from '../support/sim-programs.ts';
 import { specOf } from '../support/spec.ts';
 
-/** Answers with its name, that of the peer which it asks, and whether that peer saw the address which DNS has for this node. */
+/** Responds with its name, the name of the peer that it calls, and whether that peer saw the address which DNS has for this node. */
 const main = `
   const http = require('http');
   const { NODE_NAME: name, PEER } = process.env;
@@ -20,9 +20,9 @@ const main = `
     }
   }).listen(80);`;
 
-it('clients and peers reach the node that they mean, after nodes have taken over the addresses of others', () =>
+it('clients and peers reach the intended node after nodes have swapped addresses', () =>
   withProgramFiles({ 'package.json': '{}', 'main.js': main }, async (folder) => {
-    const answers = new Set<string>();
+    const responses = new Set<string>();
     let id = 0;
     const definition: SystemDefinition = {
       ...{ name: 'who', program: join(folder, 'main.js'), port: 80, nodes: 3 },
@@ -30,7 +30,7 @@ it('clients and peers reach the node that they mean, after nodes have taken over
       clients: {
         'unique-ids': (node) => ({
           generate: async () => {
-            answers.add(`${node.name}: ${await node.get('/')}`);
+            responses.add(`${node.name}: ${await node.get('/')}`);
             return ++id;
           },
         }),
@@ -42,5 +42,5 @@ it('clients and peers reach the node that they mean, after nodes have taken over
     const { results } = await simulateRun(options, { system: system.definition });
     expect(results.anomalies).toEqual([]);
     expect(results.faults[0]?.evidence.join()).toContain('instead of');
-    expect([...answers].sort()).toEqual(['n1: n1 n2 true', 'n2: n2 n3 true', 'n3: n3 n1 true']);
+    expect([...responses].sort()).toEqual(['n1: n1 n2 true', 'n2: n2 n3 true', 'n3: n3 n1 true']);
   }));

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { ChaosError } from '../../src/base/errors.ts';
-import { promised, sleep } from '../../src/base/ports/clock.ts';
+import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import type { DiskFaults, NodeCrash } from '../../src/cluster/cluster.ts';
-import { simDisks } from '../../src/cluster/sim/disk-faults.ts';
+import { createDiskFaults } from '../../src/cluster/sim/disk-faults.ts';
 import { SimNode } from '../../src/cluster/sim/sim-node.ts';
 import { raft } from '../../src/node/raft.ts';
 import { type HostPorts, type MemoryHost, memoryWorld } from '../../src/simulator/world/world.ts';
@@ -12,16 +12,16 @@ const eio = { kind: 'error', code: 'EIO', ratio: 1, operations: ['fdatasync'] } 
 const slow = { kind: 'slow', operations: ['fdatasync'], extra: { kind: 'constant', ns: 500e6 } } as const;
 
 /** A cluster of one node, which writes to its log when it becomes leader. */
-function alone() {
+function singleNodeCluster() {
   const world = memoryWorld(5);
   const machine = world.host('n1');
   const ports: HostPorts[] = [];
   const host: MemoryHost = {
     ...machine,
     start: (uncaught) => {
-      const given = machine.start(uncaught);
-      ports.push(given);
-      return given;
+      const onPorts = machine.start(uncaught);
+      ports.push(onPorts);
+      return onPorts;
     },
   };
   const plan = { id: 'c', seed: 1, nodes: [{ name: 'n1', host: 'n1' }], dependencies: [], options: {} };
@@ -35,67 +35,67 @@ function alone() {
       traceTime: null,
       watch: null,
       reached: null,
-      faultsChanged: () => undefined,
+      onFaultsChanged: () => undefined,
       notTried: () => undefined,
-      refused: () => undefined,
+      onUnsupported: () => undefined,
     },
     (crash) => crashes.push(crash),
   );
-  const disks: DiskFaults = simDisks(() => node);
+  const disks: DiskFaults = createDiskFaults(() => node);
   const drive = <T>(scenario: () => Promise<T>): Promise<T> => world.clock.drive(scenario());
-  const pass = (ms: number): Promise<void> => sleep(world.clock, ms);
+  const advance = (ms: number): Promise<void> => sleep(world.clock, ms);
   /** Starts the node, waits until it leads and has written, and kills it. */
-  const live = async (): Promise<void> => {
+  const runOnce = async (): Promise<void> => {
     await node.start();
-    await pass(2000);
-    node.end('killed');
+    await advance(2000);
+    node.stop('killed');
   };
   const starts = (): Promise<void> => node.start().catch(() => undefined);
-  return { world, ports, node, disks, host, crashes, drive, pass, live, starts };
+  return { world, ports, node, disks, host, crashes, drive, pass: advance, live: runOnce, starts };
 }
 
 describe('a node that exits because of a failed disk call', () => {
   it('does not count as a crash, even after the fault, and is restarted', async () => {
-    const { node, disks, crashes, drive, pass } = alone();
+    const { node, disks, crashes, drive, pass: advance } = singleNodeCluster();
     await drive(async () => {
       await node.start();
       await disks.impair('slow', 'n1', slow);
       await disks.impair('fault', 'n1', eio);
-      await pass(700);
-      await disks.mend('fault');
-      await disks.mend('slow');
+      await advance(700);
+      await disks.heal('fault');
+      await disks.heal('slow');
       expect(node.state).toBe('running');
-      await pass(2000);
+      await advance(2000);
     });
     expect(node.log).toContain('EIO');
-    expect([crashes, node.state, node.starts]).toEqual([[], 'running', 2]);
+    expect([crashes, node.state, node.startCount]).toEqual([[], 'running', 2]);
   });
 
   it('does not count as a crash if it was paused at that time', async () => {
-    const { node, disks, host, crashes, drive, pass } = alone();
+    const { node, disks, host, crashes, drive, pass: advance } = singleNodeCluster();
     await drive(async () => {
       await node.start();
       await disks.impair('slow', 'n1', slow);
       await disks.impair('fault', 'n1', eio);
-      await pass(700);
+      await advance(700);
       host.pause();
-      await pass(2000);
-      await disks.mend('fault');
-      await disks.mend('slow');
+      await advance(2000);
+      await disks.heal('fault');
+      await disks.heal('slow');
       host.resume();
-      await pass(2000);
+      await advance(2000);
     });
-    expect([crashes, node.state, node.starts]).toEqual([[], 'running', 2]);
+    expect([crashes, node.state, node.startCount]).toEqual([[], 'running', 2]);
   });
 
   it('stays dead while its disk is still faulty', async () => {
-    const { node, disks, crashes, drive, pass } = alone();
+    const { node, disks, crashes, drive, pass: advance } = singleNodeCluster();
     await drive(async () => {
       await node.start();
       await disks.impair('fault', 'n1', eio);
-      await pass(3000);
+      await advance(3000);
     });
-    expect([crashes, node.state, node.starts]).toEqual([[], 'dead', 1]);
+    expect([crashes, node.state, node.startCount]).toEqual([[], 'dead', 1]);
   });
 });
 
@@ -105,20 +105,20 @@ describe('a disk fault only excuses its own effects:', () => {
     ['full', { kind: 'full' }, 'ENOSPC'],
     ['errors', eio, 'ENOSPC'],
     ['errors', eio, 'EIO'],
-  ] as const)('%s, no error of another make (%j, %s)', async (_name, impairment, code) => {
-    const { node, disks, crashes, drive } = alone();
+  ] as const)('%s, not an unrelated error (%j, %s)', async (_name, impairment, code) => {
+    const { node, disks, crashes, drive } = singleNodeCluster();
     await drive(async () => {
       await node.start();
       await disks.impair('fault', 'n1', impairment);
-      node.endedBy(new ChaosError(code, 'not from the disk'));
+      node.exitWithError(new ChaosError(code, 'not from the disk'));
     });
     expect(crashes).toHaveLength(1);
   });
 
-  it('a disk error does not excuse a damaged log', async () => {
-    const { node, disks, host, crashes, drive, live, starts } = alone();
+  it('a disk error does not excuse a corrupt log', async () => {
+    const { node, disks, host, crashes, drive, live: runOnce, starts } = singleNodeCluster();
     await drive(async () => {
-      await live();
+      await runOnce();
       host.disk.flipBit('data/log-00000001.wal', 20, 0);
       await disks.impair('fault', 'n1', { ...eio, operations: ['truncate'], ratio: 0 });
       await starts();
@@ -129,10 +129,10 @@ describe('a disk fault only excuses its own effects:', () => {
 });
 
 describe('a flipped bit', () => {
-  it('explains an error about damage at that place', async () => {
-    const { disks, node, crashes, drive, live, starts } = alone();
+  it('explains a corruption error at that offset', async () => {
+    const { disks, node, crashes, drive, live: runOnce, starts } = singleNodeCluster();
     await drive(async () => {
-      await live();
+      await runOnce();
       expect(await disks.flipBit('rot', 'n1', 0.5, 1)).not.toBeNull();
       await starts();
     });
@@ -140,30 +140,30 @@ describe('a flipped bit', () => {
   });
 
   it('explains the error even if it was flipped back after reading', async () => {
-    const { disks, host, node, crashes, drive, live, pass, starts } = alone();
+    const { disks, host, node, crashes, drive, live: runOnce, pass: advance, starts } = singleNodeCluster();
     await drive(async () => {
-      await live();
+      await runOnce();
       await disks.flipBit('rot', 'n1', 0.5, 1);
       // The process is paused while it reads the log, which is the last of six reads of a second each.
       await disks.impair('slow', 'n1', { ...slow, operations: ['read'], extra: { kind: 'constant', ns: 1e9 } });
       const starting = starts();
-      await pass(5500);
+      await advance(5500);
       host.pause();
-      await pass(1000);
-      await disks.mend('rot');
-      await disks.mend('slow');
+      await advance(1000);
+      await disks.heal('rot');
+      await disks.heal('slow');
       host.resume();
       await starting;
-      await pass(2000);
+      await advance(2000);
     });
     expect(node.log).toContain('offset');
-    expect([crashes, node.state, node.starts]).toEqual([[], 'running', 3]);
+    expect([crashes, node.state, node.startCount]).toEqual([[], 'running', 3]);
   });
 
-  it('does not explain other damage', async () => {
-    const { disks, host, crashes, drive, live, starts } = alone();
+  it('does not explain other corruption', async () => {
+    const { disks, host, crashes, drive, live: runOnce, starts } = singleNodeCluster();
     await drive(async () => {
-      await live();
+      await runOnce();
       await disks.flipBit('rot', 'n1', 0.9, 1);
       host.disk.flipBit('data/log-00000001.wal', 20, 0);
       await starts();
@@ -171,19 +171,19 @@ describe('a flipped bit', () => {
     expect(crashes).toHaveLength(1);
   });
 
-  it('does not explain errors about other places, or failed calls', async () => {
+  it('does not explain errors at other offsets, or failed calls', async () => {
     for (const error of [
       new ChaosError('corrupt-log', 'data/log-00000001.wal has a bad record before good ones (offset 999999)'),
       new ChaosError('corrupt-log', 'data/other.log has a bad record before good ones (offset 0)'),
       new ChaosError('EIO', 'read data/log-00000001.wal: EIO'),
     ]) {
-      const { disks, node, crashes, drive, live } = alone();
+      const { disks, node, crashes, drive, live: runOnce } = singleNodeCluster();
       await drive(async () => {
-        await live();
+        await runOnce();
         const started = node.start();
         await disks.flipBit('rot', 'n1', 0.5, 1);
-        node.endedBy(error);
-        await disks.mend('rot');
+        node.exitWithError(error);
+        await disks.heal('rot');
         void started.catch(() => undefined);
       });
       expect(crashes, error.message).toHaveLength(1);
@@ -191,11 +191,11 @@ describe('a flipped bit', () => {
   });
 
   it('explains nothing if it was flipped back before the start', async () => {
-    const { disks, host, crashes, drive, live, starts } = alone();
+    const { disks, host, crashes, drive, live: runOnce, starts } = singleNodeCluster();
     await drive(async () => {
-      await live();
+      await runOnce();
       await disks.flipBit('rot', 'n1', 0.5, 1);
-      await disks.mend('rot');
+      await disks.heal('rot');
       host.disk.flipBit('data/log-00000001.wal', 20, 0);
       await starts();
     });
@@ -209,9 +209,9 @@ describe('an uncaught exception', () => {
   };
 
   it.each(['a timer', 'a timer that was due while it was paused', 'a callback of the disk', 'a listener'])(
-    'in %s ends the node, and is reported as a crash with its message',
+    'in %s crashes the node, and is reported as a crash with its message',
     async (where) => {
-      const { world, ports, node, host, crashes, drive, pass } = alone();
+      const { world, ports, node, host, crashes, drive, pass: advance } = singleNodeCluster();
       await drive(async () => {
         await node.start();
         const [{ clock, disk, network }] = ports as [HostPorts];
@@ -220,27 +220,27 @@ describe('an uncaught exception', () => {
         else clock.setTimer(10, bug);
         if (where.includes('paused')) {
           host.pause();
-          await pass(20);
+          await advance(20);
           host.resume();
         }
-        await pass(20);
+        await advance(20);
         world.network.host('n2').connect({ host: 'n1', port: 5 }, { opened() {}, received() {}, closed() {} });
-        await pass(20);
+        await advance(20);
       });
-      expect(node).toMatchObject({ state: 'dead', death: 'exited with 1' });
+      expect(node).toMatchObject({ state: 'dead', exitReason: 'exited with 1' });
       expect(crashes).toEqual([
         { node: 'n1', cause: 'itself', exitCode: 1, output: expect.stringMatching(/uncaught TypeError: a bug$/) },
       ]);
     },
   );
 
-  it('in a handler of the client API also ends the node', async () => {
-    const { world, node, crashes, drive } = alone();
+  it('in a handler of the client API also crashes the node', async () => {
+    const { world, node, crashes, drive } = singleNodeCluster();
     const { requestClient, clock } = world.host('client').start();
     await drive(async () => {
       await node.start();
       const request = { method: 'GET', path: 5 as never } as const;
-      const call = promised(clock, (done) => requestClient.call({ host: 'n1', port: 8000 }, request, 1000, done));
+      const call = toPromise(clock, (done) => requestClient.call({ host: 'n1', port: 8000 }, request, 1000, done));
       await expect(call).rejects.toMatchObject({ code: 'connection-lost' });
     });
     // The node's log has the stack trace. It contains paths of this machine, so it must not be in the history.
@@ -248,32 +248,32 @@ describe('an uncaught exception', () => {
     expect(crashes.map(({ output }) => output)).toEqual([expect.stringMatching(/stopped: client API: .*split.*$/)]);
   });
 
-  it('is ignored after the node has ended', async () => {
-    const { ports, node, crashes, drive, pass } = alone();
+  it('is ignored after the node has exited', async () => {
+    const { ports, node, crashes, drive, pass: advance } = singleNodeCluster();
     await drive(async () => {
       await node.start();
       ports[0]?.clock.setTimer(10, () => {
-        node.endedBy(new Error('of another cause'));
+        node.exitWithError(new Error('of another cause'));
         bug();
       });
-      await pass(20);
+      await advance(20);
     });
     expect([crashes.length, node.log]).toEqual([1, expect.not.stringContaining('a bug')]);
   });
 
   it('is a failure of the harness if an invariant of the simulation is broken', async () => {
-    const { world, ports, node, drive, pass } = alone();
+    const { world, ports, node, drive, pass: advance } = singleNodeCluster();
     const failing = drive(async () => {
       await node.start();
       ports[0]?.clock.setTimer(10, () => world.clock.schedule(0.5, () => {}));
-      await pass(20);
+      await advance(20);
     });
-    await expect(failing).rejects.toThrow('whole nanoseconds');
+    await expect(failing).rejects.toThrow('delayNs must be an integer');
   });
 
   it('in a client is a failure of the harness', async () => {
-    const { world, drive, pass } = alone();
+    const { world, drive, pass: advance } = singleNodeCluster();
     world.host('client').start().clock.setTimer(10, bug);
-    await expect(drive(() => pass(20))).rejects.toThrow('a bug');
+    await expect(drive(() => advance(20))).rejects.toThrow('a bug');
   });
 });

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import type { Delays } from '../../src/base/ports/conditions.ts';
+import type { DelayDistribution } from '../../src/base/ports/conditions.ts';
 import { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { raft } from '../../src/node/raft.ts';
 
-const millisecond: Delays = { kind: 'constant', ns: 1e6 };
-const heavyTailed: Delays = { kind: 'pareto', minNs: 1e6, maxNs: 1000e6 };
+const millisecond: DelayDistribution = { kind: 'constant', ns: 1e6 };
+const heavyTailed: DelayDistribution = { kind: 'pareto', minNs: 1e6, maxNs: 1000e6 };
 
 /** The median round-trip time over a link with this latency, in milliseconds. */
-async function medianMs(linkLatency: Delays): Promise<number | null> {
+async function medianMs(linkLatency: DelayDistribution): Promise<number | null> {
   const cluster = new SimCluster({
     ...{ runId: 'simulation', system: raft, nodes: ['n1', 'n2'], seed: 3 },
     ...{
@@ -16,7 +16,7 @@ async function medianMs(linkLatency: Delays): Promise<number | null> {
       readLatency: millisecond,
       traced: false,
       watched: true,
-      patienceMs: 60_000,
+      timeoutMs: 60_000,
     },
   });
   await cluster.drive(cluster.start());

@@ -3,10 +3,10 @@ import { sleep } from '../../src/base/ports/clock.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import { isLong } from '../support/long.ts';
 import { specOf } from '../support/spec.ts';
-import { callNode, untilAnswers, untilBroadcast, untilDelivered } from './conformance-steps.ts';
+import { callNode, untilBroadcast, untilDelivered, untilResponds } from './conformance-steps.ts';
 
 it.each(isLong ? ['killed', 'paused', 'running'] : ['running'])(
-  'takes what was not synced from a node that is %s',
+  'loses the unsynced writes of a node that is %s',
   async (state) => {
     let lost = 0;
     for (let seed = 1; seed <= 12; seed++) {
@@ -29,9 +29,9 @@ it.each(isLong ? ['killed', 'paused', 'running'] : ['running'])(
         lost += lostWrites + tornWrites;
         await power.cut('n1');
         expect(await disks.counters('n1')).toMatchObject({ lostWrites, tornWrites });
-        await disks.mend('slow');
+        await disks.heal('slow');
         await cluster.restart('n1');
-        await untilAnswers(cluster, 'n1');
+        await untilResponds(cluster, 'n1');
         await untilDelivered(cluster, 'n1', ['acknowledged', 'not synced on n1']);
       };
       await cluster.drive(scenario());

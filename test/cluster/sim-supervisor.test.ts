@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { preparedSystem } from '../../src/controller/spec/user-module.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
-import { withProgramFiles } from '../support/hosted-world.ts';
+import { withProgramFiles } from '../support/sim-programs.ts';
 import { specOf } from '../support/spec.ts';
 
 /** Simulates a supervised program that runs `code` at each start, which is counted in `start`. Resolves to the run. */
@@ -32,7 +32,7 @@ it.each([
 ])('a supervisor restarts a simulated program that fails %s, and the verdict warns', async (_when, code, warning) => {
   const { results } = await supervised(code);
   expect(results.anomalies).toEqual([]);
-  expect(results.neverHit).toEqual([expect.stringMatching(warning)]);
+  expect(results.warnings).toEqual([expect.stringMatching(warning)]);
 });
 
 it.each([
@@ -44,7 +44,7 @@ it.each([
   const { results } = await supervised(code, onRequest);
   expect(results.checkers['recovery']).toMatchObject({
     valid: false,
-    reason: expect.stringContaining('n1 still crashed again and again'),
+    reason: expect.stringContaining('n1 kept crashing'),
   });
 });
 
@@ -57,6 +57,6 @@ it('does not wait for a node that has exited and is not restarted', async () => 
   expect(operations.at(-1)?.time).toBeLessThan(12e9);
 });
 
-it('a simulated program that never gets up fails the start of the cluster, in spite of its supervisor', async () => {
+it('a simulated program that never becomes ready fails cluster startup, despite its supervisor', async () => {
   await expect(supervised('process.exit(1);')).rejects.toMatchObject({ code: 'node-not-up' });
 });

@@ -4,7 +4,7 @@ import type { Cluster } from '../../src/cluster/cluster.ts';
 import { findLeader } from '../../src/cluster/status.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 
-/** Looks for the leader for 300 ms in each second. The only node leads, and each of its answers takes the next of `delaysMs`. */
+/** Looks up the leader once a second with a 300 ms timeout. The only node is the leader, and `delaysMs` lists its response latencies. */
 async function leadersFound(delaysMs: readonly number[]) {
   const clock = virtualClock();
   const found: (string | null)[] = [];
@@ -13,7 +13,7 @@ async function leadersFound(delaysMs: readonly number[]) {
     clock,
     backend: 'docker',
     nodes: ['n1'],
-    seesLeader: null,
+    inspectLeader: null,
     system: { status },
   } as unknown as Cluster;
   for (const _ of delaysMs) {
@@ -25,10 +25,10 @@ async function leadersFound(delaysMs: readonly number[]) {
 
 const never = 1e6;
 
-it('knows a leader whose answers come late, until they stop', async () => {
+it('finds a leader whose responses are slow, until they stop', async () => {
   expect(await leadersFound([800, 800, never, never, never, never])).toEqual([null, 'n1', 'n1', 'n1', 'n1', null]);
 });
 
-it('does not take a quick node for the leader once it is silent', async () => {
+it('does not report a normally fast node as leader once it stops responding', async () => {
   expect(await leadersFound([10, never])).toEqual(['n1', null]);
 });

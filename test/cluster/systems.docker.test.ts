@@ -10,12 +10,12 @@ import type Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
-import { availableImage, baseImage } from '../../src/cluster/docker/images/base-image.ts';
+import { baseImage, ensureImage } from '../../src/cluster/docker/images/base-image.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { TestedNode } from '../../src/system/tested-node.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
-import { newRunId, say } from './docker-support.ts';
+import { log, newRunId } from './docker-support.ts';
 
 /** Reports its configuration, and whether the other nodes can be reached by name. */
 const server = `
@@ -29,12 +29,12 @@ const server = `
     response.setHeader('content-type', 'application/json').end(JSON.stringify(told));
   }).listen(8080, () => console.log('listening'));`;
 
-describe.skipIf(!(await needsDocker()))('systems in Docker', { timeout: 60_000 }, () => {
+describe.skipIf(!(await needsDocker()))('systems in Docker', () => {
   let docker: Docker;
   let base: string;
   beforeAll(async () => {
     docker = (await connectEngine()).docker;
-    base = (await baseImage(docker, process.env, say)).reference;
+    base = (await baseImage(docker, process.env, log)).reference;
   }, 120_000);
 
   const system = defineSystem({
@@ -58,10 +58,10 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', { timeout: 60_000 }
     clients: { register: () => ({ read: async () => null, write: async () => undefined }) },
   });
 
-  describe('a ready-made module of testcontainers as a node', () => {
+  describe('a testcontainers module as a node', () => {
     const cluster = new DockerCluster(
       { runId: newRunId(), nodes: ['n1', 'n2'], seed: 1 },
-      { say, system, systemOptions: { greeting: 'good day' } },
+      { log, system, systemOptions: { greeting: 'good day' } },
     );
     afterAll(() => cluster.stop(), 30_000);
 
@@ -78,11 +78,11 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', { timeout: 60_000 }
     });
 
     it('only reports output since its last start', async () => {
-      expect(await cluster.lastWords('n2')).toBe('listening');
+      expect(await cluster.lastOutput('n2')).toBe('listening');
       await cluster.kill('n2');
-      expect(await cluster.lastWords('n2')).toBe('listening');
+      expect(await cluster.lastOutput('n2')).toBe('listening');
       await cluster.restart('n2');
-      await expect.poll(() => cluster.lastWords('n2')).toBe('listening');
+      await expect.poll(() => cluster.lastOutput('n2')).toBe('listening');
     });
 
     it('only keeps the files selected by the system', async () => {
@@ -100,10 +100,10 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', { timeout: 60_000 }
       const ready = { cluster: () => new Promise(() => undefined), clusterTimeoutMs: 500 };
       const cluster = new DockerCluster(
         { runId: newRunId(), nodes: ['n1'], seed: 1 },
-        { say, system: { ...system, ready }, systemOptions: { greeting: 'hello' } },
+        { log, system: { ...system, ready }, systemOptions: { greeting: 'hello' } },
       );
       await expect(cluster.start()).rejects.toThrow(
-        /the cluster is not, after 0.5 s.*: no answer yet\nn1 printed: listening/,
+        /the cluster is not, after 0.5 s.*: no response yet\nn1 printed: listening/,
       );
       await cluster.stop();
     },
@@ -122,7 +122,7 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', { timeout: 60_000 }
     });
     const cluster = new DockerCluster(
       { runId: newRunId(), nodes: ['n1'], seed: 1 },
-      { say, system: { ...system, files, restart: 'on-failure' }, systemOptions: { greeting: 'hello' } },
+      { log, system: { ...system, files, restart: 'on-failure' }, systemOptions: { greeting: 'hello' } },
     );
     const restarts: unknown[] = [];
     cluster.onCrash(({ restart }) => restarts.push(restart));
@@ -140,10 +140,10 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', { timeout: 60_000 }
     const files = () => ({ '/app/server.js': 'throw new Error("no such setting: ports")' });
     const cluster = new DockerCluster(
       { runId: newRunId(), nodes: ['n1'], seed: 1 },
-      { say, system: { ...system, files }, systemOptions: { greeting: 'hello' } },
+      { log, system: { ...system, files }, systemOptions: { greeting: 'hello' } },
     );
     await expect(cluster.start()).rejects.toMatchObject({
-      message: expect.stringMatching(/n1 has ended with status 1\nn1 printed: .*no such setting: ports/s),
+      message: expect.stringMatching(/n1 exited with code 1\nn1 printed: .*no such setting: ports/s),
       remedy: expect.stringContaining("restart: 'on-failure'"),
     });
     await cluster.stop();
@@ -152,10 +152,10 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', { timeout: 60_000 }
   it('pulls an image from a registry', async () => {
     const registry = await serveImage('kept/nothing', 'v1');
     try {
-      const image = await availableImage(docker, registry.reference, say);
+      const image = await ensureImage(docker, registry.reference, log);
       expect(image.id).toBe(registry.id);
       await docker.getImage(registry.reference).remove();
-      await expect(availableImage(docker, `${registry.reference}0`, say)).rejects.toMatchObject({
+      await expect(ensureImage(docker, `${registry.reference}0`, log)).rejects.toMatchObject({
         code: 'no-image',
         message: expect.stringContaining(`${registry.reference}0`),
       });

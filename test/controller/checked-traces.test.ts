@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type BrokenRule, checkProtocol, type ProtocolRule } from '../../src/checker/protocol.ts';
-import { counted } from '../../src/checker/verdict.ts';
+import { checkProtocol, type ProtocolRule, type RuleViolation } from '../../src/checker/protocol.ts';
+import { pluralize } from '../../src/checker/verdict.ts';
 import { recordBrokenRules } from '../../src/controller/checked-traces.ts';
 import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
@@ -19,7 +19,7 @@ afterAll(() => rmSync(runsDirectory, { recursive: true }));
 
 interface Found {
   /** The broken rules found by the watch of the simulation. */
-  readonly seen: readonly BrokenRule[];
+  readonly seen: readonly RuleViolation[];
   readonly traced: readonly Operation[];
 }
 
@@ -32,10 +32,10 @@ async function found(options: RunSpec): Promise<Found> {
   return { seen: brokenIn(run.operations), traced };
 }
 
-function brokenIn(operations: readonly Operation[]): BrokenRule[] {
+function brokenIn(operations: readonly Operation[]): RuleViolation[] {
   return operations
     .filter(({ f, type }) => f === 'broken-rule' && type === 'info')
-    .map(({ value }) => value as BrokenRule);
+    .map(({ value }) => value as RuleViolation);
 }
 
 const light = specOf({ backend: 'sim', nodeCount: 3, nemeses: ['kill:at=1:for=1'], timeLimitMs: 3000, rate: 20 }, 1);
@@ -49,7 +49,7 @@ it.each(isLong ? [light, ...drawn] : [light])(
     const { valid, reason } = checkProtocol(traced);
     expect(valid).toBe(true);
     expect(reason).toBe(
-      `the traces of ${counted(options.nodes.length, 'node')} show no step that broke a safety rule of Raft`,
+      `the traces of ${pluralize(options.nodes.length, 'node')} show no violation of a Raft safety invariant`,
     );
   },
 );

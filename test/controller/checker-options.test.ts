@@ -375,7 +375,7 @@ describe('an unexplained value comes with a possible source', () => {
         ['add', '1'],
         ['read', null, [1]],
       ],
-      '1 was written as a text',
+      '1 was written as a string',
     ],
     [
       'rw-register',
@@ -391,7 +391,7 @@ describe('an unexplained value comes with a possible source', () => {
         ['write', 1],
         ['read', null, 5],
       ],
-      'say so with --initial',
+      'use --initial',
     ],
     [
       'rw-register',
@@ -399,7 +399,7 @@ describe('an unexplained value comes with a possible source', () => {
         ['txn', [['w', 'x', 1]]],
         ['txn', [['r', 'x', 5]]],
       ],
-      'say so with --initial',
+      'pass --initial',
     ],
     [
       'list-append',
@@ -407,7 +407,7 @@ describe('an unexplained value comes with a possible source', () => {
         ['txn', [['append', 'x', 1]]],
         ['txn', [['r', 'x', [5, 1]]]],
       ],
-      'say so with --partial',
+      'pass --partial',
     ],
   ])('%s: %j', (model, calls, words) => {
     const { anomalies } = judgeHistory(historyOf(...calls), { model, format: 'jsonl' });

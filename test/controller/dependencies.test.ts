@@ -29,7 +29,7 @@ it('finds orders that a service places twice when answers of its dependency are 
 
 it('says that a dependency was never killed', async () => {
   const { results } = await simulated(await loadSystem(shop), 1, { nemeses: ['kill:nodes=n1+n2:at=0.5:for=0.2'] });
-  expect(results.neverHit).toContain('ledger was never killed');
+  expect(results.warnings).toContain('ledger was never killed');
 });
 
 it('kills a dependency only if it promises to survive that, and always cuts it off', async () => {

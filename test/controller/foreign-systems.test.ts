@@ -173,7 +173,7 @@ it("fails a run if a node's output shows a crash, and reports errors of drivers"
     return { type: 'info', process: 'nemesis', index, time: index, ...operation } as Operation;
   });
   const { valid, checkers } = judgeRun(options, [...writeSkew, ...ofNemesis]);
-  expect(checkers['logs']?.anomalies[0]?.sentence).toBe('n1 wrote in line 3 of stderr.log: PANIC:  no space left');
+  expect(checkers['logs']?.anomalies[0]?.sentence).toBe('n1 logged at line 3 of stderr.log: PANIC:  no space left');
   expect(checkers['drivers']?.reason).toBe('drivers raised 1 error outside of operations (1 ECONNRESET)');
   expect(valid).toBe(false);
 });

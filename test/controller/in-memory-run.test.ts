@@ -40,9 +40,9 @@ describe('a run in memory', () => {
 
   it('reports a rule that was broken during the first election', async () => {
     const options = specOf({ backend: 'sim', rate: 10, nemeses: [], timeLimitMs: 1000 }, 1);
-    const onBrokenRule: Cluster['onBrokenRule'] = (listener) =>
+    const onRuleViolation: Cluster['onRuleViolation'] = (listener) =>
       listener({ rule: 'vote-majority', nodes: ['n1'], sentence: 'n1 leads' });
-    const prepare = (cluster: Cluster): void => void Object.assign(cluster, { onBrokenRule });
+    const prepare = (cluster: Cluster): void => void Object.assign(cluster, { onRuleViolation });
     const { results } = await simulateRun(options, { prepare });
     expect(results).toMatchObject({ valid: false, anomalies: [{ kind: 'vote-majority', sentence: 'n1 leads.' }] });
   });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { renewableRandom, seekableRandom } from '../../src/base/random.ts';
+import { reseedableRandom, seekableRandom } from '../../src/base/random.ts';
 import { wholeEnding } from '../../src/controller/script.ts';
 import { continuation, findNoReturn } from '../../src/controller/shrink/no-return.ts';
 import { type ScriptedRun, scripted } from '../../src/controller/shrink/smaller.ts';
@@ -16,7 +16,7 @@ function runWith(fault: PlannedFault, options: { bug: string; workload: string; 
   const operations = Array.from({ length: 28 }, (_, place) => {
     const client = place % 3;
     const same = { client, node: `n${client + 1}`, onlyReads: false };
-    return { ...same, atNs: place * 50e6, random: random.fork(`${place}`).place() };
+    return { ...same, atNs: place * 50e6, random: random.fork(`${place}`).getState() };
   });
   const sim = { backend: 'sim', nodeCount: 3, timeLimitMs: 1500, nemeses: [], ...given } as const;
   return scripted(specOf(sim, seed), { faults: [fault], operations, ending: wholeEnding });
@@ -33,11 +33,11 @@ const run = runWith(removal, { bug: 'hasty-membership', workload: 'broadcast', s
 
 describe('random numbers', () => {
   it('change completely when renewed, including streams forked earlier', () => {
-    const [usual, renewable] = [seekableRandom(7), renewableRandom(7)];
+    const [usual, renewable] = [seekableRandom(7), reseedableRandom(7)];
     const streams = [usual, renewable].map((random) => random.fork('a').fork('b'));
     const drawn = () => streams.map((stream) => stream.integer(0, 1e9));
     expect(new Set(drawn()).size).toBe(1);
-    renewable.renew('future 1');
+    renewable.reseed('future 1');
     expect(new Set(drawn()).size).toBe(2);
     expect(renewable.fork('later').integer(0, 1e9)).not.toBe(usual.fork('later').integer(0, 1e9));
   });

@@ -153,7 +153,7 @@ describe('shrinking a history', () => {
   it('keeps operations that show the consequences of a broken rule', async () => {
     const { test, results } = readOriginal(storedRun('stale-read'));
     const { operations } = readRunHistory(storedRun('stale-read'));
-    const broken = { rule: 'election-safety', nodes: ['n1', 'n2'], sentence: 'n1 and n2 both lead term 2' };
+    const broken = { rule: 'election-safety', nodes: ['n1', 'n2'], sentence: 'n1 and n2 are both leader of term 2' };
     const told = { process: 'nemesis', f: 'broken-rule', time: operations.at(-1)?.time ?? 0 } as const;
     const history: readonly Operation[] = [
       ...operations,

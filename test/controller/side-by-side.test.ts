@@ -1,15 +1,15 @@
 import { expect, it } from 'vitest';
-import { checkLinearizability, modelNamed } from '../../src/checker/linearizability/check.ts';
+import { checkLinearizability, getModel } from '../../src/checker/linearizability/check.ts';
 import { defaultSemantics } from '../../src/checker/linearizability/model.ts';
 import { inThreads } from '../../src/controller/side-by-side/threads.ts';
 import type { Operation } from '../../src/history/operation.ts';
-import { ok, type Planned, pending, recorded, unlimited } from '../checker/linearizability/histories.ts';
+import { type OperationSpec, ok, pending, recorded, unlimited } from '../checker/linearizability/histories.ts';
 import { isLong } from '../support/long.ts';
 
-const model = modelNamed('counter');
+const model = getModel('counter');
 
 /** A counter with many possible sums, because many additions have an unknown outcome. `total` may be one of them. */
-function hard(key: string, total: number): Planned[] {
+function hard(key: string, total: number): OperationSpec[] {
   const adds = Array.from({ length: 13 }, (_, place) => pending('add', 2 ** place));
   return [...adds, ok('read', 0), ok('read', total), ok('read', total)].map((planned) => ({ ...planned, key }));
 }
@@ -28,7 +28,7 @@ it.runIf(isLong)('gives the same result with and without threads', () => {
     tasks = histories.length;
     return threads(histories, looks);
   };
-  const result = checkLinearizability(history(), model, { budget: unlimited, sideBySide });
+  const result = checkLinearizability(history(), model, { budget: unlimited, checkParallel: sideBySide });
   expect(tasks).toBeGreaterThan(1);
   expect(result).toEqual(checkLinearizability(history(), model, { budget: unlimited }));
   expect(result).toMatchObject({ valid: false, reason: '2 of 4 keys are not linearizable' });
@@ -36,9 +36,9 @@ it.runIf(isLong)('gives the same result with and without threads', () => {
 
 it('respects the time limit', () => {
   let looks = 0;
-  const budget = { ...unlimited, workDone: () => ++looks > 170 };
+  const budget = { ...unlimited, workLimitReached: () => ++looks > 170 };
   const sideBySide = inThreads('counter', defaultSemantics, { ...unlimited, deadlineReached: () => true });
-  const result = checkLinearizability(history(), model, { budget, sideBySide });
+  const result = checkLinearizability(history(), model, { budget, checkParallel: sideBySide });
   expect(result.valid).toBe('unknown');
-  expect(result.reason).toMatch(/^\d of 4 keys could not be judged; of the first, the time was up/);
+  expect(result.reason).toMatch(/^\d of 4 keys could not be checked; for the first, the time limit was reached/);
 });

@@ -6,8 +6,8 @@ import type { LoadedSystem } from '../../src/controller/spec/user-module.ts';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { simulatedSystem } from '../../src/simulator/nodejs/simulated-system.ts';
 import { run, withDirectory } from '../cli/command-line.ts';
-import { withProgramFiles } from '../support/hosted-world.ts';
 import { isLong } from '../support/long.ts';
+import { withProgramFiles } from '../support/sim-programs.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 
 const root = join(import.meta.dirname, '../..');

@@ -13,7 +13,7 @@ export default function runOfSwarm({ options }) {
   }
   const historySha256 = seed === 51 || seed === 151 ? `${seed} ${++made} ${Math.random()}` : `${seed}`;
   const nothing = { summary: '', anomalies: [], virtualNs: 1, eventCount: 1, fairWindows: 0 };
-  const reachedStates = nodes.length === 7 ? ['split vote: a candidate stands again'] : [];
+  const reachedStates = nodes.length === 7 ? ['split vote: a candidate starts another election'] : [];
   const operations =
     seed === 151 ? Array(made).fill({ f: 'read' }) : [{ f: 'read' }, { f: 'read', value: historySha256 }];
   return { options, operations, valid: seed !== 9, historySha256, reachedStates, ...nothing };

@@ -22,7 +22,9 @@ async function ofTwo(answer: (attempt: number) => Completion): Promise<void> {
   const workload = { probe: () => ({ f: 'write', key: 'k1', value: 1 }) } as unknown as WorkloadRun;
   let attempts = 0;
   const perform = async (node: string): Promise<Completion> => (node === 'n1' ? { type: 'ok' } : answer(++attempts));
-  await clock.drive(requireWorkingClients(cluster, workload, perform, { isOver: () => clock.nowNs() > 5e9 }, crashes));
+  await clock.drive(
+    requireWorkingClients(cluster, workload, perform, { isExpired: () => clock.nowNs() > 5e9 }, crashes),
+  );
 }
 
 it('waits until each node has completed an operation', async () => {
@@ -56,14 +58,14 @@ it.each([
     hosts: [['n1'], ['n2']],
     clock,
     system: {},
-    lastWords: async () => '',
+    lastOutput: async () => '',
     partitions: { probe: async () => (passes.shift() ? [{ from: 'n1', to: 'n2' }, back] : [back]) },
   } as unknown as Cluster;
   const workload = { probe: () => ({ f: 'write', key: 'k1', value: 1 }) } as unknown as WorkloadRun;
   const perform = async (): Promise<Completion> => ({ type: 'info' });
   const recovery = awaitRecovery(cluster, workload, perform, () => undefined, {
     timeoutMs: 1000,
-    deadline: { isOver: () => clock.nowNs() > 1e9 },
+    deadline: { isExpired: () => clock.nowNs() > 1e9 },
     restoresMembership: false,
     crashes,
   });
@@ -77,7 +79,7 @@ it('leaves out nodes that did not recover from the final reads', async () => {
   const clock = virtualClock();
   const cluster = {
     ...{ nodes: ['n1', 'n2', 'n3'], hosts: [['n1', 'n2', 'n3']], clock, system: {} },
-    lastWords: async () => '',
+    lastOutput: async () => '',
   } as unknown as Cluster;
   const asked: string[] = [];
   const perform = async (node: string, { f }: Invocation): Promise<Completion> => {
@@ -86,10 +88,10 @@ it('leaves out nodes that did not recover from the final reads', async () => {
   };
   const run = queue.start({ keyPrefix: '', nodes: cluster.nodes, clock, random: seededRandom(1), options: {} });
   const isOver = (): boolean => clock.nowNs() > 1e9;
-  const request = { timeoutMs: 1000, deadline: { isOver }, restoresMembership: false, crashes };
+  const request = { timeoutMs: 1000, deadline: { isExpired: isOver }, restoresMembership: false, crashes };
   const nodes = await clock.drive(awaitRecovery(cluster, run, perform, () => undefined, request));
   asked.length = 0;
-  await clock.drive(finishWorkload(run, { nodes, clock }, perform, { isOver: () => false }));
+  await clock.drive(finishWorkload(run, { nodes, clock }, perform, { isExpired: () => false }));
   expect(asked).toEqual(['n1', 'n3']);
 });
 
@@ -103,14 +105,14 @@ it.each([
     hosts: [['n1']],
     clock,
     system: {},
-    lastWords: async () => '',
+    lastOutput: async () => '',
   } as unknown as Cluster;
   const workload = { probe: () => ({ f: 'write', key: 'k1', value: 1 }) } as unknown as WorkloadRun;
   const perform = async (): Promise<Completion> => ({ type: 'fail', error: { code, message: 'the seat is taken' } });
   const history: Operation[] = [];
   const request = {
     timeoutMs: 1000,
-    deadline: { isOver: () => clock.nowNs() > 1e9 },
+    deadline: { isExpired: () => clock.nowNs() > 1e9 },
     restoresMembership: false,
     crashes,
   };

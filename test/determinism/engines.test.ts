@@ -11,19 +11,19 @@ import { drawnSpecOf, specOf } from '../support/spec.ts';
 const program = join(import.meta.dirname, '../../dist/cli/program.js');
 const nemeses = nemesisKinds.map(({ name }) => `${name}:every=6:for=3`);
 const timeLimitMs = 15_000;
-/** Every fault at once, and a few as a swarm draws them. */
+/** All faults together, and a few combinations that a swarm would choose. */
 const commands = [
   ...['broadcast', 'register'].map((workload) => specOf({ backend: 'sim', workload, nemeses, timeLimitMs }, 11)),
   ...[1, 2, 3, 4].map((seed) => drawnSpecOf({ backend: 'sim', timeLimitMs: timeLimitMs / 2 }, seed)),
 ].map(commandOf);
 
-/** Runs the command lines that it is given in one process, for a first run costs as much as the next four. */
+/** Runs the command lines that it is given in one process, because a first run costs as much as the next four. */
 const script = `
 import { runCommandLine } from ${JSON.stringify(program)};
 for (const words of JSON.parse(process.argv[1])) await runCommandLine(words);
 `;
 
-const wordsOf = (runs: string) =>
+const toArgs = (runs: string) =>
   commands.map((command) => [...command.split(' ').slice(1), '--runs-dir', runs, '--json']);
 
 function historiesIn(stdout: string, stderr: string): readonly (string | undefined)[] {
@@ -32,25 +32,25 @@ function historiesIn(stdout: string, stderr: string): readonly (string | undefin
   return hashes;
 }
 
-/** The histories that the commands make by this Node. */
-let here: Promise<readonly (string | undefined)[]> | null = null;
-const madeHere = () =>
+/** The histories that the commands produce on this Node version. */
+let localHashes: Promise<readonly (string | undefined)[]> | null = null;
+const localHistories = () =>
   withDirectory(async (runs) => {
     let printed = '';
-    for (const words of wordsOf(runs)) printed += (await runHere(words)).stdout;
+    for (const args of toArgs(runs)) printed += (await runHere(args)).stdout;
     return historiesIn(printed, '');
   });
 
 describe.runIf(isLong).each(['22', '24'])('Node %s', (version) => {
   const other = needsNode(version);
 
-  it.skipIf(other === false)('makes the byte-same history of a seed as this Node does', async () => {
+  it.skipIf(other === false)('produces a byte-identical history for the same seed', async () => {
     if (other === false) return;
     await withDirectory(async (runs) => {
-      const words = ['--input-type=module', '--eval', script, JSON.stringify(wordsOf(runs))];
-      const { stdout, stderr } = spawnSync(other, words, { encoding: 'utf8', maxBuffer: 1 << 28 });
-      here ??= madeHere();
-      expect(historiesIn(stdout, stderr)).toEqual(await here);
+      const args = ['--input-type=module', '--eval', script, JSON.stringify(toArgs(runs))];
+      const { stdout, stderr } = spawnSync(other, args, { encoding: 'utf8', maxBuffer: 1 << 28 });
+      localHashes ??= localHistories();
+      expect(historiesIn(stdout, stderr)).toEqual(await localHashes);
     });
   });
 });

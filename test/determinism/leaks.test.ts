@@ -6,7 +6,7 @@ import { isLong } from '../support/long.ts';
 import { reachableFrom, sourceOf } from '../support/modules.ts';
 
 /** Used by a `Raft` that is given no ports. The runs below, in which the real world is trapped, show that each node gets some. */
-const withoutPorts = ['raft/real-world.ts', 'raft/thread/threaded-member.ts'];
+const withoutPorts = ['raft/real-environment.ts', 'raft/thread/threaded-member.ts'];
 
 /** Everything that a simulated history comes from. */
 const simulated = reachableFrom(
@@ -15,7 +15,7 @@ const simulated = reachableFrom(
   [...withoutPorts, 'controller/named-checkers.ts'],
 );
 
-/** The places that touch the real world on purpose, with the reason. */
+/** The files that use real time, randomness or I/O on purpose, with the reason. */
 const exceptions: Readonly<Record<string, string>> = {
   'simulator/world/clock.ts': 'lets promise continuations run',
   'raft/checksum.ts': 'computes checksums with node:zlib, which has no other effect',
@@ -24,11 +24,11 @@ const exceptions: Readonly<Record<string, string>> = {
   'system/definition.ts': 'imports nothing but types',
   'base/real/package-folder.ts': 'finds the folder of this package, once, when it is loaded',
   'node/raft.ts': 'finds the files for the image of containers, once, when it is loaded',
-  'base/figures.ts': 'writes numbers for people, once the run is over',
+  'base/format.ts': 'writes numbers for people, once the run is over',
   'cluster/sim/collect.ts': 'writes the logs when the run is over',
 };
 
-describe('nothing of the real world reaches a simulation', () => {
+describe('simulated code uses no real time, randomness or I/O', () => {
   const bans: readonly (readonly [what: string, pattern: RegExp])[] = [
     ['I/O', /from 'node:/],
     ['real time', /\bDate\b(?!\.UTC\()|\bperformance\.|process\.hrtime/],
@@ -42,7 +42,7 @@ describe('nothing of the real world reaches a simulation', () => {
     ['an order that depends on the language', /localeCompare|toLocale|Intl\./],
   ];
 
-  it('is made of what it should be made of', () => {
+  it('covers the expected files', () => {
     for (const file of [
       'node/program/node.ts',
       'raft/driver/driver.ts',
@@ -56,7 +56,7 @@ describe('nothing of the real world reaches a simulation', () => {
 
   it.each(simulated.filter((file) => exceptions[file] === undefined))('%s', (file) => {
     const text = sourceOf(file);
-    expect(bans.filter(([, pattern]) => pattern.test(text)).map(([what]) => what)).toEqual([]);
+    expect(bans.filter(([, pattern]) => pattern.test(text)).map(([description]) => description)).toEqual([]);
   });
 
   it.each([
@@ -72,28 +72,28 @@ describe('nothing of the real world reaches a simulation', () => {
     ['2 ** x', 'a function whose last bit may differ'],
     ["from 'lodash'", 'a package that has not been looked at'],
     ['a.localeCompare(b)', 'an order that depends on the language'],
-  ])('sees %s', (sample, ban) => {
-    expect(bans.filter(([, pattern]) => pattern.test(sample)).map(([what]) => what)).toEqual([ban]);
+  ])('detects %s', (sample, ban) => {
+    expect(bans.filter(([, pattern]) => pattern.test(sample)).map(([description]) => description)).toEqual([ban]);
   });
 });
 
-describe('a run with the real world trapped', () => {
+describe('a run with real time, randomness and I/O trapped', () => {
   interface Trapped {
     readonly seed: number;
     readonly nemeses: readonly string[];
     readonly timeLimitMs: number;
     readonly leak?: string;
   }
-  /** In one process, for the first run costs as much as the next four. */
+  /** All runs share one process, because the first run costs as much as the next four. */
   function trapped(runs: readonly Trapped[]): { readonly historySha256: string; readonly caught: readonly string[] }[] {
-    const words = [join(import.meta.dirname, 'trapped-run.mjs'), JSON.stringify(runs)];
-    const { stdout, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' });
+    const args = [join(import.meta.dirname, 'trapped-run.mjs'), JSON.stringify(runs)];
+    const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
     const lines = stdout.trimEnd().split('\n');
     expect(lines, stderr).toHaveLength(runs.length);
     return lines.map((line) => JSON.parse(line));
   }
 
-  it.runIf(isLong)('goes through under every fault, twice the same', () => {
+  it.runIf(isLong)('completes deterministically under every fault', () => {
     const nemeses = nemesisKinds.map(({ name }) => `${name}:every=6:for=3`);
     const [first, other, second] = trapped([7, 8, 7].map((seed) => ({ seed, nemeses, timeLimitMs: 6000 })));
     expect(first).toEqual({ historySha256: expect.stringMatching(/^[0-9a-f]{64}$/), caught: [] });
@@ -106,7 +106,7 @@ describe('a run with the real world trapped', () => {
     () => {
       const all = ['now', 'random', 'readFileSync', 'getRandomValues', 'setTimeout', 'nextTick', 'Date'];
       const leaks = isLong ? all : all.slice(0, 3);
-      // A leak is met as soon as a node is started again.
+      // The leak triggers as soon as a node restarts.
       const runs = trapped(
         leaks.map((leak) => ({ seed: 7, nemeses: ['kill:every=2:for=1'], timeLimitMs: 4000, leak })),
       );
@@ -115,22 +115,22 @@ describe('a run with the real world trapped', () => {
   );
 });
 
-describe('the program in the simulation is the one in the containers', () => {
+describe('the simulation and the containers run the same program', () => {
   const container = reachableFrom(['node/program/main.ts'], withoutPorts);
 
-  it('but for the ports', () => {
-    const ofNode = (files: readonly string[]) =>
+  it('except for the port implementations', () => {
+    const nodeFiles = (files: readonly string[]) =>
       files.filter((file) => /^(node\/program|raft)\//.test(file) && file !== 'node/program/main.ts').sort();
-    const used = ofNode(container);
+    const used = nodeFiles(container);
     expect(used.length).toBeGreaterThan(30);
-    expect(ofNode(simulated)).toEqual(expect.arrayContaining(used));
+    expect(nodeFiles(simulated)).toEqual(expect.arrayContaining(used));
     const others = container.filter((file) => !simulated.includes(file));
     expect(others.filter((file) => !file.startsWith('base/real/'))).toEqual(['node/program/main.ts']);
   });
 
-  it('which it knows nothing of', () => {
+  it('which the program does not import', () => {
     const ports = container.filter((file) => /^(node\/program|raft)\//.test(file) && file !== 'node/program/main.ts');
-    const knowing = ports.filter((file) => /base\/(memory|real)\//.test(sourceOf(file)));
-    expect(knowing).toEqual([]);
+    const dependents = ports.filter((file) => /base\/(memory|real)\//.test(sourceOf(file)));
+    expect(dependents).toEqual([]);
   });
 });

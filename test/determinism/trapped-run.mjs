@@ -1,7 +1,7 @@
-// Makes simulated runs, compiled, one after another, with real time, randomness and I/O trapped while a simulation is driven.
+// Runs simulations from the build, one after another, with real time, randomness and I/O trapped while a simulation is driven.
 // The argument is a JSON list of `{ seed, nemeses, timeLimitMs, leak }`. For each run, a JSON line has the SHA-256 of its
-// history and the names of what was caught, whatever became of the error that the trap threw.
-// `leak` names something real that a node calls, in its own name, when it is started again.
+// history and the names of what was caught, even if the trap's error was swallowed.
+// `leak` names a real API that a node calls when it restarts.
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -13,7 +13,7 @@ const { loadCode } = await import(new URL('controller/spec/user-module.js', dist
 const { parseNemesis } = await import(new URL('nemesis/spec.js', dist));
 const { simulateRun } = await import(new URL('controller/simulation.js', dist));
 
-/** The checkers, which come after a simulation, may ask how long they take. */
+/** The checkers run after the simulation and may read the real clock. */
 let isDriven = false;
 const caught = new Set();
 const trapped = new Map();
@@ -21,8 +21,8 @@ const trapped = new Map();
 function trap(owner, ...names) {
   for (const name of names) {
     const real = owner[name];
-    const value = (...words) => {
-      if (!isDriven) return real.apply(owner, words);
+    const value = (...args) => {
+      if (!isDriven) return real.apply(owner, args);
       caught.add(name);
       throw new Error(`${name} is trapped`);
     };
@@ -44,22 +44,22 @@ trap(fs.promises, 'open', 'writeFile');
 trap(net, 'connect', 'createServer', 'createConnection');
 globalThis.Date = new Proxy(Date, {
   apply: () => new Date(),
-  construct: (target, words) => {
-    if (words.length === 0 && isDriven) caught.add('Date');
-    return new target(...words);
+  construct: (target, args) => {
+    if (args.length === 0 && isDriven) caught.add('Date');
+    return new target(...args);
   },
 });
 trapped.set('Date', () => new Date());
 syncBuiltinESMExports();
 
-/** A leak in a node that is started again: whoever reads its log or not, it has happened. */
+/** Injects a leak into a restarting node. It must be detected even if nobody reads the node's log. */
 function plant(cluster, leak) {
   const restart = cluster.restart.bind(cluster);
   cluster.restart = async (node) => {
     try {
       trapped.get(leak)();
     } catch {
-      // As a node would die of it, and be taken for crashed.
+      // The error would otherwise be reported as a node crash.
     }
     return restart(node);
   };

@@ -19,8 +19,8 @@ it('dinner: three guests agree', () => {
 it.runIf(isLong)('kv: the store outlives its leader, which comes back by a snapshot', () => {
   const { status, stdout, stderr } = run('kv.js');
   expect(stderr).toBe('');
-  expect(stdout).toContain('500 times 1 was added, each exactly once');
-  expect(stdout).toMatch(/has come back, and caught up by a snapshot: 501 changes/);
+  expect(stdout).toContain('500 increments were applied, each exactly once');
+  expect(stdout).toMatch(/restarted and caught up from a snapshot: 501 changes/);
   expect(status).toBe(0);
 });
 

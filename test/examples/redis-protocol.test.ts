@@ -12,7 +12,7 @@ function parsed(stream: string, cuts: readonly number[] = []): Parsed {
   const parser = new RequestParser();
   const commands: (readonly string[])[] = [];
   for (const [at, place] of places.entries()) {
-    const piece = parser.take(bytes.subarray(place, places[at + 1] ?? bytes.length));
+    const piece = parser.parse(bytes.subarray(place, places[at + 1] ?? bytes.length));
     commands.push(...piece.commands);
     if (piece.error !== null) return { commands, error: piece.error };
   }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { commandOf } from '../../examples/redis-kv/commands.ts';
+import { parseCommand } from '../../examples/redis-kv/commands.ts';
 import { StoreMachine } from '../../examples/redis-kv/machine.ts';
 import { encodeMessage } from '../../examples/redis-kv/message.ts';
 import { Store } from '../../examples/redis-kv/store.ts';
@@ -8,9 +8,9 @@ import { Store } from '../../examples/redis-kv/store.ts';
 /** The reply to a line, as a store gives it whose time is `timeMs` if that is later than before. */
 function ask(store: Store, line: string, timeMs = 0): string {
   store.advance(timeMs);
-  const command = commandOf(line.split(' '));
+  const command = parseCommand(line.split(' '));
   if (command.kind === 'write') return store.execute(command.write).slice(0, -2);
-  if (command.kind === 'read') return store.answer(command.read, timeMs).slice(0, -2);
+  if (command.kind === 'read') return store.query(command.read, timeMs).slice(0, -2);
   return command.kind === 'reply' ? command.reply.slice(0, -2) : command.kind;
 }
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import { checkRwRegister } from '../../src/checker/elle/check.ts';
-import { checkLinearizability, modelNamed } from '../../src/checker/linearizability/check.ts';
+import { checkLinearizability, getModel } from '../../src/checker/linearizability/check.ts';
 import { JsonlParser } from '../../src/history/formats/jsonl.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { isLong } from '../support/long.ts';
@@ -27,7 +27,7 @@ function read(calls: readonly Call[], errorMs: number, asJson: (call: Call) => u
 }
 
 function isLinearizable(operations: readonly Operation[]): unknown {
-  return checkLinearizability(operations, modelNamed('register')).valid;
+  return checkLinearizability(operations, getModel('register')).valid;
 }
 
 const writes: Call[] = [
@@ -36,7 +36,7 @@ const writes: Call[] = [
 ];
 const stale: Call = { process: 1, node: 'n2', f: 'read', value: 1, start: 35, end: 40 };
 
-describe('a clock error', () => {
+describe('clock skew', () => {
   it.each([
     ['explains a read that was late by less', { ...stale }, 10, true],
     ['does not explain one that was late by more', { ...stale, start: 41, end: 50 }, 10, false],
@@ -47,14 +47,14 @@ describe('a clock error', () => {
     expect([isLinearizable(read(calls, 0)), isLinearizable(read(calls, errorMs))]).toEqual([false, expected]);
   });
 
-  it('needs times', () => {
+  it('requires timestamps', () => {
     const parser = new JsonlParser('log');
     parser.history.clockErrorNs = 1e6;
     parser.line('{"process":0,"type":"invoke","f":"read"}');
     expect(() => parser.end()).toThrow(/log, line 1: this operation has no time/);
   });
 
-  it('allows the orders that it should, and no others', () => {
+  it('allows exactly the orders within the skew', () => {
     const verdicts = new Map<string, number>();
     for (let seed = 1; seed <= (isLong ? 5000 : 100); seed++) {
       const random = seededRandom(seed);
@@ -74,7 +74,7 @@ describe('a clock error', () => {
   });
 });
 
-/** Each process does one thing after another. No two moments are the same. */
+/** Each process is sequential, and all timestamps are distinct. */
 function randomCalls(seed: number): Call[] {
   const random = seededRandom(seed);
   const calls: Call[] = [];

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { EdnReader, parseEdn } from '../../src/history/formats/edn.ts';
 import { EdnError, type EdnValue } from '../../src/history/formats/edn-values.ts';
 
-/** All forms of a text, given in pieces of a size. */
+/** Parses all forms of a string, fed in chunks of the given size. */
 function forms(text: string, pieceLength = Number.POSITIVE_INFINITY, what: 'elements' | 'whole forms' = 'whole forms') {
   const found: EdnValue[] = [];
   const reader = new EdnReader((form) => found.push(form), what);
@@ -50,14 +50,14 @@ describe('values', () => {
     expect(parseEdn(text)).toEqual(value);
   });
 
-  it('are the same however the text is cut', () => {
+  it('do not depend on chunk boundaries', () => {
     const text = '#a.B{:k [1 "x\\"y" \\newline 9007199254740993] #_ no :z #{nil}} ; end\n(-1.5e3 :q) "" sym';
     const { found } = forms(text);
     expect(found).toHaveLength(4);
     for (let length = 1; length < text.length; length++) expect(forms(text, length).found).toEqual(found);
   });
 
-  it('survive being written and read', () => {
+  it('round-trip', () => {
     const write = (value: unknown): string => {
       if (value === null) return 'nil';
       if (typeof value === 'string') return JSON.stringify(value);
@@ -85,23 +85,23 @@ describe('values', () => {
     );
   });
 
-  it('are refused where they are nested deeper than any value of a history', () => {
+  it('are rejected beyond the maximum nesting depth', () => {
     expect(parseEdn(`${'['.repeat(1000)}${']'.repeat(1000)}`)).toHaveLength(1);
     for (const open of ['[', '{', '#_', '#tag ', '#{']) {
       expect(() => forms(open.repeat(200_000))).toThrow('nested more than 1000 deep');
     }
   });
 
-  it('are refused where a quote is missing, or a word has no end', () => {
-    expect(() => forms(`"${'x'.repeat(2 ** 24 + 1)}`, 2 ** 22)).toThrow('whose closing quote may be missing');
-    expect(() => forms('x'.repeat(2 ** 20), 1000)).toThrow('a word of more than 4096 characters');
+  it('are rejected if a string or token is too long', () => {
+    expect(() => forms(`"${'x'.repeat(2 ** 24 + 1)}`, 2 ** 22)).toThrow('its closing quote may be missing');
+    expect(() => forms('x'.repeat(2 ** 20), 1000)).toThrow('a token of more than 4096 characters');
   });
 
-  it('lose nothing that a map holds twice', () => {
-    expect(() => parseEdn('{:a 1 :b 2 "a" 3}')).toThrow('the key a stands twice in a map');
+  it('are rejected if a map has duplicate keys', () => {
+    expect(() => parseEdn('{:a 1 :b 2 "a" 3}')).toThrow('duplicate map key a');
   });
 
-  it('are pairs where they are tuples of jepsen.independent, however written', () => {
+  it('become pairs if they are jepsen.independent tuples, in any notation', () => {
     expect(parseEdn('#jepsen.independent.Tuple [5 [1 2]]')).toEqual([5, [1, 2]]);
     expect(parseEdn('#jepsen.independent.Tuple{:key 5, :value nil}')).toEqual([5, null]);
     expect(parseEdn('#jepsen.independent.Tuple{:k "x", :v 1}')).toEqual(['x', 1]);
@@ -109,12 +109,12 @@ describe('values', () => {
 });
 
 describe('elements', () => {
-  it('of an outermost vector or list come one by one', () => {
+  it('of a top-level vector or list are emitted one by one', () => {
     expect(forms('; ops\n[{:a 1} {:b [2]}]\n({:c 3})', 3, 'elements').found).toEqual([{ a: 1 }, { b: [2] }, { c: 3 }]);
     expect(forms('#jepsen.History [{:a 1}]', 3, 'elements').found).toEqual([{ a: 1 }]);
   });
 
-  it('come before the end of the text is known', () => {
+  it('are emitted before the input ends', () => {
     const found: EdnValue[] = [];
     const reader = new EdnReader((form) => found.push(form), 'elements');
     reader.push('[{:a 1} {:b');
@@ -123,17 +123,17 @@ describe('elements', () => {
   });
 });
 
-describe('what is wrong, and where', () => {
+describe('syntax errors and their locations', () => {
   it.each([
     ['[1 2\n 3}', 'expected the end of the vector that begins at line 1, column 1, found }', 2, 3],
-    ['{:a 1 :b}', 'a map needs a value for each key', 1, 1],
-    ['\n  ]', 'a ] that nothing opened', 2, 3],
+    ['{:a 1 :b}', 'the last key of a map has no value', 1, 1],
+    ['\n  ]', 'unmatched ]', 2, 3],
     ['[12abc]', 'not a number: 12abc', 1, 2],
     ['[1 #_]', 'expected a form that begins at line 1, column 4', 1, 6],
     ['[# a]', 'expected a tag after #', 1, 2],
-    ['"one\ntwo" ]', 'a ] that nothing opened', 2, 6],
-    ['[1', 'the text ends within a form', 1, 1],
-    ['"abc', 'the text ends within a form', 1, 1],
+    ['"one\ntwo" ]', 'unmatched ]', 2, 6],
+    ['[1', 'unexpected end of input', 1, 1],
+    ['"abc', 'unexpected end of input', 1, 1],
     ['1 2', 'expected one form, found 2', 1, 1],
     ['', 'expected one form, found 0', 1, 1],
   ])('%j', (text, message, line, column) => {
@@ -143,7 +143,7 @@ describe('what is wrong, and where', () => {
     } catch (thrown) {
       expect(thrown).toBeInstanceOf(EdnError);
       expect((thrown as EdnError).message).toContain(message);
-      expect((thrown as EdnError).place).toEqual({ line, column });
+      expect((thrown as EdnError).location).toEqual({ line, column });
     }
   });
 });

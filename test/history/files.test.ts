@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { Clock } from '../../src/base/ports/clock.ts';
 import { FileSink } from '../../src/history/file-sink.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
-import { readHistory, takeHistory } from '../../src/history/read-file.ts';
+import { readHistory, streamHistory } from '../../src/history/read-file.ts';
 import { formatOperation, HistoryWriter } from '../../src/history/writer.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { isLong } from '../support/long.ts';
@@ -24,13 +24,13 @@ function invocation(process: number, value: unknown): NewOperation {
   return { type: 'invoke', process, f: 'broadcast', value };
 }
 
-/** A clock that shows what it is told to. */
+/** A fake clock that returns preset times. */
 function clockAt(times: number[]): Clock {
   return { ...virtualClock(), nowNs: () => times.shift() ?? 0 };
 }
 
 describe('the writer', () => {
-  test('gives index and time, writes lines, and keeps the operations', () => {
+  test('assigns index and time, writes lines, and keeps the operations', () => {
     const lines: string[] = [];
     const sink = { append: (text: string) => void lines.push(text), close: vi.fn() };
     const writer = new HistoryWriter(sink, clockAt([1005, 1007]), 1000);
@@ -57,7 +57,7 @@ describe('the writer', () => {
 });
 
 describe('the file', () => {
-  test('what was written is what is read', () => {
+  test('round-trips a history', () => {
     const clock = clockAt([1, 2, 3, 4]);
     const writer = new HistoryWriter(new FileSink(path), clock, 0);
     writer.append({ ...invocation(0, 'naïve ✓ 𝕏 "quoted"\n'), key: 'k' });
@@ -73,7 +73,7 @@ describe('the file', () => {
     expect(readHistory(path)).toEqual({ format: 'jsonl', operations: writer.operations, warnings: [] });
   });
 
-  test('a turn of the event loop is written at its end, without a close', async () => {
+  test('is flushed at the end of each event loop turn', async () => {
     const sink = new FileSink(path);
     sink.append('{"a":1}\n');
     sink.append('{"b":2}\n');
@@ -84,7 +84,7 @@ describe('the file', () => {
     sink.close();
   });
 
-  test('much text is written at once', () => {
+  test('flushes large batches immediately', () => {
     const sink = new FileSink(path);
     sink.append('x'.repeat(100_000));
     expect(readFileSync(path, 'utf8')).toHaveLength(100_000);
@@ -102,7 +102,7 @@ describe('the file', () => {
       name: 'ChaosError',
       code: 'ENOSPC',
       message: expect.stringContaining('cannot write /dev/full'),
-      remedy: expect.stringContaining('Make room'),
+      remedy: expect.stringContaining('Free up disk space'),
     });
     const sink = new FileSink('/dev/full');
     expect(() => sink.append('x'.repeat(100_000))).toThrow(full);
@@ -120,14 +120,14 @@ describe('reading', () => {
   const operations = (count: number): Operation[] =>
     Array.from({ length: count }, (_, index) => ({ index, ...invocation(index, `message ✓ ${index}`) }));
 
-  test('lines across pieces of the file', () => {
+  test('lines that span chunks', () => {
     const long: Operation = { index: 0, ...invocation(0, 'ü'.repeat(1_500_000)) };
     const many = [long, ...operations(30_000).slice(1)];
     writeFileSync(path, many.map(formatOperation).join(''));
     expect(readHistory(path).operations).toEqual(many);
   });
 
-  test('a history torn anywhere: whole operations before, and at most one warning', () => {
+  test('a history truncated anywhere yields its complete operations and at most one warning', () => {
     const whole = operations(5);
     const bytes = Buffer.from(whole.map(formatOperation).join(''));
     fc.assert(
@@ -144,7 +144,7 @@ describe('reading', () => {
     );
   });
 
-  test('zero bytes at the end, as a power loss leaves them', () => {
+  test('trailing NUL bytes, as left by a power loss', () => {
     writeFileSync(path, operations(2).map(formatOperation).join(''));
     appendFileSync(path, Buffer.alloc(100));
     expect(readHistory(path)).toMatchObject({
@@ -169,12 +169,12 @@ describe('reading', () => {
     expect(() => readHistory(path)).toThrow(`${path}, line 4: type: expected`);
   });
 
-  test('as operations are taken: what is wrong further on is told when it is reached', () => {
+  test('streaming reports an error when it is reached', () => {
     const whole = operations(30_000);
     writeFileSync(path, `${whole.map(formatOperation).join('')}{"index":9}\n`);
     const taken: Operation[] = [];
     const take = () =>
-      takeHistory(path, 'auto', vi.fn(), (history) => {
+      streamHistory(path, 'auto', vi.fn(), (history) => {
         for (const operation of history.operations) taken.push(operation);
       });
     expect(take).toThrow(`${path}, line 30001: type: expected`);
@@ -182,15 +182,15 @@ describe('reading', () => {
     expect(taken).toEqual(whole.slice(0, taken.length));
   });
 
-  test('as operations are taken: what is odd is told at the end', () => {
+  test('streaming reports warnings at the end', () => {
     writeFileSync(path, `${operations(2).map(formatOperation).join('')}{"index":2,`);
     const warn = vi.fn();
-    takeHistory(path, 'auto', warn, ({ format, operations: taken }) => {
+    streamHistory(path, 'auto', warn, ({ format, operations: taken }) => {
       expect(format).toBe('jsonl');
       const [first, ...rest] = taken;
       expect([first, ...rest]).toEqual(operations(2));
     });
-    expect(warn.mock.calls).toEqual([[expect.stringContaining('line 3: the last line was not written to its end')]]);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('line 3: ignored the truncated last line')]]);
   });
 
   test('a missing file, and a folder', () => {

@@ -5,9 +5,9 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
 import type { HistoryFormat } from '../../src/history/formats/format.ts';
-import { type ReadFile, readHistory } from '../../src/history/read-file.ts';
+import { type HistoryFile, readHistory } from '../../src/history/read-file.ts';
 
-// A failing run prints its seed and the shrunk damage; `RAFT_CHAOS_TEST_SEED` runs it again, and `RAFT_CHAOS_FUZZ_RUNS` more.
+// A failing run prints its seed and the shrunk corruption. Set `RAFT_CHAOS_TEST_SEED` to reproduce it, and `RAFT_CHAOS_FUZZ_RUNS` for more runs.
 const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
 const numRuns = Number(process.env['RAFT_CHAOS_FUZZ_RUNS'] ?? 8);
 
@@ -62,8 +62,8 @@ function textOf(name: string): Buffer {
   return Buffer.from(`${before}${Array.from({ length: 2 * pairs }, (_, at) => line(at)).join('')}${after}`);
 }
 
-/** The history, or the error that says where it is wrong; anything else that is thrown is a fault of the reader's. */
-function read(bytes: Uint8Array, format: HistoryFormat | 'auto'): ReadFile | UsageError {
+/** Returns the history, or an error with a location. Any other exception is a bug in the parser. */
+function read(bytes: Uint8Array, format: HistoryFormat | 'auto'): HistoryFile | UsageError {
   const path = join(folder, 'history');
   writeFileSync(path, bytes);
   try {
@@ -84,31 +84,31 @@ describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
   const whole = textOf(name);
   const { format } = texts[name] as (typeof texts)[string];
 
-  it('is read as it is, and its format is known', () => {
+  it('is parsed, and its format is detected', () => {
     const found = read(whole, 'auto');
     expect(found).toMatchObject({ format, warnings: [] });
-    expect((found as ReadFile).operations).toHaveLength(2 * pairs);
+    expect((found as HistoryFile).operations).toHaveLength(2 * pairs);
   });
 
-  it('cut short anywhere, gives what stands before, and never loses an operation silently', () => {
-    const all = (read(whole, format) as ReadFile).operations;
+  it('truncated anywhere, yields a prefix and never loses an operation silently', () => {
+    const all = (read(whole, format) as HistoryFile).operations;
     property(fc.nat(whole.length), (length) => {
       const found = read(whole.subarray(0, length), format);
       if (found instanceof UsageError) return;
       expect(found.operations).toEqual(all.slice(0, found.operations.length));
-      // Every line that is whole is read; what is cut off within is told of, or is a whole form without its line's end.
+      // Every complete line is read. A truncated one gives a warning, unless only its line break is missing.
       const lines = whole.subarray(0, length).toString('latin1').split('\n').length - 1;
       expect(found.operations.length).toBeGreaterThanOrEqual(Math.min(lines, 2 * pairs));
       expect(found.operations.length).toBeLessThanOrEqual(lines + 1);
     });
   });
 
-  it('with bits that flipped, is read or refused with its place', () => {
+  it('with flipped bits, is parsed or rejected with a location', () => {
     property(fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(7)), { minLength: 1, maxLength: 4 }), (flips) => {
       const damaged = Buffer.from(whole);
       for (const [at, bit] of flips) damaged[at] = (damaged[at] as number) ^ (1 << bit);
-      for (const asked of [format, 'auto'] as const) {
-        const found = read(damaged, asked);
+      for (const requestedFormat of [format, 'auto'] as const) {
+        const found = read(damaged, requestedFormat);
         if (found instanceof UsageError) continue;
         expect(found.operations.length).toBeGreaterThan(0);
         expect(found.operations.map(({ index }) => index)).toEqual(found.operations.map((_, at) => at));
@@ -116,7 +116,7 @@ describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
     });
   });
 
-  it('with pieces that were put elsewhere, is read or refused', () => {
+  it('with shuffled chunks, is parsed or rejected', () => {
     property(fc.tuple(fc.nat(whole.length), fc.nat(whole.length), fc.nat(whole.length)), (cuts) => {
       const [a, b, c] = cuts.toSorted((x, y) => x - y) as [number, number, number];
       const moved = Buffer.concat([
@@ -131,8 +131,8 @@ describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
   });
 });
 
-describe('any bytes', () => {
-  it.each(['jsonl', 'edn', 'porcupine', 'auto'] as const)(`as %s are read or refused (seed ${seed})`, (format) => {
+describe('arbitrary bytes', () => {
+  it.each(['jsonl', 'edn', 'porcupine', 'auto'] as const)(`as %s are parsed or rejected (seed ${seed})`, (format) => {
     property(fc.uint8Array({ maxLength: 200 }), (bytes) => void read(bytes, format));
     const alphabet = fc.constantFrom(
       ...'{}[]()":\\#_^;, \n\t09aE.-+'.split(''),

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
 import { JsonlParser } from '../../src/history/formats/jsonl.ts';
-import type { ReadHistory } from '../../src/history/history-builder.ts';
+import type { ParsedHistory } from '../../src/history/history-builder.ts';
 
-function parse(...lines: readonly string[]): ReadHistory {
+function parse(...lines: readonly string[]): ParsedHistory {
   const parser = new JsonlParser('history.jsonl');
   for (const line of lines) parser.line(line);
   return parser.end();
@@ -23,7 +23,7 @@ const invoke = '{"index":0,"time":5,"type":"invoke","process":0,"f":"write","key
 const ok = '{"index":1,"time":7,"type":"ok","process":0,"f":"write","key":"x","value":3,"node":"n1"}';
 
 describe('accepted', () => {
-  test('operations as they stand', () => {
+  test('operations in the native format', () => {
     const { operations, warnings } = parse(invoke, ok);
     expect(operations).toEqual([JSON.parse(invoke), JSON.parse(ok)]);
     expect(warnings).toEqual([]);
@@ -42,7 +42,7 @@ describe('accepted', () => {
     expect(parse(JSON.stringify(operation)).operations).toEqual([operation]);
   });
 
-  test('missing indices are assigned, missing times left out, blank lines and carriage returns passed over', () => {
+  test('missing indices are assigned; missing times, blank lines and carriage returns are ignored', () => {
     const { operations } = parse(
       '{"type":"invoke","process":0,"f":"read"}\r',
       '',
@@ -61,12 +61,12 @@ describe('accepted', () => {
     [[14, 'abort'], { code: '14', message: 'abort' }],
     [{ code: 'x' }, { code: 'error', message: '{"code":"x"}' }],
     [null, undefined],
-  ])('errors as others write them: %j', (error, expected) => {
+  ])('errors in third-party formats: %j', (error, expected) => {
     const line = JSON.stringify({ type: 'invoke', process: 0, f: 'read', error });
     expect(parse(line).operations[0]?.error).toEqual(expected);
   });
 
-  test('nemesis operations may overlap, and note what was not begun', () => {
+  test('nemesis operations may overlap, and may have no invocation', () => {
     const nemesis = (type: string, f: string) => JSON.stringify({ type, process: 'nemesis', f });
     const lines = [
       nemesis('invoke', 'start-a'),
@@ -77,17 +77,17 @@ describe('accepted', () => {
     expect(parse(...lines).operations).toHaveLength(4);
   });
 
-  test('an operation may be under way in the end, and an empty file is an empty history', () => {
+  test('an operation may still be pending at the end, and an empty file is an empty history', () => {
     expect(parse(invoke).operations).toHaveLength(1);
     expect(parse()).toEqual({ operations: [], warnings: [] });
   });
 });
 
-describe('a torn tail is left out with a warning', () => {
+describe('a truncated last line is dropped with a warning', () => {
   test.each(['{', '{"index":1,"time":7,"ty', ok.slice(0, -1), '\0\0\0\0'])('%j', (tail) => {
     const { operations, warnings } = parse(invoke, tail);
     expect(operations).toHaveLength(1);
-    expect(warnings).toEqual(['history.jsonl, line 2: the last line was not written to its end and is left out']);
+    expect(warnings).toEqual(['history.jsonl, line 2: ignored the truncated last line']);
   });
 
   test('blank lines may follow it, but no operation', () => {
@@ -105,7 +105,7 @@ describe('malformed', () => {
     ['no JSON', 'hello', 'not JSON'],
     ['another value', '[1]', 'expected an operation, found [1]'],
     ['null', 'null', 'expected an operation, found null'],
-    ['a time that is none', operation({ time: 'noon' }), 'time: expected a number, or a text such as'],
+    ['a time that is none', operation({ time: 'noon' }), 'time: expected a number, or a string such as'],
     ['an unknown type', operation({ type: 'did' }), 'type: expected invoke, ok, fail or info, found "did"'],
     ['no type', operation({ type: undefined }), 'type: expected invoke, ok, fail or info, found nothing'],
     ['a broken process', operation({ process: 1.5 }), 'process: expected'],
@@ -119,24 +119,24 @@ describe('malformed', () => {
     expect(error.remedy).toContain('--format');
   });
 
-  test('what is found is cut short', () => {
+  test('long values are truncated in errors', () => {
     expect(errorOf(operation({ node: ['x'.repeat(500)] })).message.length).toBeLessThan(200);
   });
 
-  test('the column of broken JSON', () => {
+  test('reports the column of invalid JSON', () => {
     expect(errorOf('{"index":0,}', invoke).message).toMatch(/line 1, column 12: not JSON/);
   });
 
-  test('between operations, with the lines of both', () => {
+  test('mismatched operations are reported with both lines', () => {
     const second = (changes: Record<string, unknown>) => operation({ index: 1, ...changes });
     expect(errorOf(operation({}), '', second({ f: 'write' })).message).toContain(
-      'line 3: process 0 invokes "write" while its "read" of line 1 is under way',
+      'line 3: process 0 invokes "write" while its "read" of line 1 is still pending',
     );
     expect(errorOf(operation({}), second({ type: 'ok', time: 4 })).message).toContain(
-      'line 2: process 0 completes "read" (ok), but has nothing under way',
+      'line 2: process 0 completes "read" (ok), but has no pending invocation',
     );
     expect(errorOf(operation({}), second({ type: 'ok', f: 'cas' })).message).toContain(
-      'line 2: this does not complete what process 0 invoked on line 1: "cas" completes "read"',
+      'line 2: the completion does not match what process 0 invoked on line 1: "cas" completes "read"',
     );
   });
 });

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { judgeHistory } from '../../src/controller/judge-history.ts';
 import { EdnHistoryParser } from '../../src/history/formats/edn-history.ts';
-import { formatOf } from '../../src/history/formats/format.ts';
+import { detectFormat } from '../../src/history/formats/format.ts';
 
-/** Maelstrom keeps its histories as Jepsen does, `store/latest/history.edn`: one operation a line, the values by workload. */
+/** Maelstrom uses Jepsen's format in `store/latest/history.edn`: one operation per line, with workload-specific values. */
 function read(...lines: readonly string[]) {
   const text = `${lines.join('\n')}\n`;
-  expect(formatOf(text, 'history.edn')).toBe('edn');
+  expect(detectFormat(text, 'history.edn')).toBe('edn');
   const parser = new EdnHistoryParser('history.edn');
   parser.push(text);
   return parser.end().operations;
@@ -15,7 +15,7 @@ function read(...lines: readonly string[]) {
 const verdictOn = (...lines: readonly string[]) => judgeHistory(read(...lines), { format: 'edn' });
 
 describe("Maelstrom's histories", () => {
-  it('of broadcast are judged as a set', () => {
+  it('of broadcast are checked as a set', () => {
     const sent = [
       '{:index 0 :time 3044417 :process 0 :type :invoke :f :broadcast :value 0}',
       '{:index 1 :time 4083750 :process 0 :type :ok :f :broadcast :value 0}',
@@ -28,7 +28,7 @@ describe("Maelstrom's histories", () => {
     expect(lost).toMatchObject({ valid: false, anomalies: [{ kind: 'lost', operations: [0, 1, 4] }] });
   });
 
-  it('of lin-kv are judged key by key, with the numbers of its errors', () => {
+  it('of lin-kv are checked per key, with numeric error codes', () => {
     const lines = [
       '#jepsen.history.Op{:index 0, :time 1, :type :invoke, :process 0, :f :write, :value [0 3]}',
       '#jepsen.history.Op{:index 1, :time 2, :type :ok, :process 0, :f :write, :value [0 3]}',

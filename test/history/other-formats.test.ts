@@ -38,18 +38,18 @@ it.each([
   ]);
 });
 
-it('reads cells with JSON as such, and numbers only if they look the same again', () => {
+it('parses JSON cells, and numbers only in canonical form', () => {
   const text = 'process,f,value,start,end\n007,txn,"[[""w"",""x"",12345678901234567890]]",1.5,2.5\n';
   expect(read(text).operations[0]).toMatchObject({ process: '007', value: [['w', 'x', 12345678901234567890n]] });
 });
 
 it.each([
   ['process,f,start,end\na,read,1\n', 'line 2: expected 4 cells, found 3'],
-  ['process,f,start,end\na,"read,1,2\n', 'within a quoted cell'],
+  ['process,f,start,end\na,"read,1,2\n', 'unterminated quoted cell'],
   ['client,f,key,value,result,start,end\na,put,x,1,,1,2', '"client" for "process"'],
-])('refuses %j', (text, problem) => expect(() => read(text)).toThrow(problem));
+])('rejects %j', (text, problem) => expect(() => read(text)).toThrow(problem));
 
-it("reads today's log of Jepsen as its history.txt", () => {
+it('reads a current jepsen.log like history.txt', () => {
   const lines = ['0\t:invoke\t:read\tnil', '0\t:ok\t:read\t3'];
   const log = lines
     .map((line) => `2026-01-05 10:00:00,010{GMT}\tINFO\t[jepsen worker 0] jepsen.util: ${line}\n`)

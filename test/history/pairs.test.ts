@@ -6,7 +6,7 @@ function pairsOf(operations: readonly NewOperation[]): [number, number | null][]
   return pairOperations(history).map(({ invocation, completion }) => [invocation.index, completion?.index ?? null]);
 }
 
-test('each process completes its own', () => {
+test('completions are matched by process', () => {
   const f = 'read';
   expect(
     pairsOf([
@@ -26,7 +26,7 @@ test('each process completes its own', () => {
   ]);
 });
 
-test("the nemesis's are told apart by name and fault", () => {
+test('nemesis operations are matched by name and fault', () => {
   const nemesis = (type: 'invoke' | 'info', f: string, fault?: string): NewOperation => ({
     type,
     process: 'nemesis',

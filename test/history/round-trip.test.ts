@@ -10,7 +10,7 @@ import { formatOperation } from '../../src/history/writer.ts';
 const scalar = fc.oneof(
   fc.constantFrom(null, true, false),
   fc.maxSafeInteger(),
-  // Readers have integers beyond 2^53 as bigints.
+  // Parsers return integers above 2^53 as bigints.
   fc
     .double({ noNaN: true, noDefaultInfinity: true })
     .filter((number) => !Number.isInteger(number) || Number.isSafeInteger(number))
@@ -68,7 +68,7 @@ function historyOf(
   return history;
 }
 
-describe('what is written is what is read', () => {
+describe('round trip', () => {
   it.each([
     [{ '0': 100, a: -1 }, '{0 100, :a -1}'],
     [{ from: 'n1', '01': [1.5, 2n ** 60n] }, '{:from "n1", "01" [1.5 1152921504606846976]}'],
@@ -121,7 +121,7 @@ describe('what is written is what is read', () => {
     );
   });
 
-  it('with the names of accesses as keywords, for Elle', () => {
+  it('with micro-operation names as keywords, for Elle', () => {
     const operation: Operation = {
       index: 0,
       type: 'invoke',

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
-import { checkLinearizability, modelNamed } from '../../src/checker/linearizability/check.ts';
+import { checkLinearizability, getModel } from '../../src/checker/linearizability/check.ts';
 import { JsonlParser } from '../../src/history/formats/jsonl.ts';
 import { type Operation, pairOperations } from '../../src/history/operation.ts';
 import type { Choices } from '../checker/histories.ts';
@@ -11,15 +11,15 @@ type Line = Readonly<Record<string, unknown>>;
 function read(lines: readonly Line[]) {
   const parser = new JsonlParser('log');
   for (const line of lines) parser.line(JSON.stringify(line));
-  return { ...parser.end(), lineOf: (index: number) => parser.history.lines.of(index) };
+  return { ...parser.end(), lineOf: (index: number) => parser.history.lines.get(index) };
 }
 
 function verdictOn(lines: readonly Line[]): unknown {
-  return checkLinearizability(read(lines).operations, modelNamed('cas-register')).valid;
+  return checkLinearizability(read(lines).operations, getModel('cas-register')).valid;
 }
 
-/** How programs write the same history. */
-const writings: Readonly<Record<string, (history: readonly Operation[]) => Line[]>> = {
+/** Different ways in which programs log the same history. */
+const loggingStyles: Readonly<Record<string, (history: readonly Operation[]) => Line[]>> = {
   'both lines of a call when it returns': (history) => {
     const calls = pairOperations(history).map(({ invocation, completion }) => [invocation, completion] as const);
     calls.sort(([, a], [, b]) => (a?.index ?? history.length) - (b?.index ?? history.length));
@@ -54,8 +54,8 @@ function registerHistory(choices: Choices): Operation[] {
   return mutated(history, choices, ({ f, value: found }) => (f === 'read' ? choices.below(4) : found));
 }
 
-describe('the order of the lines does not matter, if the operations have times', () => {
-  for (const [name, write] of Object.entries(writings)) {
+describe('line order does not matter if the operations have timestamps', () => {
+  for (const [name, write] of Object.entries(loggingStyles)) {
     checkRandomly(name, 300, (choices) => {
       const history = registerHistory(choices);
       expect(verdictOn(write(history))).toBe(verdictOn(history.map(withoutIndex)));
@@ -66,7 +66,7 @@ describe('the order of the lines does not matter, if the operations have times',
       const ticks = 1 + choices.below(12);
       const coarse = history.map((operation) => ({ ...operation, time: Math.floor(operation.index / ticks) }));
       const lines = write(coarse);
-      // Lines whose times never go back are taken to be in order.
+      // Lines with non-decreasing timestamps are assumed to be in order.
       const isRestored = lines.some(
         ({ time }, at) => time === undefined || Number(time) < Number(lines[at - 1]?.['time']),
       );
@@ -80,7 +80,7 @@ const call = (process: unknown, f: string, value: unknown, start: unknown, end: 
   ...more,
 });
 
-describe('operations in the order of time', () => {
+describe('operations sorted by time', () => {
   it('keep the line that they had in the file', () => {
     const { operations, lineOf } = read([call('a', 'write', 1, 0, 9), call('b', 'read', 1, 3, 4)]);
     expect(operations.map(({ process, type, index }) => [process, type, lineOf(index)])).toEqual([
@@ -91,12 +91,12 @@ describe('operations in the order of time', () => {
     ]);
   });
 
-  it('of one process stay in their order within a moment', () => {
+  it('of one process keep their order at equal timestamps', () => {
     expect(verdictOn([call('a', 'write', 1, 5, 5), call('a', 'read', null, 5, 5)])).toBe(false);
     expect(verdictOn([call('a', 'write', 1, 5, 5), call('b', 'read', null, 5, 5)])).toBe(true);
   });
 
-  it('go to further processes if one has several calls under way', () => {
+  it('move to extra processes if one has concurrent calls', () => {
     const { operations } = read([
       call('a', 'write', 1, 0, 9),
       call('a', 'write', 2, 3, 12),
@@ -121,7 +121,7 @@ describe('operations in the order of time', () => {
     expect(parser.end().operations.map(({ time }) => time)).toEqual(expected);
   });
 
-  it('are sorted also if a fraction shows late that the times are seconds', () => {
+  it('are sorted even if a late fraction shows that the unit is seconds', () => {
     const lines = [
       { type: 'invoke', process: 0, f: 'read', time: 5 },
       { type: 'ok', process: 0, time: 7 },
@@ -131,7 +131,7 @@ describe('operations in the order of time', () => {
     expect(read(lines).operations.map(({ time }) => time)).toEqual([5e9, 5.5e9, 6e9, 7e9]);
   });
 
-  it('follow their own index if they have no times', () => {
+  it('follow their index field if they have no timestamps', () => {
     const lines = [
       { index: 3, type: 'ok', process: 1, value: 1 },
       { index: 1, type: 'ok', process: 0 },
@@ -147,7 +147,7 @@ describe('operations in the order of time', () => {
   });
 });
 
-it('a client that did not succeed may tell only how far it came', () => {
+it('a failed transaction may report only some of its operations', () => {
   const value = [
     ['w', 'x', 1],
     ['w', 'y', 1],
@@ -167,7 +167,7 @@ it('warns of a file without times in which no calls overlap', () => {
   expect(read(lines.map((line, time) => ({ ...line, time }))).warnings).toEqual([]);
 });
 
-describe('a file that cannot be put in order is refused, with what to do', () => {
+describe('a file that cannot be ordered is rejected with a remedy', () => {
   const [begin, end] = [
     { type: 'invoke', process: 'a', f: 'read' },
     { type: 'ok', process: 'a' },
@@ -183,8 +183,8 @@ describe('a file that cannot be put in order is refused, with what to do', () =>
     [
       'a client does two things at once',
       [begin, begin],
-      'while its "read" of line 1 is under way',
-      'a process of its own',
+      'while its "read" of line 1 is still pending',
+      'a separate process',
     ],
     ['nothing was begun', [begin, end, end], 'line 3: process a completes an operation (ok)', 'Write an invocation'],
     [
@@ -194,7 +194,7 @@ describe('a file that cannot be put in order is refused, with what to do', () =>
         { ...end, key: 'y' },
       ],
       'invoked on line 1: the key "y" completes the key "x"',
-      'the key',
+      'the same f, key',
     ],
     [
       'another transaction',
@@ -209,7 +209,7 @@ describe('a file that cannot be put in order is refused, with what to do', () =>
         },
         { ...end, value: [['r', 'y', 1]] },
       ],
-      'line 2: this does not complete what process a invoked on line 1: a transaction of 1 operations completes one of 2',
+      'line 2: the completion does not match what process a invoked on line 1: a transaction of 1 operations completes one of 2',
       'its invocation',
     ],
     ['a call ends too early', [call('a', 'read', 1, 5, 3)], 'line 1: the call ends (3) before it starts (5)', 'times'],
@@ -226,7 +226,7 @@ describe('a file that cannot be put in order is refused, with what to do', () =>
   });
 });
 
-describe('calls that follow each other line by line', () => {
+describe('calls on consecutive lines', () => {
   const calls = (secondBegins: number) =>
     read([
       { type: 'invoke', process: 'a', f: 'write', value: 1, time: 5 },
@@ -235,13 +235,13 @@ describe('calls that follow each other line by line', () => {
       { type: 'ok', process: 'b', f: 'read', value: null, time: 8 },
     ]);
 
-  it('are taken in that order, with a warning if they meet in one moment', () => {
+  it('keep their line order, with a warning if they share a timestamp', () => {
     const { operations, warnings } = calls(6);
     expect(operations.map(({ process }) => process)).toEqual(['a', 'a', 'b', 'b']);
     expect(warnings).toEqual([expect.stringContaining('a correct system may look invalid')]);
   });
 
-  it('need no warning if the clock tells their order', () => {
+  it('need no warning if their timestamps differ', () => {
     expect(calls(7).warnings).toEqual([]);
   });
 });

@@ -5,10 +5,10 @@ import type { Clock } from '../../src/base/ports/clock.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import {
   BackgroundSearch,
+  describeProperty,
+  describeStatus,
   type SearchBounds,
   type SearchReport,
-  statusWords,
-  wordsFor,
 } from '../../src/model/explorer/background-search.ts';
 import type { Model } from '../../src/model/model.ts';
 import { pathOfFingerprints } from '../../src/model/path.ts';
@@ -48,10 +48,10 @@ function search<State, Action>(model: Model<State, Action>, bounds: Partial<Sear
   return background.report();
 }
 
-const sayings = <State, Action>(model: Model<State, Action>, report: SearchReport): string[] =>
-  model.properties.map((property, at) => wordsFor(property, report, report.paths[at] ?? null));
+const descriptions = <State, Action>(model: Model<State, Action>, report: SearchReport): string[] =>
+  model.properties.map((property, at) => describeProperty(property, report, report.paths[at] ?? null));
 
-describe('the search in the background', () => {
+describe('background search', () => {
   it.each([3, 4])('counts the same states as the engine, in many slices (%d managers)', (managers) => {
     const model = twoPhaseCommit({ managers, symmetry: false });
     const { clock, run } = steppedClock();
@@ -59,7 +59,7 @@ describe('the search in the background', () => {
     background.start();
     expect(background.report()).toMatchObject({ status: 'searching', unique: 1 });
     expect(run()).toBeGreaterThan(1);
-    // The engine's ends once it has an example for each; without properties it sees everything.
+    // The regular search stops once every property has an example, so remove the properties to make it exhaustive.
     const { states, unique, depth } = searchBreadthFirst({ ...model, properties: [] });
     expect(background.report()).toMatchObject({ status: 'done', states, unique, depth });
   });
@@ -75,15 +75,15 @@ describe('the search in the background', () => {
   });
 
   it('continues after a counterexample, and reports on each property', () => {
-    const model = ballGame({ mostPasses: 20 });
+    const model = ballGame({ maxPasses: 20 });
     const report = search(model);
     expect(report.status).toBe('done');
     expect(report.paths.map((path) => path?.length ?? null)).toEqual([5, 3, 21, null]);
-    expect(sayings(model, report)).toEqual([
-      'broken after 4 steps',
+    expect(descriptions(model, report)).toEqual([
+      'violated after 4 steps',
       'holds after 2 steps',
       'holds after 20 steps',
-      'holds on every path that ends',
+      'holds on every terminating path',
     ]);
   });
 
@@ -91,28 +91,28 @@ describe('the search in the background', () => {
     const model = ballGame();
     const report = search(model, { depth: 2 });
     expect(report).toMatchObject({ status: 'depth', depth: 2, completeDepth: 2 });
-    expect(sayings(model, report)).toEqual([
-      'not broken so far',
-      'not seen so far',
-      'not seen so far',
-      'not broken so far',
+    expect(descriptions(model, report)).toEqual([
+      'no violation so far',
+      'no example so far',
+      'no example so far',
+      'no violation so far',
     ]);
-    expect(statusWords(report, { ...wide, depth: 2 })).toContain('Stopped at depth 2');
+    expect(describeStatus(report, { ...wide, depth: 2 })).toContain('Stopped at depth 2');
   });
 
   it.each([
     ['time', { timeMs: 40 }, 'Stopped after 0.04 s: every path of up to'],
     ['memory', { memoryBytes: 1 }, 'Stopped at 0 MiB: every path of up to'],
-  ])('is cut by %s, and says how far it came', (status, bounds, words) => {
+  ])('stops at the %s limit and reports its coverage', (status, bounds, description) => {
     const model = twoPhaseCommit({ managers: 5, symmetry: false });
     const report = search(model, bounds);
     expect(report.status).toBe(status);
     expect(report.unique).toBeLessThan(8832);
-    expect(statusWords(report, { ...wide, ...bounds })).toContain(words);
+    expect(describeStatus(report, { ...wide, ...bounds })).toContain(description);
   });
 
-  it('ends with the error of the model', () => {
-    const model = ballGame({ mostPasses: 20 });
+  it('fails with the error that the model throws', () => {
+    const model = ballGame({ maxPasses: 20 });
     const small: typeof model = {
       ...model,
       next: (state, action) => {
@@ -122,12 +122,12 @@ describe('the search in the background', () => {
     };
     const report = search(small);
     expect(report.status).toBe('failed');
-    expect(statusWords(report, wide)).toMatch(/^Ended: the model is too large; every path of up to \d states/);
-    expect(sayings(small, report)[0]).toBe('broken after 4 steps');
-    expect(sayings(small, report)[2]).toBe('not seen so far');
+    expect(describeStatus(report, wide)).toMatch(/^Failed: the model is too large; every path of up to \d states/);
+    expect(descriptions(small, report)[0]).toBe('violated after 4 steps');
+    expect(descriptions(small, report)[2]).toBe('no example so far');
   });
 
-  it('stops when it is told to', () => {
+  it('stops on request', () => {
     const { clock, run } = steppedClock();
     const background = new BackgroundSearch(twoPhaseCommit({ managers: 3, symmetry: false }), wide, clock);
     background.start();

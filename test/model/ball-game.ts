@@ -2,7 +2,7 @@ import type { DiagramStep, Model } from '../../src/model/model.ts';
 import { plainModel } from '../../src/model/plain-model.ts';
 import type { StateView } from '../../src/model/state-view.ts';
 
-/** Two players throw a ball to each other: a model of everything that a page may meet, small enough to know by heart. */
+/** Two players throw a ball to each other: a tiny model that exercises every feature of the explorer page. */
 export interface BallState {
   readonly passes: number;
   /** Null while it is in the air, or lies on the ground. */
@@ -20,10 +20,10 @@ export interface BallParameters {
   /** How many initial states: the ball is with one player or with the other. */
   readonly starts?: 1 | 2;
   /** Passes beyond are outside the boundary. */
-  readonly mostPasses?: number;
+  readonly maxPasses?: number;
 }
 
-export function ballGame({ starts = 1, mostPasses = 2 }: BallParameters = {}): Model<BallState, BallAction> {
+export function ballGame({ starts = 1, maxPasses = 2 }: BallParameters = {}): Model<BallState, BallAction> {
   const names = ['Ann', hostile];
   return {
     ...plainModel<BallState, BallAction>({
@@ -38,7 +38,7 @@ export function ballGame({ starts = 1, mostPasses = 2 }: BallParameters = {}): M
         Array.from({ length: starts }, (_, holder) => ({ passes: 0, holder, to: null, down: false })),
       actions: () => ['throw', 'toss', 'catch', 'miss', 'rest', 'fall', 'rise'],
       next,
-      withinBoundary: ({ passes }) => passes <= mostPasses,
+      withinBoundary: ({ passes }) => passes <= maxPasses,
       describeAction: (action) => `${action}!`,
       describeState: ({ passes, holder }) => [`${passes} passes`, `the ball is with ${names[holder ?? 2] ?? 'nobody'}`],
     }),
@@ -52,7 +52,7 @@ function next(state: BallState, action: BallAction): BallState | null {
   const { passes, holder, to, down } = state;
   switch (action) {
     case 'throw':
-    // Another word for the same.
+    // A second action with the same effect.
     case 'toss':
       return holder === null || down ? null : { ...state, holder: null, to: 1 - holder };
     case 'catch':
@@ -60,7 +60,7 @@ function next(state: BallState, action: BallAction): BallState | null {
     case 'miss':
       return to === null ? null : { ...state, to: null };
     case 'rest':
-      // Changes nothing, and does not say so.
+      // A no-op that returns an equal state instead of null.
       return { ...state };
     case 'fall':
       return holder === 0 && !down ? { ...state, down: true } : null;
@@ -95,7 +95,7 @@ function viewState({ passes, holder, to, down }: BallState, names: readonly stri
       name,
       status: down && at === 0 ? 'down' : holder === at ? 'holds' : 'waits',
       tone: down && at === 0 ? 'down' : holder === at ? 'active' : 'plain',
-      facts: [{ name: 'passes', value: String(passes) }],
+      fields: [{ name: 'passes', value: String(passes) }],
       timers: [],
       log: Array.from({ length: passes }, (_, pass) => ({
         term: pass,
@@ -103,7 +103,7 @@ function viewState({ passes, holder, to, down }: BallState, names: readonly stri
         committed: pass === 0,
         durable: pass < 2,
       })),
-      more: [],
+      details: [],
     })),
     messages: to === null ? [] : [{ from: 1 - to, to, label: 'ball', count: 1 }],
     notes: [`${passes} passes ${hostile}`],

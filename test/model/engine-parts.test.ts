@@ -5,7 +5,7 @@ import { ComponentStore } from '../../src/model/actors/component-store.ts';
 import { newFingerprint } from '../../src/model/fingerprint.ts';
 import { FrontierReader, FrontierWriter } from '../../src/model/frontier.ts';
 import { equalPlain, hashPlain } from '../../src/model/plain-hash.ts';
-import { plainBytes, plainOfBytes, plainOfWords, plainWords } from '../../src/model/plain-values.ts';
+import { decodePlain, encodePlain, packPlain, unpackPlain } from '../../src/model/plain-values.ts';
 import { VisitedSet } from '../../src/model/visited-set.ts';
 
 const plain = fc.letrec((tie) => ({
@@ -37,8 +37,8 @@ describe('plain values', () => {
   it('survive encoding as bytes and as words', () => {
     fc.assert(
       fc.property(plain, (value) => {
-        expect(plainOfBytes(plainBytes(value))).toEqual(value);
-        expect(plainOfWords(plainWords(value))).toEqual(value);
+        expect(decodePlain(encodePlain(value))).toEqual(value);
+        expect(unpackPlain(packPlain(value))).toEqual(value);
       }),
     );
   });
@@ -46,7 +46,7 @@ describe('plain values', () => {
   it('are equal and have equal hashes exactly if their bytes are equal', () => {
     fc.assert(
       fc.property(plain, plain, (a, b) => {
-        const same = Buffer.compare(plainBytes(a), plainBytes(b)) === 0;
+        const same = Buffer.compare(encodePlain(a), encodePlain(b)) === 0;
         expect(equalPlain(a, b)).toBe(same);
         expect(hashOf(a) === hashOf(b)).toBe(same);
       }),
@@ -54,10 +54,10 @@ describe('plain values', () => {
     );
   });
 
-  it('do not depend on the order of keys, nor on keys without a value', () => {
+  it('do not depend on the order of keys, nor on undefined fields', () => {
     expect(equalPlain({ a: 1, b: 2 }, { b: 2, c: undefined, a: 1 })).toBe(true);
     expect(hashOf({ a: 1, b: 2 })).toBe(hashOf({ b: 2, c: undefined, a: 1 }));
-    expect(plainBytes({ a: 1, b: 2 })).toEqual(plainBytes({ b: 2, c: undefined, a: 1 }));
+    expect(encodePlain({ a: 1, b: 2 })).toEqual(encodePlain({ b: 2, c: undefined, a: 1 }));
   });
 
   it('differ if their order or nesting differs', () => {
@@ -67,22 +67,22 @@ describe('plain values', () => {
 });
 
 describe('the visited set', () => {
-  it('keeps states and their parents when it grows, in at most 40 bytes a state', () => {
+  it('keeps states and their parents when it grows, in at most 40 bytes per state', () => {
     const set = VisitedSet.empty();
     const key = newFingerprint();
     const count = 300_000;
-    let most = 0;
+    let max = 0;
     let added = 0;
     for (let i = 0; i < count; i++) {
       hashPlain(i, key);
       if (set.insert(key, i, -i)) added++;
       if (set.isFull) {
         set.grow();
-        most = Math.max(most, set.bytes / (i + 1));
+        max = Math.max(max, set.bytes / (i + 1));
       }
     }
     expect([added, set.size]).toEqual([count, count]);
-    expect(most).toBeLessThanOrEqual(40);
+    expect(max).toBeLessThanOrEqual(40);
     const parent = newFingerprint();
     for (let i = 0; i < count; i += 997) {
       hashPlain(i, key);
@@ -111,7 +111,7 @@ describe('the frontier', () => {
       high: -i,
       low: i,
       depth: i + 1,
-      waiting: i % 256,
+      pending: i % 256,
     }));
     for (const entry of entries) writer.push(entry);
     writer.flush();
@@ -125,7 +125,7 @@ describe('the frontier', () => {
   });
 });
 
-describe('the tables of actor models', () => {
+describe('the component store and pair table', () => {
   it('store each part once, for all threads that share the memory', () => {
     const store = ComponentStore.empty();
     const ids = ['a', { b: [1] }, 'a', { b: [2] }].map((value) => store.idOf(value));
@@ -137,7 +137,7 @@ describe('the tables of actor models', () => {
     expect(store.value(4)).toBe('new');
   });
 
-  it('find pairs again after growing', () => {
+  it('retain all pairs after resizing', () => {
     const table = new PairTable();
     for (let i = 1; i <= 50_000; i++) table.add(i, -i, i);
     for (let i = 1; i <= 50_000; i += 7) expect(table.get(i, -i)).toBe(i);

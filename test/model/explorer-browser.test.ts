@@ -34,7 +34,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
       bounds,
       command: 'raft-chaos model explore --port 0',
     });
-    explorers.ball = await serveExplorer(ballGame({ mostPasses: 2 }), {
+    explorers.ball = await serveExplorer(ballGame({ maxPasses: 2 }), {
       port: 0,
       bounds: { ...bounds, depth: 20 },
       command: '',
@@ -62,14 +62,14 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
 
   const steps = async (page: Page): Promise<string[]> => await page.locator('#path a').allTextContents();
   const now = (page: Page): Promise<string | null> => page.locator('#now .step').textContent();
-  /** Does what stands on the button of a node, and waits until it is done. */
-  async function act(page: Page, node: string, words: string): Promise<void> {
+  /** Clicks a node's action button by label, and waits for the new state. */
+  async function act(page: Page, node: string, label: string): Promise<void> {
     const before = (await steps(page)).length;
-    await page.locator(`#actions [aria-label="at ${node}"] button`, { hasText: words }).first().click();
+    await page.locator(`#actions [aria-label="at ${node}"] button`, { hasText: label }).first().click();
     await expect.poll(async () => (await steps(page)).length).toBe(before + 1);
   }
   async function electN2(page: Page): Promise<void> {
-    await act(page, 'n2', 'election time-out');
+    await act(page, 'n2', 'election timeout');
     await act(page, 'n2', 'its disk has synced');
     await act(page, 'n1', 'from n2: request-vote');
     await act(page, 'n1', 'synced all');
@@ -77,8 +77,8 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
   }
 
   it('elects a leader, step by step, and shows what each node knows', async () => {
-    const { page, troubles } = await open('raft');
-    expect(await now(page)).toBe('The beginning.');
+    const { page, troubles: pageErrors } = await open('raft');
+    expect(await now(page)).toBe('Initial state.');
     expect(await page.locator('.card').count()).toBe(3);
     await electN2(page);
     expect(await steps(page)).toHaveLength(6);
@@ -86,7 +86,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
     expect(await leader.locator('.status').textContent()).toBe('leader');
     expect(await leader.locator('.facts').textContent()).toMatch(/term1.*voten2.*commit0/s);
     expect(await leader.locator('.log .box').count()).toBe(1);
-    expect(await leader.locator('.log').textContent()).toContain('not committed, not on the disk yet');
+    expect(await leader.locator('.log').textContent()).toContain('not committed, not yet synced to disk');
     expect(await page.locator('.messages li').allTextContents()).toEqual(
       expect.arrayContaining([expect.stringMatching(/^n2 → n3append-entries/)]),
     );
@@ -94,15 +94,15 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
     expect(await leader.locator('.changed').allTextContents()).toContain('leader');
     expect(await page.locator('.card').nth(0).locator('.changed').count()).toBe(0);
     expect(await page.title()).toContain('Step 5');
-    expect(troubles).toEqual([]);
+    expect(pageErrors).toEqual([]);
   });
 
-  it('lets the sequence diagram grow', async () => {
+  it('extends the sequence diagram with each step', async () => {
     const { page } = await open('raft');
     expect(await page.locator('#drawn').isVisible()).toBe(false);
     const rows: number[] = [];
-    for (const words of ['election time-out', 'its disk has synced']) {
-      await act(page, 'n2', words);
+    for (const label of ['election timeout', 'its disk has synced']) {
+      await act(page, 'n2', label);
       rows.push(await page.locator('#diagram svg .number').count());
     }
     await act(page, 'n1', 'from n2: request-vote');
@@ -110,12 +110,12 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
     expect(rows).toEqual([1, 2, 3]);
     expect(await page.locator('#diagram svg .tip').count()).toBe(1);
     // The style within it took effect, which the policy must allow.
-    const arrow = "getComputedStyle(document.querySelector('#diagram .arrow:not(.flying)')).stroke";
+    const arrow = "getComputedStyle(document.querySelector('#diagram .arrow:not(.in-flight)')).stroke";
     expect(await page.evaluate(arrow)).toBe('rgb(11, 92, 173)');
   });
 
-  it('undoes, goes back to any step, starts over, and the browser goes back and forth', async () => {
-    const { page, troubles } = await open('raft');
+  it('supports undo, jumping to a step, restarting and browser history', async () => {
+    const { page, troubles: pageErrors } = await open('raft');
     await electN2(page);
     const all = await steps(page);
     await page.click('#undo');
@@ -127,9 +127,9 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
     await page.goForward();
     await expect.poll(() => steps(page)).toEqual(all.slice(0, 3));
     await page.click('#restart');
-    await expect.poll(() => now(page)).toBe('The beginning.');
+    await expect.poll(() => now(page)).toBe('Initial state.');
     expect(await page.locator('#undo').isDisabled()).toBe(true);
-    expect(troubles).toEqual([]);
+    expect(pageErrors).toEqual([]);
   });
 
   it('restores the same path from its link', async () => {
@@ -144,8 +144,8 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
     expect(await now(page)).toBe(last);
   });
 
-  it('searches in the background, says when it was cut, and jumps to an example', async () => {
-    const { page, troubles } = await open('raft');
+  it('searches in the background, reports hitting a limit, and jumps to an example', async () => {
+    const { page, troubles: pageErrors } = await open('raft');
     await expect.poll(() => page.locator('#search-words').textContent()).toContain('Stopped at depth 7');
     expect(await page.locator('#search').textContent()).toMatch(/states[\d,]+unique[\d,]+depth7seconds\d+/);
     const liveness = page.locator('#properties li', { hasText: 'Election Liveness' });
@@ -154,9 +154,9 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
     await expect.poll(async () => (await steps(page)).length).toBe(6);
     expect(await liveness.textContent()).toContain('holds here');
     expect(await page.locator('#properties li', { hasText: 'Election Safety' }).textContent()).toContain(
-      'not broken so far',
+      'no violation so far',
     );
-    expect(troubles).toEqual([]);
+    expect(pageErrors).toEqual([]);
   });
 
   it('marks decided properties after a complete search', async () => {
@@ -165,58 +165,58 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
     const tones = await page.evaluate(`[...document.querySelectorAll('#properties li')].map((item) =>
       [item.querySelector('strong').textContent, item.className, item.querySelector('.verdict').textContent])`);
     expect(tones).toEqual([
-      ['No Second Pass', 'bad', 'broken after 4 steps'],
+      ['No Second Pass', 'bad', 'violated after 4 steps'],
       ['First Pass', 'good', 'holds after 2 steps'],
       ['Tenth Pass', 'bad', 'holds in no state'],
-      ['Thrown', 'good', 'holds on every path that ends'],
+      ['Thrown', 'good', 'holds on every terminating path'],
     ]);
   });
 
   it('jumps to a counterexample, and marks states outside the boundary', async () => {
-    const { page, troubles } = await open('ball');
+    const { page, troubles: pageErrors } = await open('ball');
     const broken = page.locator('#properties li', { hasText: 'No Second Pass' });
-    await expect.poll(() => broken.textContent()).toContain('broken after 4 steps');
+    await expect.poll(() => broken.textContent()).toContain('violated after 4 steps');
     await broken.locator('a').click();
-    await expect.poll(() => broken.textContent()).toContain('broken here');
+    await expect.poll(() => broken.textContent()).toContain('violated here');
     await act(page, 'Ann', 'throw');
     const outside = page.locator('#actions button.outside');
     expect(await outside.textContent()).toContain('outside the boundary');
     await outside.click();
-    await expect.poll(() => page.locator('#now').textContent()).toContain('the search leaves this state out');
-    expect(troubles).toEqual([]);
+    await expect.poll(() => page.locator('#now').textContent()).toContain('the search skips this state');
+    expect(pageErrors).toEqual([]);
   });
 
   it('works with the keyboard alone', async () => {
-    const { page, troubles } = await open('raft');
+    const { page, troubles: pageErrors } = await open('raft');
     const focused = (): Promise<unknown> => page.evaluate('document.activeElement.textContent.trim()');
     await page.keyboard.press('Tab');
-    expect(await focused()).toBe('To the next actions');
+    expect(await focused()).toBe('Skip to actions');
     await page.keyboard.press('Enter');
-    expect(await focused()).toContain('election time-out');
+    expect(await focused()).toContain('election timeout');
     await page.keyboard.press('ArrowDown');
     expect(await focused()).toContain('crash');
     expect(await page.evaluate('getComputedStyle(document.activeElement).outlineStyle')).toBe('solid');
     await page.keyboard.press('ArrowUp');
     await page.keyboard.press('Enter');
-    await expect.poll(() => now(page)).toBe('Step 1: n1: election time-out');
-    // The focus stays among the actions, so that the next one is at hand.
+    await expect.poll(() => now(page)).toBe('Step 1: n1: election timeout');
+    // The focus stays among the actions, ready for the next step.
     await expect.poll(() => page.evaluate("document.activeElement.closest('#actions') !== null")).toBe(true);
     await page.keyboard.press('1');
     await expect.poll(async () => (await steps(page)).length).toBe(3);
     await page.keyboard.press('u');
     await expect.poll(async () => (await steps(page)).length).toBe(2);
     await page.keyboard.press('s');
-    await expect.poll(() => now(page)).toBe('The beginning.');
+    await expect.poll(() => now(page)).toBe('Initial state.');
     await page.keyboard.press('?');
     expect(await page.locator('#help').isVisible()).toBe(true);
     await page.keyboard.press('1');
     await page.keyboard.press('Escape');
     expect(await page.locator('#help').isVisible()).toBe(false);
     expect(await steps(page)).toHaveLength(1);
-    expect(troubles).toEqual([]);
+    expect(pageErrors).toEqual([]);
   });
 
-  it('can switch off single keys', async () => {
+  it('can disable single-key shortcuts', async () => {
     const { page } = await open('raft');
     await page.keyboard.press('?');
     await page.uncheck('#shortcuts');
@@ -227,7 +227,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
     expect(await steps(page)).toHaveLength(1);
   });
 
-  it('has a name for each control, and announces changes', async () => {
+  it('has an accessible name for each control, and announces changes', async () => {
     const { page } = await open('raft');
     await electN2(page);
     const unnamed = await page.evaluate(`[...document.querySelectorAll('button, a[href], input')]
@@ -240,24 +240,24 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
   it.each(['raft', 'commit', 'ball', 'starts'] as const)(
     'does not scroll sideways at 390 pixels (%s)',
     async (name) => {
-      const { page, troubles } = await open(name, { width: 390 });
+      const { page, troubles: pageErrors } = await open(name, { width: 390 });
       for (let step = 0; step < 4; step++) {
         expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(390);
         await page.locator('#actions button').first().click();
         await expect.poll(() => now(page)).toContain(name === 'starts' ? '' : `Step ${step + 1}`);
       }
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(390);
-      expect(troubles).toEqual([]);
+      expect(pageErrors).toEqual([]);
     },
   );
 
-  it.each(['light', 'dark'] as const)('has the contrast that WCAG asks for, in %s colours', async (colorScheme) => {
+  it.each(['light', 'dark'] as const)('meets the WCAG contrast ratio, in %s colours', async (colorScheme) => {
     const { page } = await open('raft', { colorScheme });
     await electN2(page);
     expect(await page.evaluate(poorContrast)).toEqual([]);
   });
 
-  it('shows hostile text as text', async () => {
+  it('escapes untrusted text', async () => {
     const { page } = await open('ball');
     await act(page, 'Ann', 'throw');
     expect(await page.title()).toContain('<img src=x');
@@ -266,28 +266,28 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
   });
 
   it.each(['#/0123456789abcdef', '#/<script>', '#/%', '#/1/2'])(
-    'says so where a link leads nowhere: %s',
+    'shows an error for an invalid link: %s',
     async (hash) => {
       const { page } = await open('raft');
       await page.evaluate(`location.hash = ${JSON.stringify(hash)}`);
       await expect.poll(() => page.locator('#problem').textContent()).toContain('This path cannot be shown');
       await page.keyboard.press('s');
       await expect.poll(() => page.locator('#problem').isVisible()).toBe(false);
-      expect(await now(page)).toBe('The beginning.');
+      expect(await now(page)).toBe('Initial state.');
     },
   );
 
-  it('says that its server has ended', async () => {
+  it('shows an error when the server has stopped', async () => {
     const explorer = await serveExplorer(ballGame(), { port: 0, bounds, command: 'raft-chaos model explore --port 0' });
     const { page } = await browser.open(explorer.url);
     await page.locator('#actions button').first().waitFor();
     await explorer.close();
     await page.locator('#actions button').first().click();
-    await expect.poll(() => page.locator('#problem').textContent()).toContain('does not answer');
+    await expect.poll(() => page.locator('#problem').textContent()).toContain('is not responding');
   });
 });
 
-/** Texts whose colours are closer than 4.5 to 1 (3 to 1 for large ones) to what is behind them. */
+/** Text whose contrast ratio with its background is below 4.5:1 (3:1 for large text). */
 const poorContrast = `(() => {
   const canvas = document.createElement('canvas').getContext('2d');
   const parse = (colour) => {

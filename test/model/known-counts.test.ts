@@ -4,7 +4,7 @@ import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import { searchDepthFirst } from '../../src/model/depth-first.ts';
 import type { Model } from '../../src/model/model.ts';
 import { isLong } from '../support/long.ts';
-import { dieHard, hanoi, increment, lamps, orders, slidingPuzzle } from './small-models.ts';
+import { dieHard, hanoi, increment, lamps, permutations, slidingPuzzle } from './small-models.ts';
 import { withProperties } from './with-properties.ts';
 
 function bare<State, Action>(model: Model<State, Action>): Model<unknown, unknown> {
@@ -16,10 +16,10 @@ const large: [string, Model<unknown, unknown>, number][] = [
   ['two-phase commit of 5', bare(twoPhaseCommit({ managers: 5, symmetry: false })), 8832],
 ];
 
-describe('the number of reachable states is the known one', () => {
+describe('state counts match known values', () => {
   it.each<[string, Model<unknown, unknown>, number]>([
     ['lamps, 2^12', bare(lamps(12)), 4096],
-    ['orders, 7!', bare(orders(7)), 5040],
+    ['orders, 7!', bare(permutations(7)), 5040],
     ['sliding puzzle, 2 by 2', bare(slidingPuzzle(2, 2)), 12],
     ['sliding puzzle, 3 by 2', bare(slidingPuzzle(3, 2)), 360],
     ['towers of Hanoi, 3^7', bare(hanoi(7)), 2187],
@@ -30,12 +30,12 @@ describe('the number of reachable states is the known one', () => {
     ...(isLong ? large : []),
   ])('%s', (_, model, unique) => {
     const breadth = searchBreadthFirst(model);
-    expect(breadth).toMatchObject({ unique, cut: null });
-    expect(searchDepthFirst(model)).toMatchObject({ unique, states: breadth.states, cut: null });
+    expect(breadth).toMatchObject({ unique, stopReason: null });
+    expect(searchDepthFirst(model)).toMatchObject({ unique, states: breadth.states, stopReason: null });
   });
 });
 
-describe('depths and paths are the known ones', () => {
+describe('depths and paths match known values', () => {
   it.runIf(isLong)('the farthest arrangement of the 3 by 3 puzzle is 31 moves away', () => {
     expect(searchBreadthFirst(bare(slidingPuzzle(3, 3))).depth).toBe(32);
   });

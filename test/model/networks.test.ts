@@ -6,7 +6,7 @@ import { withProperties } from './with-properties.ts';
 
 type Letters = readonly string[];
 
-/** Actor 0 sends `a` and `b` to actor 1, which notes what it receives, up to two letters. */
+/** Actor 0 sends `a` and `b` to actor 1, which records what it receives, up to two letters. */
 function letters(network: NetworkKind, change: Partial<ActorSystem<Letters, string, string, null>> = {}) {
   const receive = (_id: number, local: Letters, _from: number, message: string) =>
     local.length === 2 ? null : { local: [...local, message], commands: [] };
@@ -28,29 +28,29 @@ function letters(network: NetworkKind, change: Partial<ActorSystem<Letters, stri
     inputs: [],
     maxCrashes: 0,
     recovers: false,
-    history: { initial: null, observe: (past) => past },
+    history: { initial: null, observe: (history) => history },
     properties: [],
     symmetry: null,
-    words: {
+    formatter: {
       local: (local) => [local.join('')],
       message: (message) => message,
       input: (input) => input,
       timer: (timer) => timer,
-      past: () => [],
+      history: () => [],
       notes: () => [],
     },
     ...change,
   });
 }
 
-/** The notes of the receiver, over all states: worked out by hand below. */
+/** The receiver's records across all states. The expected values below were computed by hand. */
 function notes(model: ReturnType<typeof letters>): string[] {
   const found = new Set<string>();
-  const look = (state: readonly number[]): boolean => {
+  const visit = (state: readonly number[]): boolean => {
     found.add(model.view(state).nodes[1]?.local.join('') ?? '');
     return false;
   };
-  searchBreadthFirst(withProperties(model, [{ name: 'look', expectation: 'sometimes', holds: look }]));
+  searchBreadthFirst(withProperties(model, [{ name: 'look', expectation: 'sometimes', holds: visit }]));
   return [...found].sort();
 }
 
@@ -76,7 +76,7 @@ describe('networks', () => {
   });
 
   it('lossy: states also differ by the messages that are still on the network', () => {
-    // Neither received: each on the way or lost, 4. One received: the other on the way or lost, 2 by 2. Both: 2 orders.
+    // Neither received: each in flight or lost, 4. One received: the other in flight or lost, 2 by 2. Both: 2 orders.
     expect(searchBreadthFirst(letters('unordered-nonduplicating', { lossy: true })).unique).toBe(10);
   });
 
@@ -96,16 +96,16 @@ describe('networks', () => {
 });
 
 describe('crashes and inputs', () => {
-  it('a node that is down receives nothing until it starts again', () => {
-    // Up: '', a, b, ab, ba with no crash; down keeps its notes here, for the actor says nothing of its disk.
+  it('a node that is down receives nothing until it restarts', () => {
+    // Up: '', a, b, ab, ba with no crash; a crashed actor keeps its state, because it defines no `crash`.
     const stopped = searchBreadthFirst(letters('unordered-nonduplicating', { maxCrashes: 1 }));
     const again = searchBreadthFirst(letters('unordered-nonduplicating', { maxCrashes: 1, recovers: true }));
-    // Five states of the receiver before, and the sender's crash beside each, and the receiver's crash behind each.
+    // Five receiver states, each with no crash, a sender crash or a receiver crash.
     expect(stopped.unique).toBe(5 + 5 + 5);
     expect(again.unique).toBeGreaterThan(stopped.unique);
   });
 
-  it('an input comes once, to its own actor, and after the input before it', () => {
+  it('an input is delivered once, to its target, and after its predecessor', () => {
     const inputs = [
       { to: 1, after: null, input: 'x' },
       { to: 'any' as const, after: 0, input: 'y' },
@@ -125,7 +125,7 @@ describe('crashes and inputs', () => {
   });
 });
 
-it('equal inputs to one actor are told apart, also where the actors may change places', () => {
+it('identical inputs to one actor stay distinct under symmetry reduction', () => {
   const change = {
     actor: {
       start: () => ({ local: [], commands: [] }),
@@ -137,7 +137,7 @@ it('equal inputs to one actor are told apart, also where the actors may change p
     inputs: [0, 0, 1, 1].map((to) => ({ to, after: null, input: 'x' })),
   };
   const same = <T>(value: T): T => value;
-  const symmetry = { local: same, message: same, input: same, past: same };
+  const symmetry = { local: same, message: same, input: same, history: same };
   expect(searchBreadthFirst(letters('ordered', change)).unique).toBe(9);
   // Each actor has been given none, one or both. Without an order, that makes six pairs.
   expect(searchBreadthFirst(letters('ordered', { ...change, symmetry })).unique).toBe(6);

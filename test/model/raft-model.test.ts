@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import type { Path } from '../../src/model/path.ts';
 import { raftModel } from '../../src/model/raft/raft-model.ts';
-import { type Beginning, defaultScope, type RaftScope, raftLite } from '../../src/model/raft/scope.ts';
+import { defaultScope, type InitialCluster, type RaftScope, raftLiteScope } from '../../src/model/raft/scope.ts';
 import { outcomeOf, type PropertyOutcome, type SearchResult } from '../../src/model/search.ts';
 import { isLong } from '../support/long.ts';
 import { mutants } from './mutants/mutants.ts';
@@ -13,21 +13,21 @@ function outcomes<State, Action>(result: SearchResult<State, Action>): Record<st
   return Object.fromEntries(result.findings.map((finding) => [finding.property.name, outcomeOf(result, finding)]));
 }
 
-/** The property that each mutant breaks first, and after how many steps. */
+/** The property that each mutant violates first, and after how many steps. */
 const found: Readonly<Record<string, [property: string, steps: number]>> = {
   'vote-not-kept': ['Election Safety', 8],
   'two-votes': ['Election Safety', 6],
   'vote-for-shorter-log': ['Leader Completeness', 8],
   'not-truncated': ['Log Matching', 6],
   'commit-beyond-match': ['State Machine Safety', 7],
-  'heartbeat-promises-log': ['No Broken Invariant', 17],
+  'heartbeat-promises-log': ['No Assertion Failure', 17],
   'vote-before-durable': ['Election Safety', 10],
-  'old-leader-followed': ['No Broken Invariant', 10],
+  'old-leader-followed': ['No Assertion Failure', 10],
   'old-term-committed': ['Leader Completeness', 11],
   'nothing-delivered': ['Delivered In Order', 8],
   'other-delivered': ['Delivered In Order', 8],
   'delivered-twice': ['Delivered In Order', 8],
-  'errors-definite': ['Definite Errors Hold', 10],
+  'errors-definite': ['Definite Failures Have No Effect', 10],
   'read-without-round': ['Linearizable Reads', 14],
   'round-of-earlier-term': ['Responses Follow Requests', 13],
   'read-before-noop': ['Linearizable Reads', 16],
@@ -36,8 +36,8 @@ const found: Readonly<Record<string, [property: string, steps: number]>> = {
   'transferee-not-compared': ['Leader Completeness', 17],
   'older-snapshot-installed': ['Delivered In Order', 8],
   'conflicting-suffix-kept': ['Log Matching', 6],
-  'installed-before-stored': ['No Broken Invariant', 7],
-  'compacted-beyond-commit': ['No Broken Invariant', 6],
+  'installed-before-stored': ['No Assertion Failure', 7],
+  'compacted-beyond-commit': ['No Assertion Failure', 6],
   'piece-taken-twice': ['Snapshots Are Committed', 7],
   'sessions-not-restored': ['No Duplicates', 7],
   'members-not-restored': ['Election Safety', 2],
@@ -46,8 +46,8 @@ const found: Readonly<Record<string, [property: string, steps: number]>> = {
   'members-when-committed': ['Election Safety', 15],
   'removed-leader-counted': ['Leader Completeness', 4],
   'learner-counted': ['Leader Completeness', 12],
-  'change-definitely-lost': ['Definite Errors Hold', 10],
-  'early-ack': ['No Broken Invariant', 11],
+  'change-definitely-lost': ['Definite Failures Have No Effect', 10],
+  'early-ack': ['No Assertion Failure', 11],
   'lost-ack': ['Acknowledged Is Committed', 4],
   'stale-read': ['Linearizable Reads', 9],
   'forgotten-vote': ['Election Safety', 6],
@@ -73,9 +73,9 @@ describe('the search finds each mutant by a shortest path, which the driver can 
     async (name, mutant) => {
       const model = raftModel(mutant.scope, mutant.protocol);
       const result = searchBreadthFirst(model);
-      const broken = result.findings.filter((finding) => outcomeOf(result, finding) === 'violated');
-      expect(broken.map(({ property, path }) => [property.name, path?.steps.length])).toContainEqual(found[name]);
-      for (const { path } of broken) {
+      const violated = result.findings.filter((finding) => outcomeOf(result, finding) === 'violated');
+      expect(violated.map(({ property, path }) => [property.name, path?.steps.length])).toContainEqual(found[name]);
+      for (const { path } of violated) {
         if (path !== null) await replayOnDrivers(model, mutant.scope, mutant.protocol, path);
       }
     },
@@ -96,24 +96,24 @@ const small: RaftScope = { ...defaultScope, broadcasts: 0, crashes: 0, lostWrite
 describe('the core', () => {
   it('has no violation in a complete search, which finds all examples', () => {
     const result = searchBreadthFirst(raftModel({ ...small, broadcasts: 1, maxTerm: 1 }));
-    expect(result.cut).toBeNull();
+    expect(result.stopReason).toBeNull();
     expect(new Set(Object.values(outcomes(result)))).toEqual(new Set(['holds']));
   });
 
   it('overwrites what a deposed leader had appended', () => {
-    const result = searchBreadthFirst(raftModel({ ...small, beginning: deposed, maxTerm: 3 }), {
+    const result = searchBreadthFirst(raftModel({ ...small, initialCluster: deposed, maxTerm: 3 }), {
       depth: 8,
     });
     expect(outcomes(result)).toMatchObject({ 'Deposed Leader Overwritten': 'holds', 'Log Matching': 'open' });
   });
 
-  it('elects a single node, which answers', () => {
+  it('elects a leader and responds to clients in a single-node cluster', () => {
     const result = searchBreadthFirst(raftModel({ ...defaultScope, nodes: 1, members: 1, crashes: 2, maxTerm: 3 }));
-    expect(result.cut).toBeNull();
+    expect(result.stopReason).toBeNull();
     expect(outcomes(result)).toMatchObject({
       'Election Liveness': 'holds',
       'Log Liveness': 'holds',
-      'No Broken Invariant': 'holds',
+      'No Assertion Failure': 'holds',
     });
   });
 
@@ -123,47 +123,41 @@ describe('the core', () => {
   });
 });
 
-describe('the core, searched to the end of scopes of', () => {
+describe('the core passes an exhaustive search with', () => {
   const withLearner = membersOf('n1', 'n2~');
-  const alone: RaftScope = { ...small, nodes: 1, members: 1, symmetry: false };
+  const singleNode: RaftScope = { ...small, nodes: 1, members: 1, symmetry: false };
   const large: [string, RaftScope][] = [
-    ['snapshots of one node', { ...alone, broadcasts: 2, snapshots: 2, crashes: 2, lostWrites: true, maxTerm: 3 }],
+    ['snapshots of one node', { ...singleNode, broadcasts: 2, snapshots: 2, crashes: 2, lostWrites: true, maxTerm: 3 }],
     [
-      'snapshots that are sent',
-      { ...alone, nodes: 2, broadcasts: 2, snapshots: 1, changes: [withLearner], maxTerm: 1 },
+      'snapshot transfers',
+      { ...singleNode, nodes: 2, broadcasts: 2, snapshots: 1, changes: [withLearner], maxTerm: 1 },
     ],
   ];
   it.each<[string, RaftScope]>([
     ...(isLong ? large : []),
-    ['a session', { ...alone, retries: 2, snapshots: 1, crashes: 1, maxTerm: 3 }],
-    [
-      'a member in the place of another',
-      { ...alone, nodes: 2, changes: [membersOf('n2')], crashes: 1, lostWrites: true },
-    ],
-    ['a learner that becomes a voter', { ...alone, nodes: 2, changes: [withLearner, membersOf('n1', 'n2')] }],
-    [
-      'prevotes and looks at the quorum',
-      { ...small, nodes: 2, members: 2, preVote: true, checkQuorum: true, maxTerm: 1 },
-    ],
+    ['a session', { ...singleNode, retries: 2, snapshots: 1, crashes: 1, maxTerm: 3 }],
+    ['a member replacement', { ...singleNode, nodes: 2, changes: [membersOf('n2')], crashes: 1, lostWrites: true }],
+    ['a learner that becomes a voter', { ...singleNode, nodes: 2, changes: [withLearner, membersOf('n1', 'n2')] }],
+    ['PreVote and CheckQuorum', { ...small, nodes: 2, members: 2, preVote: true, checkQuorum: true, maxTerm: 1 }],
     ['transfers', { ...small, nodes: 2, members: 2, transfers: 1 }],
   ])('%s', (_, scope) => {
     const result = searchBreadthFirst(raftModel(scope));
-    expect(result.cut).toBeNull();
+    expect(result.stopReason).toBeNull();
     expect(new Set(Object.values(outcomes(result)))).toEqual(new Set(['holds']));
   });
 });
 
 describe("raft-lite's nondeterminism", () => {
   it.runIf(isLong)('has the same states in every run, and the properties of its model', () => {
-    const result = searchBreadthFirst(raftModel(raftLite(3, 'unordered-nonduplicating', false)), { depth: 9 });
-    expect(result).toMatchObject({ states: 95_914, unique: 45_466, cut: 'depth', completeDepth: 9 });
+    const result = searchBreadthFirst(raftModel(raftLiteScope(3, 'unordered-nonduplicating', false)), { depth: 9 });
+    expect(result).toMatchObject({ states: 95_914, unique: 45_466, stopReason: 'depth', completeDepth: 9 });
     expect(outcomes(result)).toEqual({
       'Election Liveness': 'holds',
       'Log Liveness': 'holds',
       'Election Safety': 'open',
       'State Machine Safety': 'open',
       'Delivered In Order': 'open',
-      'No Broken Invariant': 'open',
+      'No Assertion Failure': 'open',
     });
     expect(lengths(result)).toEqual({ 'Election Liveness': 3, 'Log Liveness': 8 });
   });
@@ -176,7 +170,7 @@ function lengths<State, Action>({ findings }: SearchResult<State, Action>): Reco
   return Object.fromEntries(seen.map(({ property, path }) => [property.name, path.steps.length]));
 }
 
-const deposed: Beginning = {
+const deposed: InitialCluster = {
   disks: [diskWith(2, null, [noop(1)]), diskWith(2, 'n2', [noop(2)]), diskWith(2, 'n2', [])],
   committed: [],
 };

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import { equalPlain } from '../../src/model/plain-hash.ts';
 import { raftModel } from '../../src/model/raft/raft-model.ts';
-import { defaultScope, type Protocol, type RaftScope, raftLite } from '../../src/model/raft/scope.ts';
+import { defaultScope, type Protocol, type RaftScope, raftLiteScope } from '../../src/model/raft/scope.ts';
 import { outcomeOf } from '../../src/model/search.ts';
 import type { Delivery, Step } from '../../src/raft/protocol/events.ts';
 import { recover, step } from '../../src/raft/protocol/step.ts';
@@ -21,7 +21,7 @@ function violated(scope: RaftScope, protocol: Protocol): { names: string[]; sent
     names: found.map(({ property }) => property.name),
     sentences: found.flatMap(({ path }) => {
       const end = path?.steps.at(-1)?.state;
-      return end === undefined ? [] : model.view(end).nodes.flatMap(({ local }) => local.misdelivered ?? []);
+      return end === undefined ? [] : model.view(end).nodes.flatMap(({ local }) => local.deliveryError ?? []);
     }),
   };
 }
@@ -44,25 +44,25 @@ describe('what a node delivers', () => {
 
   it.each<[string, (delivery: Delivery) => Delivery[], string]>([
     ['nothing', () => [], 'has committed 1 messages and delivered 0'],
-    ['twice', (delivery) => [delivery, delivery], 'delivers position 1 where 2 is next'],
+    ['twice', (delivery) => [delivery, delivery], 'delivers position 1, expected 2'],
     [
       'another payload',
       (delivery) => [{ ...delivery, payload: Uint8Array.of(9) }],
-      'delivers something else than entry 2',
+      'delivers a payload that differs from entry 2',
     ],
-    ['a position too high', (delivery) => [{ ...delivery, position: 2 }], 'delivers position 2 where 1 is next'],
-    ['the index of a no-op', (delivery) => [{ ...delivery, index: 1 }], 'delivers something else than entry 1'],
+    ['a position too high', (delivery) => [{ ...delivery, position: 2 }], 'delivers position 2, expected 1'],
+    ['the index of a no-op', (delivery) => [{ ...delivery, index: 1 }], 'delivers a payload that differs from entry 1'],
     ['an index beyond', (delivery) => [{ ...delivery, index: 3 }], 'delivers entry 3, which is not committed'],
   ])('%s', (_, change, sentence) => {
-    for (const scope of isLong ? [oneTerm, raftLite(3, 'unordered-nonduplicating', true)] : [oneTerm]) {
+    for (const scope of isLong ? [oneTerm, raftLiteScope(3, 'unordered-nonduplicating', true)] : [oneTerm]) {
       const { names, sentences } = violated(scope, delivering(change));
       expect(names).toEqual(['Delivered In Order']);
-      expect([sentence, 'answers with position 1 before it is delivered']).toEqual(expect.arrayContaining(sentences));
+      expect([sentence, 'responds with position 1 before it is delivered']).toEqual(expect.arrayContaining(sentences));
       expect(sentences.length).toBeGreaterThan(0);
     }
   });
 
-  it('comes before the answer', () => {
+  it('precedes the response', () => {
     const late: Step = (state, event) => {
       const { effects, ...next } = step(state, event);
       const deliveries = effects.filter(({ type }) => type === 'deliver');
@@ -70,7 +70,7 @@ describe('what a node delivers', () => {
     };
     const { names, sentences } = violated(oneTerm, { step: late, recover });
     expect(names).toEqual(['Delivered In Order']);
-    expect(sentences).toContain('answers with position 1 before it is delivered');
+    expect(sentences).toContain('responds with position 1 before it is delivered');
   });
 
   it('decides Log Liveness', () => {
@@ -81,8 +81,8 @@ describe('what a node delivers', () => {
   });
 });
 
-describe('promises to clients', () => {
-  it('are broken if a broadcast is committed twice', () => {
+describe('client guarantees', () => {
+  it('are violated if a broadcast is committed twice', () => {
     const twice: Step = (state, event) => {
       const next = step(state, event);
       if (event.type !== 'receive' || event.message.kind !== 'forward') return next;
@@ -92,8 +92,8 @@ describe('promises to clients', () => {
     expect(violated(oneTerm, { step: twice, recover }).names).toEqual(['No Duplicates']);
   });
 
-  it('are not checked on a network that repeats requests, which the library never does', () => {
-    const names = ['Definite Errors Hold', 'No Duplicates'];
+  it('are not checked on a network that duplicates requests, which the library never does', () => {
+    const names = ['Definite Failures Have No Effect', 'No Duplicates'];
     expect(propertiesOf(defaultScope)).toEqual(expect.arrayContaining(names));
     const repeated = propertiesOf({ ...defaultScope, network: 'unordered-duplicating' });
     expect(repeated.filter((name) => names.includes(name))).toEqual([]);
@@ -101,8 +101,8 @@ describe('promises to clients', () => {
 });
 
 it.runIf(isLong)('a stopped node is a violation, also in the scope of raft-lite', () => {
-  const scope = { ...raftLite(3, 'unordered-nonduplicating', true), broadcasts: 0 };
-  expect(violated(scope, mutantNamed('old-leader-followed').protocol).names).toContain('No Broken Invariant');
+  const scope = { ...raftLiteScope(3, 'unordered-nonduplicating', true), broadcasts: 0 };
+  expect(violated(scope, mutantNamed('old-leader-followed').protocol).names).toContain('No Assertion Failure');
 });
 
 describe('the examples of a scope', () => {
@@ -113,8 +113,8 @@ describe('the examples of a scope', () => {
     ['Deposed Leader Overwritten', { maxTerm: 2, broadcasts: 0 }, 7],
   ])('%s', (name, more, steps) => {
     const model = raftModel({ ...oneTerm, ...more });
-    const wanted = model.properties.filter((property) => property.name === name);
-    const { findings } = searchBreadthFirst(withProperties(model, wanted));
+    const expected = model.properties.filter((property) => property.name === name);
+    const { findings } = searchBreadthFirst(withProperties(model, expected));
     expect(findings.map(({ path }) => path?.steps.length)).toEqual([steps]);
   });
 
@@ -130,7 +130,7 @@ describe('the examples of a scope', () => {
   });
 });
 
-/** The steps to the beginning of a mutant's scope, and their number. */
+/** The steps that lead to a mutant's initial state, and their count. */
 const runs: Readonly<Record<string, [steps: number, more: Partial<RaftScope>]>> = {
   'old-term-committed': [10, { maxTerm: 2 }],
   'not-truncated': [10, { maxTerm: 2 }],
@@ -147,7 +147,7 @@ describe('the initial disks of a scope can be reached from empty disks', () => {
     const { scope } = mutantNamed(name);
     const { nodes, members } = scope;
     const model = raftModel({ ...oneTerm, nodes, members, broadcasts: 0, symmetry: false, ...more });
-    const disks = scope.beginning?.disks ?? [];
+    const disks = scope.initialCluster?.disks ?? [];
     const left = {
       name: 'left',
       expectation: 'sometimes',

@@ -5,15 +5,15 @@ import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import type { ActorAction, SystemState } from '../../src/model/index.ts';
 import type { Path, PathStep } from '../../src/model/path.ts';
 import { type RaftModel, raftModel } from '../../src/model/raft/raft-model.ts';
-import { defaultScope, type RaftScope, raftLite } from '../../src/model/raft/scope.ts';
+import { defaultScope, type RaftScope, raftLiteScope } from '../../src/model/raft/scope.ts';
 import { recover, step } from '../../src/raft/protocol/step.ts';
 import { isLong } from '../support/long.ts';
 import { mutantNamed } from './mutants/mutants.ts';
 import { membersOf } from './mutants/planting.ts';
 import { replayOnDrivers } from './replay/replay.ts';
 
-/** More are taken until everything has happened that a test is about. */
-const fewestWalks = isLong ? 30 : 3;
+/** More walks are added until every situation under test has occurred. */
+const minWalks = isLong ? 30 : 3;
 
 function randomPath(model: RaftModel, seed: number, length: number): Path<SystemState, ActorAction> {
   const random = seededRandom(seed);
@@ -23,9 +23,9 @@ function randomPath(model: RaftModel, seed: number, length: number): Path<System
   let state = initial;
   while (steps.length < length) {
     const any = random.shuffle(model.actions(state));
-    // Most of the time nothing fails: else nothing much would come to its end.
-    const isCalm = random.fraction() < 0.9;
-    const step = (isCalm ? [...any.filter(isQuiet), ...any] : any)
+    // Keep faults rare, or few operations would complete.
+    const isFaultFree = random.fraction() < 0.9;
+    const step = (isFaultFree ? [...any.filter(isQuiet), ...any] : any)
       .map((action) => ({ action, state: model.next(state, action) }))
       .find((candidate) => candidate.state !== null);
     if (step === undefined || step.state === null) break;
@@ -70,33 +70,33 @@ describe("the library's driver reaches the same states as the model", () => {
     ['some of the log kept before a snapshot', { ...snapshots, keptEntries: 1 }, ['Snapshot Installed']],
     ['members that come and go', { ...changing, lossy: false }, ['Membership Changed', 'Leadership Transferred']],
     ['members that come and go, snapshots, losses', { ...changing, snapshots: 3 }, ['Snapshot Installed']],
-    ['prevotes and looks at the quorum', careful, ['Log Liveness', 'Leadership Transferred']],
+    ['PreVote and CheckQuorum', careful, ['Log Liveness', 'Leadership Transferred']],
     ['sessions', { ...rich, retries: 2, snapshots: 2, lossy: false }, ['Retry Committed']],
-    ["raft-lite's nondeterminism", raftLite(3, 'unordered-nonduplicating', false), ['Log Liveness']],
+    ["raft-lite's nondeterminism", raftLiteScope(3, 'unordered-nonduplicating', false), ['Log Liveness']],
   ];
-  it.each(scopes.filter((_, place) => isLong || place % 6 === 2))('%s', async (_, scope, shown) => {
+  it.each(scopes.filter((_, index) => isLong || index % 6 === 2))('%s', async (_, scope, covered) => {
     const model = raftModel(scope);
     const seen = new Set<string>();
-    const isShown = (): boolean => shown.every((name) => seen.has(name));
-    for (let seed = 0; seed < 30 && !(seed >= fewestWalks && isShown()); seed++) {
+    const isCovered = (): boolean => covered.every((name) => seen.has(name));
+    for (let seed = 0; seed < 30 && !(seed >= minWalks && isCovered()); seed++) {
       const path = randomPath(model, seed, 100);
       await replayOnDrivers(model, scope, { step, recover }, path);
       for (const { name, expectation, holds } of model.properties) {
         if (expectation === 'sometimes' && path.steps.some(({ state }) => holds(state))) seen.add(name);
       }
     }
-    // Else the walks would show little.
-    expect([...seen]).toEqual(expect.arrayContaining(shown));
+    // Otherwise the test would be vacuous.
+    expect([...seen]).toEqual(expect.arrayContaining(covered));
   });
 
-  it('notices a difference', async () => {
+  it('detects a state mismatch', async () => {
     const model = raftModel({ ...defaultScope, lostWrites: false });
     const path = randomPath(model, 1, 40);
     const other = mutantNamed('two-votes').protocol;
     const forgetful = {
       ...other,
-      step: (...given: Parameters<typeof step>) => {
-        const next = step(...given);
+      step: (...state: Parameters<typeof step>) => {
+        const next = step(...state);
         return { ...next, state: { ...next.state, votedFor: null } };
       },
     };
@@ -104,7 +104,7 @@ describe("the library's driver reaches the same states as the model", () => {
   });
 
   it.each(['nothing-delivered', ...(isLong ? ['other-delivered', 'delivered-twice'] : [])])(
-    'and a difference in deliveries: %s',
+    'detects a delivery mismatch: %s',
     async (name) => {
       const scope: RaftScope = { ...defaultScope, crashes: 0, lostWrites: false, maxTerm: 1 };
       const model = raftModel(scope);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import { searchDepthFirst } from '../../src/model/depth-first.ts';
 import type { Property } from '../../src/model/model.ts';
-import { fingerprintsOf, pathOfFingerprints, textOfState } from '../../src/model/path.ts';
+import { fingerprintsOf, pathOfFingerprints, stateFingerprint } from '../../src/model/path.ts';
 import { outcomeOf } from '../../src/model/search.ts';
 import { simulate } from '../../src/model/simulation.ts';
 import { graph, hanoi, lamps, slidingPuzzle } from './small-models.ts';
@@ -29,15 +29,15 @@ describe('eventually', () => {
     expect(outcome({ 0: [1, 2], 1: [3] }, 3)).toEqual({ outcome: 'violated', path: [2] });
   });
 
-  it('is judged for each path, even if paths meet', () => {
+  it('is checked for each path, even if paths merge', () => {
     expect(outcome({ 0: [1, 2], 1: [3], 2: [3], 3: [] }, 1)).toEqual({ outcome: 'violated', path: [2, 3] });
   });
 
-  it('ignores endless loops, which is a documented limit', () => {
+  it('ignores cycles, which is a documented limit', () => {
     expect(outcome({ 0: [1], 1: [0] }, 2).outcome).toBe('holds');
   });
 
-  it('is also judged by depth-first searches and walks', () => {
+  it('is also checked by depth-first searches and walks', () => {
     const model = graph({ 0: [1, 2], 1: [3] }, [reaches(3)]);
     expect(searchDepthFirst(model).findings[0]?.path?.steps).toHaveLength(1);
     expect(simulate(model, 1, 100).findings[0]?.path?.steps).toHaveLength(1);
@@ -45,19 +45,19 @@ describe('eventually', () => {
 });
 
 describe('limits', () => {
-  it('a search names its depth limit, and the depth that it has completed', () => {
+  it('a search reports its depth limit and its completed depth', () => {
     const result = searchBreadthFirst(lamps(10), { depth: 4 });
     // The states with at most three lamps on: 1 + 10 + 45 + 120.
-    expect(result).toMatchObject({ unique: 176, depth: 4, cut: 'depth', completeDepth: 4 });
+    expect(result).toMatchObject({ unique: 176, depth: 4, stopReason: 'depth', completeDepth: 4 });
   });
 
-  it('a limit equal to the greatest depth cuts nothing', () => {
-    expect(searchBreadthFirst(lamps(3), { depth: 5 })).toMatchObject({ unique: 8, cut: null });
+  it('a limit equal to the maximum depth does not stop the search early', () => {
+    expect(searchBreadthFirst(lamps(3), { depth: 5 })).toMatchObject({ unique: 8, stopReason: null });
   });
 
-  it('a stopped search says why, and what it has completed', () => {
+  it('a stopped search reports its stop reason and completed depth', () => {
     const result = searchBreadthFirst(slidingPuzzle(3, 3), { stop: ({ unique }) => (unique > 5000 ? 'time' : null) });
-    expect(result.cut).toBe('time');
+    expect(result.stopReason).toBe('time');
     expect(result.completeDepth).toBeLessThan(32);
     const again = searchBreadthFirst(slidingPuzzle(3, 3), { depth: result.completeDepth });
     expect(again.unique).toBeLessThanOrEqual(result.unique);
@@ -68,19 +68,19 @@ describe('limits', () => {
     expect(result.findings.map((finding) => outcomeOf(result, finding))).toEqual(['open']);
   });
 
-  it('a depth-first search that was cut has completed no depth', () => {
-    expect(searchDepthFirst(lamps(10), { depth: 4 })).toMatchObject({ cut: 'depth', completeDepth: 0 });
+  it('a depth-limited depth-first search has a completed depth of 0', () => {
+    expect(searchDepthFirst(lamps(10), { depth: 4 })).toMatchObject({ stopReason: 'depth', completeDepth: 0 });
   });
 });
 
 describe('paths', () => {
-  it('are found again by their fingerprints', () => {
+  it('can be replayed from their fingerprints', () => {
     const model = hanoi(4);
     const path = searchBreadthFirst(model).findings[0]?.path;
     if (!path) throw new Error('there is a path');
     const fingerprints = fingerprintsOf(model, path);
     expect(fingerprints).toHaveLength(16);
-    expect(textOfState(model, path.initial)).toBe(fingerprints[0]);
+    expect(stateFingerprint(model, path.initial)).toBe(fingerprints[0]);
     expect(pathOfFingerprints(hanoi(4), fingerprints)).toEqual(path);
     expect(pathOfFingerprints(model, [...fingerprints.slice(0, 3), '0123456789abcdef'])).toBeNull();
   });
@@ -98,14 +98,14 @@ describe('paths', () => {
 describe('walks', () => {
   it('stop in the middle if they are long', () => {
     const result = simulate(lamps(12), 1, 1000, { depth: 1_000_000, stop: () => 'time' });
-    expect(result.cut).toBe('time');
+    expect(result.stopReason).toBe('time');
     expect(result.states).toBeGreaterThan(0);
     expect(result.states).toBeLessThan(5000);
   });
 
-  it('reach their end even if the limits are checked on the way', () => {
+  it('continue across limit checks', () => {
     const result = simulate(lamps(12), 1, 5, { depth: 3000 });
-    expect(result).toMatchObject({ states: 5 * 3000, depth: 3000, cut: 'walks' });
+    expect(result).toMatchObject({ states: 5 * 3000, depth: 3000, stopReason: 'walks' });
   });
 
   it('are the same for the same seed, and differ for another', () => {
@@ -115,6 +115,6 @@ describe('walks', () => {
   });
 
   it('never claim a complete search', () => {
-    expect(simulate(lamps(2), 1, 1000, { depth: 5 })).toMatchObject({ cut: 'walks', completeDepth: 0 });
+    expect(simulate(lamps(2), 1, 1000, { depth: 5 })).toMatchObject({ stopReason: 'walks', completeDepth: 0 });
   });
 });

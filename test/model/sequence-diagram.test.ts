@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { layOut } from '../../src/model/diagram-layout.ts';
+import { layoutDiagram } from '../../src/model/diagram-layout.ts';
 import type { Path } from '../../src/model/path.ts';
 import { diagramSteps, sequenceDiagram } from '../../src/model/sequence-diagram.ts';
 import { type BallAction, type BallState, ballGame } from './ball-game.ts';
 
-const model = ballGame({ mostPasses: 9 });
+const model = ballGame({ maxPasses: 9 });
 
 function pathOf(...actions: BallAction[]): Path<BallState, BallAction> {
   const [initial] = model.initialStates();
@@ -19,7 +19,7 @@ function pathOf(...actions: BallAction[]): Path<BallState, BallAction> {
   return { initial, steps };
 }
 
-const layoutOf = (path: Path<BallState, BallAction>) => layOut(model.lifelines ?? [], diagramSteps(model, path));
+const layoutOf = (path: Path<BallState, BallAction>) => layoutDiagram(model.lifelines ?? [], diagramSteps(model, path));
 
 describe('the layout of a sequence diagram', () => {
   it('has a row for each step, from the top down', () => {
@@ -32,7 +32,7 @@ describe('the layout of a sequence diagram', () => {
     const { arrows, rows, lifelines } = layoutOf(pathOf('throw', 'rest', 'catch', 'throw'));
     expect(arrows).toMatchObject([
       { kind: 'delivered', fromX: lifelines[0]?.x, fromY: rows[0]?.y, toX: lifelines[1]?.x, toY: rows[2]?.y },
-      { kind: 'flying', fromX: lifelines[1]?.x, fromY: rows[3]?.y },
+      { kind: 'in-flight', fromX: lifelines[1]?.x, fromY: rows[3]?.y },
     ]);
     const flying = arrows[1];
     expect(flying?.toX).toBeLessThan(flying?.fromX ?? 0);
@@ -74,7 +74,7 @@ describe('the layout of a sequence diagram', () => {
     expect(marks.map(({ kind }) => kind)).toEqual(['cross', 'dot', 'cross']);
   });
 
-  it('keeps everything within its edges, and labels of one side apart', () => {
+  it('keeps everything within its edges, without overlapping labels', () => {
     const rally: BallAction[] = ['throw', 'catch', 'throw', 'catch', 'throw', 'catch', 'fall'].slice(
       0,
       6,
@@ -91,8 +91,8 @@ describe('the layout of a sequence diagram', () => {
   });
 });
 
-describe('the drawing', () => {
-  it('escapes the texts of a model', () => {
+describe('the SVG', () => {
+  it('escapes text from the model', () => {
     const svg = sequenceDiagram(model, pathOf('throw'));
     expect(svg).not.toContain('<img');
     expect(svg).toContain('ball &lt;/script&gt;&lt;img src=x onerror=&quot;');
@@ -104,7 +104,7 @@ describe('the drawing', () => {
     );
   });
 
-  it('stands below its title', () => {
+  it('is positioned below its title', () => {
     const plain = sequenceDiagram(model, pathOf('throw'));
     const titled = sequenceDiagram(model, pathOf('throw'), 'First Pass: example');
     const heightOf = (svg: string): number => Number(/ height="(\d+)"/.exec(svg)?.[1]);
@@ -113,7 +113,7 @@ describe('the drawing', () => {
     expect(titled).toContain('<title>First Pass: example, of Ann');
   });
 
-  it('is the same each time', () => {
+  it('is deterministic', () => {
     expect(sequenceDiagram(model, pathOf('throw', 'miss'))).toBe(sequenceDiagram(model, pathOf('throw', 'miss')));
   });
 });

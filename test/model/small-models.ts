@@ -1,7 +1,7 @@
 import type { Property } from '../../src/model/model.ts';
 import { plainModel } from '../../src/model/plain-model.ts';
 
-/** Models whose number of reachable states is known without a search; each says from where. */
+/** Models whose number of reachable states is known without a search; each cites its source. */
 
 /** `bits` lamps that can each be switched: 2^bits states. */
 export function lamps(bits: number) {
@@ -14,14 +14,14 @@ export function lamps(bits: number) {
   });
 }
 
-/** Neighbours in a row may change places: all n! orders are reached. */
-export function orders(count: number) {
+/** Adjacent items can be swapped, so all n! permutations are reachable. */
+export function permutations(count: number) {
   return plainModel<readonly number[], number>({
     name: 'orders',
     properties: [],
     initialStates: () => [Array.from({ length: count }, (_, item) => item)],
-    actions: () => Array.from({ length: count - 1 }, (_, place) => place),
-    next: (state, place) => state.with(place, state[place + 1] as number).with(place + 1, state[place] as number),
+    actions: () => Array.from({ length: count - 1 }, (_, index) => index),
+    next: (state, index) => state.with(index, state[index + 1] as number).with(index + 1, state[index] as number),
   });
 }
 
@@ -85,11 +85,11 @@ export function increment(threads: number, symmetry: boolean) {
     properties: [fin],
     initialStates: () => [{ counter: 0, threads: Array.from({ length: threads }, () => ({ at: 1, read: 0 })) }],
     actions: (state) => [...state.threads.keys()],
-    next: ({ counter, threads: all }, which) => {
-      const thread = all[which];
+    next: ({ counter, threads: all }, index) => {
+      const thread = all[index];
       if (thread === undefined || thread.at === 3) return null;
-      if (thread.at === 1) return { counter, threads: all.with(which, { at: 2, read: counter }) };
-      return { counter: thread.read + 1, threads: all.with(which, { ...thread, at: 3 }) };
+      if (thread.at === 1) return { counter, threads: all.with(index, { at: 2, read: counter }) };
+      return { counter: thread.read + 1, threads: all.with(index, { ...thread, at: 3 }) };
     },
     ...(symmetry ? { representative: sorted } : {}),
   });

@@ -4,35 +4,35 @@ import { seededRandom } from '../../src/base/random.ts';
 import type { SystemState } from '../../src/model/actors/state-hash.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import type { Model } from '../../src/model/model.ts';
-import { textOfState } from '../../src/model/path.ts';
+import { stateFingerprint } from '../../src/model/path.ts';
 import { equalPlain } from '../../src/model/plain-hash.ts';
 import { type RaftModel, raftModel } from '../../src/model/raft/raft-model.ts';
-import { defaultScope, type RaftScope, raftLite } from '../../src/model/raft/scope.ts';
+import { defaultScope, type RaftScope, raftLiteScope } from '../../src/model/raft/scope.ts';
 import { raftSymmetry } from '../../src/model/raft/symmetry.ts';
 import { outcomeOf } from '../../src/model/search.ts';
 import { recover, step } from '../../src/raft/protocol/step.ts';
 import { isLong } from '../support/long.ts';
 import { mutants } from './mutants/mutants.ts';
-import { inverse, orders, Renamer, renamed, renamedBy } from './renaming.ts';
+import { inverse, permutations, Renamer, renamed, renamedBy } from './renaming.ts';
 import { withProperties } from './with-properties.ts';
 
-/** The short form goes two steps less deep, which is a tenth of the states, and takes fewer walks. */
-const lessDeep = isLong ? 0 : 2;
+/** The short test run searches two levels less (a tenth of the states) and uses fewer walks. */
+const depthReduction = isLong ? 0 : 2;
 const walks = isLong ? 60 : 10;
-const isTried = (_: unknown, place: number): boolean => isLong || place % 3 === 1;
-/** Two orders whose repetitions and combinations are all orders: a swap and a rotation. */
+const isSelected = (_: unknown, index: number): boolean => isLong || index % 3 === 1;
+/** Two permutations that generate all others: a swap and a rotation. */
 const generators = [
   [1, 0, 2],
   [1, 2, 0],
-].map((wanted) => orders.findIndex((order) => order.join() === wanted.join()));
+].map((predicate) => permutations.findIndex((order) => order.join() === predicate.join()));
 
-/** All states up to a depth, and of how many kinds they are: `kind` gives the same for states of one kind alone. */
+/** All states up to a depth, and their number of equivalence classes. `kind` returns a state's class. */
 function kinds<State>(plain: Model<State, unknown>, kind: (state: State) => string, depth: number) {
   const seen = new Set<string>();
   const found = new Set<string>();
   let level: State[] = [];
   const reach = (state: State): void => {
-    const key = textOfState(plain, state);
+    const key = stateFingerprint(plain, state);
     if (seen.has(key)) return;
     seen.add(key);
     found.add(kind(state));
@@ -52,15 +52,15 @@ function kinds<State>(plain: Model<State, unknown>, kind: (state: State) => stri
   return { states: seen.size, kinds: found.size };
 }
 
-/** States met on walks at random, half of them from an elected leader on: crashes before that are all too likely. */
-function walked(model: RaftModel, steps: number): SystemState[] {
+/** Samples states with random walks. Half start after an election, because early crashes would otherwise dominate. */
+function sampleStates(model: RaftModel, steps: number): SystemState[] {
   const random = seededRandom(5);
   const states: SystemState[] = [];
   const elected = model.properties.filter(({ name }) => name === 'Election Liveness');
   const path = searchBreadthFirst(withProperties(model, elected)).findings[0]?.path;
-  const beginnings = [...model.initialStates(), ...(path?.steps.slice(-1) ?? []).map(({ state }) => state)];
+  const starts = [...model.initialStates(), ...(path?.steps.slice(-1) ?? []).map(({ state }) => state)];
   for (let walk = 0; walk < walks; walk++) {
-    let state = beginnings[walk % beginnings.length] as SystemState;
+    let state = starts[walk % starts.length] as SystemState;
     for (let step = 0; step < steps; step++) {
       states.push(state);
       const next = successors(model, state);
@@ -80,7 +80,7 @@ function successors(model: RaftModel, state: SystemState): SystemState[] {
 
 const busy: RaftScope = { ...defaultScope, reads: 1, crashes: 2, heartbeats: 1 };
 
-describe('a reduced search visits one state of each kind', () => {
+describe('a reduced search visits one state per equivalence class', () => {
   const searches: [string, RaftScope, number][] = [
     ['the default scope', defaultScope, 9],
     ['reads, crashes and heartbeats', busy, 8],
@@ -89,10 +89,10 @@ describe('a reduced search visits one state of each kind', () => {
     ['messages that come again', { ...busy, network: 'unordered-duplicating' }, 7],
     ['snapshots and sessions', { ...busy, snapshots: 2, retries: 1, broadcasts: 0, reads: 0, lostWrites: false }, 7],
     ['prevotes, looks at the quorum, transfers', { ...busy, preVote: true, checkQuorum: true, transfers: 1 }, 7],
-    ["raft-lite's nondeterminism", raftLite(3, 'unordered-nonduplicating', false), 8],
+    ["raft-lite's nondeterminism", raftLiteScope(3, 'unordered-nonduplicating', false), 8],
   ];
-  it.each(searches.filter(isTried))('%s', (_, scope, longDepth) => {
-    const depth = longDepth - lessDeep;
+  it.each(searches.filter(isSelected))('%s', (_, scope, longDepth) => {
+    const depth = longDepth - depthReduction;
     const plain = raftModel({ ...scope, symmetry: false });
     const symmetric = raftModel({ ...scope, symmetry: true }, { step, recover }, plain.memory);
     const renamer = new Renamer(plain, scope);
@@ -101,7 +101,7 @@ describe('a reduced search visits one state of each kind', () => {
     const full = searchBreadthFirst(withProperties(plain, []), { depth });
     expect(full.unique).toBe(counted.states);
     expect(reduced.unique).toBe(counted.kinds);
-    // Three nodes have six orders: no kind has more states than that.
+    // Three nodes have six permutations, so no equivalence class has more than six states.
     expect(reduced.unique).toBeGreaterThanOrEqual(full.unique / 6);
     expect(reduced.unique).toBeLessThan(full.unique / 2);
   });
@@ -120,28 +120,25 @@ describe('a reduced search visits one state of each kind', () => {
   });
 });
 
-describe('a renaming', () => {
+describe('a node permutation', () => {
   const scopes: [string, RaftScope][] = [
     ['reads, crashes and heartbeats', busy],
     ['an ordered, lossy network', { ...busy, network: 'ordered', lossy: true }],
     ['snapshots and sessions', { ...busy, snapshots: 3, retries: 2, reads: 0 }],
     ['prevotes, looks at the quorum, transfers', { ...busy, preVote: true, checkQuorum: true, transfers: 1 }],
-    ["raft-lite's nondeterminism", raftLite(3, 'unordered-nonduplicating', false)],
+    ["raft-lite's nondeterminism", raftLiteScope(3, 'unordered-nonduplicating', false)],
   ];
 
-  it.each(scopes.filter(isTried))(
-    'renames every node that is named, and its inverse gives all of it back: %s',
-    (_, scope) => {
-      const strays = straysOf(scope, raftSymmetry(scope));
-      expect(strays.slice(0, 1)).toEqual([]);
-    },
-  );
+  it.each(scopes.filter(isSelected))('renames every node reference and is invertible: %s', (_, scope) => {
+    const mismatches = findMismatches(scope, raftSymmetry(scope));
+    expect(mismatches.slice(0, 1)).toEqual([]);
+  });
 
-  it('is noticed if it forgets leaders or votes', () => {
+  it('fails the check if it skips leaders or votes', () => {
     const symmetry = raftSymmetry(busy);
     const leaders: typeof symmetry = {
       ...symmetry,
-      past: (past) => ({ ...past, leaders: past.leaders.map(({ term }) => ({ term, node: 0 })) }),
+      history: (history) => ({ ...history, leaders: history.leaders.map(({ term }) => ({ term, node: 0 })) }),
     };
     const votes: typeof symmetry = {
       ...symmetry,
@@ -152,44 +149,44 @@ describe('a renaming', () => {
         return { ...rest, state: { ...state, role: forgetful } };
       },
     };
-    expect(straysOf(busy, leaders)).not.toEqual([]);
-    expect(straysOf(busy, votes)).not.toEqual([]);
+    expect(findMismatches(busy, leaders)).not.toEqual([]);
+    expect(findMismatches(busy, votes)).not.toEqual([]);
   });
 
-  it.each(scopes.filter(isTried))('keeps the possible events: %s', (_, scope) => {
+  it.each(scopes.filter(isSelected))('preserves the enabled events: %s', (_, scope) => {
     const model = raftModel(scope);
     const renamer = new Renamer(model, scope);
-    const states = walked(model, 25);
+    const states = sampleStates(model, 25);
     const views = states.map((state) => model.view(state));
-    const hasCrashedLeader = views.some(({ nodes, past }) =>
-      past.leaders.some(({ node }) => nodes[node]?.up === false),
+    const hasCrashedLeader = views.some(({ nodes, history }) =>
+      history.leaders.some(({ node }) => nodes[node]?.up === false),
     );
     const hasVotes = views.some(({ nodes }) => nodes.some(({ local }) => local.state.role.name === 'candidate'));
-    // If no property asks for the past, it is not told of the leaders.
+    // If no property uses the history, leaders are not recorded in it.
     expect([hasCrashedLeader, hasVotes]).toEqual([scope.compat === null, true]);
     for (const state of states) {
       const next = successors(model, state);
       for (const order of generators) {
-        const before = next.map((each) => renamer.renamed(each, order).join());
-        const after = successors(model, renamer.renamed(state, order)).map((each) => each.join());
+        const before = next.map((item) => renamer.renamed(item, order).join());
+        const after = successors(model, renamer.renamed(state, order)).map((item) => item.join());
         expect(after.sort()).toEqual(before.sort());
       }
     }
   });
 });
 
-/** The parts of states met on walks that a symmetry renames other than the test does, or not back again. */
-function straysOf(scope: RaftScope, symmetry: ReturnType<typeof raftSymmetry>): unknown[] {
+/** Returns the sampled state parts that a symmetry permutes differently from the reference, or not invertibly. */
+function findMismatches(scope: RaftScope, symmetry: ReturnType<typeof raftSymmetry>): unknown[] {
   const model = raftModel(scope);
   const renamer = new Renamer(model, scope);
-  const parts = new Set(walked(model, 25).flatMap((state) => renamer.partsOf(state)));
+  const parts = new Set(sampleStates(model, 25).flatMap((state) => renamer.partsOf(state)));
   return [...parts]
     .map((part) => renamer.value(part))
     .filter((value) =>
-      orders.some((by) => {
-        const there = renamedBy(symmetry, value, by);
-        const back = renamedBy(symmetry, there, inverse(by));
-        return !equalPlain(there, renamed(value, by, scope.compat === 'raft-lite')) || !equalPlain(back, value);
+      permutations.some((by) => {
+        const permuted = renamedBy(symmetry, value, by);
+        const restored = renamedBy(symmetry, permuted, inverse(by));
+        return !equalPlain(permuted, renamed(value, by, scope.compat === 'raft-lite')) || !equalPlain(restored, value);
       }),
     );
 }
@@ -203,7 +200,7 @@ describe('a reduced search has the same outcome for each property', () => {
     'lost-ack',
     'forgotten-vote',
   ];
-  it.each(quick.filter(isTried))('%s', (name) => {
+  it.each(quick.filter(isSelected))('%s', (name) => {
     const mutant = mutants.find((known) => known.name === name);
     if (mutant === undefined) throw new Error(`no mutant ${name}`);
     const outcomes = (symmetry: boolean) => {
@@ -213,11 +210,11 @@ describe('a reduced search has the same outcome for each property', () => {
     expect(outcomes(true)).toEqual(outcomes(false));
   });
 
-  it('the correct core, searched completely', () => {
+  it('the correct core, searched exhaustively', () => {
     const scope: RaftScope = { ...defaultScope, broadcasts: 0, crashes: 0, lostWrites: false, maxTerm: 1 };
     const outcomes = [true, false].map((symmetry) => {
       const result = searchBreadthFirst(raftModel({ ...scope, symmetry }));
-      expect(result.cut).toBeNull();
+      expect(result.stopReason).toBeNull();
       return result.findings.map((finding) => outcomeOf(result, finding));
     });
     expect(outcomes[0]).toEqual(outcomes[1]);

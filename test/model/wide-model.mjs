@@ -1,5 +1,5 @@
 /**
- * A model of two levels as wide as it is told to be, in a module of its own for threads to load: states are whole numbers,
+ * A two-level model of configurable width, in a separate module so that worker threads can load it. States are integers,
  * `initial` of them initial ones, of which the first `parents` have `width` successors each, all different. With `failsAt`,
  * it is too large from that state on.
  */

@@ -18,16 +18,16 @@ const wide = async (parameters: Parameters) => {
   return { model: await loadModel(source), source, count: initial + parents * width };
 };
 
-/** The visited set has room for 262,144 states at first. */
+/** The visited set has an initial capacity of 262,144 states. */
 describe.runIf(isLong).each([
   ['270,000 initial states', { initial: 270_000, parents: 0, width: 0 }],
   ['one state with 300,000 successors', { initial: 1, parents: 1, width: 300_000 }],
-  // So many that several threads are at work.
+  // Enough states to keep several threads busy.
   ['many states with 60,000 successors each', { initial: 110_000, parents: 8, width: 60_000 }],
 ])('a model with %s', (_, parameters) => {
   it('is searched on this thread', async () => {
     const { model, count } = await wide(parameters);
-    const all = { states: count, unique: count, cut: null };
+    const all = { states: count, unique: count, stopReason: null };
     expect(searchBreadthFirst(model)).toMatchObject(all);
     expect(searchDepthFirst(model)).toMatchObject(all);
   });
@@ -44,7 +44,7 @@ describe.runIf(isLong).each([
   ] as const)('is searched in parallel: %s, %d workers', async (strategy, workers) => {
     const { model, source, count } = await wide(parameters);
     const result = await searchInParallel(model, source, { strategy, workers, seed: 1, walks: 1 });
-    expect(result).toMatchObject({ states: count, unique: count, cut: null });
+    expect(result).toMatchObject({ states: count, unique: count, stopReason: null });
   });
 });
 
@@ -58,14 +58,14 @@ describe('a model that grows too large', () => {
           ['simulation', 2],
         ] as const)
       : []),
-  ] as const)('cuts the search, and what was found is told: %s, %d workers', async (strategy, workers) => {
-    // Not the first state that is gone on from by any strategy is the one that fails.
+  ] as const)('stops the search and reports its findings so far: %s, %d workers', async (strategy, workers) => {
+    // The failing state is not the first one that any strategy expands.
     const { model, source } = await wide({ initial: 110_000, parents: 110_000, width: 2, failsAt: 250_001 });
     const seen = { name: 'seen', expectation: 'sometimes', holds: (state: unknown) => state === 7 } as const;
     const missing = { name: 'missing', expectation: 'sometimes', holds: () => false } as const;
     const searched = { ...model, properties: [seen, missing] };
     const result = await searchInParallel(searched, source, { strategy, workers, seed: 1, walks: 1000 });
-    expect(result.cut).toBe('too-large');
+    expect(result.stopReason).toBe('too-large');
     expect(result.findings[1]?.path).toBeNull();
     if (strategy === 'simulation') return;
     expect(result.unique).toBeGreaterThanOrEqual(110_000);

@@ -1,6 +1,6 @@
 import type { Model, Property } from '../../src/model/model.ts';
 
-/** The same model with other properties; with none, a search does not end before it has seen everything. */
+/** Replaces a model's properties. With no properties, a search is always exhaustive. */
 export function withProperties<State, Action>(
   model: Model<State, Action>,
   properties: readonly Property<State>[],

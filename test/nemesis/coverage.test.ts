@@ -20,7 +20,7 @@ it.each(isLong ? [1, 2, 3] : [1])(
       expect(first).toMatchObject({ effective: true, hit: [first?.leader] });
       expect(first?.startTime).toBeLessThan(20e9);
     }
-    expect(results.neverHit?.join()).not.toContain('leader');
+    expect(results.warnings?.join()).not.toContain('leader');
   },
 );
 
@@ -51,7 +51,7 @@ beforeAll(() => cluster.drive(cluster.start()));
 
 function withStatus(status?: (node: TestedNode) => Promise<NodeStatus>) {
   const { status: _, ...system } = cluster.system;
-  return withParts(cluster, { seesLeader: null, system: status === undefined ? system : { ...system, status } });
+  return withParts(cluster, { inspectLeader: null, system: status === undefined ? system : { ...system, status } });
 }
 
 it('a nemesis hits every node once before it hits any twice', async () => {
@@ -115,7 +115,7 @@ it('an isolated leader returns only after it was replaced, or after twice the ti
     const leads = (name: string) =>
       name === 'n1' || (name === 'n2' && simulation.clock.nowNs() - beginNs > electedAfterMs * 1e6);
     const slow = withParts(simulation, {
-      seesLeader: null,
+      inspectLeader: null,
       system: { ...raft, status: async ({ name }) => ({ leads: leads(name), term: name === 'n2' ? 2 : 1 }) },
     });
     const times: number[] = [];

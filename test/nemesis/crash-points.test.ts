@@ -43,7 +43,7 @@ describe('a simulated program that makes synchronous calls', () => {
       const stopped = cluster.power.cutBefore('n1', call, 1000);
       await expect(node.post('/a', {})).rejects.toMatchObject({ code: 'timeout' });
       expect(await stopped).toBe(what);
-      expect(await cluster.lastWords('n1')).toBe('');
+      expect(await cluster.lastOutput('n1')).toBe('');
       await cluster.restart('n1');
       await cluster.clock.promise((resolve) => cluster.clock.setTimer(100, () => resolve(null)));
       expect(possibleKeys).toContainEqual(await node.get('/'));

@@ -14,11 +14,11 @@ import { specOf } from '../support/spec.ts';
 /** Injects a fault on n1 of three nodes, and returns the evidence of its beginning and of its end. */
 async function hurt(fault: string, system = raft) {
   const latency = { kind: 'uniform', minNs: 50_000, maxNs: 500_000 } as const;
-  const world = { linkLatency: latency, syncLatency: latency, readLatency: latency, patienceMs: 60_000 };
+  const world = { linkLatency: latency, syncLatency: latency, readLatency: latency, timeoutMs: 60_000 };
   const same = { runId: 'test', nodes: ['n1', 'n2', 'n3'], seed: 4, traced: false, watched: true };
   const cluster = new SimCluster({ system, ...same, ...world });
   const broken: unknown[] = [];
-  cluster.onBrokenRule((rule) => broken.push(rule));
+  cluster.onRuleViolation((rule) => broken.push(rule));
   const scenario = async (): Promise<readonly Evidence[]> => {
     await cluster.start();
     for (const number of [1, 2, 3]) await untilBroadcast(cluster, 'n1', `before ${number}`);

@@ -36,6 +36,6 @@ it.each([
 });
 
 it.each(['slow', 'full', 'eio'])('a healthy disk is not reported as %s', async (fault) => {
-  const idle = (real: DiskFaults): DiskFaults => ({ ...real, impair: async () => {}, mend: async () => {} });
+  const idle = (real: DiskFaults): DiskFaults => ({ ...real, impair: async () => {}, heal: async () => {} });
   expect(await endOf(fault, idle)).toMatchObject({ effective: false });
 });

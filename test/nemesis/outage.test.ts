@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { Evidence } from '../../src/nemesis/nemesis.ts';
 import { kindNamed } from '../../src/nemesis/spec.ts';
-import { untilAnswers } from '../cluster/conformance-steps.ts';
+import { untilResponds } from '../cluster/conformance-steps.ts';
 import { specOf } from '../support/spec.ts';
 
 /** A simulated cluster of three nodes, with a function that creates faults. */
@@ -15,7 +15,7 @@ async function hurt(scenario: (fault: (nemesis: string, ...nodes: string[]) => H
   await cluster.drive(cluster.start());
   await cluster.drive(scenario(fault));
   await cluster.drive(cluster.healAll());
-  for (const node of cluster.nodes) await cluster.drive(untilAnswers(cluster, node));
+  for (const node of cluster.nodes) await cluster.drive(untilResponds(cluster, node));
 }
 
 interface Hurt {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import type { Cluster, Link } from '../../src/cluster/cluster.ts';
-import { hostsOf } from '../../src/cluster/cluster.ts';
+import { nodesByEngine } from '../../src/cluster/cluster.ts';
 import {
   type Cutting,
   cutLinks,
@@ -69,9 +69,9 @@ it.each<[PartitionShape, readonly (readonly string[])[], readonly string[], Cutt
 
 it('first partitions machines if there are several, and refuses to if there is one', async () => {
   const random = seededRandom(1);
-  const hosts = hostsOf(nodes, ['a', 'b']);
+  const hosts = nodesByEngine(nodes, ['a', 'b']);
   const nemesis = createNemesis(parseNemesis('partition'), { random, nodes, hosts });
-  const partitions = { joins: () => true };
+  const partitions = { hasLink: () => true };
   const cluster = { nodes, hosts, partitions, system: {} } as unknown as Cluster;
   expect((await nemesis.choose(cluster)).target).toEqual({
     shape: 'hosts',

@@ -19,13 +19,13 @@ async function elementsAt(nodes: Nodes, node: string): Promise<unknown> {
 const upTo = (last: number) => ({ value: Array.from({ length: last }, (_, at) => at + 1) });
 
 it.each(applications)(
-  'the application %s keeps what was acknowledged through stops, crashes and power cuts',
+  'the application %s keeps acknowledged writes across restarts, crashes and power failures',
   (application) =>
     withNodes(3, { application, paddingBytes: 5000, compaction }, async (nodes) => {
       const { world, names } = nodes;
       await add(nodes, 'n1', 1, 12);
       for (const node of names) expect(await elementsAt(nodes, node)).toEqual(upTo(12));
-      // All nodes lose what their databases have not stored yet, and have it from the log again.
+      // All nodes lose their unsynced database writes and replay them from the log.
       for (const node of names) world.host(node).powerLoss();
       const stops = await Promise.all(names.map((node) => nodes.start(node)));
       // These connections are from before the power cut.
@@ -38,13 +38,13 @@ it.each(applications)(
     }),
 );
 
-it.each(applications)('a node with the application %s that was away for long gets what its log lacks', (application) =>
+it.each(applications)('a node with the application %s catches up after a long outage', (application) =>
   withNodes(3, { application, compaction }, async (nodes) => {
     const { world } = nodes;
     await add(nodes, 'n1', 1, 3);
     world.host('n3').crash();
     await add(nodes, 'n1', 4, 60);
-    // The databases of the others store their changes now and then, and only then the log is trimmed.
+    // The other nodes flush their databases periodically, and trim the log only afterwards.
     await sleep(world.clock, 1000);
     await add(nodes, 'n1', 61, 80);
     await nodes.start('n3');
@@ -53,7 +53,7 @@ it.each(applications)('a node with the application %s that was away for long get
   }),
 );
 
-it('the snapshots of a state on a disk have other bytes on each node', () =>
+it('snapshots of the disk application differ in their bytes between nodes', () =>
   withNodes(2, { application: 'disk', compaction }, async (nodes) => {
     await add(nodes, 'n1', 1, 30);
     await sleep(nodes.world.clock, 1000);

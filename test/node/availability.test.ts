@@ -6,14 +6,14 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 
-interface Mistake {
+interface Mutation {
   readonly name: string;
 }
 
 const root = join(import.meta.dirname, '../..');
 const { mistakes, plant } = (await import(join(root, 'bench/sim/planted.mjs'))) as {
-  readonly mistakes: readonly Mistake[];
-  readonly plant: (mistake: Mistake | undefined, folder: string) => string;
+  readonly mistakes: readonly Mutation[];
+  readonly plant: (mutation: Mutation | undefined, folder: string) => string;
 };
 const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-availability-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -21,28 +21,28 @@ afterAll(() => rmSync(folder, { recursive: true }));
 const transfers = 'transfer:every=0.5:for=0.2';
 const removals = 'membership:target=leader:shape=remove:every=1:for=0.5';
 
-describe('a mistake that costs only availability is found in one run', () => {
+describe('a bug that affects only availability is found in one run', () => {
   it.each([
-    ['transfer-abandons-forwarded', transfers, 'needless-error'],
-    ['removed-leader-names-no-successor', removals, 'needless-election'],
+    ['transfer-abandons-forwarded', transfers, 'spurious-error'],
+    ['removed-leader-names-no-successor', removals, 'spurious-election'],
     ['transfer-never-times-out', `${transfers},kill:target=one:every=2:for=1.5`, 'stalled'],
   ])('%s', (name, nemesis, rule) => {
     const dist = plant(
-      mistakes.find((mistake) => mistake.name === name),
+      mistakes.find((mutation) => mutation.name === name),
       folder,
     );
     const options = `--backend sim --seed 1 --time-limit 5 --rate 200 --latency link=1ms..5ms --nemesis ${nemesis}`;
-    const words = [join(dist, 'cli/main.js'), 'run', ...options.split(' '), '--runs-dir', join(folder, 'runs')];
-    const { stdout, status } = spawnSync(process.execPath, words, { encoding: 'utf8' });
+    const args = [join(dist, 'cli/main.js'), 'run', ...options.split(' '), '--runs-dir', join(folder, 'runs')];
+    const { stdout, status } = spawnSync(process.execPath, args, { encoding: 'utf8' });
     expect(stdout).toContain(rule);
     expect(status).toBe(1);
   });
 });
 
-describe('the library itself gives no call an error', () => {
-  const run = async (given: Partial<TestRequest>) => {
-    const options = { backend: 'sim', timeLimitMs: 5000, rate: 200, ...given } as const;
-    return await simulateRun(specOf({ ...options, latencyUs: { link: [1000, 5000], ...given.latencyUs } }, 1));
+describe('the unmodified library returns no error', () => {
+  const run = async (overrides: Partial<TestRequest>) => {
+    const options = { backend: 'sim', timeLimitMs: 5000, rate: 200, ...overrides } as const;
+    return await simulateRun(specOf({ ...options, latencyUs: { link: [1000, 5000], ...overrides.latencyUs } }, 1));
   };
 
   it('during leadership transfers', async () => {
@@ -54,7 +54,7 @@ describe('the library itself gives no call an error', () => {
   it.each<[string, Partial<TestRequest>]>([
     ['while leaders are removed', { nemeses: [removals] }],
     [
-      'without cause, if leaders crash as they hand over',
+      'without cause, if leaders crash during a transfer',
       {
         nemeses: ['kill:target=leader:every=candidacy:for=0.05', 'transfer:hops=3:every=3:for=0.6'],
         timeLimitMs: 20_000,
@@ -66,11 +66,11 @@ describe('the library itself gives no call an error', () => {
       { nemeses: ['kill:target=one:every=0.5:for=0.1'], systemOptions: { limits: 'segmentBytes=1024' }, rate: 20 },
     ],
     [
-      'or is blamed, if the disks are too slow for its timeouts',
+      'that counts as a violation, if the disks are too slow for its timeouts',
       { nemeses: [transfers], latencyUs: { sync: [1000, 200_000] } },
     ],
-  ])('%s', async (_, given) => {
-    const { results } = await run(given);
+  ])('%s', async (_, overrides) => {
+    const { results } = await run(overrides);
     expect(results.valid, results.summary).not.toBe(false);
   });
 });

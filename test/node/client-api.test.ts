@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { errorOf, withNodes } from './nodes.ts';
 
-it('a broadcast is answered with its position, and delivered on every node', () =>
+it('a broadcast returns its position and is delivered on every node', () =>
   withNodes(3, {}, async (nodes) => {
     expect((await nodes.post('n1', '/broadcast', { message: 'a' })).body).toEqual({ message: 'a', position: 1 });
     expect((await nodes.post('n2', '/broadcast', { message: 'b' })).body).toEqual({ message: 'b', position: 2 });
@@ -12,7 +12,7 @@ it('a broadcast is answered with its position, and delivered on every node', () 
     }
   }));
 
-it('a message with the same number in its session is delivered once, whichever nodes it is sent to', () =>
+it('a retried session message is delivered once, whichever nodes receive it', () =>
   withNodes(3, {}, async (nodes) => {
     const { session } = (await nodes.post('n1', '/sessions', {})).body as { session: number };
     const send = async (node: string, message: string, number: number) =>
@@ -20,12 +20,12 @@ it('a message with the same number in its session is delivered once, whichever n
     expect(await send('n1', 'a', 1)).toEqual({ message: 'a', position: 1 });
     expect(await send('n2', 'a', 1)).toEqual({ message: 'a', position: 1 });
     expect(await send('n3', 'b', 2)).toEqual({ message: 'b', position: 2 });
-    // The client has gone on to the next message, and waits for no answer to the first.
+    // The client has moved on to the next message, which implicitly acknowledges the first.
     expect(await send('n1', 'a', 1)).toMatchObject({ error: { code: 'already-acknowledged', definite: false } });
     expect((await nodes.get('n1', '/deliveries')).body).toMatchObject({ messages: ['a', 'b'] });
   }));
 
-it('a key has the value that was written last, on whichever node it is read', () =>
+it('a read on any node returns the last written value', () =>
   withNodes(3, {}, async (nodes) => {
     expect((await nodes.post('n1', '/write', { key: 'x', value: 1 })).body).toEqual({ key: 'x' });
     expect((await nodes.post('n2', '/cas', { key: 'x', from: 1, to: 2 })).body).toEqual({ key: 'x' });
@@ -34,11 +34,11 @@ it('a key has the value that was written last, on whichever node it is read', ()
     expect((await nodes.get('n1', '/read?key=y')).body).toEqual({ key: 'y', value: null });
   }));
 
-it('a request waits for a leader, and then certainly had no effect', () =>
+it('a request waits for a leader, and then fails definitely', () =>
   withNodes(3, {}, async (nodes) => {
     await nodes.post('n1', '/write', { key: 'x', value: 1 });
     for (const other of ['n2', 'n3']) nodes.world.host(other).crash();
-    // The leader learns by its heartbeats that nobody follows it any more.
+    // The leader notices from missing heartbeat responses that it has lost its quorum.
     await nodes.get('n1', '/read?key=x');
     expect(errorOf(await nodes.post('n1', '/write', { key: 'x', value: 2 }))).toEqual([503, 'no-leader', true]);
     const waiting = nodes.post('n1', '/write', { key: 'x', value: 3 });
@@ -47,7 +47,7 @@ it('a request waits for a leader, and then certainly had no effect', () =>
     expect((await nodes.get('n2', '/read?key=x')).body).toEqual({ key: 'x', value: 3 });
   }));
 
-it('a node that is started again has its state from a snapshot and the log after it', () =>
+it('a restarted node recovers its state from the snapshot and the log', () =>
   withNodes(1, { compaction: { snapshotEvery: 5, keptEntries: 0 } }, async (nodes) => {
     for (let value = 1; value <= 12; value++) await nodes.post('n1', '/write', { key: 'x', value });
     await nodes.post('n1', '/txn', { operations: [['append', 'y', 1]] });
@@ -64,7 +64,7 @@ it('a node that is started again has its state from a snapshot and the log after
     expect((status as { snapshotIndex: number }).snapshotIndex).toBeGreaterThan(0);
   }));
 
-it('the members and the leader are changed through any node', () =>
+it('any node accepts membership changes and leadership transfers', () =>
   withNodes(3, {}, async (nodes) => {
     const voters = { n1: 'n1:7000', n2: 'n2:7000' };
     expect((await nodes.post('n1', '/members', { voters })).status).toBe(200);
@@ -88,7 +88,7 @@ it.each<[path: string, body: unknown, status: number, code: string]>([
   ['/members', { voters: {} }, 503, 'bad-membership'],
   ['/transfer', {}, 400, 'bad-request'],
   ['/nothing', {}, 404, 'not-found'],
-])('POST %s with %j certainly has no effect', (path, body, status, code) =>
+])('POST %s with %j is rejected with a definite error', (path, body, status, code) =>
   withNodes(1, {}, async (nodes) => {
     expect(errorOf(await nodes.post('n1', path, body))).toEqual([status, code, true]);
   }),

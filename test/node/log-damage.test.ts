@@ -3,24 +3,27 @@ import { ChaosError } from '../../src/base/errors.ts';
 import { logDamage, simulatedDirectory } from '../../src/node/simulated-log.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
-import { appending, Life, message } from '../raft/storage-life.ts';
+import { appending, message, StorageIncarnation } from '../raft/storage-incarnation.ts';
 
 /** The disk of a dead node, whose log has several segments. */
 async function deadNode() {
   const world = memoryWorld(1);
   const host = world.host('n');
-  const open = async (): Promise<Life> => {
+  const open = async (): Promise<StorageIncarnation> => {
     const { clock, disk } = host.start();
-    const life = new Life(clock, new FileStorage(clock, disk, simulatedDirectory, { segmentBytes: 2048 }));
-    await world.clock.drive(life.open());
-    return life;
+    const incarnation = new StorageIncarnation(
+      clock,
+      new FileStorage(clock, disk, simulatedDirectory, { segmentBytes: 2048 }),
+    );
+    await world.clock.drive(incarnation.open());
+    return incarnation;
   };
-  const life = await open();
+  const incarnation = await open();
   for (let write = 1; write <= 30; write++) {
-    await world.clock.drive(life.commit(appending(write, message(1, 'x'.repeat(200)))));
+    await world.clock.drive(incarnation.commit(appending(write, message(1, 'x'.repeat(200)))));
   }
   host.crash();
-  const refusal = (): Promise<ChaosError> =>
+  const startupError = (): Promise<ChaosError> =>
     open().then(
       () => expect.unreachable(),
       (error) => {
@@ -28,20 +31,20 @@ async function deadNode() {
         return error;
       },
     );
-  return { disk: host.disk, refusal };
+  return { disk: host.disk, refusal: startupError };
 }
 
 describe('a bit flipped anywhere in a log', () => {
   it('explains the error about the damaged log', async () => {
-    const { disk, refusal } = await deadNode();
+    const { disk, refusal: startupError } = await deadNode();
     const paths = new Set<string>();
-    for (let share = 0; share <= 100; share++) {
-      const place = logDamage.placeIn(disk, share / 100);
-      if (place === null) return expect.unreachable();
-      paths.add(place.path);
-      const flip = { ...place, bit: share % 8 };
+    for (let fraction = 0; fraction <= 100; fraction++) {
+      const location = logDamage.placeIn(disk, fraction / 100);
+      if (location === null) return expect.unreachable();
+      paths.add(location.path);
+      const flip = { ...location, bit: fraction % 8 };
       disk.flipBit(flip.path, flip.byte, flip.bit);
-      const error = await refusal();
+      const error = await startupError();
       expect(logDamage.explains(error, [flip], [flip], disk), error.message).toBe(true);
       // The bit is flipped back after the log was read.
       disk.flipBit(flip.path, flip.byte, flip.bit);
@@ -55,13 +58,13 @@ describe('a bit flipped anywhere in a log', () => {
   });
 
   it('does not explain damage elsewhere or other errors', async () => {
-    const { disk, refusal } = await deadNode();
-    const place = logDamage.placeIn(disk, 0.3);
+    const { disk, refusal: startupError } = await deadNode();
+    const location = logDamage.placeIn(disk, 0.3);
     const other = logDamage.placeIn(disk, 0.8);
-    if (place === null || other === null) return expect.unreachable();
-    const flip = { ...place, bit: 1 };
+    if (location === null || other === null) return expect.unreachable();
+    const flip = { ...location, bit: 1 };
     disk.flipBit(flip.path, flip.byte, flip.bit);
-    const error = await refusal();
+    const error = await startupError();
     expect(logDamage.explains(new ChaosError('EIO', error.message), [flip], [flip], disk)).toBe(false);
     disk.flipBit(other.path, other.byte, 3);
     expect(logDamage.explains(error, [flip], [flip], disk)).toBe(false);

@@ -1,4 +1,4 @@
-import { promised } from '../../src/base/ports/clock.ts';
+import { toPromise } from '../../src/base/ports/clock.ts';
 import type { ApiResponse } from '../../src/base/ports/network.ts';
 import type { ApiError } from '../../src/node/program/api-context.ts';
 import { startNode } from '../../src/node/program/node.ts';
@@ -11,10 +11,10 @@ export class Nodes {
   readonly #settings: Omit<NodeSettings, 'node'>;
   readonly #client = this.world.host('client').start().requestClient;
 
-  constructor(count: number, more: Partial<NodeSettings> = {}) {
-    const members = Array.from({ length: count }, (_, place) => ({ name: `n${place + 1}`, host: `n${place + 1}` }));
+  constructor(count: number, overrides: Partial<NodeSettings> = {}) {
+    const members = Array.from({ length: count }, (_, index) => ({ name: `n${index + 1}`, host: `n${index + 1}` }));
     const timing = { electionTimeoutMs: [300, 600], heartbeatIntervalMs: 75 } as const;
-    const same = {
+    const common = {
       members,
       clusterId: 'test',
       seed: 1,
@@ -26,21 +26,21 @@ export class Nodes {
       limits: {},
       dataDirectory: 'data',
     };
-    this.#settings = { ...same, ...more };
+    this.#settings = { ...common, ...overrides };
   }
 
   get names(): readonly string[] {
     return this.#settings.members.map(({ name }) => name);
   }
 
-  /** Resolves to a function that stops the node in good order. */
+  /** Resolves to a function that stops the node gracefully. */
   async start(node: string): Promise<() => Promise<void>> {
     const { requestServer: server, requestClient: client, ...ports } = this.world.host(node).start();
     const exit = (error: Error) => {
       throw error;
     };
-    const more = { server, client, log: () => {}, trace: null, watch: null, exit };
-    return startNode({ ...this.#settings, node }, { ...ports, ...more });
+    const overrides = { server, client, log: () => {}, trace: null, observer: null, exit };
+    return startNode({ ...this.#settings, node }, { ...ports, ...overrides });
   }
 
   get(node: string, path: string): Promise<ApiResponse> {
@@ -53,7 +53,7 @@ export class Nodes {
 
   #call(node: string, method: 'GET' | 'POST', path: string, body?: unknown): Promise<ApiResponse> {
     const request = { method, path, ...(body === undefined ? {} : { body }) };
-    return promised(this.world.clock, (done) =>
+    return toPromise(this.world.clock, (done) =>
       this.#client.call({ host: node, port: clientPort }, request, 60_000, done),
     );
   }
@@ -62,10 +62,10 @@ export class Nodes {
 /** Starts the nodes, and runs `work` on virtual time. */
 export async function withNodes(
   count: number,
-  more: Partial<NodeSettings>,
+  overrides: Partial<NodeSettings>,
   work: (nodes: Nodes) => Promise<void>,
 ): Promise<void> {
-  const nodes = new Nodes(count, more);
+  const nodes = new Nodes(count, overrides);
   const started = async (): Promise<void> => {
     await Promise.all(nodes.names.map((name) => nodes.start(name)));
     await work(nodes);

@@ -15,7 +15,7 @@ it.each<[what: string, calls: readonly Call[]]>([
     ],
   ],
   [
-    'a counter has the sum of what was added',
+    'a counter returns the sum of its increments',
     [
       ['n1', 'counter.add', 'x', 5, 5],
       ['n2', 'counter.add', 'x', -2, -2],
@@ -24,7 +24,7 @@ it.each<[what: string, calls: readonly Call[]]>([
     ],
   ],
   [
-    'a queue hands out its elements in their order, and the same one again for the same attempt',
+    'a queue is FIFO, and dequeue is idempotent per attempt',
     [
       ['n1', 'queue.enqueue', '', 'a', 'a'],
       ['n2', 'queue.enqueue', '', 'b', 'b'],
@@ -35,21 +35,21 @@ it.each<[what: string, calls: readonly Call[]]>([
     ],
   ],
   [
-    'a transfer takes from one account what it gives to another',
+    'a transfer preserves the total balance',
     [
       ['n1', 'bank.transfer', '', { from: 'a', to: 'b', amount: 3 }, { from: 'a', to: 'b', amount: 3 }],
       ['n2', 'bank.read', '', null, { a: -3, b: 3 }],
     ],
   ],
   [
-    'ids are counted over all nodes',
+    'IDs are unique across nodes',
     [
       ['n1', 'unique-ids.generate', '', null, 1],
       ['n2', 'unique-ids.generate', '', null, 2],
     ],
   ],
   [
-    'a lock is free once its owner has released it, and nobody else',
+    'only its owner can release a lock',
     [
       ['n1', 'lock.acquire', 'x', 'anna', 'anna'],
       ['n2', 'lock.acquire', 'x', 'anna', 'anna'],
@@ -77,7 +77,7 @@ it.each([
   { procedure: 'counter.add', key: 1, argument: 1 },
   { procedure: 'queue.dequeue', argument: 'first' },
   { procedure: 'bank.transfer', argument: { from: 'a' } },
-])('the call %j certainly has no effect', (body) =>
+])('the call %j is rejected with a definite error', (body) =>
   withNodes(1, {}, async (nodes) => {
     expect(errorOf(await nodes.post('n1', '/call', body))).toEqual([400, 'bad-request', true]);
   }),

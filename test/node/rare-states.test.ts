@@ -3,8 +3,8 @@ import { simulateRun } from '../../src/controller/simulation.ts';
 import { allRareStates } from '../../src/node/rare-states.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 
-const reachedBy = async (given: Partial<TestRequest>) => {
-  const options = specOf({ backend: 'sim', nodeCount: 3, timeLimitMs: 3000, nemeses: [], ...given }, 1);
+const reachedBy = async (overrides: Partial<TestRequest>) => {
+  const options = specOf({ backend: 'sim', nodeCount: 3, timeLimitMs: 3000, nemeses: [], ...overrides }, 1);
   return (await simulateRun(options)).reachedStates;
 };
 
@@ -27,9 +27,9 @@ it('are reached with faults and small limits, and listed in order', async () => 
   expect(reached).toEqual(allRareStates.filter((state) => reached.includes(state)));
   expect(reached).toEqual(
     expect.arrayContaining([
-      'a leader has as many messages under way as it may',
-      'a node starts again from a snapshot',
-      'a file of the log is full',
+      'a leader reaches the in-flight message limit',
+      'a node restarts from a snapshot',
+      'a log segment is full',
     ]),
   );
 });

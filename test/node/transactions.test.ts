@@ -6,10 +6,10 @@ async function transact(nodes: Nodes, ...operations: unknown[]): Promise<unknown
   return ((await nodes.post('n1', '/txn', { operations })).body as { operations: unknown }).operations;
 }
 
-it('a transaction reads what stands in the log before it, and its own appends', () =>
+it('a transaction sees earlier transactions and its own appends', () =>
   withNodes(1, {}, async (nodes) => {
     const first = transact(nodes, ['append', 'x', 1]);
-    // It comes first, also if the second is faster on its way.
+    // This request is ordered first, even if the second one has lower latency.
     await sleep(nodes.world.clock, 1.6);
     const second = transact(nodes, ['r', 'x', null], ['append', 'x', 2], ['r', 'x', null], ['r', 'y', null]);
     expect(await first).toEqual([['append', 'x', 1]]);
@@ -31,13 +31,13 @@ it.each([
   [['append', 'x', { deep: 1 }]],
   [['r', 'x', [1]]],
   [['cas', 'x', 1]],
-])('%j is no transaction', (operations) =>
+])('rejects %j as an invalid transaction', (operations) =>
   withNodes(1, {}, async (nodes) => {
     expect(errorOf(await nodes.post('n1', '/txn', { operations }))).toEqual([400, 'bad-request', true]);
   }),
 );
 
-it('with the planted bug snapshot-reads, a transaction reads the state from before it stood in the log', () =>
+it('with the planted bug snapshot-reads, a transaction reads a stale snapshot', () =>
   withNodes(1, { bug: 'snapshot-reads' }, async (nodes) => {
     const first = transact(nodes, ['append', 'x', 1]);
     expect(await transact(nodes, ['r', 'x', null], ['append', 'y', 1])).toEqual([

@@ -19,9 +19,9 @@ it('delivers many messages in slices, in order, and lets other work run between 
     snapshot: () => new Uint8Array(),
     restore: (_: Uint8Array, position: number) => void done.push(`restored ${position}`),
   };
-  const queue = new ApplicationQueue(application, clock, (act) => act());
+  const queue = new ApplicationQueue(application, clock, (action) => action());
   queue.deliver(deliveries(1, 2500));
-  queue.inOrder(() => done.push('answered'));
+  queue.enqueue(() => done.push('answered'));
   queue.deliver(deliveries(2501, 4000));
   const snapshot = (async function* () {
     yield await clock.promise<Uint8Array>((resolve) => clock.soon(() => resolve(new Uint8Array())));
@@ -55,7 +55,7 @@ it('lets other work run after 10 ms, however few messages the application has ta
     snapshot: () => new Uint8Array(),
     restore: () => {},
   };
-  const queue = new ApplicationQueue(application, slow, (act) => act());
+  const queue = new ApplicationQueue(application, slow, (action) => action());
   const turn = () => {
     turns.push([]);
     if (queue.paused) clock.soon(turn);
@@ -84,8 +84,8 @@ it('delivers nothing after the node has stopped', async () => {
     snapshot: () => new Uint8Array(),
     restore: () => {},
   };
-  const queue = new ApplicationQueue(application, clock, (act) => {
-    if (!stopped) act();
+  const queue = new ApplicationQueue(application, clock, (action) => {
+    if (!stopped) action();
   });
   queue.deliver(deliveries(1, 5000));
   stopped = true;

@@ -2,7 +2,7 @@ import { readdirSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { ChaosError } from '../../src/base/errors.ts';
-import { promised, sleep } from '../../src/base/ports/clock.ts';
+import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { DiskFile } from '../../src/base/ports/disk.ts';
 import { backUp, Raft, type RaftConfig, recoverCluster } from '../../src/raft/index.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
@@ -43,10 +43,10 @@ async function attempt(files: Files, use: (ports: ReturnType<Host['start']>) => 
   const ports = host.start();
   const { clock, disk } = ports;
   const work = async () => {
-    await promised<void>(clock, (done) => disk.makeDirectory('backup', done));
+    await toPromise<void>(clock, (done) => disk.makeDirectory('backup', done));
     for (const [name, content] of files) {
-      const file = await promised<DiskFile>(clock, (done) => disk.open(`backup/${name}`, done));
-      await promised<void>(clock, (done) => file.write(0, content, done));
+      const file = await toPromise<DiskFile>(clock, (done) => disk.open(`backup/${name}`, done));
+      await toPromise<void>(clock, (done) => file.write(0, content, done));
     }
     await use(ports);
     return null;
@@ -73,13 +73,13 @@ describe('recoverCluster', () => {
     expect(outcome).toEqual({ error: null, names: ['backup', 'new'] });
   });
 
-  it('refuses every file at every shorter length, names it, and writes nothing', async () => {
+  it('rejects every file at every shorter length, names it, and writes nothing', async () => {
     for (const [name, content] of backup) {
       for (let length = 0; length < content.length; length++) await expectRefusal(name, content.subarray(0, length));
     }
   });
 
-  it('refuses a flipped bit in every byte', async () => {
+  it('rejects a flipped bit in every byte', async () => {
     for (const [name, content] of backup) {
       for (let bit = 0; bit < 8 * content.length; bit += isLong ? 1 : 7) {
         await expectRefusal(name, content.with(bit >> 3, (content[bit >> 3] ?? 0) ^ (1 << (bit & 7))));
@@ -87,7 +87,7 @@ describe('recoverCluster', () => {
     }
   });
 
-  it('refuses missing, extended and stray files', async () => {
+  it('rejects missing, extended and stray files', async () => {
     for (const [name, content] of backup) {
       await expectRefusal(name, null);
       await expectRefusal(name, Uint8Array.from([...content, 0]));
@@ -95,7 +95,7 @@ describe('recoverCluster', () => {
     for (const name of ['log-00000002.wal', 'snapshot-99.snap', 'notes.txt']) await expectRefusal(name, bytes('x'));
   });
 
-  it('refuses the directory of a node whose log was truncated or deleted, and writes nothing', async () => {
+  it('rejects the directory of a node whose log was truncated or deleted, and writes nothing', async () => {
     const [config] = (await configs(1)) as [RaftConfig];
     const [raft] = (await started([config])) as [Raft];
     await raft.broadcast(bytes('acknowledged'));
@@ -113,7 +113,7 @@ describe('recoverCluster', () => {
 });
 
 describe('a backup', () => {
-  it('that is damaged cannot be copied into a valid one', async () => {
+  it('that is corrupt cannot be copied into a valid one', async () => {
     const files = new Map([...backup, [log, (backup.get(log) as Uint8Array).subarray(0, -1)]]);
     const outcome = await attempt(files, (ports) => backUp({ from: 'backup', path: 'new' }, ports));
     expect(outcome).toMatchObject({ error: { code: 'corrupt-backup' }, names: ['backup'] });

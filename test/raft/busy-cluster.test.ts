@@ -3,12 +3,12 @@ import { plantedBug } from '../../src/node/program/bugs.ts';
 import type { Step } from '../../src/raft/protocol/events.ts';
 import { step } from '../../src/raft/protocol/step.ts';
 import { isLong } from '../support/long.ts';
-import { brokenPromises } from './busy-cluster.ts';
+import { violatedGuarantees } from './busy-cluster.ts';
 
-const seeds = Array.from({ length: isLong ? 15 : 1 }, (_, place) => place + 1);
+const seeds = Array.from({ length: isLong ? 15 : 1 }, (_, index) => index + 1);
 
-it.each(seeds)('a Raft keeps its promises to its users under faults (seed %i)', async (seed) => {
-  expect(await brokenPromises(seed)).toEqual([]);
+it.each(seeds)('Raft keeps its guarantees under faults (seed %i)', async (seed) => {
+  expect(await violatedGuarantees(seed)).toEqual([]);
 });
 
 const endlessLeases: Step = (state, event) => {
@@ -19,7 +19,7 @@ const endlessLeases: Step = (state, event) => {
 
 function planted(name: string): Step {
   const bug = plantedBug(name);
-  if (bug.of !== 'protocol') throw new Error(`${name} is no bug of the protocol`);
+  if (bug.target !== 'protocol') throw new Error(`${name} is no bug of the protocol`);
   return bug.plant(step);
 }
 
@@ -27,10 +27,10 @@ it.runIf(isLong).each([
   ['leases never end', endlessLeases, / read up to /],
   ['sessions are forgotten', planted('forgotten-sessions'), /applied twice/],
   ['messages are acknowledged too early', planted('lost-ack'), / was acknowledged/],
-])('it does not if %s', async (_, faulty, found) => {
+])('a violation is detected if %s', async (_, faulty, found) => {
   const broken = new Set<string>();
   for (let seed = 4; seed <= 24 && ![...broken].some((promise) => found.test(promise)); seed++) {
-    for (const promise of await brokenPromises(seed, faulty)) broken.add(promise);
+    for (const promise of await violatedGuarantees(seed, faulty)) broken.add(promise);
   }
   expect([...broken]).toContainEqual(expect.stringMatching(found));
 });

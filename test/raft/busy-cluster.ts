@@ -12,9 +12,9 @@ const loadMs = isLong ? 6000 : 2000;
 
 /**
  * Three members of a cluster on virtual time, each the public `Raft` with users that call all of its methods, while nodes are
- * killed, lose power, are paused, cut off, moved and left out of the members. Returns what was promised to a user and not kept; nothing, if the library is right.
+ * killed, lose power, are paused, partitioned, moved and removed. Returns the violated guarantees.
  */
-export function brokenPromises(seed: number, step?: Step): Promise<readonly string[]> {
+export function violatedGuarantees(seed: number, step?: Step): Promise<readonly string[]> {
   const cluster = new BusyCluster(seed, step);
   return cluster.world.clock.drive(cluster.run());
 }
@@ -23,14 +23,14 @@ class BusyCluster {
   readonly world;
   readonly #random: Random;
   readonly #step: Step | undefined;
-  readonly #broken = new Set<string>();
+  readonly #violations = new Set<string>();
   /** The state of each node: all messages, by position from 1. */
   readonly #states = new Map<string, string[]>();
   readonly #running = new Map<string, Raft<string>>();
   /** The address of each node now. */
   #peers: Readonly<Record<string, string>> = Object.fromEntries(names.map((name) => [name, `${name}:7000`]));
   #moves = 0;
-  /** By message: its position, or that it certainly is not broadcast. Others may have been. */
+  /** Each message's position or definite failure. Other messages have an unknown outcome. */
   readonly #outcomes = new Map<string, number | 'refused'>();
   #highestAcknowledged = 0;
   #isLoaded = true;
@@ -46,13 +46,13 @@ class BusyCluster {
     await Promise.all(names.map((name) => this.#start(name)));
     while (clock.nowNs() < loadMs * 1e6) {
       await sleep(clock, this.#random.integer(100, 700));
-      await this.#hurt(this.#random.pick(names));
+      await this.#injectFault(this.#random.pick(names));
     }
     await sleep(clock, 3000);
     this.#isLoaded = false;
     await sleep(clock, 6000);
-    this.#judge();
-    return [...this.#broken];
+    this.#analyze();
+    return [...this.#violations];
   }
 
   async #start(name: string): Promise<void> {
@@ -61,10 +61,15 @@ class BusyCluster {
     const ports = this.world.host(name).start();
     const raft = new Raft<string>(
       {
-        ...{ peers: this.#peers, self: name, listen: '0.0.0.0:7000', path: 'data', seed: 1, requestTimeoutMs: 2000 },
+        peers: this.#peers,
+        self: name,
+        listen: '0.0.0.0:7000',
+        path: 'data',
+        seed: 1,
+        requestTimeoutMs: 2000,
         compaction: { snapshotEvery: 50, keptEntries: 10 },
         leaseClockDrift: 0.1,
-        onFailure: (error) => this.#broken.add(`${name} failed: ${error.message}`),
+        onFailure: (error) => this.#violations.add(`${name} failed: ${error.message}`),
         stateMachine: {
           apply: ({ position, payload }) => {
             const text = new TextDecoder().decode(payload);
@@ -79,9 +84,9 @@ class BusyCluster {
     );
     await raft.start();
     this.#running.set(name, raft);
-    const life = `${name}.${raft.status().boot}`;
+    const incarnation = `${name}.${raft.status().boot}`;
     for (const use of [this.#apply, this.#send, this.#read]) {
-      void use.call(this, raft, `${life}.${use.name.slice(1)}`, ports.clock, state).catch((error: unknown) => {
+      void use.call(this, raft, `${incarnation}.${use.name.slice(1)}`, ports.clock, state).catch((error: unknown) => {
         this.#expect(isStopped(error), `a user of ${name} was told ${error}`);
       });
     }
@@ -138,7 +143,7 @@ class BusyCluster {
     }
   }
 
-  async #hurt(name: string): Promise<void> {
+  async #injectFault(name: string): Promise<void> {
     const { clock, network } = this.world;
     const host = this.world.host(name);
     const others = names.filter((other) => other !== name);
@@ -185,7 +190,7 @@ class BusyCluster {
       case 'move': {
         host.crash();
         const moved = `${name}-${++this.#moves}`;
-        network.readdress(name, moved);
+        network.setAddress(name, moved);
         this.#peers = { ...this.#peers, [name]: `${moved}:7000` };
         return await this.#start(name);
       }
@@ -206,7 +211,7 @@ class BusyCluster {
     this.#highestAcknowledged = Math.max(this.#highestAcknowledged, position);
   }
 
-  #judge(): void {
+  #analyze(): void {
     const [log = [], ...others] = [...this.#states.values()];
     for (const state of others) this.#expect(state.join() === log.join(), 'the nodes have different states');
     this.#expect(new Set(log).size === log.length, 'a message was applied twice');
@@ -219,11 +224,11 @@ class BusyCluster {
   }
 
   #expect(holds: boolean, broken: string): void {
-    if (!holds) this.#broken.add(broken);
+    if (!holds) this.#violations.add(broken);
   }
 }
 
-/** Asks again after every error but that the node was stopped. */
+/** Retries after every error except `stopped`. */
 async function untilDone<T>(clock: Clock, ask: () => Promise<T>): Promise<T> {
   for (;;) {
     try {

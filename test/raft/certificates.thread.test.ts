@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { success } from '../../src/base/errors.ts';
-import { promised, sleep } from '../../src/base/ports/clock.ts';
+import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { Connection, Listener, Network, TlsOptions } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { tlsNetwork } from '../../src/base/real/tls-network.ts';
@@ -19,7 +19,7 @@ afterEach(() => {
   for (const end of endings.splice(0)) end();
 });
 
-/** A node whose wall clock can be put forward, and which looks after its certificates every 10 ms. They are valid for a day. */
+/** A node whose wall clock can be put forward, and which reloads its certificates every 10 ms. They are valid for a day. */
 function nodeWith(initial: TlsOptions) {
   const real = realClock();
   const node = { tls: initial, aheadMs: 0, notices: [] as string[] };
@@ -29,16 +29,16 @@ function nodeWith(initial: TlsOptions) {
     clock,
     network,
     initial,
-    (what, code) => void node.notices.push(`${code}: ${what}`),
+    (description, code) => void node.notices.push(`${code}: ${description}`),
   );
-  const timer = setInterval(() => certificates.keep(success(node.tls)), 10);
+  const timer = setInterval(() => certificates.reload(success(node.tls)), 10);
   endings.push(() => clearInterval(timer));
   return Object.assign(node, { network });
 }
 
 async function listening(network: Network, accept: (connection: Connection) => void): Promise<Listener> {
   const at = { host: '127.0.0.1', port: 0 };
-  const listener = await promised<Listener>(realClock(), (done) => network.listen(at, accept, done));
+  const listener = await toPromise<Listener>(realClock(), (done) => network.listen(at, accept, done));
   endings.push(() => listener.close());
   return listener;
 }
@@ -54,10 +54,10 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
     expect(node.notices).toEqual([]);
     node.aheadMs = 20 * hourMs;
     await until(() => node.notices.length === 1);
-    expect(node.notices[0]).toMatch(/^ending-certificate: has a certificate that expires in 3 hours, on 20/);
+    expect(node.notices[0]).toMatch(/^expiring-certificate: certificate expires in 3 hours, on 20/);
     node.aheadMs = 30 * hourMs;
     await until(() => node.notices.length === 2);
-    expect(node.notices[1]).toMatch(/^expired-certificate: has a certificate that expired 6 hours ago, on 20/);
+    expect(node.notices[1]).toMatch(/^expired-certificate: certificate expired 6 hours ago, on 20/);
   });
 
   it('are replaced for new connections at once, and for others when the earlier ones expire', async () => {
@@ -66,16 +66,16 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
     const b = nodeWith(authority.member('b'));
     const atB: { from: readonly string[] | null; heard: string; closed: boolean }[] = [];
     const accept = (connection: Connection): void => {
-      const one = { from: null as readonly string[] | null, heard: '', closed: false };
-      atB.push(one);
+      const item = { from: null as readonly string[] | null, heard: '', closed: false };
+      atB.push(item);
       connection.observe({
         opened: () => {},
         received: (bytes) => {
-          one.from = connection.peerNames;
-          one.heard += new TextDecoder().decode(bytes);
+          item.from = connection.peerNames;
+          item.heard += new TextDecoder().decode(bytes);
         },
         closed: () => {
-          one.closed = true;
+          item.closed = true;
         },
       });
     };
@@ -98,9 +98,9 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
 
     const first = await connect();
     await until(() => atB[0]?.heard === 'hello');
-    const before = [a, b].map(({ network }) => network.validTime);
+    const before = [a, b].map(({ network }) => network.validity);
     [a.tls, b.tls] = [authority.member('new-a'), authority.member('new-b')];
-    await until(() => [a, b].every(({ network }, place) => network.validTime !== before[place]));
+    await until(() => [a, b].every(({ network }, index) => network.validity !== before[index]));
     const second = await connect();
     await until(() => atB[1]?.heard === 'hello');
     expect(atB.map(({ from }) => from)).toEqual([['a'], ['new-a']]);
@@ -165,7 +165,9 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
     const node = nodeWith(own);
     node.tls = { ...own, certificate: other.certificate };
     await until(() => node.notices.length === 1);
-    expect(node.notices[0]).toMatch(/^bad-certificate: goes on with the earlier certificates: .*key values mismatch/);
+    expect(node.notices[0]).toMatch(
+      /^bad-certificate: cannot reload certificates, keeping the current ones: .*key values mismatch/,
+    );
     node.tls = other;
     await sleep(realClock(), 50);
     expect(node.notices).toHaveLength(1);
@@ -181,12 +183,12 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
         return own;
       };
       const notices: string[] = [];
-      const onNotice = (what: string) => void notices.push(what);
+      const onNotice = (description: string) => void notices.push(description);
       const [config] = await configs(1, () => ({ tls: read, onNotice }));
       await started([config as RaftConfig]);
       isMissing = true;
       await eventually(() => notices.length > 0);
-      expect(notices).toEqual(['goes on with the earlier certificates: tls: no such file']);
+      expect(notices).toEqual(['cannot reload certificates, keeping the current ones: tls: no such file']);
     },
     120_000,
   );

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { Notices } from '../../src/raft/notices.ts';
+import { NoticeFilter } from '../../src/raft/notices.ts';
 import { encodeFrame } from '../../src/raft/transport/frames.ts';
-import { maxRefusedDelayMs, maxUnknownNodes } from '../../src/raft/transport/limits.ts';
+import { maxRejectedDelayMs, maxUnknownNodes } from '../../src/raft/transport/limits.ts';
 import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { addressOf, forward, hello, numbersOf, type Peer, pass, port, range, start } from './peers.ts';
 
 const peer = (id: string) => ({ id, address: addressOf(id) });
 
-/** A world that counts who asks whom for connections. */
+/** A world that counts connection attempts per pair of nodes. */
 function countingWorld(seed: number) {
   const connects: string[] = [];
   const decide = ({ from, to }: { from: string; to: string }, kind: string): number => {
@@ -60,7 +60,7 @@ describe('a peer that is removed', () => {
     await pass(world, 60_000);
     const attempts = connects.slice(length);
     expect(new Set(attempts)).toEqual(new Set(['a to b']));
-    expect(attempts.length).toBeLessThanOrEqual(60_000 / maxRefusedDelayMs + 1);
+    expect(attempts.length).toBeLessThanOrEqual(60_000 / maxRejectedDelayMs + 1);
   });
 
   it('is accepted at once when it is added again', async () => {
@@ -92,13 +92,13 @@ describe('a peer that has moved', () => {
   it.each([
     ['the members say', (a: Peer) => a.transport.setPeers([{ id: 'b', address: addressOf('elsewhere') }], 1)],
     ['it says itself', () => {}],
-  ])('is sent what waited for it at the address that %s', async (_who, tell) => {
+  ])('gets its queued messages at the address that %s', async (_who, notify) => {
     const world = memoryWorld(6);
     const a = start(world, 'a', ['b']);
     await pass(world, 300);
     a.transport.send('b', forward(1));
     const b = start(world, 'b', ['a'], 1, 'elsewhere');
-    tell(a);
+    notify(a);
     await pass(world, 500);
     a.transport.send('b', forward(2));
     await pass(world, 10);
@@ -112,7 +112,7 @@ describe('a peer that has moved', () => {
     a.transport.setPeers([{ id: 'b', address: 'nowhere' }], 1);
     a.transport.send('b', forward(1));
     expect(a.dropped).toEqual(['a.1.1']);
-    expect(a.noticed).toEqual(['cannot connect to b: "nowhere" is not the address of a peer']);
+    expect(a.noticed).toEqual(['cannot connect to b: "nowhere" is not a valid peer address']);
     const b = start(world, 'b', ['a']);
     a.transport.setPeers([peer('b')], 2);
     await pass(world, 500);
@@ -125,14 +125,14 @@ describe('a peer that has moved', () => {
 describe('unknown nodes', () => {
   it('cause one notice at once, and one with their number after a minute', async () => {
     const world = memoryWorld(9);
-    const told: [string, string, number][] = [];
-    const notices = new Notices(world.clock, (...notice) => void told.push(notice));
-    for (const number of range(1, 200)) notices.notice(`refused x${number}, which is no member`, 'unknown-node');
-    expect(told).toEqual([['refused x1, which is no member', 'unknown-node', 1]]);
+    const reported: [string, string, number][] = [];
+    const notices = new NoticeFilter(world.clock, (...notice) => void reported.push(notice));
+    for (const number of range(1, 200)) notices.report(`refused x${number}, which is no member`, 'unknown-node');
+    expect(reported).toEqual([['refused x1, which is no member', 'unknown-node', 1]]);
     await pass(world, 60_000);
-    notices.notice('refused x201, which is no member', 'unknown-node');
-    const what = 'refused x201, which is no member; and 199 more like that since the last notice';
-    expect(told.slice(1)).toEqual([[what, 'unknown-node', 200]]);
+    notices.report('refused x201, which is no member', 'unknown-node');
+    const description = 'refused x201, which is no member (199 similar notices suppressed)';
+    expect(reported.slice(1)).toEqual([[description, 'unknown-node', 200]]);
   });
 });
 
@@ -172,13 +172,13 @@ describe('nodes that know a newer configuration', () => {
   });
 });
 
-it('the long delay after a refusal does not outlast the refusal', async () => {
+it('the long delay after a rejection ends once the peer is accepted', async () => {
   const { world, connects } = countingWorld(1);
   start(world, 'a', ['b']);
   const b = start(world, 'b', []);
-  await pass(world, 4 * maxRefusedDelayMs);
+  await pass(world, 4 * maxRejectedDelayMs);
   b.transport.stop();
-  await pass(world, maxRefusedDelayMs);
+  await pass(world, maxRejectedDelayMs);
   connects.length = 0;
   await pass(world, 2000);
   expect(connects.length).toBeGreaterThanOrEqual(4);

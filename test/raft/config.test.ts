@@ -4,14 +4,14 @@ import { recorder } from './rafts.ts';
 
 const config: RaftConfig = { peers: { n1: '10.0.0.1:7000', n2: '10.0.0.2:7000' }, self: 'n1', path: 'never-made' };
 
-/** As somebody may write it whom no type checker has told. */
-function made(change: Record<string, unknown>): Raft {
+/** A configuration as untyped JavaScript might pass it. */
+function created(change: Record<string, unknown>): Raft {
   return new Raft({ ...config, ...change } as RaftConfig);
 }
 
-function refusal(change: Record<string, unknown>): ChaosError {
+function rejection(change: Record<string, unknown>): ChaosError {
   try {
-    made(change);
+    created(change);
   } catch (error) {
     if (error instanceof ChaosError) return error;
     throw error;
@@ -31,8 +31,8 @@ describe('a configuration', () => {
     ['with an empty list of peers', { peers: [], self: 'a' }, 'peers is empty'],
     ['whose peers are no such thing', { peers: 'n1' }, 'peers is'],
     ['whose peers are null', { peers: null }, 'peers is'],
-    ['with a peer twice', { peers: ['h:1', 'h:2', 'h:1'], self: 'h:1' }, 'peers is "h:1" twice'],
-    ['with two peers at one address', { peers: { n1: 'h:1', n2: 'h:1' } }, 'h:1 for n1 and for n2'],
+    ['with a peer twice', { peers: ['h:1', 'h:2', 'h:1'], self: 'h:1' }, 'duplicate "h:1"'],
+    ['with two peers at one address', { peers: { n1: 'h:1', n2: 'h:1' } }, 'n1 and n2 share h:1'],
     ['with a peer without a name', { peers: { n1: 'h:1', '': 'h:2' } }, 'a name in peers is ""'],
     ['with a peer without an address', { peers: { n1: 'h:1', n2: 'h' } }, 'the address of n2 in peers'],
     ['with an address that is no text', { peers: { n1: 'h:1', n2: 7000 } }, 'the address of n2 in peers is 7000'],
@@ -47,17 +47,21 @@ describe('a configuration', () => {
     ['that joins "no"', { join: 'no' }, 'join is "no"'],
     ['with no time for requests', { requestTimeoutMs: 0 }, 'requestTimeoutMs is 0'],
     ['with all time for requests', { requestTimeoutMs: Number.POSITIVE_INFINITY }, 'requestTimeoutMs is Infinity'],
-    ['with one election time-out', { params: { electionTimeoutMs: 300 } }, 'electionTimeoutMs is 300'],
-    ['with election time-outs upside down', { params: { electionTimeoutMs: [600, 300] } }, 'is [600, 300]'],
+    ['with one election timeout', { params: { electionTimeoutMs: 300 } }, 'electionTimeoutMs is 300'],
+    ['with election timeouts upside down', { params: { electionTimeoutMs: [600, 300] } }, 'is [600, 300]'],
     ['with none at all', { params: { electionTimeoutMs: [0, 0] } }, 'is [0, 0]'],
     ['with halves of milliseconds', { params: { electionTimeoutMs: [300.5, 600] } }, 'is [300.5, 600]'],
     ['with NaN', { params: { heartbeatIntervalMs: Number.NaN } }, 'heartbeatIntervalMs is NaN'],
     ['without heartbeats', { params: { heartbeatIntervalMs: 0 } }, 'heartbeatIntervalMs is 0'],
-    ['with rare heartbeats', { params: { heartbeatIntervalMs: 151 } }, 'is 151 where elections begin after 300 ms'],
+    [
+      'with rare heartbeats',
+      { params: { heartbeatIntervalMs: 151 } },
+      'is 151, but the minimum election timeout is 300 ms',
+    ],
     [
       'whose elections are too early',
       { params: { electionTimeoutMs: [100, 200], heartbeatIntervalMs: 75 } },
-      'is 75 where elections begin after',
+      'is 75, but the minimum election timeout is',
     ],
     ['with a bare IPv6 address', { peers: { n1: '::1:7000' }, self: 'n1' }, 'is "::1:7000", which is an IPv6 address'],
     ['with an address without a port', { peers: { n1: 'h' }, self: 'n1' }, 'is "h", which is not host:port'],
@@ -65,7 +69,7 @@ describe('a configuration', () => {
     ['with a seed that is too large', { seed: 2 ** 32 }, 'seed is 4294967296'],
     ['whose clocks run backwards', { leaseClockDrift: -0.1 }, 'leaseClockDrift is -0.1'],
     ['whose clocks drift by all', { leaseClockDrift: 1 }, 'leaseClockDrift is 1'],
-    ['whose leases end before they are renewed', lease(0.5, 150), 'leases of 150 ms'],
+    ['whose leases end before they are renewed', lease(0.5, 150), 'a lease (150 ms)'],
     ['that compacts all the time', compacting({ snapshotEvery: 0 }), 'compaction.snapshotEvery is 0'],
     ['that keeps less than nothing', compacting({ keptEntries: -1 }), 'compaction.keptEntries is -1'],
     ['with half a compaction', { stateMachine: machine, compaction: { snapshotEvery: 5 } }, 'keptEntries is undefined'],
@@ -79,28 +83,32 @@ describe('a configuration', () => {
     ['that tells nobody who leads', { onLeaderChange: 'log' }, 'onLeaderChange is "log"'],
     ['with null for params', { params: null }, 'params is null'],
     ['with a list of params', { params: [300, 600] }, 'params is [300, 600]'],
-    ['with a word that it has not', { statemachine: machine }, 'with "statemachine", which is unknown'],
-    ['with a word for nothing', { retries: 5 }, 'with "retries", which is unknown'],
-    ['with a misspelled time-out', { params: { electionTimeoutMS: [300, 600] } }, 'params is with "electionTimeoutMS"'],
-    ['that compacts otherwise', compacting({ keepEntries: 5 }), 'compaction is with "keepEntries"'],
-  ])('%s is refused, with what, where and what to do', (_, change, message) => {
-    const error = refusal(change);
+    ['with a misspelled key', { statemachine: machine }, 'unknown key "statemachine"'],
+    ['with an unknown key', { retries: 5 }, 'unknown key "retries"'],
+    [
+      'with a misspelled timeout',
+      { params: { electionTimeoutMS: [300, 600] } },
+      'params is invalid: unknown key "electionTimeoutMS"',
+    ],
+    ['that compacts otherwise', compacting({ keepEntries: 5 }), 'compaction is invalid: unknown key "keepEntries"'],
+  ])('%s is rejected with the option, the value and a remedy', (_, change, message) => {
+    const error = rejection(change);
     expect(error).toMatchObject({ code: 'bad-config', definite: true });
     expect(error.message).toContain(message);
     expect(error.remedy).toMatch(/\w/);
   });
 
   it.each([
-    [{ statemachine: machine }, 'Perhaps stateMachine is meant.'],
-    [{ params: { heartbeatInterval: 75 } }, 'Perhaps heartbeatIntervalMs is meant.'],
-    [compacting({ keepEntries: 5 }), 'Perhaps keptEntries is meant.'],
-    [{ retries: 5 }, 'It may have peers, self, path,'],
-  ])('that is misspelled is told the nearest word', (change, remedy) => {
-    expect(refusal(change).remedy).toContain(remedy);
+    [{ statemachine: machine }, 'Did you mean stateMachine?'],
+    [{ params: { heartbeatInterval: 75 } }, 'Did you mean heartbeatIntervalMs?'],
+    [compacting({ keepEntries: 5 }), 'Did you mean keptEntries?'],
+    [{ retries: 5 }, 'Allowed keys: peers, self, path,'],
+  ])('with a misspelled key gets a suggestion', (change, remedy) => {
+    expect(rejection(change).remedy).toContain(remedy);
   });
 
-  it.each([undefined, null, 'n1', []])('cannot be %s', (given) => {
-    expect(() => new Raft(given as never)).toThrow(expect.objectContaining({ code: 'bad-config' }));
+  it.each([undefined, null, 'n1', []])('cannot be %s', (input) => {
+    expect(() => new Raft(input as never)).toThrow(expect.objectContaining({ code: 'bad-config' }));
   });
 
   it.each<[string, Record<string, unknown>]>([
@@ -109,30 +117,33 @@ describe('a configuration', () => {
     ['whose heartbeats just fit', { params: { heartbeatIntervalMs: 150 } }],
     ['with leases', lease(0.1, 75)],
     ['with a seed', { seed: 0 }],
-    ['with one fixed election time-out', { params: { electionTimeoutMs: [300, 300] } }],
+    ['with one fixed election timeout', { params: { electionTimeoutMs: [300, 300] } }],
     ['that compacts what is trimmed', { compaction: { snapshotEvery: 5, keptEntries: 0 } }],
     ['with a state machine that is a class, and no compaction', { stateMachine: machine, compaction: null }],
-  ])('%s is taken', (_, change) => {
-    expect(made(change)).toBeInstanceOf(Raft);
+  ])('%s is accepted', (_, change) => {
+    expect(created(change)).toBeInstanceOf(Raft);
   });
 });
 
 describe('an argument of a call', () => {
   it('is checked before the request is made, so the error is definite', async () => {
-    const raft = made({});
+    const raft = created({});
     const voters = { n1: 'h:1', n2: 'h:2' };
     const calls: [() => unknown, string][] = [
       [() => raft.changeMembership({ voters: { '': 'h:1' } }), 'a name in voters is ""'],
       [() => raft.changeMembership({ voters: { n1: 'h' } }), 'the address of n1 in voters'],
-      [() => raft.changeMembership({ voters, learners: { n2: 'h:3' } }), 'learners is with n2'],
-      [() => raft.changeMembership({ voters, learners: { n3: 'h:2' } }), 'h:2 for n2 and for n3'],
+      [() => raft.changeMembership({ voters, learners: { n2: 'h:3' } }), 'learners is invalid: duplicate member n2'],
+      [() => raft.changeMembership({ voters, learners: { n3: 'h:2' } }), 'n2 and n3 share h:2'],
       [() => raft.changeMembership({} as never), 'voters is undefined'],
       [() => raft.changeMembership(undefined as never), 'the membership is undefined'],
-      [() => raft.changeMembership({ voters, learner: {} } as never), 'the membership is with "learner"'],
+      [
+        () => raft.changeMembership({ voters, learner: {} } as never),
+        'the membership is invalid: unknown key "learner"',
+      ],
       [() => raft.changeMembership({ voters, learners: null } as never), 'learners is null'],
-      [() => raft.stop({ handover: true } as never), 'the options of stop is with "handover"'],
-      [() => raft.stop({ handOver: 1 } as never), 'handOver is 1'],
-      [() => raft.stop(null as never), 'the options of stop is null'],
+      [() => raft.stop({ handover: true } as never), 'the options argument of stop is invalid: unknown key "handover"'],
+      [() => raft.stop({ graceful: 1 } as never), 'graceful is 1'],
+      [() => raft.stop(null as never), 'the options argument of stop is null'],
       [() => raft.apply(new Uint8Array(1), 0), 'timeoutMs is 0'],
       [() => raft.applied(0), 'position is 0'],
       [() => raft.transferLeadership(''), 'to is ""'],
@@ -142,7 +153,7 @@ describe('an argument of a call', () => {
       [() => raft.openSession(0), 'timeoutMs is 0'],
       [async () => raft.deliveries(0), 'from is 0'],
       [async () => raft.deliveries(1.5), 'from is 1.5'],
-      [async () => raft.deliveries(1, null as never), 'the options of deliveries is null'],
+      [async () => raft.deliveries(1, null as never), 'the options argument of deliveries is null'],
     ];
     for (const [call, message] of calls) {
       const error = await Promise.resolve()

@@ -7,8 +7,8 @@ import { bytes, received } from './rafts.ts';
 
 const peers = at(...names);
 
-async function broadcast(raft: Raft | undefined, count: number, what: string): Promise<void> {
-  for (let number = 1; number <= count; number++) await raft?.broadcast(bytes(`${what} ${number}`));
+async function broadcast(raft: Raft | undefined, count: number, description: string): Promise<void> {
+  for (let number = 1; number <= count; number++) await raft?.broadcast(bytes(`${description} ${number}`));
 }
 
 const noLeader = { code: 'no-leader', definite: true };
@@ -20,7 +20,7 @@ describe('one log', () => {
     await nodes.stop('n2');
     await nodes.copy('n2', 'n2', ['data', 'backup']);
     const n2 = await nodes.start('n2', peers);
-    // The third one has met this start of n2.
+    // The third one has seen this incarnation of n2.
     await sleep(nodes.clock, 500);
     await nodes.stop('n3');
     await n2.read();
@@ -53,7 +53,7 @@ describe('one log', () => {
     expect(back.status()).toMatchObject({ lastIndex: 4, position: 0 });
   });
 
-  scenario('goes on if the late member meets the one that has lost its directory first', async (nodes) => {
+  scenario('continues if the late member connects to the one that has lost its directory first', async (nodes) => {
     const [n1] = [await nodes.start('n1', peers), await nodes.start('n2', peers)];
     await broadcast(n1, 3, 'old');
     await nodes.stop('n1', 'n2');
@@ -111,14 +111,14 @@ describe('a database that is ahead of the cluster', () => {
     storedPosition: () => stored,
   });
 
-  scenario('stops its node before messages are left out', async (nodes) => {
+  scenario('stops its node before messages are skipped', async (nodes) => {
     const rafts = await nodes.startAll(at('n1', 'n2'));
     await broadcast(rafts[0], 3, 'm');
     const { logId } = rafts[1]?.status() ?? expect.unreachable();
     expect(logId).toEqual(expect.any(Number));
     const cases = [
-      [50, /has 50 messages, and the cluster 3$/],
-      [{ position: 2, logId: 7 }, /another `logId`/],
+      [50, /has 50 messages, but the cluster has only 3$/],
+      [{ position: 2, logId: 7 }, /`logId` differs/],
       [{ position: 2, logId }, null],
       [3, null],
     ] as const;
@@ -135,10 +135,10 @@ describe('a database that is ahead of the cluster', () => {
     }
   });
 
-  scenario('is told by the deliveries that it asks for', async (nodes) => {
+  scenario('is reported by `deliveries`', async (nodes) => {
     const [n1] = [await nodes.start('n1', at('n1'))];
     await broadcast(n1, 3, 'm');
-    await expect(n1.deliveries(51).next()).rejects.toMatchObject({ code: 'other-cluster' });
+    await expect(n1.deliveries(51).next()).rejects.toMatchObject({ code: 'cluster-mismatch' });
     const next = n1.deliveries(4).next();
     await broadcast(n1, 1, 'm');
     expect(await next).toMatchObject({ value: { position: 4 } });

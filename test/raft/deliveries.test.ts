@@ -7,7 +7,7 @@ function deliver(deliveries: Deliveries, ...positions: number[]): void {
   deliveries.add(positions.map((position) => ({ index: position + 1, position, payload: new Uint8Array([position]) })));
 }
 
-function made(...positions: number[]): Deliveries {
+function created(...positions: number[]): Deliveries {
   const deliveries = new Deliveries(realClock());
   deliver(deliveries, ...positions);
   return deliveries;
@@ -20,45 +20,45 @@ const turn = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('an iteration of deliveries', () => {
   it('ends at once on return, even while it waits for a message', async () => {
-    const deliveries = made(1);
-    const iteration = deliveries.from(1, null);
-    const asked = [iteration.next(), iteration.next(), iteration.next()];
+    const deliveries = created(1);
+    const iteration = deliveries.iterateFrom(1, null);
+    const requested = [iteration.next(), iteration.next(), iteration.next()];
     await turn();
     expect(await iteration.return?.()).toEqual({ done: true, value: undefined });
-    expect(positions(await Promise.all(asked))).toEqual([1, 'done', 'done']);
+    expect(positions(await Promise.all(requested))).toEqual([1, 'done', 'done']);
     deliver(deliveries, 2);
     expect(await iteration.next()).toEqual({ done: true, value: undefined });
   });
 
   it('can be left by a break, without an effect on others', async () => {
-    const deliveries = made(1, 2, 3);
-    const other = deliveries.from(1, null);
-    for await (const { position } of deliveries.from(2, null)) if (position === 3) break;
-    const late = deliveries.from(4, null).next();
+    const deliveries = created(1, 2, 3);
+    const other = deliveries.iterateFrom(1, null);
+    for await (const { position } of deliveries.iterateFrom(2, null)) if (position === 3) break;
+    const late = deliveries.iterateFrom(4, null).next();
     deliver(deliveries, 4);
     expect(positions([await late, await other.next()])).toEqual([4, 1]);
   });
 
   it('throws the reason of an aborted signal, whether it waits or not, and then ends', async () => {
-    const deliveries = made(1, 2);
+    const deliveries = created(1, 2);
     for (const waits of [true, false]) {
       const controller = new AbortController();
-      const iteration = deliveries.from(2, controller.signal);
+      const iteration = deliveries.iterateFrom(2, controller.signal);
       expect(positions([await iteration.next()])).toEqual([2]);
       const next = waits ? iteration.next() : null;
       controller.abort(new Error('enough'));
       await expect(next ?? iteration.next()).rejects.toThrow('enough');
       expect(positions([await iteration.next()])).toEqual(['done']);
     }
-    const aborted = deliveries.from(1, AbortSignal.abort(new Error('before')));
+    const aborted = deliveries.iterateFrom(1, AbortSignal.abort(new Error('before')));
     await expect(aborted.next()).rejects.toThrow('before');
   });
 
   it('gives all messages in order to each of many readers', async () => {
-    const deliveries = made();
+    const deliveries = created();
     const readers = Array.from({ length: 50 }, async (_, at) => {
       const seen: number[] = [];
-      for await (const { position } of deliveries.from(1 + at, null)) {
+      for await (const { position } of deliveries.iterateFrom(1 + at, null)) {
         seen.push(position);
         if (position % 7 === at % 7) await turn();
         if (position === 100) return seen;
@@ -70,23 +70,23 @@ describe('an iteration of deliveries', () => {
       if (position % 3 === 0) await turn();
     }
     for (const [at, seen] of (await Promise.all(readers)).entries()) {
-      expect(seen).toEqual(Array.from({ length: 100 - at }, (_, place) => 1 + at + place));
+      expect(seen).toEqual(Array.from({ length: 100 - at }, (_, index) => 1 + at + index));
     }
   });
 
   it('returns the messages before the end, then throws the error once, then ends', async () => {
-    const deliveries = made(1);
-    const iteration = deliveries.from(1, null);
-    const asked = [iteration.next(), iteration.next(), iteration.next()];
+    const deliveries = created(1);
+    const iteration = deliveries.iterateFrom(1, null);
+    const requested = [iteration.next(), iteration.next(), iteration.next()];
     deliveries.end(new RaftError('stopped', 'stopped', true));
-    const outcomes = await Promise.allSettled(asked);
+    const outcomes = await Promise.allSettled(requested);
     expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled']);
-    await expect(deliveries.from(2, null).next()).rejects.toMatchObject({ code: 'stopped' });
+    await expect(deliveries.iterateFrom(2, null).next()).rejects.toMatchObject({ code: 'stopped' });
   });
 
   it('throws `compacted` if a snapshot replaces the message that it waits for', async () => {
-    const deliveries = made(1);
-    const next = deliveries.from(2, null).next();
+    const deliveries = created(1);
+    const next = deliveries.iterateFrom(2, null).next();
     deliveries.skipTo(5);
     await expect(next).rejects.toMatchObject({ code: 'compacted' });
   });

@@ -3,17 +3,17 @@ import { sleep } from '../../src/base/ports/clock.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { PlainDisk } from './plain-disk.ts';
-import { appending, Life, message } from './storage-life.ts';
-import { lifeOn } from './storage-script.ts';
+import { appending, message, StorageIncarnation } from './storage-incarnation.ts';
+import { incarnationOn } from './storage-script.ts';
 
 const log = 'log-00000001.wal';
 
 /** Returns the files of a node that was killed after three synced writes. */
 async function killed(): Promise<Map<string, Uint8Array>> {
   const disk = new PlainDisk();
-  const life = lifeOn(disk);
-  await life.open();
-  for (const write of [1, 2, 3]) await life.commit(appending(write, message(1, 'x'.repeat(40))));
+  const incarnation = incarnationOn(disk);
+  await incarnation.open();
+  for (const write of [1, 2, 3]) await incarnation.commit(appending(write, message(1, 'x'.repeat(40))));
   return new Map([...disk.files].map(([name, { bytes }]) => [name, bytes]));
 }
 
@@ -22,12 +22,12 @@ function diskOf(files: Iterable<readonly [string, Uint8Array]>): PlainDisk {
 }
 
 describe('a log that lost synced data', () => {
-  it('is refused at every length, also at record boundaries, and is left unchanged', async () => {
+  it('is rejected at every length, also at record boundaries, and is left unchanged', async () => {
     const files = await killed();
     const content = files.get(log) as Uint8Array;
     for (let length = 512; length < content.length; length++) {
       const disk = diskOf([...files, [log, content.subarray(0, length)]]);
-      await expect(lifeOn(disk).open(), `length ${length}`).rejects.toMatchObject({
+      await expect(incarnationOn(disk).open(), `length ${length}`).rejects.toMatchObject({
         code: 'corrupt-log',
         message: expect.stringContaining(`data/${log} has lost at least`),
       });
@@ -35,10 +35,10 @@ describe('a log that lost synced data', () => {
     }
   });
 
-  it('is refused if it is deleted', async () => {
+  it('is rejected if it is deleted', async () => {
     const files = await killed();
     files.delete(log);
-    await expect(lifeOn(diskOf(files)).open()).rejects.toThrow(`data/${log} is missing`);
+    await expect(incarnationOn(diskOf(files)).open()).rejects.toThrow(`data/${log} is missing`);
   });
 });
 
@@ -49,7 +49,7 @@ describe('the mark', () => {
     for (let at = 0; at < mark.length; at++) {
       for (const torn of [mark.subarray(0, at), mark.slice().fill(255, at)]) {
         const disk = diskOf([...files, ['durable', torn]]);
-        expect((await lifeOn(disk).open()).durable.entries).toHaveLength(3);
+        expect((await incarnationOn(disk).open()).durable.entries).toHaveLength(3);
         expect(disk.files.get('durable')?.bytes).toEqual(mark);
       }
     }
@@ -67,11 +67,11 @@ describe('the mark', () => {
     });
     const host = world.host('n');
     const { clock, disk } = host.start();
-    const life = new Life(clock, new FileStorage(clock, disk, 'data'));
+    const incarnation = new StorageIncarnation(clock, new FileStorage(clock, disk, 'data'));
     const work = async () => {
-      await life.open();
-      for (let write = 1; write <= 1000; write++) await life.commit(appending(write, message(1)));
-      await (end === 'close' ? life.close() : sleep(clock, 51));
+      await incarnation.open();
+      for (let write = 1; write <= 1000; write++) await incarnation.commit(appending(write, message(1)));
+      await (end === 'close' ? incarnation.close() : sleep(clock, 51));
     };
     await world.clock.drive(work());
     expect(markWrites).toBeLessThan(110);
@@ -80,6 +80,6 @@ describe('the mark', () => {
       ['durable', content('durable')],
       [log, content(log).subarray(0, -1)],
     ]);
-    await expect(lifeOn(truncated).open()).rejects.toMatchObject({ code: 'corrupt-log' });
+    await expect(incarnationOn(truncated).open()).rejects.toMatchObject({ code: 'corrupt-log' });
   });
 });

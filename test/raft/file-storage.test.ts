@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { ChaosError } from '../../src/base/errors.ts';
-import { promised } from '../../src/base/ports/clock.ts';
+import { toPromise } from '../../src/base/ports/clock.ts';
 import type { DiskFile } from '../../src/base/ports/disk.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
-import type { Recovered } from '../../src/raft/storage/storage.ts';
-import type { DiskFate } from '../../src/simulator/world/disk.ts';
+import type { RecoveredState } from '../../src/raft/storage/storage.ts';
+import type { DiskDecision } from '../../src/simulator/world/disk.ts';
 import type { DiskOperation } from '../../src/simulator/world/file-calls.ts';
 import { type MemoryHost, type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { isLong } from '../support/long.ts';
@@ -16,29 +16,33 @@ import {
   type Contents,
   drawWrite,
   empty,
-  Life,
   message,
   nothing,
   recovered,
+  StorageIncarnation,
   snapshotOf,
   textOf,
   writing,
-} from './storage-life.ts';
+} from './storage-incarnation.ts';
 
 const segmentBytes = 4096;
 
-/** A storage on a host, not opened yet, by a new process of it. */
-function begin(host: MemoryHost, directory = 'data', options = { segmentBytes }): Life {
+/** An unopened storage in a new process on this host. */
+function begin(host: MemoryHost, directory = 'data', options = { segmentBytes }): StorageIncarnation {
   const { clock, disk } = host.start();
-  return new Life(clock, new FileStorage(clock, disk, directory, options));
+  return new StorageIncarnation(clock, new FileStorage(clock, disk, directory, options));
 }
 
-async function opened(world: MemoryWorld, host: MemoryHost, directory?: string): Promise<[Life, Recovered]> {
-  const life = begin(host, directory);
-  return [life, await world.clock.drive(life.open())];
+async function opened(
+  world: MemoryWorld,
+  host: MemoryHost,
+  directory?: string,
+): Promise<[StorageIncarnation, RecoveredState]> {
+  const incarnation = begin(host, directory);
+  return [incarnation, await world.clock.drive(incarnation.open())];
 }
 
-async function found(world: MemoryWorld, host: MemoryHost, directory?: string): Promise<Recovered> {
+async function found(world: MemoryWorld, host: MemoryHost, directory?: string): Promise<RecoveredState> {
   const [, result] = await opened(world, host, directory);
   return result;
 }
@@ -46,10 +50,10 @@ async function found(world: MemoryWorld, host: MemoryHost, directory?: string): 
 const named = (host: MemoryHost, start: string): string[] =>
   host.disk.names('data').filter((name) => name.startsWith(start));
 
-/** Every call takes as long, and fails where `failing` says so. */
+/** Every call has the same latency, and fails if `failing` selects it. */
 function steady(failing: (operation: DiskOperation) => string | null = () => null) {
   const operations: DiskOperation[] = [];
-  const decide = (operation: DiskOperation): DiskFate => {
+  const decide = (operation: DiskOperation): DiskDecision => {
     operations.push(operation);
     return { delayNs: 1000, error: failing(operation) };
   };
@@ -57,16 +61,16 @@ function steady(failing: (operation: DiskOperation) => string | null = () => nul
 }
 
 describe('what is reported durable survives', () => {
-  /** The beginning of one life, its writes and those that it was told to be durable: the next one must find them. */
-  interface Promised {
+  /** One incarnation's initial state, its writes, and those reported durable, which the next one must recover. */
+  interface Guarantees {
     readonly states: readonly Contents[];
     readonly durable: number;
   }
 
-  async function live(world: MemoryWorld, host: MemoryHost, seed: number, life: number, before: Promised) {
-    const random = seededRandom(seed).fork(`life ${life}`);
+  async function live(world: MemoryWorld, host: MemoryHost, seed: number, incarnation: number, before: Guarantees) {
+    const random = seededRandom(seed).fork(`life ${incarnation}`);
     const storage = begin(host);
-    let result: Recovered | null = null;
+    let result: RecoveredState | null = null;
     void storage.open().then((value) => {
       result = value;
     });
@@ -76,8 +80,8 @@ describe('what is reported durable survives', () => {
       if (result === null) return before;
     }
     await world.clock.run();
-    const { durable: state } = result as unknown as Recovered;
-    const possible = before.states.slice(before.durable).map((one) => textOf(recovered(one)));
+    const { durable: state } = result as unknown as RecoveredState;
+    const possible = before.states.slice(before.durable).map((item) => textOf(recovered(item)));
     expect(possible).toContain(textOf(state));
 
     const states: Contents[] = [{ ...nothing, ...state }];
@@ -100,9 +104,9 @@ describe('what is reported durable survives', () => {
     async (seed) => {
       const world = memoryWorld(seed);
       const host = world.host('n');
-      let before: Promised = { states: [nothing], durable: 0 };
-      for (let life = 0; life < 6; life++) {
-        before = await live(world, host, seed, life, before);
+      let before: Guarantees = { states: [nothing], durable: 0 };
+      for (let incarnation = 0; incarnation < 6; incarnation++) {
+        before = await live(world, host, seed, incarnation, before);
         if (world.random.integer(0, 2) === 0) host.crash();
         else host.powerLoss();
       }
@@ -116,8 +120,8 @@ describe('what is reported durable survives', () => {
       for (let seed = 0; seed < (isLong ? 100 : 20); seed++) {
         const world = memoryWorld(seed);
         const host = world.host('n');
-        const [life] = await opened(world, host, directory);
-        await world.clock.drive(life.commit(appending(1, message(1, 'a'))));
+        const [incarnation] = await opened(world, host, directory);
+        await world.clock.drive(incarnation.commit(appending(1, message(1, 'a'))));
         host.powerLoss();
         const durable = { ...empty, term: 1, votedFor: 'a', entries: [message(1, 'a')] };
         expect(await found(world, host, directory), `seed ${seed}`).toEqual({ durable, tornBytes: 0 });
@@ -146,10 +150,12 @@ describe('group commit', () => {
     const { operations, disk } = steady();
     const world = memoryWorld(5, { disk });
     const host = world.host('n');
-    const [life] = await opened(world, host);
+    const [incarnation] = await opened(world, host);
     operations.length = 0;
-    await world.clock.drive(life.commit(...[1, 2, 3, 4, 5].map((write) => appending(write, message(1, `${write}`)))));
-    expect(life.durable).toEqual([1, 5]);
+    await world.clock.drive(
+      incarnation.commit(...[1, 2, 3, 4, 5].map((write) => appending(write, message(1, `${write}`)))),
+    );
+    expect(incarnation.durable).toEqual([1, 5]);
     const ofLog = operations.filter(({ path }) => path !== 'data/durable');
     expect(ofLog.map(({ kind }) => kind)).toEqual(['write', 'fdatasync', 'write', 'fdatasync']);
   });
@@ -158,12 +164,12 @@ describe('group commit', () => {
     const { operations, disk } = steady();
     const world = memoryWorld(5, { disk });
     const host = world.host('n');
-    const life = begin(host, 'data', { segmentBytes: 1024 * 1024 * 64 });
-    await world.clock.drive(life.open());
+    const incarnation = begin(host, 'data', { segmentBytes: 1024 * 1024 * 64 });
+    await world.clock.drive(incarnation.open());
     operations.length = 0;
     const entry = message(1, 'x'.repeat(400_000));
-    await world.clock.drive(life.commit(...[1, 2, 3, 4, 5, 6, 7].map((write) => appending(write, entry))));
-    expect(life.durable).toEqual([1, 4, 7]);
+    await world.clock.drive(incarnation.commit(...[1, 2, 3, 4, 5, 6, 7].map((write) => appending(write, entry))));
+    expect(incarnation.durable).toEqual([1, 4, 7]);
     expect(Math.max(...operations.map(({ byteCount }) => byteCount))).toBeLessThan(1_300_000);
     host.powerLoss();
     expect((await found(world, host)).durable.entries).toHaveLength(7);
@@ -175,11 +181,11 @@ describe('group commit', () => {
     const storage = new FileStorage(clock, disk, 'data');
     const durable: number[] = [];
     const events = {
-      durable: (write: number) => {
+      onDurable: (write: number) => {
         durable.push(write);
         if (write < 4) storage.append(appending(write + 1, message(1)));
       },
-      failed: (error: ChaosError) => {
+      onFailure: (error: ChaosError) => {
         throw error;
       },
     };
@@ -195,15 +201,15 @@ describe('group commit', () => {
   });
 });
 
-describe('the next piece of a snapshot', () => {
+describe('the next chunk of a snapshot', () => {
   it('is read at once, even if nothing else happens', async () => {
     const { disk } = steady();
     const world = memoryWorld(1, { disk });
     const { clock, disk: port } = world.host('n').start();
     const storage = new FileStorage(clock, port, 'data', { segmentBytes });
-    const life = new Life(clock, storage);
-    await world.clock.drive(life.open());
-    await world.clock.drive(life.save(snapshotOf(1, 1), bytes(100)));
+    const incarnation = new StorageIncarnation(clock, storage);
+    await world.clock.drive(incarnation.open());
+    await world.clock.drive(incarnation.save(snapshotOf(1, 1), bytes(100)));
     const tookNs: number[] = [];
     const read = (offset: number): void => {
       const beganNs = clock.nowNs();
@@ -222,10 +228,10 @@ describe('segments', () => {
     const { operations, disk } = steady();
     const world = memoryWorld(1, { disk });
     const host = world.host('n');
-    const [life] = await opened(world, host);
+    const [incarnation] = await opened(world, host);
     operations.length = 0;
     for (let write = 1; write <= 200; write++) {
-      await world.clock.drive(life.commit(appending(write, message(1, `${write}`.padEnd(200)))));
+      await world.clock.drive(incarnation.commit(appending(write, message(1, `${write}`.padEnd(200)))));
     }
     const lengths = named(host, 'log-').map((name) => host.disk.content(`data/${name}`)?.length ?? 0);
     expect(lengths.length).toBeGreaterThan(10);
@@ -239,14 +245,14 @@ describe('segments', () => {
   it('are deleted after a snapshot, without losing term and vote', async () => {
     const world = memoryWorld(2);
     const host = world.host('n');
-    const [life] = await opened(world, host);
-    await world.clock.drive(life.commit(writing(1, { term: 7, votedFor: 'b' })));
+    const [incarnation] = await opened(world, host);
+    await world.clock.drive(incarnation.commit(writing(1, { term: 7, votedFor: 'b' })));
     const entries = Array.from({ length: 60 }, (_, at) => message(7, `${at}`.padEnd(300)));
     for (const [at, entry] of entries.entries()) {
-      await world.clock.drive(life.commit(writing(at + 2, { term: 7, votedFor: 'b', entries: [entry] })));
+      await world.clock.drive(incarnation.commit(writing(at + 2, { term: 7, votedFor: 'b', entries: [entry] })));
     }
     expect(named(host, 'log-').length).toBeGreaterThan(3);
-    await world.clock.drive(life.save(snapshotOf(60, 7), bytes(10)));
+    await world.clock.drive(incarnation.save(snapshotOf(60, 7), bytes(10)));
     expect(named(host, 'log-').length).toBeLessThanOrEqual(2);
     host.powerLoss();
     const state = { term: 7, votedFor: 'b', snapshot: snapshotOf(60, 7), entries: [] };
@@ -258,31 +264,36 @@ describe('segments', () => {
     const { disk } = steady(({ kind }) => (broken && kind === 'remove' ? 'EIO' : null));
     const world = memoryWorld(2, { disk });
     const host = world.host('n');
-    const [life] = await opened(world, host);
+    const [incarnation] = await opened(world, host);
     for (let write = 1; write <= 60; write++) {
-      await world.clock.drive(life.commit(appending(write, message(1, 'x'.repeat(300)))));
+      await world.clock.drive(incarnation.commit(appending(write, message(1, 'x'.repeat(300)))));
     }
-    await expect(world.clock.drive(life.save(snapshotOf(60, 1), bytes(10)))).rejects.toMatchObject({ code: 'EIO' });
+    await expect(world.clock.drive(incarnation.save(snapshotOf(60, 1), bytes(10)))).rejects.toMatchObject({
+      code: 'EIO',
+    });
     expect(named(host, 'log-').length).toBeGreaterThan(3);
     host.crash();
     broken = false;
     expect((await found(world, host)).durable).toEqual({
-      ...{ term: 1, votedFor: 'a', snapshot: snapshotOf(60, 1), entries: [] },
+      term: 1,
+      votedFor: 'a',
+      snapshot: snapshotOf(60, 1),
+      entries: [],
     });
     expect(named(host, 'log-').length).toBeLessThanOrEqual(2);
   });
 });
 
-describe('drafts', () => {
+describe('temporary files', () => {
   it('of an interrupted run are deleted at the next start, and other files are not', async () => {
     const world = memoryWorld(3);
     const host = world.host('n');
-    const [life] = await opened(world, host);
-    await world.clock.drive(life.receive(snapshotOf(7, 1), 0, bytes(10), false));
+    const [incarnation] = await opened(world, host);
+    await world.clock.drive(incarnation.receive(snapshotOf(7, 1), 0, bytes(10), false));
     host.crash();
     const { clock, disk } = host.start();
     for (const name of ['log-draft.tmp', 'snapshot-taken.tmp', 'boot', 'other.tmp']) {
-      await world.clock.drive(promised<DiskFile>(clock, (done) => disk.open(`data/${name}`, done)));
+      await world.clock.drive(toPromise<DiskFile>(clock, (done) => disk.open(`data/${name}`, done)));
     }
     host.crash();
     await found(world, host);
@@ -294,25 +305,25 @@ describe('a disk that fails', () => {
   it.each([
     ['write', 'ENOSPC'],
     ['fdatasync', 'EIO'],
-  ] as const)('stops the log for good at a failed %s', async (kind, code) => {
+  ] as const)('stops the log permanently at a failed %s', async (kind, code) => {
     let broken = false;
     const { disk } = steady((operation) => {
       const fails = broken && operation.kind === kind;
-      // It works again at once: the log must not be taken in by that.
+      // The disk recovers immediately, but the log must stay failed.
       if (fails) broken = false;
       return fails ? code : null;
     });
     const world = memoryWorld(8, { disk });
     const host = world.host('n');
-    const [life] = await opened(world, host);
-    await world.clock.drive(life.commit(appending(1, message(1, 'a'))));
+    const [incarnation] = await opened(world, host);
+    await world.clock.drive(incarnation.commit(appending(1, message(1, 'a'))));
     broken = true;
-    for (const write of [2, 3]) life.storage.append(appending(write, message(1, 'b')));
+    for (const write of [2, 3]) incarnation.storage.append(appending(write, message(1, 'b')));
     await world.clock.run();
-    life.storage.append(appending(4, message(1, 'c')));
+    incarnation.storage.append(appending(4, message(1, 'c')));
     await world.clock.run();
-    expect(life.failed.map((error) => error.code)).toEqual([code]);
-    expect(life.durable).toEqual([1]);
+    expect(incarnation.failed.map((error) => error.code)).toEqual([code]);
+    expect(incarnation.durable).toEqual([1]);
     host.powerLoss();
     expect((await found(world, host)).durable.entries).toEqual([message(1, 'a')]);
   });
@@ -320,8 +331,8 @@ describe('a disk that fails', () => {
   it('stops the log if the next segment cannot be created', async () => {
     const { disk } = steady(({ kind, path }) => (kind === 'rename' && path.includes('log') ? 'EIO' : null));
     const world = memoryWorld(8, { disk });
-    const life = begin(world.host('n'));
-    await expect(world.clock.drive(life.open())).rejects.toMatchObject({ code: 'EIO' });
+    const incarnation = begin(world.host('n'));
+    await expect(world.clock.drive(incarnation.open())).rejects.toMatchObject({ code: 'EIO' });
 
     let broken = false;
     const later = steady(({ kind }) => (broken && kind === 'rename' ? 'EIO' : null));
@@ -340,16 +351,16 @@ describe('a disk that fails', () => {
       const { disk } = steady((operation) => (broken && operation.kind === kind ? 'ENOSPC' : null));
       const world = memoryWorld(8, { disk });
       const host = world.host('n');
-      const [life] = await opened(world, host);
-      await world.clock.drive(life.commit(appending(1, message(1), message(1))));
-      await world.clock.drive(life.save(snapshotOf(1, 1), bytes(10)));
+      const [incarnation] = await opened(world, host);
+      await world.clock.drive(incarnation.commit(appending(1, message(1), message(1))));
+      await world.clock.drive(incarnation.save(snapshotOf(1, 1), bytes(10)));
       broken = true;
-      const saved = life.save(snapshotOf(2, 1), bytes(10));
+      const saved = incarnation.save(snapshotOf(2, 1), bytes(10));
       await expect(world.clock.drive(saved)).rejects.toMatchObject({ code: 'ENOSPC' });
       broken = false;
       host.powerLoss();
       const { durable } = await found(world, host);
-      // A rename whose sync failed may have come to the medium all the same.
+      // A rename whose sync failed may still have been persisted.
       expect(kind === 'sync-directory' ? [1, 2] : [1]).toContain(durable.snapshot?.index);
     },
   );
@@ -390,7 +401,7 @@ describe('a disk that fails', () => {
     const { disk } = steady(({ kind }) => (broken && kind === 'fdatasync' ? 'EIO' : null));
     const world = memoryWorld(9, { disk });
     const { clock, disk: port } = world.host('n').start();
-    const storage = () => new Life(clock, new FileStorage(clock, port, 'data'));
+    const storage = () => new StorageIncarnation(clock, new FileStorage(clock, port, 'data'));
     await expect(world.clock.drive(storage().open())).rejects.toMatchObject({ code: 'EIO' });
     broken = false;
     expect((await world.clock.drive(storage().open())).durable).toEqual(empty);

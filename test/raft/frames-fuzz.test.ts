@@ -5,11 +5,11 @@ import { encodeFrame, FrameReader } from '../../src/raft/transport/frames.ts';
 import { maxFrameBytes } from '../../src/raft/transport/limits.ts';
 import { isLong } from '../support/long.ts';
 import {
+  chunks,
   fuzzCount,
   headerBytes,
   joined,
   mutated,
-  pieces,
   randomBytes,
   read,
   same,
@@ -21,15 +21,15 @@ const SEED = 20;
 const originals = validFrames(5000, SEED);
 const tallies: string[] = [];
 
-/** Fuzzes so many times; what is found wrong is told with the bytes, which come again with the seed. */
-function fuzz(what: string, count: number, one: (random: Random, tally: Tally) => void): void {
-  const random = seededRandom(SEED).fork(what);
+/** Runs the fuzzer. A failure reports the bytes, and the seed reproduces it. */
+function fuzz(description: string, count: number, item: (random: Random, tally: Tally) => void): void {
+  const random = seededRandom(SEED).fork(description);
   const tally = new Tally();
   const startMs = performance.now();
-  for (let round = 0; round < count; round++) one(random, tally);
+  for (let round = 0; round < count; round++) item(random, tally);
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
   tallies.push(
-    `${what}: ${tally.accepted} accepted, ${tally.refused} refused, ${tally.incomplete} incomplete, ${seconds} s`,
+    `${description}: ${tally.accepted} accepted, ${tally.refused} refused, ${tally.incomplete} incomplete, ${seconds} s`,
   );
 }
 
@@ -52,14 +52,14 @@ afterAll(() => {
 });
 
 describe('fuzzed frames', () => {
-  it('are never accepted with a checksum that is not theirs', () => {
+  it('are never accepted with a wrong checksum', () => {
     fuzz('mutated', Math.ceil(fuzzCount * 0.4), (random, tally) => {
       const original = random.pick(originals);
       const stream = mutated(original, random);
-      const result = read(pieces(stream, random));
+      const result = read(chunks(stream, random));
       tally.add(result);
       // If a mutation has left the frame whole, because it is behind it or has undone itself, it is no mutant.
-      const taken = joined(...result.frames.map((one) => encodeFrame(one)));
+      const taken = joined(...result.frames.map((item) => encodeFrame(item)));
       if (taken.length > 0 && !same(taken, original) && !same(taken, joined(original, original))) {
         expect.fail(`${hex(stream)} was accepted, made of ${hex(original)}`);
       }
@@ -70,9 +70,9 @@ describe('fuzzed frames', () => {
     fuzz('mutated and sealed', Math.ceil(fuzzCount * 0.5), (random, tally) => {
       const original = random.pick(originals);
       const stream = sealed(mutated(original.subarray(headerBytes), random));
-      const result = read(pieces(stream, random));
+      const result = read(chunks(stream, random));
       tally.add(result);
-      const taken = joined(...result.frames.map((one) => encodeFrame(one)));
+      const taken = joined(...result.frames.map((item) => encodeFrame(item)));
       if (taken.length > 0 && !same(taken, stream)) expect.fail(`${hex(stream)} is read as ${hex(taken)}`);
     });
   });
@@ -83,20 +83,20 @@ describe('fuzzed frames', () => {
       const stream = joined(random.pick(originals), random.pick(originals), bad, random.pick(originals));
       const whole = read([stream]);
       tally.add(whole);
-      const inPieces = read(pieces(stream, random));
+      const inChunks = read(chunks(stream, random));
       const byteByByte = read([...stream].map((byte) => Uint8Array.of(byte)));
-      if (JSON.stringify(inPieces) !== JSON.stringify(whole)) expect.fail(`${hex(stream)} in pieces`);
+      if (JSON.stringify(inChunks) !== JSON.stringify(whole)) expect.fail(`${hex(stream)} in pieces`);
       if (JSON.stringify(byteByByte) !== JSON.stringify(whole)) expect.fail(`${hex(stream)} byte by byte`);
     });
   });
 
-  it('are refused if they are random bytes, even with a correct checksum', () => {
+  it('are rejected if they are random bytes, even with a correct checksum', () => {
     fuzz('random bytes', Math.ceil(fuzzCount * 0.05), (random, tally) => {
       const body = randomBytes(random, random.integer(0, 200));
       const stream = random.integer(1, 2) === 1 ? body : sealed(body);
-      const result = read(pieces(stream, random));
+      const result = read(chunks(stream, random));
       tally.add(result);
-      const taken = joined(...result.frames.map((one) => encodeFrame(one)));
+      const taken = joined(...result.frames.map((item) => encodeFrame(item)));
       if (taken.length > 0 && !same(taken, stream)) expect.fail(`${hex(stream)} is read as ${hex(taken)}`);
     });
   });
@@ -108,8 +108,8 @@ describe('a reader', () => {
     const header = new ByteWriter().u32(maxFrameBytes).u32(0).finish();
     const readers = Array.from({ length: 1000 }, () => {
       const reader = new FrameReader(maxFrameBytes);
-      for (const piece of [header.slice(), new Uint8Array(1), new Uint8Array(100)]) {
-        reader.push(piece);
+      for (const chunk of [header.slice(), new Uint8Array(1), new Uint8Array(100)]) {
+        reader.push(chunk);
         expect(reader.next()).toBeNull();
       }
       return reader;
@@ -118,11 +118,11 @@ describe('a reader', () => {
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(8 * 1024 * 1024);
   });
 
-  it.runIf(isLong)('joins a long frame from small pieces with little extra memory', () => {
+  it.runIf(isLong)('joins a long frame from small chunks with little extra memory', () => {
     const long = encodeFrame({
       kind: 'message',
       number: 1,
-      message: { kind: 'forward', term: 1, asked: [ask(new Uint8Array(4 * 1024 * 1024))] },
+      message: { kind: 'forward', term: 1, requests: [ask(new Uint8Array(4 * 1024 * 1024))] },
     });
     const reader = new FrameReader(maxFrameBytes);
     let taken = 0;

@@ -7,19 +7,19 @@ import { maxFrameBytes } from '../../src/raft/transport/limits.ts';
 import { frame, framed, messages } from './messages.ts';
 import { bytesOf } from './peers.ts';
 
-/** All frames that are complete with this piece. */
-function taken(reader: FrameReader, piece: Uint8Array): Frame[] {
+/** All frames that are complete with this chunk. */
+function taken(reader: FrameReader, chunk: Uint8Array): Frame[] {
   const frames: Frame[] = [];
-  reader.push(piece);
-  for (let one = reader.next(); one !== null; one = reader.next()) frames.push(one);
+  reader.push(chunk);
+  for (let item = reader.next(); item !== null; item = reader.next()) frames.push(item);
   return frames;
 }
 
-/** The stream cut at these places, taken piece by piece. */
-function takenInPieces(stream: Uint8Array, cuts: readonly number[]): Frame[] {
+/** Reads the stream in chunks, split at these offsets. */
+function readInChunks(stream: Uint8Array, cuts: readonly number[]): Frame[] {
   const reader = new FrameReader(maxFrameBytes);
   const places = [0, ...cuts.map((cut) => cut % (stream.length + 1)), stream.length].toSorted((a, b) => a - b);
-  return places.slice(1).flatMap((end, place) => taken(reader, stream.slice(places[place], end)));
+  return places.slice(1).flatMap((end, index) => taken(reader, stream.slice(places[index], end)));
 }
 
 const malformed = expect.objectContaining({ code: 'malformed' });
@@ -31,10 +31,10 @@ function sealed(body: ByteWriter): Uint8Array {
 }
 
 describe('frames', () => {
-  it.each(Object.entries(messages))('carry %s, in whatever pieces', (_kind, message) => {
+  it.each(Object.entries(messages))('carry %s, in whatever chunks', (_kind, message) => {
     fc.assert(
       fc.property(fc.array(framed(message), { minLength: 1, maxLength: 4 }), fc.array(fc.nat()), (frames, cuts) => {
-        expect(takenInPieces(bytesOf(...frames), cuts)).toEqual(frames);
+        expect(readInChunks(bytesOf(...frames), cuts)).toEqual(frames);
       }),
     );
   });
@@ -43,8 +43,8 @@ describe('frames', () => {
     fc.assert(
       fc.property(fc.array(frame, { maxLength: 8 }), fc.array(fc.nat(), { maxLength: 20 }), (frames, cuts) => {
         const stream = bytesOf(...frames);
-        expect(takenInPieces(stream, cuts)).toEqual(frames);
-        expect(takenInPieces(stream, [...stream.keys()])).toEqual(frames);
+        expect(readInChunks(stream, cuts)).toEqual(frames);
+        expect(readInChunks(stream, [...stream.keys()])).toEqual(frames);
       }),
     );
   });
@@ -52,20 +52,20 @@ describe('frames', () => {
   it('are returned as soon as their last byte has arrived', () => {
     const [ping, pong] = [
       { kind: 'ping', sequence: 0 },
-      { kind: 'pong', sequence: 0, fragments: null, directoryId: 0, ofOthers: new Map() },
+      { kind: 'pong', sequence: 0, fragments: null, directoryId: 0, peerDirectoryIds: new Map() },
     ] as const;
     const stream = bytesOf(ping, pong);
     const reader = new FrameReader(maxFrameBytes);
-    const given = [...stream].map((byte) => taken(reader, Uint8Array.of(byte)).map(({ kind }) => kind));
+    const input = [...stream].map((byte) => taken(reader, Uint8Array.of(byte)).map(({ kind }) => kind));
     const nothing = (frame: Frame) => Array.from({ length: bytesOf(frame).length - 1 }, () => []);
-    expect(given).toEqual([...nothing(ping), ['ping'], ...nothing(pong), ['pong']]);
+    expect(input).toEqual([...nothing(ping), ['ping'], ...nothing(pong), ['pong']]);
   });
 
   it('are malformed with any flipped bit; a longer length yields no frame', () => {
     fc.assert(
-      fc.property(frame, fc.nat(), fc.nat(7), (one, place, bit) => {
-        const bytes = encodeFrame(one);
-        const at = place % bytes.length;
+      fc.property(frame, fc.nat(), fc.nat(7), (item, index, bit) => {
+        const bytes = encodeFrame(item);
+        const at = index % bytes.length;
         bytes[at] = (bytes[at] ?? 0) ^ (1 << bit);
         const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true);
         const reader = new FrameReader(maxFrameBytes);
@@ -81,7 +81,7 @@ describe('frames', () => {
   });
 
   it.each([0, 16 * 1024 * 1024 + 1, 0xffffffff])(
-    'are malformed with a length of %i, told from the header',
+    'are malformed with a length of %i, detected from the header',
     (length) => {
       const header = new ByteWriter().u32(length).u32(0).finish();
       expect(() => taken(new FrameReader(maxFrameBytes), header)).toThrow(malformed);
@@ -107,7 +107,7 @@ describe('frames', () => {
     ['a message that is cut off', new ByteWriter().u8(1).u53(1).u8(4).u53(1)],
     ['a flag that is neither', new ByteWriter().u8(1).u53(1).u8(3).u53(1).u8(2)],
     ['an unknown code of an answer', new ByteWriter().u8(1).u53(1).u8(11).u53(1).u32(1).u53(1).u8(0).u8(15).u8(0)],
-  ])('are malformed with %s, whatever their checksum says', (_what, body) => {
+  ])('are malformed with %s, whatever their checksum says', (_message, body) => {
     expect(() => taken(new FrameReader(maxFrameBytes), sealed(body))).toThrow(malformed);
   });
 });

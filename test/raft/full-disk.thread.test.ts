@@ -44,7 +44,7 @@ it('a start that fails on a full disk leaves no file open', async () => {
   await expect(raft.read()).rejects.toMatchObject({ code: 'stopped', cause: { code: 'ENOSPC' } });
 });
 
-it('a disk that gets full is named by the errors of requests and, without onFailure, in one warning of the process', async () => {
+it('a disk that gets full is named by the errors of requests and, without onFailure, in one process warning', async () => {
   const warnings: Error[] = [];
   const onWarning = (warning: Error) => void warnings.push(warning);
   process.on('warning', onWarning);
@@ -77,8 +77,8 @@ it('a disk that gets full is named by the errors of requests and, without onFail
   await expect(raft.broadcast(new Uint8Array(9))).rejects.toMatchObject({ ...reason, definite: false });
   await expect(raft.broadcast(new Uint8Array(9))).rejects.toMatchObject({ ...reason, definite: true });
   await raft.stop();
-  const message = 'the Raft node n1 has stopped: no space left';
-  const detail = expect.stringContaining('start the node again');
+  const message = 'Raft node n1 stopped: no space left';
+  const detail = expect.stringContaining('restart the node');
   expect(warnings).toEqual([expect.objectContaining({ name: 'RaftWarning', code: 'ENOSPC', message, detail })]);
 });
 

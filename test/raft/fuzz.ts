@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { putU32 } from '../../src/base/bytes.ts';
+import { writeU32 } from '../../src/base/bytes.ts';
 import { ChaosError } from '../../src/base/errors.ts';
 import type { Random } from '../../src/base/random.ts';
 import { checksum } from '../../src/raft/checksum.ts';
@@ -14,12 +14,12 @@ export const headerBytes = 8;
 
 /** Valid frames of every kind, as bytes. */
 export function validFrames(count: number, seed: number): Uint8Array[] {
-  return fc.sample(frame, { numRuns: count, seed }).map((one) => encodeFrame(one));
+  return fc.sample(frame, { numRuns: count, seed }).map((item) => encodeFrame(item));
 }
 
 type Mutation = (bytes: Uint8Array, random: Random) => Uint8Array;
 
-/** Numbers at which decoders go wrong. */
+/** Boundary values for decoders. */
 const telling = [
   0,
   1,
@@ -51,7 +51,7 @@ const mutations: readonly Mutation[] = [
   },
   function setWord(bytes, random) {
     const mutant = bytes.slice();
-    if (mutant.length >= 4) putU32(mutant, random.integer(0, mutant.length - 4), random.pick(telling));
+    if (mutant.length >= 4) writeU32(mutant, random.integer(0, mutant.length - 4), random.pick(telling));
     return mutant;
   },
   function cutOut(bytes, random) {
@@ -68,7 +68,7 @@ const mutations: readonly Mutation[] = [
   },
 ];
 
-/** Changes the bytes at one or a few places, by chance not at all. */
+/** Mutates a few bytes. The result may equal the input by chance. */
 export function mutated(bytes: Uint8Array, random: Random): Uint8Array {
   let mutant = bytes;
   for (let times = random.integer(1, 3); times > 0 && mutant.length > 0; times--) {
@@ -88,8 +88,8 @@ export function flipped(frame: Uint8Array, random: Random): Uint8Array {
 /** The body behind its own length and checksum. */
 export function sealed(body: Uint8Array): Uint8Array {
   const bytes = joined(new Uint8Array(headerBytes), body);
-  putU32(bytes, 0, body.length);
-  putU32(bytes, 4, checksum(body));
+  writeU32(bytes, 0, body.length);
+  writeU32(bytes, 4, checksum(body));
   return bytes;
 }
 
@@ -97,8 +97,8 @@ export function randomBytes(random: Random, count: number): Uint8Array {
   return Uint8Array.from({ length: count }, () => random.integer(0, 255));
 }
 
-/** The stream in pieces of any lengths, often one. */
-export function pieces(stream: Uint8Array, random: Random): Uint8Array[] {
+/** The stream in chunks of any lengths, often one. */
+export function chunks(stream: Uint8Array, random: Random): Uint8Array[] {
   const parts: Uint8Array[] = [];
   let at = 0;
   while (at < stream.length) {
@@ -114,9 +114,9 @@ export function read(stream: readonly Uint8Array[]): { readonly frames: Frame[];
   const reader = new FrameReader(maxFrameBytes);
   const frames: Frame[] = [];
   try {
-    for (const piece of stream) {
-      reader.push(piece);
-      for (let one = reader.next(); one !== null; one = reader.next()) frames.push(one);
+    for (const chunk of stream) {
+      reader.push(chunk);
+      for (let item = reader.next(); item !== null; item = reader.next()) frames.push(item);
     }
     return { frames, malformed: null };
   } catch (error) {

@@ -18,14 +18,14 @@ interface Node {
   readonly notices: readonly (Notice & { readonly what: string })[];
 }
 
-/** Three nodes in a world in memory, and what each has noticed. */
+/** Three nodes in a world in memory, with each node's notices. */
 function cluster() {
   const world = memoryWorld(1);
   const ids = ['n1', 'n2', 'n3'];
   const peers = Object.fromEntries(ids.map((id) => [id, `${id}:7000`]));
   const nodes = ids.map((self): Node => {
     const notices: (Notice & { what: string })[] = [];
-    const onNotice = (what: string, notice: Notice) => void notices.push({ what, ...notice });
+    const onNotice = (description: string, notice: Notice) => void notices.push({ what: description, ...notice });
     const host = world.host(self);
     const ports = host.start();
     const make = () => new Raft({ peers, self, path: 'data', onNotice }, ports);
@@ -35,7 +35,7 @@ function cluster() {
   return { world, nodes: nodes as [Node, Node, Node], sleep };
 }
 
-/** Of which n1 leads. */
+/** A cluster with n1 as its leader. */
 async function led([first, ...others]: [Node, Node, Node]): Promise<void> {
   await Promise.all([first, ...others].map(({ raft }) => raft.start()));
   await first.raft.transferLeadership('n1');
@@ -50,21 +50,21 @@ it('a hanging disk is reported by status and notices, and the cluster continues'
     await sleep(100);
     first.disk.impair('hang', hang);
     expect(await first.raft.broadcast(bytes('during'))).toBe(2);
-    expect(first.raft.status().hangingDisk).toBe(null);
+    expect(first.raft.status().stalledDiskCall).toBe(null);
     await sleep(20_500);
-    const { hangingDisk, durableIndex, lastIndex } = first.raft.status();
-    expect(hangingDisk).toMatchObject({ operation: 'write', path: 'data/log-00000001.wal' });
-    expect(hangingDisk?.forMs).toBeGreaterThan(20_000);
+    const { stalledDiskCall, durableIndex, lastIndex } = first.raft.status();
+    expect(stalledDiskCall).toMatchObject({ operation: 'write', path: 'data/log-00000001.wal' });
+    expect(stalledDiskCall?.elapsedMs).toBeGreaterThan(20_000);
     expect(durableIndex).toBeLessThan(lastIndex);
     // After 5, 10 and 20 seconds.
     expect(first.notices.map(({ code }) => code)).toEqual(['hanging-disk', 'hanging-disk', 'hanging-disk']);
-    expect(first.notices[0]?.what).toBe('the disk hangs: "write data/log-00000001.wal" has taken 5 s so far');
-    first.disk.mend('hang');
+    expect(first.notices[0]?.what).toBe('disk stalled: "write data/log-00000001.wal" has taken 5 s so far');
+    first.disk.heal('hang');
     await sleep(10_000);
     expect(first.notices.at(-1)).toMatchObject({ code: 'slow-disk', what: expect.stringContaining('after 21 s') });
-    expect(first.raft.status()).toMatchObject({ hangingDisk: null, position: 2 });
+    expect(first.raft.status()).toMatchObject({ stalledDiskCall: null, position: 2 });
     expect(second.notices).toEqual([]);
-    await Promise.all(nodes.map(({ raft }) => raft.stop({ handOver: false })));
+    await Promise.all(nodes.map(({ raft }) => raft.stop({ graceful: false })));
   };
   await world.clock.drive(work());
 });
@@ -74,19 +74,19 @@ it('stop ends although the disk hangs, and the directory stays locked until the 
   const [first, second, third] = nodes;
   const work = async () => {
     await led(nodes);
-    for (const { raft } of [second, third]) await raft.stop({ handOver: false });
+    for (const { raft } of [second, third]) await raft.stop({ graceful: false });
     first.disk.impair('hang', hang);
     const lost = first.raft.broadcast(bytes('lost')).catch(({ code, definite }: RaftError) => `${code} ${definite}`);
     await sleep(100);
     const startedMs = world.clock.nowNs() / 1e6;
-    await expect(first.raft.stop({ handOver: false })).rejects.toMatchObject({
+    await expect(first.raft.stop({ graceful: false })).rejects.toMatchObject({
       code: 'hanging-disk',
       remedy: expect.stringContaining('Kill the process'),
     });
     expect(world.clock.nowNs() / 1e6 - startedMs).toBeLessThan(5000);
     expect(await lost).toBe('stopped false');
     await expect(first.make().start()).rejects.toMatchObject({ code: 'directory-in-use' });
-    first.disk.mend('hang');
+    first.disk.heal('hang');
     await sleep(30_000);
     const again = first.make();
     await again.start();

@@ -16,7 +16,7 @@ async function onSlowLinks(
     readonly world: ReturnType<typeof memoryWorld>;
     readonly notices: string[];
     readonly limit: (from: Raft, to: Raft, mbit: number) => void;
-    readonly timed: (act: () => Promise<unknown>) => Promise<number>;
+    readonly timed: (action: () => Promise<unknown>) => Promise<number>;
   }) => Promise<void>,
   transfers = 0,
 ): Promise<void> {
@@ -33,9 +33,9 @@ async function onSlowLinks(
   const nameOf = (raft: Raft) => names[all.indexOf(raft)] as string;
   const limit = (from: Raft, to: Raft, mbit: number) =>
     world.network.degrade('slow', nameOf(from), nameOf(to), { bandwidthBytesPerS: (mbit * 1e6) / 8 });
-  const timed = async (act: () => Promise<unknown>) => {
+  const timed = async (action: () => Promise<unknown>) => {
     const startMs = nowMs(world.clock);
-    await act();
+    await action();
     return nowMs(world.clock) - startMs;
   };
   await world.clock.drive(
@@ -54,24 +54,24 @@ async function onSlowLinks(
 
 describe('a message of 4 MiB', () => {
   it('takes its 3.4 s at 10 Mbit/s, while all nodes serve reads', () =>
-    onSlowLinks(async ({ rafts: [leader, one, other], world, notices, limit, timed }) => {
-      for (const follower of [one, other]) limit(leader, follower, 10);
+    onSlowLinks(async ({ rafts: [leader, item, other], world, notices, limit, timed }) => {
+      for (const follower of [item, other]) limit(leader, follower, 10);
       const small = leader.broadcast(new Uint8Array(1));
       const large = timed(() => leader.broadcast(new Uint8Array(4 * MiB)));
       await small;
       await sleep(world.clock, 500);
-      for (const raft of [leader, one, other]) expect(await timed(() => raft.read())).toBeLessThan(500);
+      for (const raft of [leader, item, other]) expect(await timed(() => raft.read())).toBeLessThan(500);
       expect(await large).toBeLessThan(3700);
       expect(notices).toEqual([]);
     }));
 
   it('is forwarded once over a slow link, although it belongs to a session', () =>
-    onSlowLinks(async ({ rafts: [leader, one, other], limit, timed }) => {
-      for (const follower of [one, other]) limit(follower, leader, 10);
-      const session = await one.openSession();
+    onSlowLinks(async ({ rafts: [leader, item, other], limit, timed }) => {
+      for (const follower of [item, other]) limit(follower, leader, 10);
+      const session = await item.openSession();
       const { lastIndex } = leader.status();
       expect(await timed(() => session.broadcast(new Uint8Array(4 * MiB)))).toBeLessThan(4000);
-      await one.broadcast(new Uint8Array(1));
+      await item.broadcast(new Uint8Array(1));
       expect(leader.status().lastIndex).toBe(lastIndex + 2);
     }));
 
@@ -84,9 +84,9 @@ describe('a message of 4 MiB', () => {
     }));
 
   it('causes no election if a fast link drops to 10 Mbit/s', () =>
-    onSlowLinks(async ({ rafts: [leader, one, other], limit }) => {
+    onSlowLinks(async ({ rafts: [leader, item, other], limit }) => {
       await leader.broadcast(new Uint8Array(4 * MiB));
-      for (const follower of [one, other]) limit(leader, follower, 10);
+      for (const follower of [item, other]) limit(leader, follower, 10);
       await leader.broadcast(new Uint8Array(4 * MiB));
     }));
 
@@ -105,9 +105,9 @@ describe('a message of 4 MiB', () => {
     }));
 
   it('keeps a known outcome if the leadership is transferred while it is forwarded', () =>
-    onSlowLinks(async ({ rafts: [leader, one, other], world, limit }) => {
-      limit(one, leader, 20);
-      const position = one.broadcast(new Uint8Array(4 * MiB));
+    onSlowLinks(async ({ rafts: [leader, item, other], world, limit }) => {
+      limit(item, leader, 20);
+      const position = item.broadcast(new Uint8Array(4 * MiB));
       await sleep(world.clock, 300);
       await leader.transferLeadership(other.status().self);
       expect(await position).toBe(1);
@@ -137,10 +137,10 @@ it.runIf(isLong)(
       await Promise.all(rafts.map((raft) => raft.start()));
       await Promise.all(rafts.map((raft) => raft.read()));
       const { term } = (rafts[0] as Raft).status();
-      const client = async (raft: Raft, place: number): Promise<void> => {
-        for (let time = 0; time < 4; time++) await raft.broadcast(new Uint8Array(100_000).fill(place));
+      const client = async (raft: Raft, index: number): Promise<void> => {
+        for (let time = 0; time < 4; time++) await raft.broadcast(new Uint8Array(100_000).fill(index));
       };
-      await Promise.all(Array.from({ length: 64 }, (_, place) => client(rafts[place % 3] as Raft, place)));
+      await Promise.all(Array.from({ length: 64 }, (_, index) => client(rafts[index % 3] as Raft, index)));
       for (const raft of rafts) {
         await raft.read();
         expect(raft.status()).toMatchObject({ term, position: 256 });

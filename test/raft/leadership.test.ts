@@ -53,7 +53,7 @@ async function deposed(apply: Promise<unknown>): Promise<void> {
   await expect(apply).rejects.toMatchObject({ code: 'deposed', definite: true, statusCode: 503 });
 }
 
-it('the work of the leader goes on at the next one, and nothing of the last one comes later', async () => {
+it('a leader-only job moves to the next leader, and the former leader is fenced', async () => {
   const workers = new Workers();
   const { world } = workers;
   const scenario = async () => {
@@ -93,7 +93,7 @@ it('the work of the leader goes on at the next one, and nothing of the last one 
   await world.clock.drive(scenario());
 });
 
-it('a node that stops lets the work end first', async () => {
+it('a stopping node waits for the leader-only job', async () => {
   const steps: string[] = [];
   const { texts, machine: stateMachine } = recorder();
   await aloneInMemory({ stateMachine }, async (raft) => {
@@ -110,7 +110,7 @@ it('a node that stops lets the work end first', async () => {
   expect([steps, texts.at(-1)]).toEqual([['begins', 'ends'], 'the last step']);
 });
 
-it('an error of the work reaches the caller, unless the node no longer leads', async () => {
+it('an error in the job reaches the caller, unless leadership was lost', async () => {
   await aloneInMemory({}, async (raft) => {
     const work = async () => {
       throw new Error('no such job');
@@ -119,7 +119,7 @@ it('an error of the work reaches the caller, unless the node no longer leads', a
   });
 });
 
-it('an error has the HTTP status that tells a client whether to send the request again', () => {
+it('an error has the HTTP status that tells a client whether to retry', () => {
   const statuses = [
     new RaftError('no-leader', '', true),
     new RaftError('timeout', '', false),

@@ -3,7 +3,7 @@ import type { Raft, RaftError } from '../../src/raft/index.ts';
 import { isLong } from '../support/long.ts';
 import { bytes, configs, eventually, started } from './rafts.ts';
 
-/** Of which n1 leads. Elections would take half a minute: whoever leads soon has been handed the office. */
+/** n1 is the leader. An election would take half a minute, so a quick leader change must be a transfer. */
 async function slowlyElected(count: number): Promise<Raft[]> {
   const params = { electionTimeoutMs: [3000, 3100], heartbeatIntervalMs: 75 } as const;
   const rafts = await started(await configs(count, () => ({ params })));
@@ -31,7 +31,7 @@ describe('a leader that is stopped', () => {
       const codes = await Promise.all(outcomes);
       expect(codes.slice(0, 200)).toEqual(Array.from({ length: 200 }, () => 'done'));
       expect(codes.slice(200)).toEqual(Array.from({ length: 200 }, () => 'stopped true'));
-      // Nobody had to wait for an election time-out, in which case there would have been no leader yet.
+      // Nobody had to wait for an election timeout, in which case there would have been no leader yet.
       const leaders = [second, third].filter((raft) => raft.status().role === 'leader');
       expect(leaders.map((raft) => raft.status().term)).toEqual([term + 1]);
       await second.read();
@@ -40,15 +40,15 @@ describe('a leader that is stopped', () => {
     120_000,
   );
 
-  it('does not transfer it with `handOver: false`, and does not wait too long for silent nodes', async () => {
+  it('does not transfer it with `graceful: false`, and does not wait too long for silent nodes', async () => {
     const rafts = await started(await configs(2));
     await rafts[0]?.transferLeadership('n1');
     await rafts[0]?.read();
     await rafts[1]?.stop();
     const waiting = rafts[0]?.broadcast(bytes('m')).catch(({ code, definite }: RaftError) => `${code} ${definite}`);
-    // It is as a process that ends: nobody knows what becomes of it.
+    // As in a crash, the outcome is unknown.
     const leaving = rafts[0]?.stop();
-    await rafts[0]?.stop({ handOver: false });
+    await rafts[0]?.stop({ graceful: false });
     expect(await waiting).toBe('stopped false');
     await leaving;
   });
@@ -57,14 +57,14 @@ describe('a leader that is stopped', () => {
     const rafts = await started(await configs(2));
     await rafts[0]?.transferLeadership('n1');
     await rafts[0]?.read();
-    await rafts[1]?.stop({ handOver: false });
+    await rafts[1]?.stop({ graceful: false });
     await rafts[0]?.stop();
     expect(() => rafts[0]?.status()).toThrow('the node was stopped');
   });
 });
 
 describe('a follower that is stopped', () => {
-  it('waits for the answers to its requests', async () => {
+  it('waits for the responses to its requests', async () => {
     const rafts = await started(await configs(3));
     await rafts[0]?.transferLeadership('n1');
     await rafts[1]?.read();
@@ -74,11 +74,11 @@ describe('a follower that is stopped', () => {
   });
 });
 
-describe('whoever wants to know who leads', () => {
+describe('onLeaderChange', () => {
   it('gets each change, with the term', async () => {
     const heard: string[] = [];
-    const all = await configs(2, (place) =>
-      place === 0 ? { onLeaderChange: ({ term, leader }) => void heard.push(`${leader} in ${term}`) } : {},
+    const all = await configs(2, (index) =>
+      index === 0 ? { onLeaderChange: ({ term, leader }) => void heard.push(`${leader} in ${term}`) } : {},
     );
     const [first] = (await started(all)) as [Raft];
     for (const to of ['n1', 'n2', 'n1']) {
@@ -86,6 +86,6 @@ describe('whoever wants to know who leads', () => {
       const now = `${to} in ${first.status().term}`;
       await eventually(() => heard.at(-1) === now);
     }
-    expect(new Set(heard.filter((what) => !what.startsWith('null'))).size).toBeGreaterThanOrEqual(3);
+    expect(new Set(heard.filter((description) => !description.startsWith('null'))).size).toBeGreaterThanOrEqual(3);
   });
 });

@@ -12,12 +12,14 @@ interface Cluster {
 
 async function cluster(): Promise<Cluster> {
   const notices: Record<string, string[]> = { n1: [], n2: [], n3: [] };
-  const all = await configs(3, (place) => ({ onNotice: (what) => void notices[`n${place + 1}`]?.push(what) }));
+  const all = await configs(3, (index) => ({
+    onNotice: (description) => void notices[`n${index + 1}`]?.push(description),
+  }));
   return { all, notices };
 }
 
 function stopAll(rafts: readonly (Raft | undefined)[]): Promise<unknown> {
-  return Promise.all(rafts.map((raft) => raft?.stop({ handOver: false })));
+  return Promise.all(rafts.map((raft) => raft?.stop({ graceful: false })));
 }
 
 const lost = /another directory than before: if it has lost its directory, let it join under a new name/;
@@ -70,7 +72,9 @@ it.runIf(isLong)('a directory of another cluster with the same names changes nei
   });
   const [n1, , n3] = (await started(ours.all)) as [Raft, Raft, Raft];
   expect(await n1.broadcast(bytes('ours 3'))).toBe(3);
-  await eventually(() => [ours.notices['n1'], ours.notices['n3']].every((told) => lost.test(told?.join('\n') ?? '')));
+  await eventually(() =>
+    [ours.notices['n1'], ours.notices['n3']].every((reported) => lost.test(reported?.join('\n') ?? '')),
+  );
   expect(n3.status()).toMatchObject({ leader: null });
   await n3.stop();
   const [home] = (await started([

@@ -1,18 +1,18 @@
 import fc from 'fast-check';
 import type {
-  Answer,
-  AnswerCode,
   Entry,
   Member,
   Message,
   Request,
+  RequestErrorCode,
+  RequestReply,
   SessionRecord,
+  SessionStamp,
   SnapshotMeta,
-  Stamp,
 } from '../../src/raft/protocol/messages.ts';
 import { type Frame, protocolVersion } from '../../src/raft/transport/frames.ts';
 
-// Arbitraries of all that peers can say. A kind that is left out of one of the tables is a type error.
+// Arbitraries for every peer message. A kind that is left out of one of the tables is a type error.
 
 type Table<T extends { kind: string }> = { readonly [K in T['kind']]: fc.Arbitrary<T & { readonly kind: K }> };
 
@@ -21,19 +21,19 @@ const payload = fc.uint8Array({ maxLength: 40 });
 const name = fc.string({ unit: 'grapheme', maxLength: 8 });
 const is = <K extends string>(kind: K): fc.Arbitrary<K> => fc.constant(kind);
 
-const stamp: fc.Arbitrary<Stamp | null> = fc.option(
+const stamp: fc.Arbitrary<SessionStamp | null> = fc.option(
   fc.record({ session: number, sequence: number, acknowledged: number }),
 );
 const member: fc.Arbitrary<Member> = fc.record({
   id: name,
   address: name,
-  standing: fc.constantFrom('voter', 'learner', 'incoming', 'outgoing', 'demoted'),
+  role: fc.constantFrom('voter', 'learner', 'incoming', 'outgoing', 'demoted'),
 });
 const configuration = fc.array(member, { maxLength: 4 });
 
 const entries: Table<Entry> = {
   noop: fc.record({ kind: is('noop'), term: number }),
-  beginning: fc.record({ kind: is('beginning'), term: number, logId: number }),
+  'log-id': fc.record({ kind: is('log-id'), term: number, logId: number }),
   message: fc.record({ kind: is('message'), term: number, payload, stamp }),
   configuration: fc.record({ kind: is('configuration'), term: number, configuration }),
   session: fc.record({ kind: is('session'), term: number }),
@@ -60,7 +60,7 @@ const requests: { readonly [K in Request['type']]: fc.Arbitrary<Request & { read
   'change-membership': fc.record({ type: is('change-membership'), members: configuration }),
 };
 
-const codes: Record<AnswerCode, true> = {
+const codes: Record<RequestErrorCode, true> = {
   'no-leader': true,
   'not-leader': true,
   'leadership-lost': true,
@@ -77,11 +77,11 @@ const codes: Record<AnswerCode, true> = {
   'already-acknowledged': true,
   deposed: true,
 };
-const answer: fc.Arbitrary<Answer> = fc.oneof(
+const reply: fc.Arbitrary<RequestReply> = fc.oneof(
   fc.record({ ok: fc.constant(true as const), index: number, position: number }),
   fc.record({
     ok: fc.constant(false as const),
-    code: fc.constantFrom(...(Object.keys(codes) as AnswerCode[])),
+    code: fc.constantFrom(...(Object.keys(codes) as RequestErrorCode[])),
     definite: fc.boolean(),
   }),
 );
@@ -121,8 +121,8 @@ export const messages: Table<Message> = {
     last: fc.boolean(),
     round: number,
   }),
-  'snapshot-taken': fc.record({
-    kind: is('snapshot-taken'),
+  'snapshot-ack': fc.record({
+    kind: is('snapshot-ack'),
     term: number,
     index: number,
     received: number,
@@ -132,12 +132,14 @@ export const messages: Table<Message> = {
   forward: fc.record({
     kind: is('forward'),
     term: number,
-    asked: fc.array(fc.record({ requestId: number, request: fc.oneof(...Object.values(requests)) }), { maxLength: 3 }),
+    requests: fc.array(fc.record({ requestId: number, request: fc.oneof(...Object.values(requests)) }), {
+      maxLength: 3,
+    }),
   }),
-  'forward-answers': fc.record({
-    kind: is('forward-answers'),
+  'forward-responses': fc.record({
+    kind: is('forward-responses'),
     term: number,
-    answers: fc.array(fc.record({ requestId: number, answer }), { maxLength: 3 }),
+    responses: fc.array(fc.record({ requestId: number, reply }), { maxLength: 3 }),
   }),
   'forward-read': fc.record({ kind: is('forward-read'), term: number, requestId: number }),
   'read-index': fc.record({
@@ -171,8 +173,8 @@ const frames: Table<Frame> = {
     configurationIndex: number,
     directoryId: number,
     toDirectoryId: fc.option(number),
-    startIds: fc.array(number),
-    toStart: fc.option(fc.record({ count: number, id: number })),
+    incarnationIds: fc.array(number),
+    toIncarnation: fc.option(fc.record({ count: number, id: number })),
     logId: fc.option(number),
     clientAddress: fc.option(name),
   }),
@@ -184,7 +186,7 @@ const frames: Table<Frame> = {
     fragments: fc.option(fc.record({ stream: number, offset: number })),
     sequence: number,
     directoryId: number,
-    ofOthers: fc.array(fc.tuple(name, number)).map((directories) => new Map(directories)),
+    peerDirectoryIds: fc.array(fc.tuple(name, number)).map((directories) => new Map(directories)),
   }),
   refused: fc.record({ kind: is('refused'), reason: name, isRemoved: fc.boolean() }),
   understands: fc.record({ kind: is('understands'), newest: fc.nat(300) }),

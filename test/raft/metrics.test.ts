@@ -6,7 +6,7 @@ import { aloneInMemory, bytes, inMemory, recorder } from './rafts.ts';
 
 const page = readFileSync(join(import.meta.dirname, '../../docs/raft.md'), 'utf8');
 
-/** Runs a piece of code of docs/raft.md with these names in sight. */
+/** Runs a code block from docs/raft.md with these names in scope. */
 function runRecipe(name: string, names: Record<string, unknown>): void {
   const code = new RegExp(`^\`\`\`js ${name}\\n(.*?)^\`\`\`$`, 'ms').exec(page)?.[1];
   if (code === undefined) throw new Error(`docs/raft.md has no recipe ${name}`);
@@ -29,14 +29,14 @@ it('metrics count the actions of the nodes', async () => {
       const [ofFirst, ofSecond] = [first.metrics(), second.metrics()];
       expect(ofFirst).toMatchObject({
         up: 1,
-        leads: 1,
+        isLeader: 1,
         hasLeader: 1,
         term,
         commitIndex,
         position: 30,
         pendingRequests: 0,
       });
-      expect(ofSecond).toMatchObject({ up: 1, leads: 0, hasLeader: 1, term, position: 30 });
+      expect(ofSecond).toMatchObject({ up: 1, isLeader: 0, hasLeader: 1, term, position: 30 });
       expect(ofFirst.electionsTotal).toBeGreaterThan(0);
       expect(ofFirst.leaderChangesTotal).toBeGreaterThan(0);
       expect(ofFirst.snapshotsTotal).toBeGreaterThan(0);
@@ -47,8 +47,8 @@ it('metrics count the actions of the nodes', async () => {
       const waiting = first.broadcast(bytes('m'));
       expect(first.metrics().pendingRequests).toBe(1);
       await waiting;
-      await Promise.all(rafts.map((raft) => raft.stop({ handOver: false })));
-      expect(first.metrics()).toMatchObject({ up: 0, leads: 0, hasLeader: 0, term });
+      await Promise.all(rafts.map((raft) => raft.stop({ graceful: false })));
+      expect(first.metrics()).toMatchObject({ up: 0, isLeader: 0, hasLeader: 0, term });
     },
   );
 });

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { ChaosError } from '../../src/base/errors.ts';
 import { nowMs, sleep } from '../../src/base/ports/clock.ts';
-import { failedDisk } from '../../src/raft/errors.ts';
+import { withDiskRemedy } from '../../src/raft/errors.ts';
 import { Raft } from '../../src/raft/index.ts';
-import { reasonOf } from '../../src/raft/transport/outage.ts';
+import { explainClose } from '../../src/raft/transport/outage.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { bytes, recorder } from './rafts.ts';
 
@@ -21,7 +21,10 @@ function setUp(code = 'EMFILE') {
   const make = () =>
     new Raft(
       {
-        ...{ peers: { n1: 'n1:7000' }, self: 'n1', path: 'data', stateMachine: recorder().machine },
+        peers: { n1: 'n1:7000' },
+        self: 'n1',
+        path: 'data',
+        stateMachine: recorder().machine,
         compaction: { snapshotEvery: 10, keptEntries: 0 },
         onNotice: (_, notice) => void notices.push(notice.code),
         onFailure: (error) => void notices.push(error.code),
@@ -38,7 +41,7 @@ async function load(raft: Raft): Promise<void> {
 it.each([
   ['EMFILE', 'open'],
   ['ENFILE', 'sync-directory'],
-])('a node outlasts %s in %s, and then completes its segment, snapshot and backup', async (code, kind) => {
+])('a node survives %s in %s, and then completes its segment, snapshot and backup', async (code, kind) => {
   const { world, host, clock, failing, notices, make } = setUp(code);
   const work = async () => {
     const raft = make();
@@ -94,8 +97,8 @@ it('stop does not wait for a descriptor, and ends the calls that do', async () =
 });
 
 it('a remedy fits the error code', () => {
-  const remedyOf = (code: string) => failedDisk(new ChaosError(code, 'failed')).remedy;
-  expect(remedyOf('ENOSPC')).toContain('Make room');
+  const remedyOf = (code: string) => withDiskRemedy(new ChaosError(code, 'failed')).remedy;
+  expect(remedyOf('ENOSPC')).toContain('Free up disk space');
   for (const code of ['EIO', 'EACCES', 'EROFS', 'ENOENT', 'ENOMEM']) expect(remedyOf(code)).not.toContain('room');
-  expect(reasonOf(false, null, new ChaosError('EMFILE', 'connect')).remedy).toContain('ulimit -n');
+  expect(explainClose(false, null, new ChaosError('EMFILE', 'connect')).remedy).toContain('ulimit -n');
 });

@@ -1,6 +1,6 @@
 import { it } from 'vitest';
 import type { Callback } from '../../src/base/errors.ts';
-import { type Clock, promised, sleep } from '../../src/base/ports/clock.ts';
+import { type Clock, sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { Disk, DiskFile } from '../../src/base/ports/disk.ts';
 import { Raft, type RaftConfig } from '../../src/raft/index.ts';
 import type { Step } from '../../src/raft/protocol/events.ts';
@@ -10,12 +10,12 @@ import { port } from './peers.ts';
 
 export const names = ['n1', 'n2', 'n3'];
 
-/** Nodes of one world that can be started again, also at other hosts; what each has noticed is kept. */
+/** Nodes of one world that can be started again, also at other hosts; their notices are recorded. */
 export class Nodes {
   readonly world: MemoryWorld = memoryWorld(1);
   readonly notices: string[] = [];
   readonly #running = new Map<string, Raft>();
-  #visitors = 0;
+  #probes = 0;
 
   get clock(): Clock {
     return this.world.clock;
@@ -32,7 +32,7 @@ export class Nodes {
     const host = (peers[self] as string).split(':')[0] as string;
     const ports = this.world.host(home).start();
     const { network } = host === home ? ports : this.world.host(host).start();
-    const onNotice = (what: string) => void this.notices.push(`${self} ${what}`);
+    const onNotice = (description: string) => void this.notices.push(`${self} ${description}`);
     const raft = new Raft(
       { peers, self, path: 'data', onNotice, ...more },
       { ...ports, network, ...(step && { step }) },
@@ -47,7 +47,7 @@ export class Nodes {
   }
 
   async stop(...homes: string[]): Promise<void> {
-    await Promise.all(homes.map((home) => this.#running.get(home)?.stop({ handOver: false })));
+    await Promise.all(homes.map((home) => this.#running.get(home)?.stop({ graceful: false })));
     for (const home of homes) this.world.host(home).crash();
   }
 
@@ -55,7 +55,7 @@ export class Nodes {
   async copy(from: string, to: string, [fromPath, toPath] = ['data', 'data']): Promise<void> {
     const hosts = new Map([...new Set([from, to])].map((name) => [name, this.world.host(name).start().disk]));
     const [source, target] = [hosts.get(from), hosts.get(to)] as [Disk, Disk];
-    const done = <T>(call: (callback: Callback<T>) => void) => promised<T>(this.clock, call);
+    const done = <T>(call: (callback: Callback<T>) => void) => toPromise<T>(this.clock, call);
     await done<void>((then) => source.makeDirectory(fromPath, then));
     await done<void>((then) => target.makeDirectory(toPath, then));
     for (const name of await done<readonly string[]>((then) => target.list(toPath, then))) {
@@ -70,9 +70,9 @@ export class Nodes {
     for (const name of hosts.keys()) this.world.host(name).crash();
   }
 
-  /** Somebody at a host of his own says this to each node. */
+  /** Sends these frames to each node from a separate host. */
   async say(to: readonly string[], frames: (to: string) => readonly Frame[]): Promise<void> {
-    const { network } = this.world.host(`elsewhere ${++this.#visitors}`).start();
+    const { network } = this.world.host(`elsewhere ${++this.#probes}`).start();
     for (const node of to) {
       const connection = network.connect(
         { host: node, port },

@@ -6,8 +6,8 @@ import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { isLong } from '../support/long.ts';
 import { bytes, configs, eventually, recorder, started } from './rafts.ts';
 
-/** A cluster of n1, n2 and so on, of which n1 leads. */
-async function led(count: number, more: (place: number) => Partial<RaftConfig> = () => ({})): Promise<Raft[]> {
+/** A cluster of n1, n2 and so on, with n1 as its leader. */
+async function led(count: number, more: (index: number) => Partial<RaftConfig> = () => ({})): Promise<Raft[]> {
   const rafts = await started(await configs(count, more));
   await rafts[0]?.transferLeadership('n1');
   await rafts[0]?.read();
@@ -15,22 +15,22 @@ async function led(count: number, more: (place: number) => Partial<RaftConfig> =
 }
 
 describe('transferLeadership', () => {
-  it('resolves once the asked node sees the new leader, whichever node is asked', async () => {
+  it('resolves once the calling node sees the new leader, whichever node receives the request', async () => {
     const rafts = await led(3);
-    for (const [asked, to] of [
+    for (const [requested, to] of [
       [0, 'n2'], // the leader
       [2, 'n3'], // the one that is to lead
       [0, 'n2'], // another
       [1, 'n2'], // the leader, which already is
       [2, 'n2'], // another, where it already is
     ] as const) {
-      await rafts[asked]?.transferLeadership(to);
-      expect(rafts[asked]?.status().leader, `${to}, asked of ${asked}`).toBe(to);
+      await rafts[requested]?.transferLeadership(to);
+      expect(rafts[requested]?.status().leader, `${to}, asked of ${requested}`).toBe(to);
     }
     expect(rafts[1]?.status()).toMatchObject({ role: 'leader', transferringTo: null });
   });
 
-  it.runIf(isLong)('rejects for an unknown voter, after the time-out, and when the node is stopped', async () => {
+  it.runIf(isLong)('rejects for an unknown voter, after the timeout, and when the node is stopped', async () => {
     const rafts = await led(3);
     for (const raft of rafts)
       await expect(raft.transferLeadership('n9')).rejects.toMatchObject({ code: 'not-a-voter' });
@@ -50,7 +50,7 @@ describe('transferLeadership', () => {
 });
 
 describe('status', () => {
-  it.runIf(isLong)('of a leader shows which followers lag and which do not answer', async () => {
+  it.runIf(isLong)('of a leader shows which followers lag and which do not respond', async () => {
     const rafts = await led(3);
     const [first, , third] = rafts as [Raft, Raft, Raft];
     await first.broadcast(bytes('m'));
@@ -59,23 +59,33 @@ describe('status', () => {
     expect(commitIndex).toBe(lastIndex);
     await eventually(() => first.status().durableIndex === lastIndex);
     expect(first.status()).toMatchObject({
-      ...{ self: 'n1', leader: 'n1', position: 1, membersAreCommitted: true, change: null, transferringTo: null },
+      self: 'n1',
+      leader: 'n1',
+      position: 1,
+      membersAreCommitted: true,
+      change: null,
+      transferringTo: null,
       followers: ['n2', 'n3'].map((id) => ({
-        ...{ id, standing: 'voter', answers: true, match: lastIndex, lag: 0, snapshot: null },
+        id,
+        role: 'voter',
+        isActive: true,
+        match: lastIndex,
+        lag: 0,
+        snapshot: null,
       })),
     });
     await eventually(() => third.status().position === 1);
     expect(third.status()).toMatchObject({ role: 'follower', followers: null, lastIndex, position: 1 });
     await third.stop();
     for (let count = 0; count < 5; count++) await first.broadcast(bytes('m'));
-    await eventually(() => first.status().followers?.[1]?.answers === false);
-    expect(first.status().followers?.[1]).toMatchObject({ id: 'n3', answers: false, match: lastIndex, lag: 5 });
+    await eventually(() => first.status().followers?.[1]?.isActive === false);
+    expect(first.status().followers?.[1]).toMatchObject({ id: 'n3', isActive: false, match: lastIndex, lag: 5 });
   });
 
   it('shows a change in progress, and learners', async () => {
     // The leader gives up on n2 after a few election timeouts, and a node with a thread takes a while to start.
     const params = { electionTimeoutMs: [500, 1000] as const };
-    const all = await configs(2, (place) => ({ join: place === 1, params }));
+    const all = await configs(2, (index) => ({ join: index === 1, params }));
     const { n1, n2 } = (all[0] as { peers: Record<string, string> }).peers as { n1: string; n2: string };
     const [first] = (await started([{ ...(all[0] as RaftConfig), peers: { n1 } }])) as [Raft];
     await first.read();
@@ -83,16 +93,16 @@ describe('status', () => {
     // n2 has not been started: it cannot catch up yet.
     await eventually(() => first.status().change !== null);
     expect(first.status()).toMatchObject({
-      change: { stage: 'catching-up', target: [{ id: 'n1' }, { id: 'n2', standing: 'voter', address: n2 }] },
-      members: [{ id: 'n1' }, { id: 'n2', standing: 'learner' }],
-      followers: [{ id: 'n2', standing: 'learner', match: 0 }],
+      change: { stage: 'catching-up', target: [{ id: 'n1' }, { id: 'n2', role: 'voter', address: n2 }] },
+      members: [{ id: 'n1' }, { id: 'n2', role: 'learner' }],
+      followers: [{ id: 'n2', role: 'learner', match: 0 }],
     });
     const [second] = (await started(all.slice(1))) as [Raft];
     await changed;
     expect(first.status()).toMatchObject({ change: null, membersAreCommitted: true });
     // The configuration with n2 as a learner is committed first, so wait for the final one.
-    const standings = () => second.status().members.map(({ standing }) => standing);
-    await expect.poll(() => [second.status().membersAreCommitted, standings()]).toEqual([true, ['voter', 'voter']]);
+    const roles = () => second.status().members.map(({ role }) => role);
+    await expect.poll(() => [second.status().membersAreCommitted, roles()]).toEqual([true, ['voter', 'voter']]);
     // A request for the present state does nothing.
     const { lastIndex } = first.status();
     await second.changeMembership({ voters: { n1, n2 } });
@@ -100,8 +110,8 @@ describe('status', () => {
   });
 });
 
-describe('a function of the user that throws', () => {
-  it('causes a warning of the process, and has no effect on the node', async () => {
+describe('a user callback that throws', () => {
+  it('causes a process warning, and has no effect on the node', async () => {
     const warnings: string[] = [];
     const onWarning = (warning: Error) => void warnings.push(`${warning.name}: ${warning.message}`);
     process.on('warning', onWarning);
@@ -120,10 +130,10 @@ describe('a function of the user that throws', () => {
           },
         },
       ])) as [Raft];
-      // An unknown node is refused, which is a notice.
+      // An unknown node is rejected, which is a notice.
       await started(all.slice(1));
       await eventually(() => warnings.length > 0);
-      expect(warnings[0]).toBe('RaftWarning: onNotice of a Raft node threw: the notice board is full');
+      expect(warnings[0]).toBe('RaftWarning: Raft onNotice callback threw: the notice board is full');
       expect(await first.broadcast(bytes('m'))).toBe(1);
       await expect(first.broadcast(bytes('poison'))).rejects.toMatchObject({ code: 'stopped' });
       await eventually(() => warnings.some((warning) => warning.includes('onFailure')));
@@ -176,7 +186,7 @@ describe('a function of the user that throws', () => {
   });
 });
 
-it('a broken invariant of the protocol stops the node, with a code and a remedy', async () => {
+it('a protocol invariant violation stops the node, with a code and a remedy', async () => {
   const failures: ChaosError[] = [];
   const world = memoryWorld(1);
   const breaking: Step = (state, event) => {
@@ -192,9 +202,9 @@ it('a broken invariant of the protocol stops the node, with a code and a remedy'
     await expect(raft.broadcast(bytes('m'))).rejects.toMatchObject({ code: 'stopped', definite: false });
   };
   await world.clock.drive(work());
-  const remedy = expect.stringContaining('start the node again');
+  const remedy = expect.stringContaining('restart the node');
   expect(failures).toEqual([
-    expect.objectContaining({ code: 'broken-invariant', message: 'nobody asks for anything', remedy }),
+    expect.objectContaining({ code: 'invariant-violation', message: 'nobody asks for anything', remedy }),
   ]);
 });
 

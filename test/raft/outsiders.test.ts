@@ -26,7 +26,7 @@ const forged: readonly Message[] = [
   { kind: 'commit', term: 1000, commitIndex: 1000 },
 ];
 
-const messages = forged.map((message, place): Frame => ({ kind: 'message', number: place + 1, message }));
+const messages = forged.map((message, index): Frame => ({ kind: 'message', number: index + 1, message }));
 
 async function worksOn(nodes: Nodes, rafts: readonly Raft[], before: number): Promise<void> {
   expect(await rafts[0]?.broadcast(bytes('after'))).toBe(before + 1);
@@ -36,7 +36,7 @@ async function worksOn(nodes: Nodes, rafts: readonly Raft[], before: number): Pr
   expect(nodes.notices.join('\n')).not.toContain('assert');
 }
 
-describe('somebody who is no member', () => {
+describe('a non-member', () => {
   for (const [who, from, directoryId] of [
     ['an unknown node that claims to know newer members', 'x', 1],
     ['somebody who claims to be a member', 'n2', 1],
@@ -54,7 +54,7 @@ describe('somebody who is no member', () => {
     });
   }
 
-  scenario('does not bar a member that has not been started yet', async (nodes) => {
+  scenario('does not lock out a member that has not been started yet', async (nodes) => {
     const peers = at(...names);
     const rafts = [await nodes.start('n1', peers), await nodes.start('n3', peers)];
     await rafts[0]?.broadcast(bytes('before'));
@@ -64,25 +64,25 @@ describe('somebody who is no member', () => {
   });
 });
 
-/** The protocol of a node that also asks everybody for votes in a term that is the last there is. */
-const mad: Step = (state, event) => {
+/** A protocol that also requests votes in the highest possible term. */
+const implausible: Step = (state, event) => {
   const { state: next, effects } = step(state, event);
   const message: Message = { kind: 'request-vote', term: highest, lastLogIndex: 1, lastLogTerm: 1, transfer: true };
-  const madness = ['n1', 'n3'].map((to): Effect => ({ type: 'send', to, message, afterWrite: 0 }));
-  return { state: next, effects: event.type === 'persisted' ? [...effects, ...madness] : effects };
+  const implausibleMessage = ['n1', 'n3'].map((to): Effect => ({ type: 'send', to, message, afterWrite: 0 }));
+  return { state: next, effects: event.type === 'persisted' ? [...effects, ...implausibleMessage] : effects };
 };
 
 describe('a member', () => {
-  scenario('whose terms are absurd is not believed', async (nodes) => {
+  scenario('with implausible terms is ignored', async (nodes) => {
     const peers = at(...names);
     const rafts = await Promise.all([nodes.start('n1', peers), nodes.start('n3', peers)]);
-    await nodes.start('n2', peers, {}, mad);
+    await nodes.start('n2', peers, {}, implausible);
     await sleep(nodes.clock, 5000);
     await worksOn(nodes, rafts, 0);
-    expect(nodes.notices).toContain('n1 ignored a request-vote of n2 with numbers that no cluster has reached');
+    expect(nodes.notices).toContain('n1 ignored request-vote message from n2 with an implausible term or index');
   });
 
-  scenario('that was away hears the new members, also if none is left that it knew', async (nodes) => {
+  scenario('that was down accepts the new members, even if all that it knew are gone', async (nodes) => {
     const old = await nodes.startAll(at(...names));
     await old[0]?.broadcast(bytes('before'));
     await nodes.stop('n1');
@@ -96,7 +96,7 @@ describe('a member', () => {
 });
 
 describe('a cluster whose addresses have all changed', () => {
-  scenario('goes on with those in `peers`, also after changes of the members', async (nodes) => {
+  scenario('continues with those in `peers`, also after changes of the members', async (nodes) => {
     const rafts = await nodes.startAll(at(...names));
     await rafts[0]?.broadcast(bytes('before'));
     const fourth = await nodes.start('n4', at('n4'), { join: true });

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { lengthOf } from '../../src/base/bytes.ts';
-import { promised, sleep } from '../../src/base/ports/clock.ts';
+import { totalLength } from '../../src/base/bytes.ts';
+import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { Connection, Network } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { tcpNetwork } from '../../src/base/real/network.ts';
 import { encodeFrame, type Frame } from '../../src/raft/transport/frames.ts';
 import {
-  greetingTimeoutMs,
+  handshakeTimeoutMs,
   maxFrameBytes,
-  maxUnidentified,
-  maxUnreadAnswerBytes,
-  maxWaitingBytes,
+  maxPendingHandshakes,
+  maxQueuedBytes,
+  maxUnreadReplyBytes,
 } from '../../src/raft/transport/limits.ts';
 import { PeerTransport } from '../../src/raft/transport/peer-transport.ts';
 import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
@@ -30,7 +30,7 @@ function noting(network: Network): { network: Network; writes: number[] } {
     const connection = network.connect(address, events);
     const write = connection.write.bind(connection);
     connection.write = (...parts) => {
-      if (lengthOf(parts) > pingLength) writes.push(lengthOf(parts));
+      if (totalLength(parts) > pingLength) writes.push(totalLength(parts));
       write(...parts);
     };
     return connection;
@@ -48,10 +48,10 @@ async function notedPair(world: MemoryWorld) {
   const noticed: string[] = [];
   const dropped: string[] = [];
   const events = {
-    received: () => {},
-    sent: () => {},
-    dropped: (_to: string, _message: unknown, id: string) => void dropped.push(id),
-    noticed: (what: string) => void noticed.push(what),
+    onReceived: () => {},
+    onSent: () => {},
+    onDropped: (_to: string, _message: unknown, id: string) => void dropped.push(id),
+    onNotice: (description: string) => void noticed.push(description),
   };
   transport.setPeers([{ id: 'b', address: addressOf('b') }], 0);
   transport.start(events, () => {});
@@ -88,8 +88,8 @@ describe('a message', () => {
   });
 });
 
-/** Somebody who connects to b on its memory network. */
-function visitor(world: MemoryWorld, host = 'elsewhere') {
+/** A client that connects to b over the in-memory network. */
+function probe(world: MemoryWorld, host = 'elsewhere') {
   const { network } = world.host(host).start();
   return (...frames: Frame[]): { readonly connection: Connection; open: boolean; heard: number } => {
     const connection = network.connect(
@@ -111,44 +111,46 @@ function visitor(world: MemoryWorld, host = 'elsewhere') {
   };
 }
 
-describe('who connects', () => {
-  it('must send a greeting within some seconds', async () => {
+describe('an inbound connection', () => {
+  it('must send a hello within some seconds', async () => {
     const world = memoryWorld(4);
     const b = start(world, 'b', []);
-    const visit = visitor(world)();
-    await pass(world, greetingTimeoutMs - 100);
+    const visit = probe(world)();
+    await pass(world, handshakeTimeoutMs - 100);
     expect(visit.open).toBe(true);
     await pass(world, 200);
     expect(visit.open).toBe(false);
-    expect(b.noticed).toEqual(['refused a connection that does not say hello']);
+    expect(b.noticed).toEqual(['refused a connection that did not complete the handshake']);
   });
 
-  it('must send a short greeting', async () => {
+  it('must send a short hello', async () => {
     const world = memoryWorld(5);
     const b = start(world, 'b', ['a']);
-    const visit = visitor(world)({ ...hello, address: 'a'.repeat(9000) });
+    const visit = probe(world)({ ...hello, address: 'a'.repeat(9000) });
     await pass(world, 100);
     expect(visit.open).toBe(false);
-    expect(b.noticed).toEqual([expect.stringMatching(/^refused a broken frame: a frame of \d+ bytes$/)]);
+    expect(b.noticed).toEqual([expect.stringMatching(/^refused a malformed frame: invalid frame length \d+$/)]);
   });
 
-  it('is closed for a later one if too many of its host have sent no greeting', async () => {
+  it('is closed for a later one if too many of its host have sent no hello', async () => {
     const world = memoryWorld(6);
     const b = start(world, 'b', []);
-    const elsewhere = visitor(world, 'another host');
+    const elsewhere = probe(world, 'another host');
     const before = elsewhere();
-    const visit = visitor(world);
-    const silent = range(1, maxUnidentified + 10).map(() => visit());
+    const visit = probe(world);
+    const silent = range(1, maxPendingHandshakes + 10).map(() => visit());
     await pass(world, 100);
-    expect(silent.filter(({ open }) => open)).toHaveLength(maxUnidentified - 1);
+    expect(silent.filter(({ open }) => open)).toHaveLength(maxPendingHandshakes - 1);
     expect(before.open, 'the only one of its host').toBe(true);
-    expect(b.noticed).toEqual([`closed a connection from elsewhere, since ${maxUnidentified} have not said hello yet`]);
+    expect(b.noticed).toEqual([
+      `closed a connection from elsewhere: more than ${maxPendingHandshakes} handshakes are pending`,
+    ]);
   });
 
-  it('is let in although others open connections and say nothing', async () => {
+  it('is accepted although others open idle connections', async () => {
     const world = memoryWorld(7);
     const b = start(world, 'b', ['a']);
-    const visit = visitor(world);
+    const visit = probe(world);
     let isOver = false;
     const flood = (): void => {
       for (let at = 0; at < 50 && !isOver; at++) visit();
@@ -164,10 +166,10 @@ describe('who connects', () => {
     expect(numbersOf(b)).toEqual([1]);
   });
 
-  it('must read the answers', async () => {
+  it('must read the responses', async () => {
     const world = memoryWorld(7);
     const b = start(world, 'b', ['a']);
-    const visit = visitor(world)(hello);
+    const visit = probe(world)(hello);
     await pass(world, 100);
     world.network.degrade('far', 'elsewhere', 'b', { delay: { kind: 'constant', ns: 1e9 } });
     const ping = bytesOf({ kind: 'ping', sequence: 0 });
@@ -175,11 +177,11 @@ describe('who connects', () => {
     await pass(world, 600);
     world.network.cut('b', 'elsewhere');
     await pass(world, 2000);
-    expect(b.noticed).toEqual(['refused a, which does not read its answers']);
+    expect(b.noticed).toEqual(['refused a, which does not read its replies']);
     world.network.heal('b', 'elsewhere');
     await pass(world, 10_000);
     expect(visit.open).toBe(false);
-    expect(visit.heard).toBeLessThan(2 * maxUnreadAnswerBytes);
+    expect(visit.heard).toBeLessThan(2 * maxUnreadReplyBytes);
   });
 });
 
@@ -192,15 +194,15 @@ describe('a peer that never reads', () => {
     const transport = new PeerTransport(clock, network, settings, directories(clock));
     let [sent, dropped] = [0, 0];
     const events = {
-      received: () => {},
-      sent: () => void sent++,
-      dropped: () => void dropped++,
-      noticed: () => {},
+      onReceived: () => {},
+      onSent: () => void sent++,
+      onDropped: () => void dropped++,
+      onNotice: () => {},
     };
-    await promised<void>(clock, (done) => transport.start(events, done));
+    await toPromise<void>(clock, (done) => transport.start(events, done));
     transport.setPeers([{ id: 'b', address: `127.0.0.1:${server.port}` }], 0);
     const before = process.memoryUsage();
-    // 160 MiB in all, in messages of which many make a piece.
+    // 160 MiB in all, in messages of which many make a chunk.
     for (let turn = 0; turn < 40; turn++) {
       for (let number = 0; number < 1024; number++) transport.send('b', forward(number, 4096));
       await sleep(clock, 1);
@@ -208,9 +210,9 @@ describe('a peer that never reads', () => {
     const after = process.memoryUsage();
     const kernelBytes = 8 * MiB;
     const connections = Math.max(1, server.connections());
-    expect(sent * 4096).toBeLessThan((maxWaitingBytes + kernelBytes) * (1 + connections));
+    expect(sent * 4096).toBeLessThan((maxQueuedBytes + kernelBytes) * (1 + connections));
     expect(dropped).toBeGreaterThan(20_000);
-    expect(after.arrayBuffers - before.arrayBuffers).toBeLessThan(12 * maxWaitingBytes);
+    expect(after.arrayBuffers - before.arrayBuffers).toBeLessThan(12 * maxQueuedBytes);
     transport.stop();
     server.close();
   });
@@ -225,7 +227,9 @@ async function neverReading() {
     socket.on('error', () => {});
     socket.once('data', () => {
       socket.pause();
-      socket.write(encodeFrame({ kind: 'pong', sequence: 0, fragments: null, directoryId: 0, ofOthers: new Map() }));
+      socket.write(
+        encodeFrame({ kind: 'pong', sequence: 0, fragments: null, directoryId: 0, peerDirectoryIds: new Map() }),
+      );
     });
   });
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', () => resolve()));

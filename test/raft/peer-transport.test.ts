@@ -47,11 +47,11 @@ describe('messages between peers', () => {
     }
     await pass(world, 100);
     expect(numbersOf(b)).toEqual(range(1, 20));
-    // One for each direction: pings keep a connection from being taken for lost.
+    // One for each direction: pings keep a connection from timing out.
     expect(connects).toBe(2);
   });
 
-  it.each(range(1, 20))('are delivered again soon after a cut is healed, and none twice, seed %i', async (seed) => {
+  it.each(range(1, 20))('are delivered again soon after a partition heals, and none twice, seed %i', async (seed) => {
     const world = memoryWorld(seed);
     const a = start(world, 'a', ['b']);
     const b = start(world, 'b', ['a']);
@@ -120,25 +120,25 @@ describe('messages between peers', () => {
   });
 });
 
-/** Somebody on another host who connects to b and says just this. */
-async function says(world: MemoryWorld, bytes: Uint8Array): Promise<{ open: boolean; connection: Connection }> {
+/** A client on another host that connects to b and sends only these bytes. */
+async function reports(world: MemoryWorld, bytes: Uint8Array): Promise<{ open: boolean; connection: Connection }> {
   const { network } = world.host('elsewhere').start();
-  const visitor = { open: true };
+  const probe = { open: true };
   const connection = network.connect(
     { host: 'b', port },
     {
       opened: () => connection.write(bytes),
       received: () => {},
       closed: () => {
-        visitor.open = false;
+        probe.open = false;
       },
     },
   );
   await pass(world, 100);
-  return { open: visitor.open, connection };
+  return { open: probe.open, connection };
 }
 
-describe('who is let in', () => {
+describe('the transport accepts', () => {
   const word: Frame = { kind: 'message', number: 1, message: forward(1) };
   const broken = bytesOf(hello, word);
   broken[broken.length - 1] = 1;
@@ -146,7 +146,7 @@ describe('who is let in', () => {
   it('a known peer of the same cluster', async () => {
     const world = memoryWorld(6);
     const b = start(world, 'b', ['a']);
-    expect(await says(world, bytesOf(hello, word))).toMatchObject({ open: true });
+    expect(await reports(world, bytesOf(hello, word))).toMatchObject({ open: true });
     expect(b.received).toEqual([{ from: 'a', requestId: 1, id: 'a.1.1' }]);
     expect(b.noticed).toEqual([]);
   });
@@ -161,11 +161,11 @@ describe('who is let in', () => {
     ['a node of another cluster', bytesOf({ ...hello, clusterId: 'other' }, word), /another cluster, other/],
     ['who looks for another node', bytesOf({ ...hello, to: 'c' }, word), /looks for c/],
     ['who says no hello', bytesOf(word), /message before hello/],
-    ['who sends no frames', new TextEncoder().encode('GET / HTTP/1.1\r\n\r\n'), /broken frame/],
+    ['who sends no frames', new TextEncoder().encode('GET / HTTP/1.1\r\n\r\n'), /malformed frame/],
   ])('not %s', async (_who, bytes, noticed) => {
     const world = memoryWorld(7);
     const b = start(world, 'b', ['a']);
-    expect(await says(world, bytes)).toMatchObject({ open: false });
+    expect(await reports(world, bytes)).toMatchObject({ open: false });
     expect(b.received).toEqual([]);
     expect(b.noticed).toEqual([expect.stringMatching(noticed)]);
   });
@@ -174,14 +174,14 @@ describe('who is let in', () => {
     ['a second hello', bytesOf(hello, hello, word), /an unexpected hello/],
     [
       'a pong',
-      bytesOf(hello, { kind: 'pong', sequence: 0, fragments: null, directoryId: 0, ofOthers: new Map() }, word),
+      bytesOf(hello, { kind: 'pong', sequence: 0, fragments: null, directoryId: 0, peerDirectoryIds: new Map() }, word),
       /an unexpected pong/,
     ],
-    ['a broken frame', broken, /broken frame/],
-  ])('not for long who sends %s', async (_what, bytes, noticed) => {
+    ['a malformed frame', broken, /malformed frame/],
+  ])('not a connection that sends %s', async (_message, bytes, noticed) => {
     const world = memoryWorld(8);
     const b = start(world, 'b', ['a']);
-    expect(await says(world, bytes)).toMatchObject({ open: false });
+    expect(await reports(world, bytes)).toMatchObject({ open: false });
     expect(b.noticed).toEqual([expect.stringMatching(noticed)]);
     expect(b.received).toEqual([]);
   });

@@ -3,7 +3,7 @@ import type { Connection } from '../../src/base/ports/network.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
 import { encodeFrame, type Frame } from '../../src/raft/transport/frames.ts';
 import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
-import { flipped, fuzzCount, joined, mutated, pieces, randomBytes, validFrames } from './fuzz.ts';
+import { chunks, flipped, fuzzCount, joined, mutated, randomBytes, validFrames } from './fuzz.ts';
 import { addressOf, forward, hello, numbersOf, pass, port, range, start } from './peers.ts';
 
 /** A hundred, unless RAFT_CHAOS_FUZZ asks for more. */
@@ -11,15 +11,15 @@ const rounds = Math.ceil(fuzzCount / 500);
 const noise = validFrames(1000, 7);
 
 /** The frames of c, a peer of b, on one connection: true messages of these numbers, and a bad frame before good ones. */
-function speech(random: Random, firstNumber: number): { readonly stream: Uint8Array; readonly numbers: number[] } {
+function validStream(random: Random, firstNumber: number): { readonly stream: Uint8Array; readonly numbers: number[] } {
   const numbers = range(firstNumber, firstNumber + random.integer(0, 5));
-  const words = numbers.map((number): Frame => ({ kind: 'message', number, message: forward(number) }));
-  const whole = [{ ...hello, from: 'c', address: addressOf('c') }, ...words].map((one) => encodeFrame(one));
+  const args = numbers.map((number): Frame => ({ kind: 'message', number, message: forward(number) }));
+  const whole = [{ ...hello, from: 'c', address: addressOf('c') }, ...args].map((item) => encodeFrame(item));
   return { stream: joined(...whole, flipped(random.pick(noise), random), random.pick(noise)), numbers };
 }
 
 /** Any bytes, frames out of turn, and a bad frame behind the good hello of d, and before good ones. */
-function babble(random: Random): Uint8Array {
+function writeGarbage(random: Random): Uint8Array {
   const kind = random.integer(1, 3);
   if (kind === 1) return randomBytes(random, random.integer(1, 300));
   if (kind === 2) return joined(mutated(random.pick(noise), random), ...range(1, 5).map(() => random.pick(noise)));
@@ -27,18 +27,18 @@ function babble(random: Random): Uint8Array {
   return joined(greeting, flipped(random.pick(noise), random), random.pick(noise));
 }
 
-function writeInPieces(connection: Connection, stream: Uint8Array, random: Random): void {
-  for (const piece of pieces(stream, random)) connection.write(piece);
+function writeInChunks(connection: Connection, stream: Uint8Array, random: Random): void {
+  for (const chunk of chunks(stream, random)) connection.write(chunk);
 }
 
-/** c, which answers whoever connects with babble, and says these streams to b. */
+/** Node c replies to every connection with garbage, and sends these streams to b. */
 function badPeer(world: MemoryWorld, random: Random) {
   const { network } = world.host('c').start();
   const silent = { opened: () => {}, received: () => {}, closed: () => {} };
   network.listen(
     { host: 'c', port },
     (connection) => {
-      connection.observe({ ...silent, received: () => writeInPieces(connection, babble(random), random) });
+      connection.observe({ ...silent, received: () => writeInChunks(connection, writeGarbage(random), random) });
     },
     () => {},
   );
@@ -48,7 +48,7 @@ function badPeer(world: MemoryWorld, random: Random) {
       { host: 'b', port },
       {
         ...silent,
-        opened: () => writeInPieces(connection, stream, random),
+        opened: () => writeInChunks(connection, stream, random),
         closed: () => {
           visit.closed = true;
         },
@@ -58,7 +58,7 @@ function badPeer(world: MemoryWorld, random: Random) {
   };
 }
 
-describe('a transport that is told nonsense', () => {
+describe('a transport that receives garbage', () => {
   it('closes the connection, keeps the valid messages before, and serves the others', async () => {
     const world = memoryWorld(1);
     const random = seededRandom(1);
@@ -66,12 +66,12 @@ describe('a transport that is told nonsense', () => {
     const b = start(world, 'b', ['a', 'c', 'd']);
     const say = badPeer(world, random.fork('answers'));
     await pass(world, 500);
-    const said: number[] = [];
+    const output: number[] = [];
     for (let round = 1; round <= rounds; round++) {
-      say(babble(random));
+      say(writeGarbage(random));
       await pass(world, 5);
-      const { stream, numbers } = speech(random, (said.at(-1) ?? 0) + 1);
-      said.push(...numbers);
+      const { stream, numbers } = validStream(random, (output.at(-1) ?? 0) + 1);
+      output.push(...numbers);
       const visit = say(stream);
       a.transport.send('b', forward(round));
       b.transport.send('a', forward(round));
@@ -79,10 +79,10 @@ describe('a transport that is told nonsense', () => {
       await pass(world, 5);
       expect(visit.closed, `round ${round}`).toBe(true);
     }
-    const from = (id: string) => b.received.filter((one) => one.from === id).map(({ requestId }) => requestId);
+    const from = (id: string) => b.received.filter((item) => item.from === id).map(({ requestId }) => requestId);
     expect(from('a')).toEqual(range(1, rounds));
     expect(numbersOf(a)).toEqual(range(1, rounds));
-    expect(from('c')).toEqual(said);
-    expect(b.received).toHaveLength(rounds + said.length);
+    expect(from('c')).toEqual(output);
+    expect(b.received).toHaveLength(rounds + output.length);
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { LinkCondition } from '../../src/base/ports/conditions.ts';
 import { encodeFrame, type Frame } from '../../src/raft/transport/frames.ts';
-import { earlierLifeMs } from '../../src/raft/transport/limits.ts';
+import { staleHelloWindowMs } from '../../src/raft/transport/limits.ts';
 import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { forward, hello, numbersOf, pass, port, range, start } from './peers.ts';
 
@@ -37,7 +37,7 @@ describe('peers over bad links', () => {
     await pass(world, 1000);
     expect(numbersOf(b)).toEqual(range(1, 500));
     expect(traffic().duplicated).toBeGreaterThan(200);
-    expect(b.noticed).toEqual([expect.stringMatching(/^dropped a\.1\.\d+, which was repeated/)]);
+    expect(b.noticed).toEqual([expect.stringMatching(/^dropped a\.1\.\d+, which is a duplicate/)]);
   });
 
   it.each(SEEDS)('receive each message, although frames are reordered; seed %i', async (seed) => {
@@ -92,7 +92,7 @@ describe('peers over bad links', () => {
   });
 });
 
-/** Somebody who connects to b, says this and is gone; whether b has left the connection open until then. */
+/** Connects to b, sends these bytes and disconnects. Returns whether b kept the connection open. */
 async function visit(world: MemoryWorld, ...frames: Frame[]): Promise<boolean> {
   const { network } = world.host('elsewhere').start();
   let open = true;
@@ -114,7 +114,7 @@ async function visit(world: MemoryWorld, ...frames: Frame[]): Promise<boolean> {
   return open;
 }
 
-describe('a peer over one connection after the other', () => {
+describe('a peer that reconnects', () => {
   const word = (number: number): Frame => ({ kind: 'message', number, message: forward(number) });
 
   it('is not received twice', async () => {
@@ -125,12 +125,12 @@ describe('a peer over one connection after the other', () => {
     await visit(world, hello, word(5000), word(4), word(5));
     expect(numbersOf(b)).toEqual([3, 1, 2, 4, 5000]);
     expect(b.noticed).toEqual([
-      'dropped a.1.1, which was repeated or too late',
-      'dropped a.1.4, which was repeated or too late',
+      'dropped a.1.1, which is a duplicate or too old',
+      'dropped a.1.4, which is a duplicate or too old',
     ]);
   });
 
-  it('is accepted after a restart, and then refused with messages from before', async () => {
+  it('is accepted after a restart, and then rejected with messages from before', async () => {
     const world = memoryWorld(3);
     const b = start(world, 'b', ['a']);
     expect(await visit(world, { ...hello, boot: 2 }, word(1), word(2))).toBe(true);
@@ -145,7 +145,7 @@ describe('a peer over one connection after the other', () => {
     const b = start(world, 'b', ['a']);
     expect(await visit(world, { ...hello, boot: Number.MAX_SAFE_INTEGER })).toBe(true);
     expect(await visit(world, { ...hello, boot: 2 }, word(1))).toBe(false);
-    await pass(world, earlierLifeMs);
+    await pass(world, staleHelloWindowMs);
     expect(await visit(world, { ...hello, boot: 2 }, word(1))).toBe(true);
     expect(b.received.map(({ id }) => id)).toEqual(['a.2.1']);
   });
@@ -154,7 +154,7 @@ describe('a peer over one connection after the other', () => {
     ['that is late', [word(1), hello, word(2)], [3]],
     ['that is lost', [{ kind: 'ping', sequence: 0 }, word(2)], [3]],
     ['that comes twice', [hello, word(1), hello, word(2)], [1, 3]],
-  ])('begins anew after a hello %s', async (_how, frames, received) => {
+  ])('reconnects after a hello %s', async (_mode, frames, received) => {
     const world = memoryWorld(2);
     const b = start(world, 'b', ['a']);
     expect(await visit(world, ...frames)).toBe(false);
@@ -167,15 +167,15 @@ describe('a hello', () => {
   it.each<[string, LinkCondition, RegExp | null]>([
     ['lost', { lossRatio: 0.5 }, /before hello/],
     ['doubled', { duplicateRatio: 1 }, /an unexpected hello/],
-    // Nothing else is said before it is answered, so nothing overtakes it.
+    // Nothing else is sent before the reply, so nothing overtakes it.
     ['late', { reorderRatio: 0.7 }, null],
-  ])('that is %s does no more than end the connection, and the next begins a good one', async (_how, bad, noticed) => {
-    const refusals: string[] = [];
+  ])('that is %s only closes the connection, and the next one succeeds', async (_mode, bad, noticed) => {
+    const rejections: string[] = [];
     for (const seed of SEEDS) {
       const { world, a, b, degrade, restore } = badly(seed, bad);
       degrade();
       await pass(world, 3000);
-      refusals.push(...b.noticed);
+      rejections.push(...b.noticed);
       restore();
       await pass(world, latestMs);
       const before = b.received.length;
@@ -183,7 +183,7 @@ describe('a hello', () => {
       await pass(world, 50);
       expect(numbersOf(b).slice(before), `seed ${seed}`).toEqual([1]);
     }
-    if (noticed === null) expect(refusals).toEqual([]);
-    else expect(refusals).toContainEqual(expect.stringMatching(noticed));
+    if (noticed === null) expect(rejections).toEqual([]);
+    else expect(rejections).toContainEqual(expect.stringMatching(noticed));
   });
 });

@@ -1,12 +1,12 @@
 import { connect } from 'node:net';
 import { type TLSSocket, connect as tlsConnect } from 'node:tls';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { promised, sleep } from '../../src/base/ports/clock.ts';
+import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import { formatAddress, type Network, type TlsOptions } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { tcpNetwork } from '../../src/base/real/network.ts';
 import { tlsNetwork } from '../../src/base/real/tls-network.ts';
-import { maxUnidentified } from '../../src/raft/transport/limits.ts';
+import { maxPendingHandshakes } from '../../src/raft/transport/limits.ts';
 import { PeerTransport } from '../../src/raft/transport/peer-transport.ts';
 import { type Authority, makeAuthority } from '../support/certificates.ts';
 import { isLong } from '../support/long.ts';
@@ -61,12 +61,12 @@ async function start(id: string, network: Network, memory = directories(clock)):
   const received: string[] = [];
   const noticed: string[] = [];
   const events = {
-    received: (from: string) => void received.push(from),
-    sent: () => {},
-    dropped: () => {},
-    noticed: (what: string) => void noticed.push(what),
+    onReceived: (from: string) => void received.push(from),
+    onSent: () => {},
+    onDropped: () => {},
+    onNotice: (description: string) => void noticed.push(description),
   };
-  await promised<void>(clock, (done) => transport.start(events, done));
+  await toPromise<void>(clock, (done) => transport.start(events, done));
   return { id, address, transport, received, noticed };
 }
 
@@ -81,7 +81,7 @@ async function talk(a: Node, b: Node, happened: () => boolean): Promise<void> {
   }
 }
 
-const says = ({ noticed }: Node, what: RegExp): boolean => noticed.some((one) => what.test(one));
+const reports = ({ noticed }: Node, description: RegExp): boolean => noticed.some((item) => description.test(item));
 
 describe.skipIf(!openssl)('peers over TLS', () => {
   it.each(['alternative', 'common'] as const)(
@@ -94,39 +94,39 @@ describe.skipIf(!openssl)('peers over TLS', () => {
     },
   );
 
-  it('refuse a certificate of another authority, on either side', async () => {
+  it('reject a certificate of another authority, on either side', async () => {
     const a = await start('a', tlsNetwork(makeAuthority().member('a')));
     const b = await start('b', tlsNetwork(proofOfB));
-    await talk(a, b, () => says(a, /^does not connect to b /) && says(b, /^does not connect to a /));
+    await talk(a, b, () => reports(a, /^refuses to connect to b /) && reports(b, /^refuses to connect to a /));
     expect([a.received, b.received]).toEqual([[], []]);
     expect([a.noticed.length, b.noticed.length], 'told once').toEqual([1, 1]);
   });
 
-  it('refuse a node with the certificate of another node', async () => {
+  it('reject a node with the certificate of another node', async () => {
     const a = await start('a', tlsNetwork(authority.member('x')));
     const b = await start('b', tlsNetwork(proofOfB));
-    await talk(a, b, () => says(a, /^is refused by b /) && b.noticed.length === 2);
+    await talk(a, b, () => reports(a, /^is refused by b /) && b.noticed.length === 2);
     expect([a.received, b.received]).toEqual([[], []]);
     expect(b.noticed.toSorted()).toEqual([
-      `does not connect to a at ${a.address}, whose certificate is of x`,
       'refused a, whose certificate is of x',
+      `refuses to connect to a at ${a.address}, whose certificate was issued to x`,
     ]);
   });
 
-  it('refuse a node that is no member, although its certificate is valid', async () => {
+  it('reject a non-member, although its certificate is valid', async () => {
     const x = await start('x', tlsNetwork(authority.member('x')), directories(clock, 1, new Map()));
     const b = await start('b', tlsNetwork(proofOfB));
     b.transport.setPeers([{ id: 'a', address: '127.0.0.1:1' }], 5);
     x.transport.setPeers([b], 1_000_000);
     x.transport.send('b', { kind: 'timeout-now', term: 1 });
-    while (!says(x, /^is refused by b /)) await sleep(clock, 10);
+    while (!reports(x, /^is refused by b /)) await sleep(clock, 10);
     expect([b.received, b.noticed]).toEqual([[], ['refused x, which is no member']]);
   });
 
   it('do not communicate with a node without TLS', async () => {
     const a = await start('a', tcpNetwork());
     const b = await start('b', tlsNetwork(proofOfB));
-    await talk(a, b, () => says(a, /^refused a broken frame/));
+    await talk(a, b, () => reports(a, /^refused a malformed frame/));
     expect([a.received, b.received]).toEqual([[], []]);
   });
 
@@ -150,7 +150,7 @@ describe.skipIf(!openssl)('peers over TLS', () => {
       const b = await start('b', tlsNetwork(proofOfB));
       const port = Number(b.address.split(':')[1]);
       let open = 0;
-      const sockets = Array.from({ length: 2 * maxUnidentified }, () => {
+      const sockets = Array.from({ length: 2 * maxPendingHandshakes }, () => {
         const socket = connect({ host: '127.0.0.1', port });
         socket.on('connect', () => void open++);
         socket.on('error', () => {});
@@ -159,11 +159,11 @@ describe.skipIf(!openssl)('peers over TLS', () => {
       });
       let opened = 0;
       for (const socket of sockets) socket.on('connect', () => void opened++);
-      while (opened < sockets.length || open > maxUnidentified) await sleep(clock, 10);
+      while (opened < sockets.length || open > maxPendingHandshakes) await sleep(clock, 10);
       while (open > 0) await sleep(clock, 10);
       expect(b.noticed).toEqual([
-        `closed a connection from 127.0.0.1, since ${maxUnidentified} have not said hello yet`,
-        'refused a connection that does not say hello',
+        `closed a connection from 127.0.0.1: more than ${maxPendingHandshakes} handshakes are pending`,
+        'refused a connection that did not complete the handshake',
       ]);
       for (const socket of sockets) socket.destroy();
       const a = await start('a', tlsNetwork(proofOfA));
@@ -195,7 +195,7 @@ describe.skipIf(!openssl)('the certificates', () => {
     ['no PEM', () => ({ certificate: 'none' })],
     ['the key of another', () => ({ key: proofOfB.key })],
     ['no authority', () => ({ authority: 'none' })],
-  ])('are refused at once where there is %s', (_what, wrong) => {
+  ])('are rejected at once where there is %s', (_message, wrong) => {
     const options = { ...proofOfA, ...wrong() };
     expect(() => tlsNetwork(options)).toThrow(expect.objectContaining({ code: 'bad-certificate' }));
   });

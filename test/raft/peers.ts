@@ -1,23 +1,23 @@
 import { type Outcome, success } from '../../src/base/errors.ts';
 import type { Clock } from '../../src/base/ports/clock.ts';
-import { withoutStarts } from '../../src/raft/codec/directories.ts';
+import { toKnownPeers } from '../../src/raft/codec/directories.ts';
 import type { Message } from '../../src/raft/protocol/messages.ts';
 import { encodeFrame, type Frame, protocolVersion } from '../../src/raft/transport/frames.ts';
-import type { DirectoryMemory } from '../../src/raft/transport/met-directories.ts';
+import type { IdentityStore } from '../../src/raft/transport/peer-identities.ts';
 import { PeerTransport } from '../../src/raft/transport/peer-transport.ts';
 import type { MemoryWorld } from '../../src/simulator/world/world.ts';
 
 export const port = 7000;
 
-const sameDirectories = withoutStarts(['a', 'b', 'c', 'd'].map((id) => [id, 0]));
+const sameDirectories = toKnownPeers(['a', 'b', 'c', 'd'].map((id) => [id, 0]));
 
-/** A node's memory of directories, on a disk that never fails. a to d have met, and all have the id 0, unless told otherwise. */
-export function directories(clock: Clock, ownId = 0, met = sameDirectories): DirectoryMemory {
-  return { ownId, met, remember: (_met, done) => clock.soon(() => done(success(undefined))) };
+/** An identity store that never fails. By default, a to d know each other and all have the id 0. */
+export function directories(clock: Clock, directoryId = 0, knownPeers = sameDirectories): IdentityStore {
+  return { directoryId, peers: knownPeers, saveCluster: (_met, done) => clock.soon(() => done(success(undefined))) };
 }
 const ms = 1e6;
 
-/** A started transport and what it has told. */
+/** A started transport and the events that it has reported. */
 export interface Peer {
   readonly transport: PeerTransport;
   readonly received: { readonly from: string; readonly requestId: number; readonly id: string }[];
@@ -27,7 +27,7 @@ export interface Peer {
   outcome: Outcome<void> | null;
 }
 
-/** A node, on the host of its name if nothing else is said; its peers are on those of theirs. */
+/** A node. By default, every node runs on the host with its name. */
 export function start(world: MemoryWorld, id: string, peers: readonly string[], boot = 1, host = id): Peer {
   const { clock, network } = world.host(host).start();
   const listen = { host, port };
@@ -44,13 +44,13 @@ export function start(world: MemoryWorld, id: string, peers: readonly string[], 
   );
   const peer: Peer = { transport, received: [], sent: [], dropped: [], noticed: [], outcome: null };
   const events = {
-    received: (from: string, message: Message, messageId: string) => {
-      const requestId = message.kind === 'forward' ? (message.asked[0]?.requestId ?? -1) : -1;
+    onReceived: (from: string, message: Message, messageId: string) => {
+      const requestId = message.kind === 'forward' ? (message.requests[0]?.requestId ?? -1) : -1;
       peer.received.push({ from, requestId, id: messageId });
     },
-    sent: (_to: string, _message: Message, messageId: string) => void peer.sent.push(messageId),
-    dropped: (_to: string, _message: Message, messageId: string) => void peer.dropped.push(messageId),
-    noticed: (what: string) => void peer.noticed.push(what),
+    onSent: (_to: string, _message: Message, messageId: string) => void peer.sent.push(messageId),
+    onDropped: (_to: string, _message: Message, messageId: string) => void peer.dropped.push(messageId),
+    onNotice: (description: string) => void peer.noticed.push(description),
   };
   transport.start(events, (outcome) => {
     peer.outcome = outcome;
@@ -60,7 +60,7 @@ export function start(world: MemoryWorld, id: string, peers: readonly string[], 
 
 export function forward(requestId: number, byteCount = 10): Message {
   const request = { type: 'broadcast', payload: new Uint8Array(byteCount), stamp: null } as const;
-  return { kind: 'forward', term: 1, asked: [{ requestId, request }] };
+  return { kind: 'forward', term: 1, requests: [{ requestId, request }] };
 }
 
 /** The first frame from node a to b. */
@@ -76,8 +76,8 @@ export const hello: Frame & { kind: 'hello' } = {
   directoryId: 0,
   toDirectoryId: 0,
   clientAddress: null,
-  startIds: [],
-  toStart: null,
+  incarnationIds: [],
+  toIncarnation: null,
   logId: null,
 };
 
@@ -90,7 +90,7 @@ export function bytesOf(...frames: readonly Frame[]): Uint8Array {
 }
 
 export function range(from: number, to: number): number[] {
-  return Array.from({ length: to - from + 1 }, (_, place) => from + place);
+  return Array.from({ length: to - from + 1 }, (_, index) => from + index);
 }
 
 export function numbersOf(peer: Peer): number[] {

@@ -8,8 +8,8 @@ import {
   writeThenSync,
 } from '../../src/base/ports/disk.ts';
 
-/** A clock for those who wait for nothing but a turn: as fast as the machine is. */
-export const hurriedClock: Clock = {
+/** A clock for code that only yields to the event loop; it never sleeps. */
+export const fastClock: Clock = {
   nowNs: () => 0,
   wallMs: () => 0,
   setTimer: (_, fire) => {
@@ -34,10 +34,10 @@ export type DiskChange =
   | { readonly kind: 'sync'; readonly file: PlainFile }
   | { readonly kind: 'sync-directory' };
 
-export function writeInto(bytes: Uint8Array, position: number, piece: Uint8Array): Uint8Array {
-  const end = position + piece.length;
+export function writeInto(bytes: Uint8Array, position: number, chunk: Uint8Array): Uint8Array {
+  const end = position + chunk.length;
   const target = end > bytes.length ? resized(bytes, end) : bytes;
-  target.set(piece, position);
+  target.set(chunk, position);
   return target;
 }
 
@@ -47,7 +47,7 @@ export function resized(bytes: Uint8Array, length: number): Uint8Array {
   return target;
 }
 
-/** One directory in memory, `data`, without any delay; it tells `changed` of all that is changed. */
+/** One directory in memory, `data`, without any delay; it reports every change to `changed`. */
 export class PlainDisk implements Disk {
   readonly files: Map<string, PlainFile>;
   readonly #changed: (change: DiskChange) => void;
@@ -125,9 +125,9 @@ export class PlainDisk implements Disk {
     const opened: DiskFile = {
       read: (position, length, done) => soon(done, file.bytes.slice(position, position + length)),
       write: (position, bytes, done) => {
-        const kept = bytes.slice();
-        file.bytes = writeInto(file.bytes, position, kept);
-        this.#changed({ kind: 'write', file, position, bytes: kept });
+        const retained = bytes.slice();
+        file.bytes = writeInto(file.bytes, position, retained);
+        this.#changed({ kind: 'write', file, position, bytes: retained });
         soon(done, undefined);
       },
       writeDurably: (position, bytes, done) => writeThenSync(opened, position, bytes, done),

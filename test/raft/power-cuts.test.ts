@@ -4,19 +4,19 @@ import type { DurableState } from '../../src/raft/protocol/state.ts';
 import { isLong } from '../support/long.ts';
 import { type DiskChange, PlainDisk } from './plain-disk.ts';
 import { type Cut, type CutSettings, PowerCuts } from './power-cuts.ts';
-import { appending, bytes, type Life, message, textOf } from './storage-life.ts';
-import { lifeOn, Script } from './storage-script.ts';
+import { appending, bytes, message, type StorageIncarnation, textOf } from './storage-incarnation.ts';
+import { incarnationOn, Script } from './storage-script.ts';
 
 /** RAFT_CHAOS_POWER_CUTS=full tries all subsets of up to 8 unsynced parts, and 1,000 if there are more. */
 const full = process.env['RAFT_CHAOS_POWER_CUTS'] === 'full';
-const lives = full ? 12 : isLong ? 3 : 1;
+const incarnations = full ? 12 : isLong ? 3 : 1;
 const settings: CutSettings = full ? { allSubsetsOf: 8, drawnSubsets: 1000 } : { allSubsetsOf: 5, drawnSubsets: 40 };
-/** Each so many-th cut is followed by a start that is cut as well. */
+/** Every nth power failure is followed by another one during recovery. */
 const cutAgainEvery = full ? 50 : 100;
 const whileStarting: CutSettings = { allSubsetsOf: 3, drawnSubsets: 8 };
 
-describe('a power cut at any moment', () => {
-  it.each(Array.from({ length: lives }, (_, at) => at + 1))(
+describe('a power failure at any moment', () => {
+  it.each(Array.from({ length: incarnations }, (_, at) => at + 1))(
     'loses nothing that was reported durable, and finds only what was written, run %i',
     async (seed) => {
       const random = seededRandom(seed);
@@ -41,25 +41,25 @@ describe('a power cut at any moment', () => {
   );
 });
 
-/** Starts on what a cut has left, which must be one of the possible states, and its newest snapshot whole. */
+/** Recovers after a power failure. The state must be a permitted one, with its newest snapshot intact. */
 async function startAfter(
   cut: Cut,
   possible: ReadonlySet<string>,
   where: string,
   changed?: (change: DiskChange) => void,
-): Promise<{ readonly life: Life; readonly found: DurableState }> {
-  const life = lifeOn(new PlainDisk(cut.files, changed));
-  const { durable: found } = await life.open().catch((error) => {
+): Promise<{ readonly life: StorageIncarnation; readonly found: DurableState }> {
+  const incarnation = incarnationOn(new PlainDisk(cut.files, changed));
+  const { durable: found } = await incarnation.open().catch((error) => {
     throw new Error(`${where}: ${error.message}`);
   });
   if (!possible.has(textOf(found)))
     expect.unreachable(`${where}: found ${textOf(found)}, possible: ${[...possible].join('\n')}`);
   if (found.snapshot !== null) {
     const { index } = found.snapshot;
-    const data = (await life.readAll(index, 500)) ?? [];
+    const data = (await incarnation.readAll(index, 500)) ?? [];
     if (Buffer.compare(Uint8Array.from(data), bytes(data.length, index)) !== 0) expect.unreachable(`${where}: data`);
   }
-  return { life, found };
+  return { life: incarnation, found };
 }
 
 /** Starts, writes once, and starts after every cut in between. Returns how many cuts that were. */
@@ -68,12 +68,12 @@ async function startAndCut(cut: Cut, possible: ReadonlySet<string>, where: strin
   const moments: { readonly change: DiskChange; readonly writes: 0 | 1; readonly durable: boolean }[] = [];
   let [writes, durable]: [0 | 1, boolean] = [0, false];
   const record = (change: DiskChange): void => void moments.push({ change, writes, durable });
-  const { life, found } = await startAfter(cut, possible, where, record);
+  const { life: incarnation, found } = await startAfter(cut, possible, where, record);
   writes = 1;
   const entry = message(found.term, 'written after the cut');
-  await life.commit(appending(1, entry));
+  await incarnation.commit(appending(1, entry));
   durable = true;
-  await life.close();
+  await incarnation.close();
 
   const before = textOf(found);
   const after = textOf({ ...found, votedFor: 'a', entries: [...found.entries, entry] });

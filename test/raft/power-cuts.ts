@@ -3,7 +3,7 @@ import { type DiskChange, type PlainFile, resized, writeInto } from './plain-dis
 
 const sectorBytes = 512;
 
-/** The disk after a power cut, and the changes of it that had not been synced. */
+/** The disk after a power failure, and the changes of it that had not been synced. */
 export interface Cut {
   readonly files: ReadonlyMap<string, PlainFile>;
   /** The unsynced parts that were kept, for messages. */
@@ -11,15 +11,15 @@ export interface Cut {
 }
 
 export interface CutSettings {
-  /** Of so many unsynced parts every subset is tried. */
+  /** Up to this many unsynced parts, every subset is tried. */
   readonly allSubsetsOf: number;
-  /** Of more, so many subsets, drawn at random. */
+  /** With more parts, this many random subsets are tried. */
   readonly drawnSubsets: number;
 }
 
 /**
- * The disk as a power cut would leave it, followed change by change: what was synced, and of the rest every part may have
- * come to the medium or not, a write sector by sector. Names and contents do not wait for each other.
+ * Tracks the states in which a power failure could leave the disk. Synced data survives. Any other part may or may not
+ * be persisted, sector by sector. Directory entries and file contents are persisted independently.
  */
 export class PowerCuts {
   readonly #durableNames: Map<string, PlainFile>;
@@ -27,7 +27,7 @@ export class PowerCuts {
   #unsynced: DiskChange[] = [];
   #mark: PlainFile | undefined;
 
-  /** Everything there is at first is durable. */
+  /** The initial files are durable. */
   constructor(files: ReadonlyMap<string, PlainFile> = new Map()) {
     this.#durableNames = new Map(files);
     this.#mark = files.get('durable');
@@ -37,22 +37,22 @@ export class PowerCuts {
   add(change: DiskChange): void {
     switch (change.kind) {
       case 'sync':
-        this.#settle((one) => (one.kind === 'write' || one.kind === 'truncate') && one.file === change.file);
+        this.#settle((item) => (item.kind === 'write' || item.kind === 'truncate') && item.file === change.file);
         return;
       case 'sync-directory':
-        this.#settle((one) => one.kind === 'create' || one.kind === 'rename' || one.kind === 'remove');
+        this.#settle((item) => item.kind === 'create' || item.kind === 'rename' || item.kind === 'remove');
         return;
       default:
         // Only the latest mark is kept: it is the strictest, and the others would crowd out the subsets that matter.
         if (change.kind === 'write' && change.file === this.#mark) {
-          this.#unsynced = this.#unsynced.filter((one) => one.kind !== 'write' || one.file !== change.file);
+          this.#unsynced = this.#unsynced.filter((item) => item.kind !== 'write' || item.file !== change.file);
         }
         if (change.kind === 'create' && change.name === 'durable') this.#mark = change.file;
         this.#unsynced.push(change);
     }
   }
 
-  /** The disks that a cut now may leave. */
+  /** The disk states that a power failure could leave now. */
   *cuts(random: Random, { allSubsetsOf, drawnSubsets }: CutSettings): Generator<Cut> {
     const parts = this.#unsynced.flatMap(partsOf);
     if (parts.length <= allSubsetsOf) {
@@ -64,8 +64,8 @@ export class PowerCuts {
     for (let drawn = 0; drawn < drawnSubsets; drawn++) {
       // Nothing and everything first, then from few to many.
       const percent = drawn === 0 ? 0 : drawn === 1 ? 100 : random.integer(1, 99);
-      const kept = parts.map(() => random.integer(1, 100) <= percent);
-      yield this.#cut(parts, (at) => kept[at] === true);
+      const retained = parts.map(() => random.integer(1, 100) <= percent);
+      yield this.#cut(parts, (at) => retained[at] === true);
     }
   }
 
@@ -78,7 +78,7 @@ export class PowerCuts {
     const names = new Map(this.#durableNames);
     const contents = new Map(this.#durable);
     const touched = new Set<PlainFile>();
-    const kept = parts.filter((part, at) => {
+    const retained = parts.filter((part, at) => {
       if (!keeps(at)) return false;
       if ((part.kind === 'write' || part.kind === 'truncate') && !touched.has(part.file)) {
         touched.add(part.file);
@@ -89,7 +89,7 @@ export class PowerCuts {
     });
     const files = new Map<string, PlainFile>();
     for (const [name, file] of names) files.set(name, { bytes: (contents.get(file) ?? new Uint8Array(0)).slice() });
-    return { files, kept: `${kept.length} of ${parts.length}: ${kept.map(({ kind }) => kind).join(' ')}` };
+    return { files, kept: `${retained.length} of ${parts.length}: ${retained.map(({ kind }) => kind).join(' ')}` };
   }
 }
 
@@ -106,7 +106,7 @@ function apply(change: DiskChange, names: Map<string, PlainFile>, contents: Map<
       names.set(change.name, change.file);
       return;
     case 'rename':
-      // A name leads to the file itself, also if another one had that name before.
+      // A name refers to the file itself, even if another file had that name before.
       names.delete(change.from);
       names.set(change.to, change.file);
       return;
@@ -118,7 +118,7 @@ function apply(change: DiskChange, names: Map<string, PlainFile>, contents: Map<
   }
 }
 
-/** A write comes to the medium sector by sector, anything else whole. */
+/** A write is persisted sector by sector; other changes are atomic. */
 function partsOf(change: DiskChange): DiskChange[] {
   if (change.kind !== 'write') return [change];
   const { file, position, bytes } = change;

@@ -13,7 +13,7 @@ describe('messages', () => {
   it('are delivered on all nodes in the same order, and again after a restart', async () => {
     const all = await configs(3);
     const rafts = await started(all);
-    await Promise.all(rafts.map((raft, place) => raft.broadcast(bytes(`m${place}`))));
+    await Promise.all(rafts.map((raft, index) => raft.broadcast(bytes(`m${index}`))));
     const orders = await Promise.all(rafts.map((raft) => received(raft, 3)));
     expect(orders[1]).toEqual(orders[0]);
     expect(orders[2]).toEqual(orders[0]);
@@ -32,7 +32,7 @@ describe('messages', () => {
     for (const raft of [first, second, late]) expect(await received(raft as Raft, 1)).toEqual(['pay 100 to A']);
   });
 
-  it('are refused if they are too large or no bytes, and the cluster continues', async () => {
+  it('are rejected if they are too large or not bytes, and the cluster continues', async () => {
     const [raft] = await started(await configs(1));
     const session = await (raft as Raft).openSession();
     const large = new Uint8Array(4 * 1024 * 1024 + 1);
@@ -48,7 +48,7 @@ describe('messages', () => {
     const all = await configs(1, () => ({ stateMachine: machine, compaction }));
     const [raft] = await started(all);
     for (let number = 1; number <= 20; number++) await raft?.broadcast(bytes(`m${number}`));
-    // The snapshot is written beside the broadcasts, and takes as long as the disk does.
+    // The snapshot is written concurrently with the broadcasts, and takes as long as the disk does.
     await eventually(() => (raft?.status().snapshotIndex ?? 0) > 0);
     await expect(received(raft as Raft, 1)).rejects.toMatchObject({ code: 'compacted' });
     await raft?.stop();
@@ -58,7 +58,7 @@ describe('messages', () => {
   });
 
   it.runIf(isLong).each(amounts)(
-    'are never compacted where that is asked for, however %s',
+    'are never compacted if compaction is disabled, however %s',
     async (_, half, eachBytes) => {
       const stateMachine = { ...recorder().machine, apply: () => undefined };
       await aloneInMemory({ stateMachine, compaction: null }, async (raft) => {
@@ -78,7 +78,7 @@ describe('messages', () => {
 
 describe('a node', () => {
   it('can be added as a voter, become the leader, and remain as the only member', async () => {
-    const all = await configs(2, (place) => ({ join: place === 1 }));
+    const all = await configs(2, (index) => ({ join: index === 1 }));
     const [first, second] = await started([
       { ...(all[0] as RaftConfig), peers: { n1: (all[0] as { peers: Record<string, string> }).peers['n1'] as string } },
       all[1] as RaftConfig,
@@ -87,12 +87,12 @@ describe('a node', () => {
     const { n1, n2 } = (all[0] as { peers: Record<string, string> }).peers as { n1: string; n2: string };
     await first?.changeMembership({ voters: { n1, n2 } });
     await first?.transferLeadership('n2');
-    // Until it has committed something of its own the new leader does not know whether another change is under way.
+    // Until it commits an entry of its term, the new leader cannot know whether another change is in progress.
     await second?.read();
     await second?.changeMembership({ voters: { n2 } });
     await first?.stop();
     expect(await second?.broadcast(bytes('after'))).toBe(2);
-    expect(second?.status()).toMatchObject({ role: 'leader', members: [{ id: 'n2', standing: 'voter' }] });
+    expect(second?.status()).toMatchObject({ role: 'leader', members: [{ id: 'n2', role: 'voter' }] });
   });
 
   it('that fails to start unlocks its directory', async () => {
@@ -122,8 +122,10 @@ describe('a node', () => {
     const onFailure = (error: Error) => void failures.push(error.message);
     const [raft] = await started(await configs(1, () => ({ stateMachine: recorder().machine, onFailure })));
     await expect(raft?.broadcast(bytes('poison'))).rejects.toMatchObject({
-      ...{ code: 'stopped', definite: false, message: expect.stringContaining('this cannot be applied') },
-      remedy: expect.stringContaining('Correct the state machine'),
+      code: 'stopped',
+      definite: false,
+      message: expect.stringContaining('this cannot be applied'),
+      remedy: expect.stringContaining('Fix the state machine'),
     });
     expect(failures.join()).toContain('this cannot be applied');
     const message = expect.stringMatching(/^the node has stopped: .*: this cannot be applied$/);

@@ -14,7 +14,7 @@ const running: Raft[] = [];
 const directories: string[] = [];
 
 async function cleanUp(): Promise<void> {
-  await Promise.all(running.splice(0).map((raft) => raft.stop({ handOver: false })));
+  await Promise.all(running.splice(0).map((raft) => raft.stop({ graceful: false })));
   for (const directory of directories.splice(0)) rmSync(directory, { recursive: true, force: true });
 }
 
@@ -36,11 +36,11 @@ export function node(config: RaftConfig): Raft {
 }
 
 /** Configurations of nodes n1, n2 and so on, on real sockets and disks. */
-export async function configs(count: number, more: (place: number) => Partial<RaftConfig> = () => ({})) {
+export async function configs(count: number, more: (index: number) => Partial<RaftConfig> = () => ({})) {
   const addresses = await freeAddresses(count);
-  const peers = Object.fromEntries(addresses.map((address, place) => [`n${place + 1}`, address]));
+  const peers = Object.fromEntries(addresses.map((address, index) => [`n${index + 1}`, address]));
   const directory = newDirectory();
-  return Object.keys(peers).map((self, place) => ({ peers, self, path: join(directory, self), ...more(place) }));
+  return Object.keys(peers).map((self, index) => ({ peers, self, path: join(directory, self), ...more(index) }));
 }
 
 export async function started(all: readonly RaftConfig[]): Promise<Raft[]> {
@@ -60,7 +60,7 @@ export function inMemory<T>(
 ): Promise<T> {
   const own = typeof more === 'function' ? more : () => more;
   const world = memoryWorld(1);
-  const ids = Array.from({ length: count }, (_, place) => `n${place + 1}`);
+  const ids = Array.from({ length: count }, (_, index) => `n${index + 1}`);
   const peers = Object.fromEntries(ids.map((id) => [id, `${id}:7000`]));
   const rafts = ids.map((self) => new Raft({ peers, self, path: 'data', ...own(self) }, world.host(self).start()));
   return world.clock.drive(work(rafts));
@@ -91,7 +91,7 @@ export async function received(raft: Raft, count: number): Promise<string[]> {
   return texts;
 }
 
-/** Remembers what it was given, and may be told to fail. */
+/** A state machine that records its messages and can be made to fail. */
 export function recorder() {
   const texts: string[] = [];
   const machine: StateMachine = {

@@ -5,28 +5,28 @@ import { backUp, type Raft, type RaftConfig, recoverCluster } from '../../src/ra
 import { isLong } from '../support/long.ts';
 import { bytes, configs, eventually, newDirectory, received, recorder, started } from './rafts.ts';
 
-/** A cluster whose third node alone is left, and what that node had in order. */
-async function ruins(count: number, more: (place: number) => Partial<RaftConfig> = () => ({})) {
+/** A cluster of which only the third node survives, with that node's messages. */
+async function corruptions(count: number, more: (index: number) => Partial<RaftConfig> = () => ({})) {
   const all = await configs(3, more);
   const rafts = (await started(all)) as [Raft, Raft, Raft];
   const texts = Array.from({ length: count }, (_, at) => `m${at + 1}`);
   for (const text of texts) await rafts[0].broadcast(bytes(text));
   await eventually(() => rafts[2].status().position === count);
-  await Promise.all(rafts.map((raft) => raft.stop({ handOver: false })));
+  await Promise.all(rafts.map((raft) => raft.stop({ graceful: false })));
   return { from: (all[2] as RaftConfig).path, texts };
 }
 
 function contents(directory: string): readonly string[] {
-  // A look into a directory takes its lock, which leaves another name behind.
+  // Inspecting a directory locks it, which leaves a new lock file.
   const names = readdirSync(directory).filter((name) => !name.startsWith('lock-'));
   return names.map((name) => `${name} ${readFileSync(join(directory, name)).toString('hex')}`);
 }
 
 describe('recoverCluster', () => {
   it('creates a new cluster from the log of one node, and others can join it', async () => {
-    const { from, texts } = await ruins(5);
+    const { from, texts } = await corruptions(5);
     const before = contents(from);
-    const [first, second] = (await configs(2, (place) => ({ clusterId: 'new', join: place === 1 }))) as [
+    const [first, second] = (await configs(2, (index) => ({ clusterId: 'new', join: index === 1 }))) as [
       RaftConfig & { peers: Record<string, string> },
       RaftConfig,
     ];
@@ -44,7 +44,7 @@ describe('recoverCluster', () => {
 
   it.runIf(isLong)('copies the snapshot and the messages after it', async () => {
     const compaction = { snapshotEvery: 10, keptEntries: 2 };
-    const { from, texts } = await ruins(25, () => ({ stateMachine: recorder().machine, compaction }));
+    const { from, texts } = await corruptions(25, () => ({ stateMachine: recorder().machine, compaction }));
     expect(readdirSync(from).some((name) => name.endsWith('.snap'))).toBe(true);
     const { texts: state, machine } = recorder();
     const [config] = (await configs(1, () => ({ clusterId: 'new', stateMachine: machine }))) as [
@@ -57,27 +57,27 @@ describe('recoverCluster', () => {
     expect(state).toEqual(texts);
   });
 
-  it('refuses a running node, a used directory and a directory of no node', async () => {
+  it('rejects a running node, a non-empty destination and a source that is not a data directory', async () => {
     const [config] = (await configs(1)) as [RaftConfig];
     const [raft] = (await started([config])) as [Raft];
-    const wanted = { from: config.path, path: newDirectory(), self: 'n1', address: 'h:1', clusterId: 'new' };
-    await expect(recoverCluster(wanted)).rejects.toMatchObject({ code: 'directory-in-use' });
+    const expected = { from: config.path, path: newDirectory(), self: 'n1', address: 'h:1', clusterId: 'new' };
+    await expect(recoverCluster(expected)).rejects.toMatchObject({ code: 'directory-in-use' });
     await raft.stop();
-    await expect(recoverCluster({ ...wanted, path: config.path })).rejects.toMatchObject({
+    await expect(recoverCluster({ ...expected, path: config.path })).rejects.toMatchObject({
       code: 'wrong-directory',
       message: expect.stringMatching(/is not empty/),
     });
-    await expect(recoverCluster({ ...wanted, from: newDirectory() })).rejects.toMatchObject({
+    await expect(recoverCluster({ ...expected, from: newDirectory() })).rejects.toMatchObject({
       code: 'wrong-directory',
-      message: expect.stringMatching(/is not the directory of a node/),
+      message: expect.stringMatching(/is not a node's data directory/),
     });
-    await expect(recoverCluster({ ...wanted, address: 'h' })).rejects.toMatchObject({ code: 'bad-config' });
-    await expect(recoverCluster({ ...wanted, adress: 'h:1' } as never)).rejects.toMatchObject({ code: 'bad-config' });
+    await expect(recoverCluster({ ...expected, address: 'h' })).rejects.toMatchObject({ code: 'bad-config' });
+    await expect(recoverCluster({ ...expected, adress: 'h:1' } as never)).rejects.toMatchObject({ code: 'bad-config' });
   });
 });
 
 describe('a backup', () => {
-  it('has what was acknowledged before, while the cluster goes on, and begins new clusters of any name', async () => {
+  it('contains all acknowledged messages, is taken online, and restores into a cluster of any name', async () => {
     const compaction = { snapshotEvery: 10, keptEntries: 2 };
     const all = await configs(1, () => ({ stateMachine: recorder().machine, compaction }));
     const [n1] = (await started(all)) as [Raft];
@@ -111,7 +111,7 @@ describe('a backup', () => {
     });
   });
 
-  it('can be taken of the files of a running node, which replaces them meanwhile', async () => {
+  it('can be copied from a running node that replaces files concurrently', async () => {
     const compaction = { snapshotEvery: 20, keptEntries: 0 };
     const [config] = (await configs(1, () => ({ stateMachine: recorder().machine, compaction }))) as [RaftConfig];
     const [raft] = (await started([config])) as [Raft];

@@ -6,11 +6,11 @@ import { bytes, configs, eventually, node, started } from './rafts.ts';
 
 type Named = RaftConfig & { readonly peers: Record<string, string>; readonly path: string };
 
-/** Three nodes, of which the third has been removed, and what each has noticed. */
+/** Three nodes, of which the third has been removed, with each node's notices. */
 async function withoutThird() {
   const notices: Record<string, (Notice & { what: string })[]> = { n1: [], n2: [], n3: [] };
-  const all = (await configs(3, (place) => ({
-    onNotice: (what, notice) => void notices[`n${place + 1}`]?.push({ what, ...notice }),
+  const all = (await configs(3, (index) => ({
+    onNotice: (description, notice) => void notices[`n${index + 1}`]?.push({ what: description, ...notice }),
   }))) as [Named, Named, Named];
   const rafts = (await started(all)) as [Raft, Raft, Raft];
   const { n1, n2 } = all[0].peers as { n1: string; n2: string };
@@ -23,8 +23,8 @@ it('a removed node reports that in its status, in a notice and to its clients', 
   const [first, , third] = rafts;
   await eventually(() => third.status().isRemoved);
   expect(notices['n3']?.map(({ code }) => code)).toContain('removed');
-  for (const asked of [third.broadcast(bytes('m')), third.read()]) {
-    await expect(asked).rejects.toMatchObject({ code: 'removed', remedy: expect.stringContaining('another node') });
+  for (const requested of [third.broadcast(bytes('m')), third.read()]) {
+    await expect(requested).rejects.toMatchObject({ code: 'removed', remedy: expect.stringContaining('another node') });
   }
   expect(first.status().isRemoved).toBe(false);
   await first.changeMembership({ voters: all[0].peers });
@@ -32,13 +32,15 @@ it('a removed node reports that in its status, in a notice and to its clients', 
   expect(third.status().isRemoved).toBe(false);
 });
 
-it.runIf(isLong)('a node that has lost its directory gets the reason why its old name is refused', async () => {
+it.runIf(isLong)('a node that has lost its directory is told why its old name is rejected', async () => {
   const { all, rafts, notices } = await withoutThird();
   const [first, , third] = rafts;
   await third.stop();
   rmSync(all[2].path, { recursive: true });
   await node({ ...all[2], join: true }).start();
   await expect(first.changeMembership({ voters: all[0].peers }, 2000)).rejects.toThrow();
-  const reasons = notices['n3']?.filter(({ code }) => code === 'other-directory').map(({ what }) => what);
+  const reasons = notices['n3']
+    ?.filter(({ code }) => code === 'directory-mismatch')
+    .map(({ what: description }) => description);
   expect(reasons?.join()).toContain('let n3 join under a new name');
 });

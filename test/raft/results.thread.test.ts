@@ -23,13 +23,13 @@ function adder(): StateMachine<{ readonly was: number; readonly is: number }> {
 describe('apply', () => {
   it("resolves to the result of this node's state machine, also on followers and in sessions", async () => {
     const rafts = await started(await configs(3, () => ({ stateMachine: adder() })));
-    for (const [place, raft] of rafts.entries()) {
+    for (const [index, raft] of rafts.entries()) {
       expect(await raft.apply(bytes('1'))).toEqual({
-        position: 2 * place + 1,
-        result: { was: 2 * place, is: 2 * place + 1 },
+        position: 2 * index + 1,
+        result: { was: 2 * index, is: 2 * index + 1 },
       });
       const session = await raft.openSession();
-      expect(await session.apply(bytes('1'))).toMatchObject({ position: 2 * place + 2, result: { is: 2 * place + 2 } });
+      expect(await session.apply(bytes('1'))).toMatchObject({ position: 2 * index + 2, result: { is: 2 * index + 2 } });
     }
     const sums = await Promise.all(rafts.flatMap((raft) => Array.from({ length: 100 }, () => raft.apply(bytes('1')))));
     expect(sums.map(({ position, result }) => [position, (result as { is: number }).is])).toEqual(
@@ -62,8 +62,8 @@ describe('the result of a message', () => {
   it('is returned whether the message is applied before or after its position is known', async () => {
     const { clock, application, apply, broadcast } = scene();
     apply(1);
-    const before = application.resultOf(broadcast(20, 2), 1000);
-    const later = application.resultOf(broadcast(20, 3), 1000);
+    const before = application.broadcastAndApply(broadcast(20, 2), 1000);
+    const later = application.broadcastAndApply(broadcast(20, 3), 1000);
     clock.setTimer(10, () => apply(2));
     clock.setTimer(30, () => apply(3));
     expect(await clock.drive(Promise.all([before, later]))).toEqual([
@@ -72,17 +72,17 @@ describe('the result of a message', () => {
     ]);
   });
 
-  it('is unknown after a snapshot, after the time-out, and when the node stops', async () => {
+  it('is unknown after a snapshot, after the timeout, and when the node stops', async () => {
     const { clock, application, broadcast } = scene();
-    const covered = application.resultOf(broadcast(10, 5), 1000);
+    const covered = application.broadcastAndApply(broadcast(10, 5), 1000);
     clock.setTimer(20, () => application.restore(bytes(''), 7));
     const unknown = { code: 'result-unknown', definite: false };
     await expect(clock.drive(covered)).rejects.toMatchObject({ ...unknown, position: 5 });
-    const late = application.resultOf(broadcast(10, 9), 1000);
+    const late = application.broadcastAndApply(broadcast(10, 9), 1000);
     await expect(clock.drive(late)).rejects.toMatchObject({ ...unknown, position: 9 });
-    const early = application.resultOf(broadcast(10, 7), 1000);
+    const early = application.broadcastAndApply(broadcast(10, 7), 1000);
     await expect(clock.drive(early)).rejects.toMatchObject({ ...unknown, position: 7 });
-    const ended = application.resultOf(broadcast(10, 10), 1000);
+    const ended = application.broadcastAndApply(broadcast(10, 10), 1000);
     clock.setTimer(500, () => application.end({ code: 'stopped', message: 'stopped' } as RaftError));
     await expect(clock.drive(ended)).rejects.toMatchObject({ ...unknown, position: 10 });
   });

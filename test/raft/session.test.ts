@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { RaftError } from '../../src/raft/errors.ts';
-import type { Stamp } from '../../src/raft/protocol/messages.ts';
+import type { SessionStamp } from '../../src/raft/protocol/messages.ts';
 import type { Raft } from '../../src/raft/raft.ts';
-import { retried } from '../../src/raft/requests/retry.ts';
+import { withRetries } from '../../src/raft/requests/retry.ts';
 import { Session } from '../../src/raft/requests/session.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { isLong } from '../support/long.ts';
@@ -15,9 +15,9 @@ import { aloneInMemory, bytes, inMemory, recorder } from './rafts.ts';
 function scene() {
   const clock = virtualClock();
   const delivered: number[] = [];
-  const sent: Stamp[] = [];
+  const sent: SessionStamp[] = [];
   const cluster = { silent: false };
-  const attempt = (stamp: Stamp, timeoutMs: number): Promise<number> =>
+  const attempt = (stamp: SessionStamp, timeoutMs: number): Promise<number> =>
     clock.promise((resolve, reject) => {
       sent.push(stamp);
       clock.setTimer(cluster.silent ? timeoutMs : 1, () => {
@@ -26,14 +26,14 @@ function scene() {
         resolve(1 + delivered.indexOf(stamp.sequence));
       });
     });
-  const pause = { mark: () => 0, after: async () => {}, served: () => {} };
+  const pause = { generation: () => 0, waitForChange: async () => {}, onSuccess: () => {} };
   const session = new Session(7, {
     clock,
     defaultTimeoutMs: 10_000,
-    held: (_, wait) => wait(),
+    trackPending: (_, wait) => wait(),
     send: (_, stamp, timeoutMs) =>
-      retried(clock, pause, { timeoutMs, isIdempotent: true }, (leftMs) => attempt(stamp, leftMs)),
-    resultOf: async (broadcast, timeoutMs) => ({ position: await broadcast(timeoutMs), result: 'result' }),
+      withRetries(clock, pause, { timeoutMs, isIdempotent: true }, (remainingMs) => attempt(stamp, remainingMs)),
+    broadcastAndApply: async (broadcast, timeoutMs) => ({ position: await broadcast(timeoutMs), result: 'result' }),
   });
   return { clock, cluster, sent, delivered, session };
 }
@@ -41,13 +41,13 @@ function scene() {
 const timeout = { code: 'timeout', definite: false };
 
 describe('a message of a session', () => {
-  it('can be broadcast again after a time-out, with the same number, and is delivered once', async () => {
+  it('can be broadcast again after a timeout, with the same number, and is delivered once', async () => {
     const { clock, cluster, session, sent, delivered } = scene();
     const message = session.message(bytes('m'));
     cluster.silent = true;
     await expect(clock.drive(message.broadcast())).rejects.toMatchObject(timeout);
     cluster.silent = false;
-    // Others go their way; the cluster is not told that the answer of the first were known.
+    // Other messages proceed, without acknowledging the first one.
     expect(await clock.drive(session.broadcast(bytes('other')))).toBe(1);
     expect(await clock.drive(message.broadcast())).toBe(2);
     expect(await clock.drive(message.broadcast())).toBe(2);
@@ -65,12 +65,12 @@ describe('a message of a session', () => {
     expect(sent).toHaveLength(1);
   });
 
-  it('frees its place when it is given up, and is not sent again', async () => {
+  it('frees its slot when it is abandoned, and is not sent again', async () => {
     const { clock, cluster, session, sent } = scene();
     const message = session.message(bytes('m'));
     cluster.silent = true;
     await expect(clock.drive(message.broadcast(500))).rejects.toMatchObject(timeout);
-    message.giveUp();
+    message.abandon();
     const count = sent.length;
     await expect(message.broadcast()).rejects.toMatchObject({ code: 'already-acknowledged', definite: false });
     expect(sent).toHaveLength(count);
@@ -93,11 +93,11 @@ describe('a broadcast of a session', () => {
     expect((clock.nowNs() - startedNs) / 1e6).toBeLessThan(1100);
   });
 
-  it('waits for a free number until its time-out, and then fails with a definite error', async () => {
+  it('waits for a free sequence number until its timeout, and then fails with a definite error', async () => {
     const { clock, cluster, session, sent } = scene();
     cluster.silent = true;
-    const kept = Array.from({ length: 100 }, () => session.message(bytes('m')));
-    const open = await clock.drive(Promise.allSettled(kept.map((message) => message.broadcast(100))));
+    const retained = Array.from({ length: 100 }, () => session.message(bytes('m')));
+    const open = await clock.drive(Promise.allSettled(retained.map((message) => message.broadcast(100))));
     expect(open.every(({ status }) => status === 'rejected')).toBe(true);
     const count = sent.length;
     const startedNs = clock.nowNs();
@@ -107,12 +107,12 @@ describe('a broadcast of a session', () => {
     expect(sent).toHaveLength(count);
     cluster.silent = false;
     const waiting = session.broadcast(bytes('waits'), 3000);
-    await clock.drive((kept[0] as (typeof kept)[number]).broadcast());
+    await clock.drive((retained[0] as (typeof retained)[number]).broadcast());
     expect(await clock.drive(waiting)).toBe(2);
     expect(Math.max(...sent.map(({ sequence }) => sequence))).toBe(101);
   });
 
-  it('frees its place after a time-out', async () => {
+  it('frees its slot after a timeout', async () => {
     const { clock, cluster, session } = scene();
     cluster.silent = true;
     for (let at = 0; at < 150; at++) {
@@ -122,7 +122,7 @@ describe('a broadcast of a session', () => {
     await clock.drive(session.broadcast(bytes('m')));
   });
 
-  it('waits for a free number, and the numbers are given in the order of the calls', async () => {
+  it('waits for a free sequence number, and the numbers are given in the order of the calls', async () => {
     const { clock, session, sent } = scene();
     let timers = 0;
     const { setTimer } = clock;
@@ -134,7 +134,7 @@ describe('a broadcast of a session', () => {
     const positions = Array.from({ length: count }, (_, at) => session.broadcast(bytes(`${at}`)));
     expect(await clock.drive(Promise.all(positions))).toEqual(Array.from({ length: count }, (_, at) => at + 1));
     expect(sent.map(({ sequence }) => sequence)).toEqual(Array.from({ length: count }, (_, at) => at + 1));
-    // One for the answer, and one for the time-out of those that wait: nobody waits twice.
+    // One for the response, and one for the timeout of those that wait: nobody waits twice.
     expect(timers).toBe(2 * count - 100);
   });
 });
@@ -176,7 +176,7 @@ it.each([
   [{ session: 0, sequence: 1, acknowledged: 0 }, 'stamp.session is 0'],
   [{ session: 1, sequence: 0, acknowledged: 0 }, 'stamp.sequence is 0'],
   [{ session: 1, sequence: 1, acknowledged: 1 }, 'stamp.acknowledged is 1 with the sequence 1'],
-])('the stamp %j is refused', async (stamp, message) => {
+])('the stamp %j is rejected', async (stamp, message) => {
   const refused = await aloneInMemory({}, (raft) => raft.broadcast(bytes('m'), 1000, stamp).catch((error) => error));
   expect(refused).toMatchObject({ code: 'bad-config', definite: true });
   expect(refused.message).toContain(message);

@@ -7,7 +7,7 @@ import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.t
 
 const ids = ['n1', 'n2', 'n3'];
 
-/** Nodes with election time-outs of 300 to 600 ms, each on a machine that `slowed` has made slow. */
+/** Nodes with election timeouts of 300 to 600 ms, each on a machine that `slowed` has made slow. */
 function nodes(world: MemoryWorld, slowed: (ports: RaftPorts) => RaftPorts = (ports) => ports): Raft[] {
   const peers = Object.fromEntries(ids.map((id) => [id, `${id}:7000`]));
   return ids.map((self) => new Raft({ peers, self, path: 'data', seed: 1 }, slowed(world.host(self).start())));
@@ -32,7 +32,7 @@ async function findLeader(world: MemoryWorld, rafts: readonly Raft[]): Promise<v
   expect(termsOf(rafts)).toEqual(terms);
 }
 
-describe('a cluster that is slower than its election time-outs finds a leader and keeps it', () => {
+describe('a cluster that is slower than its election timeouts finds a leader and keeps it', () => {
   it('with disks that take 400 to 900 ms for a sync; it is fast again when they have recovered', async () => {
     const world = memoryWorld(2);
     const rafts = nodes(world);
@@ -42,17 +42,17 @@ describe('a cluster that is slower than its election time-outs finds a leader an
     }
     const work = async () => {
       await findLeader(world, rafts);
-      for (const id of ['n1', 'n2', 'n3']) world.host(id).disk.mend('slow');
+      for (const id of ['n1', 'n2', 'n3']) world.host(id).disk.heal('slow');
       await sleep(world, 30_000);
       const leader = rafts.find((raft) => raft.status().role === 'leader');
-      await leader?.stop({ handOver: false });
+      await leader?.stop({ graceful: false });
       const [other] = rafts.filter((raft) => raft !== leader);
       await other?.read(1500);
     };
     await world.clock.drive(work());
   });
 
-  it('with processors that take 200 ms for each received message', async () => {
+  it('with CPUs that take 200 ms for each received message', async () => {
     const world = memoryWorld(2);
     const rafts = nodes(world, (ports) => {
       const soon = (callback: () => void): void => void ports.clock.setTimer(200, callback);
@@ -67,22 +67,22 @@ describe('a cluster that is slower than its election time-outs finds a leader an
   });
 });
 
-it('a cluster whose leaders are cut off early elects the next one without extra delay', async () => {
-  const longestMs: number[] = [];
+it('a cluster whose leaders are partitioned early elects the next one without extra delay', async () => {
+  const maxElectionMs: number[] = [];
   for (let seed = 1; seed <= 8; seed++) {
     const world = memoryWorld(seed, { network: { latency: { kind: 'uniform', minNs: 5e6, maxNs: 10e6 } } });
     const rafts = nodes(world);
-    const cutOff = (id: string, how: 'cut' | 'heal') => {
+    const cutOff = (id: string, mode: 'cut' | 'heal') => {
       for (const other of ids.filter((each) => each !== id)) {
-        world.network[how](id, other);
-        world.network[how](other, id);
+        world.network[mode](id, other);
+        world.network[mode](other, id);
       }
     };
     /** The node that leads a later term than this one. */
     const nextLeader = async (term: number): Promise<{ id: string; term: number }> => {
       for (;;) {
-        for (const [place, id] of ids.entries()) {
-          const status = rafts[place]?.status();
+        for (const [index, id] of ids.entries()) {
+          const status = rafts[index]?.status();
           if (status?.role === 'leader' && status.term > term) return { id, term: status.term };
         }
         await sleep(world, 1);
@@ -100,11 +100,11 @@ it('a cluster whose leaders are cut off early elects the next one without extra 
       cutOff(leader.id, 'cut');
       const since = nowMs(world.clock);
       await nextLeader(leader.term);
-      longestMs.push(nowMs(world.clock) - since);
+      maxElectionMs.push(nowMs(world.clock) - since);
     };
     await world.clock.drive(work());
   }
-  expect(Math.max(...longestMs)).toBeLessThan(3000);
+  expect(Math.max(...maxElectionMs)).toBeLessThan(3000);
 });
 
 it.each([1, 2, 3])(

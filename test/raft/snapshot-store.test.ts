@@ -2,24 +2,24 @@ import { expect, it } from 'vitest';
 import { type Callback, ChaosError, failure, type Outcome, success } from '../../src/base/errors.ts';
 import { SnapshotStore } from '../../src/raft/driver/snapshot-store.ts';
 import type { SnapshotMeta } from '../../src/raft/protocol/messages.ts';
-import type { SnapshotPiece, Storage, StoredPiece } from '../../src/raft/storage/storage.ts';
-import { hurriedClock } from './plain-disk.ts';
+import type { SnapshotChunk, SnapshotChunkWrite, Storage } from '../../src/raft/storage/storage.ts';
+import { fastClock } from './plain-disk.ts';
 
 function snapshotAt(index: number): SnapshotMeta {
   return { index, term: 1, position: index, configuration: [], sessions: [] };
 }
 
-/** Storage that has the newest whole snapshot, and answers when the test says so. */
+/** Storage that keeps the newest complete snapshot. The test decides when calls complete. */
 class OneSnapshot {
   newest = 0;
   readonly pending: (() => void)[] = [];
 
   readonly storage = {
-    receiveSnapshot: ({ snapshot, last }: StoredPiece, done: Callback<void>) => {
+    receiveSnapshot: ({ snapshot, last }: SnapshotChunkWrite, done: Callback<void>) => {
       if (last) this.newest = snapshot.index;
       this.pending.push(() => done(success(undefined)));
     },
-    readSnapshot: (index: number, _offset: number, _maxBytes: number, done: Callback<SnapshotPiece | null>) => {
+    readSnapshot: (index: number, _offset: number, _maxBytes: number, done: Callback<SnapshotChunk | null>) => {
       this.pending.push(() => {
         done(success(index === this.newest ? { data: Uint8Array.of(index), last: true } : null));
       });
@@ -34,10 +34,10 @@ class OneSnapshot {
 it('does not replace a snapshot that the application has not restored yet', async () => {
   const disk = new OneSnapshot();
   const heard: string[] = [];
-  const store = new SnapshotStore(disk.storage, hurriedClock, (error) => heard.push(error.message));
+  const store = new SnapshotStore(disk.storage, fastClock, (error) => heard.push(error.message));
   const receive = (index: number, offset: number, last: boolean) => {
-    const piece = { snapshot: snapshotAt(index), offset, data: Uint8Array.of(index), last };
-    store.receive(piece, () => heard.push(`stored ${index}`));
+    const chunk = { snapshot: snapshotAt(index), offset, data: Uint8Array.of(index), last };
+    store.receive(chunk, () => heard.push(`stored ${index}`));
   };
   receive(5, 0, true);
   disk.settle();
@@ -47,7 +47,7 @@ it('does not replace a snapshot that the application has not restored yet', asyn
   disk.settle();
   expect(disk.newest).toBe(5);
   void store
-    .piecesToRestore(5)
+    .readChunksOrFail(5)
     .next()
     .then(({ value }) => heard.push(`read ${value[0]}`));
   disk.settle();
@@ -60,10 +60,10 @@ it('does not replace a snapshot that the application has not restored yet', asyn
   expect(heard.at(-1)).toBe('stored 12');
 });
 
-it('joins short pieces of a state machine, and stores every byte once and in order', async () => {
+it('joins short chunks of a state machine, and stores every byte once and in order', async () => {
   const stored: { offset: number; data: Uint8Array; last: boolean }[] = [];
   const storage = {
-    saveSnapshot: ({ offset, data, last }: StoredPiece, done: Callback<void>) => {
+    saveSnapshot: ({ offset, data, last }: SnapshotChunkWrite, done: Callback<void>) => {
       stored.push({ offset, data: data.slice(), last });
       done(success(undefined));
     },
@@ -71,10 +71,10 @@ it('joins short pieces of a state machine, and stores every byte once and in ord
   const lengths = [4096, 0, 1, 1024 * 1024, 4096, 3_000_000, 7];
   const state = lengths.map((length, at) => new Uint8Array(length).fill(at + 1));
   await new Promise<void>((resolve, reject) => {
-    const pieces = (async function* () {
+    const chunks = (async function* () {
       yield* state;
     })();
-    new SnapshotStore(storage, hurriedClock, reject).save(snapshotAt(5), pieces, resolve);
+    new SnapshotStore(storage, fastClock, reject).save(snapshotAt(5), chunks, resolve);
   });
   expect(stored.map(({ last }) => last)).toEqual([false, false, false, true]);
   expect(stored.every(({ offset }, at) => offset === at * 1024 * 1024)).toBe(true);
@@ -82,14 +82,16 @@ it('joins short pieces of a state machine, and stores every byte once and in ord
 });
 
 it('counts the snapshots that were stored, and not the ones that failed', () => {
-  const answers: Callback<void>[] = [];
-  const storage = { saveSnapshot: (_: StoredPiece, done: Callback<void>) => answers.push(done) } as unknown as Storage;
+  const replies: Callback<void>[] = [];
+  const storage = {
+    saveSnapshot: (_: SnapshotChunkWrite, done: Callback<void>) => replies.push(done),
+  } as unknown as Storage;
   const heard: string[] = [];
-  const store = new SnapshotStore(storage, hurriedClock, (error) => heard.push(error.code));
+  const store = new SnapshotStore(storage, fastClock, (error) => heard.push(error.code));
   const outcomes: readonly Outcome<void>[] = [success(undefined), failure(new ChaosError('ENOSPC', 'full'))];
   for (const outcome of outcomes) {
     store.save(snapshotAt(5), Uint8Array.of(1), () => heard.push('stored'));
-    answers.shift()?.(outcome);
+    replies.shift()?.(outcome);
   }
-  expect([heard, store.times.count, store.saving]).toEqual([['stored', 'ENOSPC'], 1, false]);
+  expect([heard, store.stats.count, store.saving]).toEqual([['stored', 'ENOSPC'], 1, false]);
 });

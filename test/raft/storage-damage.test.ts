@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
 import { ChaosError } from '../../src/base/errors.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
-import { markName } from '../../src/raft/storage/durable-mark.ts';
+import { markFileName } from '../../src/raft/storage/durable-mark.ts';
 import { FragmentReader } from '../../src/raft/storage/fragments.ts';
 import { PlainDisk, type PlainFile, resized } from './plain-disk.ts';
-import { bytes, textOf } from './storage-life.ts';
-import { lifeOn, Script } from './storage-script.ts';
+import { bytes, textOf } from './storage-incarnation.ts';
+import { incarnationOn, Script } from './storage-script.ts';
 
-/** How many damaged directories are opened, of which each has one to three faults. */
+/** How many corrupt directories are opened, of which each has one to three faults. */
 const count = Number(process.env['RAFT_CHAOS_FUZZ'] ?? 500);
 const sectorBytes = 512;
 const seeds = 8;
 
 /** A directory as a node left it, and what is in it. */
-interface Sound {
+interface IntactDirectory {
   readonly files: ReadonlyMap<string, Uint8Array>;
   readonly text: string;
   /** The segments that have records. */
@@ -23,21 +23,21 @@ interface Sound {
 interface Segment {
   readonly name: string;
   readonly fragments: readonly { readonly start: number; readonly end: number }[];
-  /** The ends of its header and of each of its groups, and the log that is found if it is cut there: null if that is refused. */
+  /** The ends of its header and of each of its groups, and the log that is found if it is cut there: null if that is rejected. */
   readonly cuts: readonly { readonly end: number; readonly text: string | null }[];
 }
 
-describe('damaged files', () => {
+describe('corrupt files', () => {
   it.each(Array.from({ length: seeds }, (_, at) => at + 1))(
     'are noticed or have no effect, directory %i',
     async (seed) => {
       const random = seededRandom(seed);
-      const sound = await soundDirectory(random);
+      const intact = await intactDirectory(random);
       const outcomes = { refused: 0, same: 0, cut: 0 };
       for (let at = 0; at < count / seeds; at++) {
-        const files = new Map([...sound.files].map(([name, content]) => [name, content.slice()]));
+        const files = new Map([...intact.files].map(([name, content]) => [name, content.slice()]));
         const done = Array.from({ length: random.pick([1, 1, 1, 2, 3]) }, () => damage(files, random));
-        const outcome = await openDamaged(sound, files);
+        const outcome = await openDamaged(intact, files);
         if (outcome === 'wrong') expect.unreachable(`directory ${seed}, fault ${at}: opens after ${done.join(', ')}`);
         outcomes[outcome] += 1;
       }
@@ -48,15 +48,17 @@ describe('damaged files', () => {
   );
 });
 
-async function soundDirectory(random: Random): Promise<Sound> {
+async function intactDirectory(random: Random): Promise<IntactDirectory> {
   const script = new Script(random);
   await script.run(random.integer(10, 30));
   await script.close();
   const files = new Map([...script.disk.files].map(([name, { bytes: content }]) => [name, content.slice()]));
   const segments: Segment[] = [];
-  for (const [name, content] of [...files].filter(([one]) => one.startsWith('log-'))) {
+  for (const [name, content] of [...files].filter(([item]) => item.startsWith('log-'))) {
     const { fragments, ends } = partsOf(name, content);
-    const before = [...files].filter(([other]) => other !== markName && (!other.startsWith('log-') || other < name));
+    const before = [...files].filter(
+      ([other]) => other !== markFileName && (!other.startsWith('log-') || other < name),
+    );
     const cuts: { end: number; text: string | null }[] = [];
     for (const end of [sectorBytes, ...ends]) {
       const cut = new Map([...before, [name, resized(content, end)]]);
@@ -64,7 +66,7 @@ async function soundDirectory(random: Random): Promise<Sound> {
     }
     if (ends.length > 0) segments.push({ name, fragments, cuts });
   }
-  segments.sort((one, other) => (one.name < other.name ? -1 : 1));
+  segments.sort((item, other) => (item.name < other.name ? -1 : 1));
   return { files, text: await open(files), segments };
 }
 
@@ -75,7 +77,7 @@ function partsOf(name: string, content: Uint8Array): { fragments: { start: numbe
   const ends: number[] = [];
   while (reader.next() === 'fragment') {
     fragments.push({ start: reader.start, end: reader.dataEnd });
-    if (reader.ends) ends.push(reader.dataEnd);
+    if (reader.isLast) ends.push(reader.dataEnd);
   }
   return { fragments, ends };
 }
@@ -84,12 +86,12 @@ function partsOf(name: string, content: Uint8Array): { fragments: { start: numbe
 async function open(files: ReadonlyMap<string, Uint8Array>): Promise<string> {
   const copies = new Map<string, PlainFile>();
   for (const [name, content] of files) copies.set(name, { bytes: content.slice() });
-  const life = lifeOn(new PlainDisk(copies));
-  const { durable } = await life.open();
+  const incarnation = incarnationOn(new PlainDisk(copies));
+  const { durable } = await incarnation.open();
   for (const name of files.keys()) {
     const index = Number(/^snapshot-([0-9]+)\.snap$/.exec(name)?.[1] ?? 0);
     if (index === 0) continue;
-    const data = await life.readAll(index, 300).catch((error) => {
+    const data = await incarnation.readAll(index, 300).catch((error) => {
       if (error instanceof ChaosError && error.code === 'corrupt-snapshot') return null;
       throw error;
     });
@@ -99,13 +101,13 @@ async function open(files: ReadonlyMap<string, Uint8Array>): Promise<string> {
 }
 
 async function openDamaged(
-  sound: Sound,
+  intact: IntactDirectory,
   files: ReadonlyMap<string, Uint8Array>,
 ): Promise<'refused' | 'same' | 'cut' | 'wrong'> {
   try {
     const found = await open(files);
-    if (found === sound.text) return 'same';
-    return mayBeCut(sound, files, found) ? 'cut' : 'wrong';
+    if (found === intact.text) return 'same';
+    return mayBeCut(intact, files, found) ? 'cut' : 'wrong';
   } catch (error) {
     if (error instanceof ChaosError && /^(corrupt-log|corrupt-snapshot|wrong-version)$/.test(error.code))
       return 'refused';
@@ -114,14 +116,18 @@ async function openDamaged(
 }
 
 /**
- * Whether a power cut could have left it so, had the end of the log not been synced: whole groups are gone from there.
+ * Whether a power failure could have left it so, had the end of the log not been synced: whole groups are gone from there.
  * If a segment and all after it are gone, that is one from the end, too.
  */
-function mayBeCut({ files, segments }: Sound, damaged: ReadonlyMap<string, Uint8Array>, found: string): boolean {
+function mayBeCut(
+  { files, segments }: IntactDirectory,
+  damaged: ReadonlyMap<string, Uint8Array>,
+  found: string,
+): boolean {
   const tail = segments.findLast(({ name }) => damaged.has(name));
-  const mark = damaged.get(markName);
+  const mark = damaged.get(markFileName);
   // An intact mark shows that the log was synced to its end.
-  if (tail === undefined || (mark !== undefined && Buffer.compare(mark, files.get(markName) ?? mark) === 0))
+  if (tail === undefined || (mark !== undefined && Buffer.compare(mark, files.get(markFileName) ?? mark) === 0))
     return false;
   const indices = [...files.keys()].map((name) => Number(/^snapshot-([0-9]+)/.exec(name)?.[1] ?? 0));
   for (const [name, content] of files) {
@@ -148,9 +154,12 @@ function isCut(tail: Segment, before: Uint8Array, after: Uint8Array, found: stri
   if (after.length > (tail.cuts.find(({ end }) => end > lastGroup)?.end ?? 0)) return false;
   for (let start = 0; start < before.length; start += sectorBytes) {
     const end = start + sectorBytes;
-    const kept = Math.max(start, Math.min(end, lastGroup));
+    const retained = Math.max(start, Math.min(end, lastGroup));
     const isWhole = isSame(before, after, start, end);
-    if (!isWhole && !(isSame(before, after, start, kept) && after.subarray(kept, end).every((byte) => byte === 0))) {
+    if (
+      !isWhole &&
+      !(isSame(before, after, start, retained) && after.subarray(retained, end).every((byte) => byte === 0))
+    ) {
       return false;
     }
   }
@@ -166,22 +175,22 @@ function withoutUnknown({ fragments }: Segment, before: Uint8Array, after: Uint8
   return Uint8Array.from([...after.subarray(0, last.start), ...before.subarray(last.start, after.length)]);
 }
 
-function isSame(one: Uint8Array, other: Uint8Array, start: number, end: number): boolean {
-  return Buffer.compare(one.subarray(start, end), other.subarray(start, end)) === 0;
+function isSame(item: Uint8Array, other: Uint8Array, start: number, end: number): boolean {
+  return Buffer.compare(item.subarray(start, end), other.subarray(start, end)) === 0;
 }
 
-/** Does one thing to the files, and says what. */
+/** Applies one corruption to the files, and returns its description. */
 function damage(files: Map<string, Uint8Array>, random: Random): string {
   const names = [...files.keys()];
   const name = random.pick(names);
   const content = files.get(name) ?? bytes(0);
-  const place = (): number => random.integer(0, Math.max(0, content.length - 1));
+  const index = (): number => random.integer(0, Math.max(0, content.length - 1));
   const range = (): [number, number] => {
-    const start = place();
+    const start = index();
     return [start, Math.min(content.length, start + random.pick([1, 4, 16, 100, 512, 5000]))];
   };
   const sector = (): [number, number] => {
-    const start = Math.floor(place() / sectorBytes) * sectorBytes;
+    const start = Math.floor(index() / sectorBytes) * sectorBytes;
     return [start, Math.min(content.length, start + sectorBytes)];
   };
   const kind = random.pick([
@@ -190,7 +199,7 @@ function damage(files: Map<string, Uint8Array>, random: Random): string {
   ]);
   switch (kind) {
     case 'flip': {
-      const at = place();
+      const at = index();
       content[at] = (content[at] ?? 0) ^ (1 << random.integer(0, 7));
       return `flip in byte ${at} of ${name}`;
     }
@@ -205,12 +214,12 @@ function damage(files: Map<string, Uint8Array>, random: Random): string {
       return `other bytes from ${start} to ${end} of ${name}`;
     }
     case 'truncate': {
-      const at = place();
+      const at = index();
       files.set(name, content.slice(0, at));
       return `${name} cut at ${at}`;
     }
     case 'zero the rest': {
-      const at = place();
+      const at = index();
       content.fill(0, at);
       return `zeros from ${at} on in ${name}`;
     }
@@ -221,11 +230,11 @@ function damage(files: Map<string, Uint8Array>, random: Random): string {
     }
     case 'swap sectors':
     case 'copy a sector': {
-      const [[one, oneEnd], [other, otherEnd]] = [sector(), sector()];
-      const held = content.slice(one, oneEnd);
-      if (kind === 'swap sectors') content.copyWithin(one, other, Math.min(otherEnd, other + held.length));
+      const [[item, oneEnd], [other, otherEnd]] = [sector(), sector()];
+      const held = content.slice(item, oneEnd);
+      if (kind === 'swap sectors') content.copyWithin(item, other, Math.min(otherEnd, other + held.length));
       content.set(held.subarray(0, otherEnd - other), other);
-      return `${kind} ${one} and ${other} of ${name}`;
+      return `${kind} ${item} and ${other} of ${name}`;
     }
     case 'extend': {
       const more = random.pick([1, 20, 600]);
@@ -235,7 +244,7 @@ function damage(files: Map<string, Uint8Array>, random: Random): string {
     }
     case 'remove': {
       // An empty directory is a new node's.
-      const segments = names.length > 1 ? names.filter((one) => one.startsWith('log-')) : [];
+      const segments = names.length > 1 ? names.filter((item) => item.startsWith('log-')) : [];
       const removed = segments.length > 0 ? random.pick(segments) : 'nothing';
       files.delete(removed);
       return `without ${removed}`;

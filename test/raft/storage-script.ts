@@ -3,28 +3,28 @@ import type { Random } from '../../src/base/random.ts';
 import type { Write } from '../../src/raft/protocol/events.ts';
 import type { SnapshotMeta } from '../../src/raft/protocol/messages.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
-import { type DiskChange, hurriedClock, PlainDisk } from './plain-disk.ts';
+import { type DiskChange, fastClock, PlainDisk } from './plain-disk.ts';
 import {
   applied,
   bytes,
   type Contents,
   drawWrite,
-  Life,
   nothing,
   recovered,
+  StorageIncarnation,
   snapshotOf,
   textOf,
-} from './storage-life.ts';
+} from './storage-incarnation.ts';
 
 /** So small that a few writes fill a segment, and few bytes have several chunks. */
 const smallFiles = { segmentBytes: 2048, snapshotChunkBytes: 200 };
 
-export function lifeOn(disk: PlainDisk): Life {
-  return new Life(hurriedClock, new FileStorage(hurriedClock, disk, 'data', smallFiles));
+export function incarnationOn(disk: PlainDisk): StorageIncarnation {
+  return new StorageIncarnation(fastClock, new FileStorage(fastClock, disk, 'data', smallFiles));
 }
 
-/** The promises of storage to a node, and the states that it may find besides. */
-export class Promised {
+/** The storage's durability guarantees, and the states that recovery may find. */
+export class Guarantees {
   /** The contents after none, one, two... of the writes. */
   readonly #after: Contents[] = [nothing];
   #durable = 0;
@@ -44,7 +44,7 @@ export class Promised {
     this.#durable = writes;
   }
 
-  /** All that was given is durable, and this is what it comes to after a restart. */
+  /** All writes are durable, and this is the state after a restart. */
   restarted({ start, entries }: Pick<Contents, 'start' | 'entries'>): void {
     const latest = { ...this.contents, start, entries };
     this.#after.length = 0;
@@ -63,7 +63,7 @@ export class Promised {
     this.#storing = null;
   }
 
-  /** Everything that may be found now, as texts. */
+  /** All states that recovery may find now, as strings. */
   possible(): Set<string> {
     const texts = new Set<string>();
     const storing = this.#storing === null ? [] : [[...this.#stored, this.#storing]];
@@ -84,28 +84,28 @@ export class Promised {
 }
 
 /**
- * A life of a node's storage, drawn at random, with all that can happen in one: votes, entries large and small, alone and in
+ * A random incarnation of a node's storage, with every kind of operation: votes, entries large and small, alone and in
  * groups, truncations, snapshots taken while it is written, snapshots received and given up, restarts. After each step
- * `promised` says what is to be found.
+ * `guarantees` says what is to be found.
  */
 export class Script {
-  readonly promised = new Promised();
+  readonly guarantees = new Guarantees();
   readonly disk: PlainDisk;
   readonly #random: Random;
-  #life: Life;
+  #life: StorageIncarnation;
   #given = 0;
 
-  /** `changed` is told of each change of the disk. */
+  /** `changed` is called for each change of the disk. */
   constructor(random: Random, changed: (change: DiskChange) => void = () => {}) {
     this.#random = random;
     this.disk = new PlainDisk(new Map(), changed);
-    this.#life = lifeOn(this.disk);
+    this.#life = incarnationOn(this.disk);
   }
 
-  /** Everything that may be found now, as texts. */
+  /** All states that recovery may find now, as strings. */
   possible(): Set<string> {
-    this.promised.durable(this.#life.durable.at(-1) ?? 0);
-    return this.promised.possible();
+    this.guarantees.durable(this.#life.durable.at(-1) ?? 0);
+    return this.guarantees.possible();
   }
 
   async run(steps: number): Promise<void> {
@@ -125,31 +125,31 @@ export class Script {
   }
 
   async #open(): Promise<void> {
-    this.promised.durable(this.#given);
-    this.#life = lifeOn(this.disk);
+    this.guarantees.durable(this.#given);
+    this.#life = incarnationOn(this.disk);
     const { durable } = await this.#life.open();
     this.#given = 0;
     if (!this.possible().has(textOf(durable))) throw new Error(`found what was not written: ${textOf(durable)}`);
     const { snapshot, entries } = durable;
-    this.promised.restarted({ start: snapshot ?? { index: 0, term: 0 }, entries });
+    this.guarantees.restarted({ start: snapshot ?? { index: 0, term: 0 }, entries });
   }
 
   #give(write: Write): Promise<void> {
-    this.promised.given(write);
+    this.guarantees.given(write);
     return this.#life.commit(write);
   }
 
   async #write(count: number): Promise<void> {
-    const given: Promise<void>[] = [];
+    const input: Promise<void>[] = [];
     for (let at = 0; at < count; at++) {
       this.#given += 1;
-      given.push(this.#give(drawWrite(this.#random, this.#given, this.promised.contents)));
+      input.push(this.#give(drawWrite(this.#random, this.#given, this.guarantees.contents)));
     }
-    await Promise.all(given);
+    await Promise.all(input);
   }
 
   async #saveWhileWriting(): Promise<void> {
-    const { contents } = this.promised;
+    const { contents } = this.guarantees;
     const { start, entries, snapshots } = contents;
     const newest = Math.max(start.index, snapshots.at(-1)?.index ?? 0);
     const lastIndex = start.index + entries.length;
@@ -158,28 +158,28 @@ export class Script {
     const own = entries[index - start.index - 1];
     if (own === undefined) return;
     const snapshot = snapshotOf(index, own.term);
-    this.promised.storing(snapshot);
+    this.guarantees.storing(snapshot);
     const saved = this.#life
       .save(snapshot, bytes(this.#random.integer(0, 900), index))
-      .then(() => this.promised.stored());
+      .then(() => this.guarantees.stored());
     await this.#write(this.#random.integer(1, 4));
     await saved;
   }
 
   async #receive(): Promise<void> {
-    const { start, entries, term } = this.promised.contents;
+    const { start, entries, term } = this.guarantees.contents;
     const snapshot = snapshotOf(start.index + entries.length + this.#random.integer(1, 5), term);
     const data = bytes(this.#random.integer(1, 900), snapshot.index);
     if (this.#random.integer(0, 2) === 0) await this.#life.receive(snapshot, 0, data, false);
     const half = this.#random.integer(1, data.length);
     if (half < data.length) await this.#life.receive(snapshot, 0, data.subarray(0, half), false);
-    this.promised.storing(snapshot);
+    this.guarantees.storing(snapshot);
     const offset = half < data.length ? half : 0;
     await this.#life.receive(snapshot, offset, data.subarray(offset), true);
-    this.promised.stored();
+    this.guarantees.stored();
     this.#given += 1;
     const restartAfter = { index: snapshot.index, term: snapshot.term };
-    const { votedFor } = this.promised.contents;
+    const { votedFor } = this.guarantees.contents;
     await this.#give({ write: this.#given, term, votedFor, restartAfter, truncateFrom: null, entries: [] });
   }
 

@@ -33,7 +33,7 @@ function calls(raft: Raft, backupPath: string, uses: string[]): Promise<string[]
   return Promise.all(all.map((call) => call.then(String, ({ code, cause }) => `${code}: ${cause?.code}`)));
 }
 
-const refused = Array(5).fill('stopped: other-cluster');
+const refused = Array(5).fill('stopped: cluster-mismatch');
 const compaction = { snapshotEvery: 4, keptEntries: 0 };
 const mismatches: [string, number | StoredPosition][] = [
   ['of another log', { position: 2, logId: 7 }],
@@ -59,7 +59,7 @@ describe.each(mismatches)('a database %s', (_, stored) => {
       expect({ outcomes: await outcomes, uses, failures }).toEqual({
         outcomes: refused,
         uses: [],
-        failures: ['other-cluster'],
+        failures: ['cluster-mismatch'],
       });
       await nodes.stop('n3');
     }
@@ -100,7 +100,7 @@ describe.each(mismatches)('a database %s', (_, stored) => {
         const [raft] = (await started([{ ...own, ...config }])) as [Raft];
         expect(await calls(raft, `${own.path}-backup-${start}`, uses)).toEqual(refused);
         await raft.stop();
-        expect({ uses, failures }).toEqual({ uses: [], failures: ['other-cluster'] });
+        expect({ uses, failures }).toEqual({ uses: [], failures: ['cluster-mismatch'] });
       }
     });
   }

@@ -6,7 +6,7 @@ import { bytes, configs, eventually, inMemory, started } from './rafts.ts';
 const paddingBytes = 700_000;
 
 /** Keeps texts. Its snapshots have padding, so that they are longer than what is stored or sent at once. */
-function streamed(betweenPieces: () => Promise<void> = async () => {}) {
+function streamed(betweenChunks: () => Promise<void> = async () => {}) {
   const calls = { applied: [] as string[], restored: [] as number[] };
   const machine: StreamedStateMachine & { texts: string[] } = {
     texts: [],
@@ -17,17 +17,17 @@ function streamed(betweenPieces: () => Promise<void> = async () => {}) {
     },
     snapshot: async function* () {
       const now = bytes(JSON.stringify(machine.texts));
-      for (let piece = 0; piece < 4; piece++) {
-        yield new Uint8Array(paddingBytes).fill(piece);
-        await betweenPieces();
+      for (let chunk = 0; chunk < 4; chunk++) {
+        yield new Uint8Array(paddingBytes).fill(chunk);
+        await betweenChunks();
       }
       yield now;
     },
-    restoreFrom: async (pieces, position) => {
+    restoreFrom: async (chunks, position) => {
       const all: Uint8Array[] = [];
-      for await (const piece of pieces) all.push(piece);
+      for await (const chunk of chunks) all.push(chunk);
       const whole = Buffer.concat(all);
-      for (let piece = 0; piece < 4; piece++) expect(whole[(piece + 1) * paddingBytes - 1]).toBe(piece);
+      for (let chunk = 0; chunk < 4; chunk++) expect(whole[(chunk + 1) * paddingBytes - 1]).toBe(chunk);
       machine.texts = JSON.parse(whole.subarray(4 * paddingBytes).toString());
       calls.restored.push(position);
     },
@@ -45,7 +45,7 @@ function texts(to: number): string[] {
   return Array.from({ length: to }, (_, at) => `m${at + 1}`);
 }
 
-describe('a state machine whose snapshots come in pieces', () => {
+describe('a state machine whose snapshots come in chunks', () => {
   it('applies messages while a snapshot is taken, which has the earlier state', async () => {
     let release = (): void => {};
     const released = new Promise<void>((resolve) => {
@@ -70,8 +70,8 @@ describe('a state machine whose snapshots come in pieces', () => {
 
   it('gets its state from the leader if the log no longer has the missing messages', async () => {
     const machines = [streamed(), streamed(), streamed()];
-    const all = await configs(3, (place) => ({
-      stateMachine: machines[place]?.machine as StreamedStateMachine,
+    const all = await configs(3, (index) => ({
+      stateMachine: machines[index]?.machine as StreamedStateMachine,
       compaction,
     }));
     const [first, second] = (await started(all.slice(0, 2))) as [Raft, Raft];
@@ -90,7 +90,7 @@ describe('a state machine whose snapshots come in pieces', () => {
       async function* () {
         yield 'text' as never;
       },
-      'each piece must be a Uint8Array',
+      'each chunk must be a Uint8Array',
     ],
   ])('stops the node if it %s, and says where', async (_, snapshot, message) => {
     const failures: Error[] = [];
@@ -106,7 +106,7 @@ describe('a state machine whose snapshots come in pieces', () => {
   });
 });
 
-describe('a state machine with a disk of its own', () => {
+describe('a state machine with its own storage', () => {
   it.runIf(isLong)('gets only the messages that it does not have, and each of them once', async () => {
     const first = streamed();
     const all = await configs(1, () => ({ stateMachine: first.machine, compaction }));

@@ -21,9 +21,9 @@ it('a node with a thread serves its callers, and has its state again after a res
   expect(await raft.read()).toBe(30);
   expect(before.texts).toEqual(texts);
   await eventually(() => raft.status().snapshotIndex > 0);
-  expect(raft.metrics()).toMatchObject({ up: 1, leads: 1, position: 30, pendingRequests: 0 });
+  expect(raft.metrics()).toMatchObject({ up: 1, isLeader: 1, position: 30, pendingRequests: 0 });
   await raft.stop();
-  expect(raft.metrics()).toMatchObject({ up: 0, leads: 0 });
+  expect(raft.metrics()).toMatchObject({ up: 0, isLeader: 0 });
 
   const after = recorder();
   const [again] = (await started([{ ...config, stateMachine: after.machine }])) as [Raft];
@@ -34,7 +34,7 @@ it('a node with a thread serves its callers, and has its state again after a res
   expect(again.status()).toMatchObject({ boot: 2, role: 'leader', position: 31 });
 });
 
-it('a node with a thread stops if its state machine throws, and tells the reason to all callers', async () => {
+it('a node with a thread stops if its state machine throws, and reports the cause to all callers', async () => {
   const failures: string[] = [];
   const onFailure = ({ code }: { readonly code: string }) => void failures.push(code);
   const [raft] = (await started(await configs(1, () => ({ thread, stateMachine: recorder().machine, onFailure })))) as [
@@ -64,7 +64,7 @@ it('status is never older than a response or a delivery', async () => {
   expect(lags).toEqual(Array(20).fill(0));
 });
 
-it('refuses ports with a thread, and thread hooks without one', async () => {
+it('rejects ports with a thread, and thread hooks without one', async () => {
   const [config] = (await configs(1)) as [RaftConfig];
   const ports = memoryWorld(1).host('n1').start();
   expect(() => new Raft({ ...config, thread }, ports)).toThrow('thread is true, but custom ports');
@@ -95,26 +95,29 @@ it.runIf(isLong)('a former leader with a thread cannot broadcast for its term an
   expect(await all[1].read()).toBe(1);
 });
 
-it.runIf(isLong)('a leader keeps its office while its application is busy, and loses it if that is stuck', async () => {
-  const params = { electionTimeoutMs: [2000, 4000] as const };
-  const [busy, ...others] = (await configs(3, () => ({ params }))) as [RaftConfig, ...RaftConfig[]];
-  const child = fork(join(import.meta.dirname, 'blocked-application.mjs'), [JSON.stringify(busy)]);
-  onTestFinished(() => void child.kill('SIGKILL'));
-  await once(child, 'message');
-  const [second] = (await started(others)) as [Raft];
-  await second.transferLeadership('n1', 30_000).catch((error: unknown) => {
-    if (second.status().leader !== 'n1') throw error;
-  });
-  const { term } = second.status();
-  const block = async (forMs: number) => {
-    child.send(forMs);
+it.runIf(isLong)(
+  'a leader keeps its leadership while its application is busy, and transfers it if the application is stuck',
+  async () => {
+    const params = { electionTimeoutMs: [2000, 4000] as const };
+    const [busy, ...others] = (await configs(3, () => ({ params }))) as [RaftConfig, ...RaftConfig[]];
+    const child = fork(join(import.meta.dirname, 'blocked-application.mjs'), [JSON.stringify(busy)]);
+    onTestFinished(() => void child.kill('SIGKILL'));
     await once(child, 'message');
-  };
-  // Longer than any election time-out.
-  await block(4500);
-  const endMs = performance.now() + 4500;
-  while (performance.now() < endMs) await second.broadcast(bytes('meanwhile'));
-  expect(second.status()).toMatchObject({ leader: 'n1', term });
-  await block(60_000);
-  await eventually(() => ![null, 'n1'].includes(second.status().leader));
-});
+    const [second] = (await started(others)) as [Raft];
+    await second.transferLeadership('n1', 30_000).catch((error: unknown) => {
+      if (second.status().leader !== 'n1') throw error;
+    });
+    const { term } = second.status();
+    const block = async (forMs: number) => {
+      child.send(forMs);
+      await once(child, 'message');
+    };
+    // Longer than any election timeout.
+    await block(4500);
+    const endMs = performance.now() + 4500;
+    while (performance.now() < endMs) await second.broadcast(bytes('meanwhile'));
+    expect(second.status()).toMatchObject({ leader: 'n1', term });
+    await block(60_000);
+    await eventually(() => ![null, 'n1'].includes(second.status().leader));
+  },
+);

@@ -9,8 +9,8 @@ const rewrites = process.env['RAFT_CHAOS_REWRITE'] === '1';
 
 it.each(readdirSync(folder).filter((name) => name.endsWith('.txt')))('%s', (name) => {
   const file = new URL(name, folder);
-  const told = readFileSync(file, 'utf8');
-  const happened = play(told);
+  const reported = readFileSync(file, 'utf8');
+  const happened = play(reported);
   if (rewrites) writeFileSync(file, happened);
-  else expect(happened).toBe(told);
+  else expect(happened).toBe(reported);
 });

@@ -1,4 +1,4 @@
-import { promised } from '../../src/base/ports/clock.ts';
+import { toPromise } from '../../src/base/ports/clock.ts';
 import { formatAddress, type Listener, type Network, parseAddress } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { tcpNetwork } from '../../src/base/real/network.ts';
@@ -44,7 +44,7 @@ async function onSockets(networkOf: (id: NodeId) => Network): Promise<TransportS
 
 async function freeAddresses(): Promise<string[]> {
   const listen = (): Promise<Listener> =>
-    promised(realClock(), (done) => tcpNetwork().listen({ host: '127.0.0.1', port: 0 }, () => {}, done));
+    toPromise(realClock(), (done) => tcpNetwork().listen({ host: '127.0.0.1', port: 0 }, () => {}, done));
   const listeners = await Promise.all(hosts.map(listen));
   for (const listener of listeners) listener.close();
   return listeners.map(({ address }) => formatAddress(address));

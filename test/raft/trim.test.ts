@@ -3,7 +3,7 @@ import { Raft } from '../../src/raft/index.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { aloneInMemory, bytes, recorder } from './rafts.ts';
 
-/** Three nodes in memory without a state machine, which compact often. `again` makes the node anew after it was stopped. */
+/** Three nodes in memory without a state machine, which compact often. `again` recreates a stopped node. */
 function cluster() {
   const world = memoryWorld(1);
   const ids = ['n1', 'n2', 'n3'];
@@ -55,7 +55,7 @@ it('drops the trimmed messages on this node only, from memory and disk', async (
     await restarted.read();
     expect(await firstFrom(restarted, 1)).toBe('compacted');
     expect(await firstFrom(restarted, 151)).toBe(151);
-    await Promise.all([restarted, second, third].map((raft) => raft.stop({ handOver: false })));
+    await Promise.all([restarted, second, third].map((raft) => raft.stop({ graceful: false })));
   };
   await world.clock.drive(work());
 });
@@ -76,12 +76,12 @@ it('a node that missed trimmed messages gets `compacted` from its deliveries, an
     expect(await firstFrom(returned, 6)).toBe('compacted');
     await broadcast(first, 1);
     expect(await firstFrom(returned, 301)).toBe(301);
-    await Promise.all([first, second, returned].map((raft) => raft.stop({ handOver: false })));
+    await Promise.all([first, second, returned].map((raft) => raft.stop({ graceful: false })));
   };
   await world.clock.drive(work());
 });
 
-it('is refused if there is a state machine', async () => {
+it('is rejected if there is a state machine', async () => {
   await aloneInMemory({ stateMachine: recorder().machine }, async (raft) => {
     expect(() => raft.trim(1)).toThrow(expect.objectContaining({ code: 'bad-config' }));
     await raft.stop();

@@ -7,7 +7,7 @@ import { bytes } from './rafts.ts';
 function first(peers: Record<string, string>) {
   const world = memoryWorld(1);
   const notices: string[] = [];
-  const onNotice = (what: string, { code }: { code: string }) => void notices.push(`${code}: ${what}`);
+  const onNotice = (description: string, { code }: { code: string }) => void notices.push(`${code}: ${description}`);
   const settings = { peers: { n1: 'n1:7000', ...peers }, path: 'data', onNotice };
   const startNode = async (self: string) => {
     const raft = new Raft(
@@ -21,7 +21,7 @@ function first(peers: Record<string, string>) {
 }
 
 describe('a member that cannot be reached', () => {
-  it('is told with its address, the reason and the remedy, as a notice and in the errors', async () => {
+  it('is reported with its address, the reason and the remedy, in a notice and in the errors', async () => {
     const { world, notices, startNode } = first({ n2: 'n2:7001', n3: 'elsewhere:7000' });
     // The host runs, but the node listens at another port.
     world.host('n2').start();
@@ -29,21 +29,21 @@ describe('a member that cannot be reached', () => {
       (async () => {
         const n1 = await startNode('n1');
         const message =
-          'this node knows no leader at the moment; this node cannot reach n2 at n2:7001: nothing listens there, and cannot reach n3 at elsewhere:7000: there is no host of that name';
+          'no leader is currently known; this node cannot reach n2 at n2:7001: connection refused, and cannot reach n3 at elsewhere:7000: host not found';
         const remedy = expect.stringContaining('Start that node, or correct its address.');
         const noLeader = { code: 'no-leader', definite: true, message, remedy };
         await expect(n1.read(3000)).rejects.toMatchObject(noLeader);
         expect(notices).toEqual([]);
         await expect(n1.broadcast(bytes('m'), 3000)).rejects.toMatchObject(noLeader);
         expect(notices).toEqual([
-          'unreachable: cannot reach n2 at n2:7001: nothing listens there. Start that node, or correct its address.',
-          'unreachable: cannot reach n3 at elsewhere:7000: there is no host of that name. Correct the name, or add it to the DNS.',
+          'unreachable: cannot reach n2 at n2:7001: connection refused. Start that node, or correct its address.',
+          'unreachable: cannot reach n3 at elsewhere:7000: host not found. Correct the name, or add it to the DNS.',
         ]);
       })(),
     );
   });
 
-  it('is told once for each outage, and when it is reached again', async () => {
+  it('is reported once per outage, and when it reconnects', async () => {
     const { world, notices, startNode } = first({ n2: 'n2:7000' });
     await world.clock.drive(
       (async () => {
@@ -54,21 +54,23 @@ describe('a member that cannot be reached', () => {
           notices.length = 0;
           world.host('n2').powerLoss();
           await expect(n1.read(20_000)).rejects.toMatchObject({
-            message: expect.stringMatching(/cannot reach n2 at n2:7000: no answer within 600 ms$/),
+            message: expect.stringMatching(/cannot reach n2 at n2:7000: connection timed out after 600 ms$/),
             remedy: expect.stringContaining('firewall'),
           });
           await startNode('n2');
           await n1.read();
           expect(notices).toEqual([
-            expect.stringMatching(/^unreachable: cannot reach n2 at n2:7000: no answer within 600 ms. See whether /),
-            'reachable: reaches n2 again',
+            expect.stringMatching(
+              /^unreachable: cannot reach n2 at n2:7000: connection timed out after 600 ms. Check that /,
+            ),
+            'reachable: reconnected to n2',
           ]);
         }
       })(),
     );
   });
 
-  it('is connected although each look-up of its name takes longer than connecting may take', async () => {
+  it('connects although each DNS lookup exceeds the connect timeout', async () => {
     const world = memoryWorld(1);
     const peers = { n1: 'n1:7000', n2: 'n2:7000' };
     const rafts = Object.keys(peers).map((self) => {
@@ -79,7 +81,7 @@ describe('a member that cannot be reached', () => {
     await world.clock.drive(
       (async () => {
         for (const raft of rafts) await raft.start();
-        const message = expect.stringMatching(/cannot reach n2 at n2:7000: its name is still being looked up$/);
+        const message = expect.stringMatching(/cannot reach n2 at n2:7000: DNS lookup in progress$/);
         await expect(rafts[0]?.read(3000)).rejects.toMatchObject({ code: 'no-leader', message });
         expect(await rafts[0]?.broadcast(bytes('m'))).toBe(1);
       })(),
@@ -87,15 +89,15 @@ describe('a member that cannot be reached', () => {
   });
 });
 
-/** A network whose first name server does not answer for 5 seconds. */
+/** A network whose first name server does not respond for 5 seconds. */
 function withSlowNames(clock: Clock, network: Network): Network {
   const connect: Network['connect'] = (address, events) => {
     let connection: Connection | null = null;
     const found = clock.setTimer(5000, () => {
-      events.lookingUp?.(false);
+      events.onLookup?.(false);
       connection = network.connect(address, events);
     });
-    clock.soon(() => events.lookingUp?.(true));
+    clock.soon(() => events.onLookup?.(true));
     const close = (): void => {
       found.cancel();
       if (connection === null) clock.soon(() => events.closed(null));

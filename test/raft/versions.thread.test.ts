@@ -11,11 +11,11 @@ import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.t
 import { hello, pass, port, start } from './peers.ts';
 import { configs, newDirectory, node } from './rafts.ts';
 
-/** The answer of node b to a greeting that is written by the test and not by a node. */
-async function answers(
+/** The response of node b to a hello that is written by the test and not by a node. */
+async function replies(
   world: MemoryWorld,
   from: string,
-  greeting: Uint8Array,
+  hello: Uint8Array,
 ): Promise<(Frame | { readonly kind: 'closed' })[]> {
   const { network } = world.host(from).start();
   const heard: (Frame | { readonly kind: 'closed' })[] = [];
@@ -23,10 +23,10 @@ async function answers(
   const connection = network.connect(
     { host: 'b', port },
     {
-      opened: () => connection.write(greeting),
-      received: (piece) => {
-        reader.push(piece);
-        for (let one = reader.next(); one !== null; one = reader.next()) heard.push(one);
+      opened: () => connection.write(hello),
+      received: (chunk) => {
+        reader.push(chunk);
+        for (let item = reader.next(); item !== null; item = reader.next()) heard.push(item);
       },
       closed: () => void heard.push({ kind: 'closed' }),
     },
@@ -40,9 +40,20 @@ const recorded: readonly (readonly [hex: string, frame: Frame])[] = [
   [
     '5200000040b2ebed00030000000400000072616674020000006e31020000006e3203000000000000000d00000031302e302e302e313a373030300900000000000000cb04fb711f01000001caf3c8f4e500000000000000000000',
     {
-      ...{ kind: 'hello', version: 3, clusterId: 'raft', from: 'n1', to: 'n2', boot: 3, address: '10.0.0.1:7000' },
-      ...{ configurationIndex: 9, directoryId: 1_234_567_890_123, toDirectoryId: 987_654_321_098, clientAddress: null },
-      ...{ startIds: [], toStart: null, logId: null },
+      kind: 'hello',
+      version: 3,
+      clusterId: 'raft',
+      from: 'n1',
+      to: 'n2',
+      boot: 3,
+      address: '10.0.0.1:7000',
+      configurationIndex: 9,
+      directoryId: 1_234_567_890_123,
+      toDirectoryId: 987_654_321_098,
+      clientAddress: null,
+      incarnationIds: [],
+      toIncarnation: null,
+      logId: null,
     },
   ],
   [
@@ -52,7 +63,7 @@ const recorded: readonly (readonly [hex: string, frame: Frame])[] = [
       sequence: 0,
       fragments: null,
       directoryId: 1_234_567_890_123,
-      ofOthers: new Map([['n2', 987_654_321_098]]),
+      peerDirectoryIds: new Map([['n2', 987_654_321_098]]),
     },
   ],
   ['09000000283cffc8020000000000000000', { kind: 'ping', sequence: 0 }],
@@ -63,14 +74,19 @@ const recorded: readonly (readonly [hex: string, frame: Frame])[] = [
       kind: 'message',
       number: 5,
       message: {
-        ...{ kind: 'append-entries', term: 2, prevLogIndex: 1, prevLogTerm: 1, leaderCommit: 1, round: 4 },
+        kind: 'append-entries',
+        term: 2,
+        prevLogIndex: 1,
+        prevLogTerm: 1,
+        leaderCommit: 1,
+        round: 4,
         entries: [
           { kind: 'noop', term: 2 },
           { kind: 'message', term: 2, payload: Uint8Array.of(1, 2), stamp: null },
           {
             kind: 'configuration',
             term: 2,
-            configuration: [{ id: 'n1', address: '10.0.0.1:7000', standing: 'voter' }],
+            configuration: [{ id: 'n1', address: '10.0.0.1:7000', role: 'voter' }],
           },
           { kind: 'session', term: 2 },
         ],
@@ -80,17 +96,17 @@ const recorded: readonly (readonly [hex: string, frame: Frame])[] = [
 ];
 
 describe('the version of a connection', () => {
-  it.each(recorded)('is understood as its program wrote it: %s', (hex, frame) => {
+  it.each(recorded)('decodes frames recorded from that version: %s', (hex, frame) => {
     const reader = new FrameReader(maxFrameBytes);
     reader.push(Uint8Array.from(Buffer.from(hex, 'hex')));
     expect(reader.next()).toEqual(frame);
     expect(Buffer.from(encodeFrame(frame)).toString('hex')).toBe(hex);
   });
 
-  it('is that of the greeting', async () => {
+  it('is that of the hello', async () => {
     const world = memoryWorld(1);
     start(world, 'b', ['a']);
-    const [first, second] = await answers(world, 'one', encodeFrame(hello));
+    const [first, second] = await replies(world, 'one', encodeFrame(hello));
     expect([first, second?.kind]).toEqual([{ kind: 'understands', newest: protocolVersion }, 'pong']);
   });
 
@@ -98,11 +114,11 @@ describe('the version of a connection', () => {
     const world = memoryWorld(1);
     const b = start(world, 'b', ['a']);
     const older = protocolVersion - 1;
-    expect(await answers(world, 'one', encodeFrame({ ...hello, version: older }))).toEqual([{ kind: 'closed' }]);
+    expect(await replies(world, 'one', encodeFrame({ ...hello, version: older }))).toEqual([{ kind: 'closed' }]);
     expect(b.noticed).toEqual([expect.stringContaining(`protocol version ${older}`)]);
   });
 
-  it('is told to a later program, which is no reason for a notice', async () => {
+  it('is announced to a newer peer, without a notice', async () => {
     const world = memoryWorld(1);
     const b = start(world, 'b', ['a']);
     const body = new ByteWriter()
@@ -110,8 +126,8 @@ describe('the version of a connection', () => {
       .u32(protocolVersion + 1)
       .text('whatever a later program says')
       .finish();
-    const greeting = new ByteWriter().u32(body.length).u32(checksum(body)).raw(body).finish();
-    expect(await answers(world, 'one', greeting)).toEqual([
+    const hello = new ByteWriter().u32(body.length).u32(checksum(body)).raw(body).finish();
+    expect(await replies(world, 'one', hello)).toEqual([
       { kind: 'understands', newest: protocolVersion },
       { kind: 'closed' },
     ]);
@@ -131,13 +147,13 @@ describe('the version of a connection', () => {
     const a = start(world, 'a', ['b']);
     await pass(world, 1000);
     expect(a.noticed).toEqual([
-      `does not speak to b at b:7000, whose program is too old: upgrade it first to one that understands version ${protocolVersion}`,
+      `cannot connect to b at b:7000, whose protocol version is too old: upgrade it first to a release that supports version ${protocolVersion}`,
     ]);
   });
 });
 
 /** The files of n1 in format version 1 after its first start, and `boot` after its second one. */
-const directoryBefore = {
+const previousVersionDirectory = {
   boot: 'UkFGVEJPT1QBAAAAmdWTUsLRI8oCAAAAbjEEAAAAcmFmdAEAAAAAAAAAAgAAAAIAAABuMQ8AAAAxMjcuMC4wLjE6MjMxNzEAAgAAAG4yDwAAADEyNy4wLjAuMToyMzE3MgBIY/0Np9EbAAEAAAACAAAAbjI/Tt6+VDwdAA==',
   'log-00000001.wal':
     'UkFGVENMT0cBAAAAyCKRiAEAAAAAAAAA99+IqQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAArR4GSyY9HCgEAAAAwAAMBAgAAAAAAAAAAAAAAAAAAAAAAAAAAAQAAAAAAAAACAAAAbjEAAAAAAAAAAAAAAAAAN42H4/GCKIECAAAAJQADAQABAAAAAAAAAAIAAABuMQAAAAAAAAAAAAEAAAAAAQAAAAAAAABrg72ZIny8HgMAAAAtAAMBAAEAAAAAAAAAAgAAAG4xAAAAAAAAAAAAAQAAAAEBAAAAAAAAAAMAAABvbmUAawF8NsncvHAEAAAALQADAQABAAAAAAAAAAIAAABuMQAAAAAAAAAAAAEAAAABAQAAAAAAAAADAAAAdHdvAA==',
@@ -147,7 +163,7 @@ const nextBoot =
 
 it('a recorded directory of format version 1 is read, and is written in the same format', async () => {
   const path = newDirectory();
-  for (const [name, text] of Object.entries(directoryBefore)) writeFileSync(join(path, name), text, 'base64');
+  for (const [name, text] of Object.entries(previousVersionDirectory)) writeFileSync(join(path, name), text, 'base64');
   const [config] = await configs(2);
   const raft = node({ ...(config as RaftConfig), path });
   await raft.start();

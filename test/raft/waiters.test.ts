@@ -6,17 +6,17 @@ function scene() {
   const clock = virtualClock();
   const waiters = new Waiters(clock);
   let value: number | null = null;
-  const waitFor = (least: number, timeoutMs = 1000) =>
+  const waitFor = (min: number, timeoutMs = 1000) =>
     waiters.until(
       () => {
         if (value !== null && value < 0) throw new Error('negative');
-        return value !== null && value >= least ? value : null;
+        return value !== null && value >= min ? value : null;
       },
-      { timeoutMs, late: () => -1 },
+      { timeoutMs, onTimeout: () => -1 },
     );
-  const set = (next: number, most?: number) => {
+  const set = (next: number, max?: number) => {
     value = next;
-    waiters.check(most);
+    waiters.check(max);
   };
   return { clock, waiters, waitFor, set };
 }
@@ -32,7 +32,7 @@ it('ends each wait with the first result, at once if there is one already', asyn
   expect([waiters.count, clock.nowNs()]).toEqual([0, 0]);
 });
 
-it('ends a wait with the error of its look, or with the outcome after its time-out', async () => {
+it('ends a wait with the error thrown by `poll`, or with the result of `onTimeout`', async () => {
   const { clock, waiters, waitFor, set } = scene();
   expect(await clock.drive(waitFor(1, 300))).toBe(-1);
   expect(clock.nowNs()).toBe(300e6);
@@ -42,7 +42,7 @@ it('ends a wait with the error of its look, or with the outcome after its time-o
   expect(waiters.count).toBe(0);
 });
 
-it('can look for the oldest callers only', () => {
+it('can poll only the oldest waiters', () => {
   const { waiters, waitFor, set } = scene();
   for (let count = 0; count < 5; count++) void waitFor(1);
   set(1, 2);

@@ -5,13 +5,13 @@ import { pathToFileURL } from 'node:url';
 import axe from 'axe-core';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { judge } from '../../src/checker/judge.ts';
+import { analyzeHistory } from '../../src/checker/analyze.ts';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
 import { renderHistoryReport } from '../../src/report/history-page.ts';
-import type { JudgedHistory } from '../../src/report/input.ts';
+import type { ImportedHistory } from '../../src/report/input.ts';
 import { renderJunit } from '../../src/report/junit.ts';
-import { renderNightJunit } from '../../src/report/night/junit.ts';
-import { renderNight } from '../../src/report/night/page.ts';
+import { renderNightlyJunit } from '../../src/report/nightly/junit.ts';
+import { renderNightlyReport } from '../../src/report/nightly/page.ts';
 import { renderReport } from '../../src/report/page.ts';
 import { ok, recorded } from '../checker/linearizability/histories.ts';
 import { OnePage, type Opened } from '../support/browser.ts';
@@ -19,7 +19,7 @@ import { isLong } from '../support/long.ts';
 import { needsChromium } from '../support/needs.ts';
 import { reportInput } from './fixture-input.ts';
 import { emptyRun, hostileRun, lostRun, validRun } from './fixture-run.ts';
-import { brokenNight, hostileNight, pastNights } from './night/fixture-nights.ts';
+import { failingNightly, hostileNightly, pastNightlyRuns } from './nightly/fixtures.ts';
 
 const chromiumPath = needsChromium();
 const HOSTILE = `</script></style></svg><img src=x onerror="document.title='broken'">`;
@@ -31,15 +31,15 @@ const PAGES = {
   hostile: renderReport(reportInput(hostileRun(HOSTILE))),
   stale: renderHistoryReport(staleHistory()),
   empty: renderReport(reportInput(emptyRun(), { traces: new Map(), files: [] })),
-  night: renderNight(brokenNight(), pastNights(), 'nights/1'),
-  hostileNight: renderNight(hostileNight(HOSTILE), pastNights(hostileNight(HOSTILE)), 'nights/1'),
+  night: renderNightlyReport(failingNightly(), pastNightlyRuns(), 'nights/1'),
+  hostileNight: renderNightlyReport(hostileNightly(HOSTILE), pastNightlyRuns(hostileNightly(HOSTILE)), 'nights/1'),
 };
 
 /** One of fifty clients reads a value that was replaced long before. */
-function staleHistory(): JudgedHistory {
+function staleHistory(): ImportedHistory {
   const writes = Array.from({ length: 50 }, (_, value) => ok('write', value));
   const operations = recorded(...writes, ok('read', 7));
-  const results = judge(operations, { linearizability: checkRegister });
+  const results = analyzeHistory(operations, { linearizability: checkRegister });
   return { name: 'stale.jsonl', format: 'jsonl', command: 'raft-chaos check', warnings: [], results, operations };
 }
 
@@ -63,7 +63,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
   }
 
   for (const name of Object.keys(PAGES) as (keyof typeof PAGES)[]) {
-    it.each([1280, 390])(`opens (${name}) without trouble at a width of %d pixels`, async (width) => {
+    it.each([1280, 390])(`opens (${name}) without errors at a width of %d pixels`, async (width) => {
       const { page, troubles } = await open(name, width);
       expect(troubles).toEqual([]);
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
@@ -76,7 +76,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
       expect(await distinctColours(page, id)).toBeGreaterThan(20);
   });
 
-  it('draws the trends of recent nights', async () => {
+  it('draws the trends of recent nightly runs', async () => {
     const { page } = await open('night', 1440, 'dark');
     for (const id of ['verdicts', 'recovery', 'kind-0']) expect(await distinctColours(page, id)).toBeGreaterThan(10);
   });
@@ -89,12 +89,12 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
   ] as const)('shuts nobody out (%s, %d pixels, %s)', async (name, width, scheme) => {
     const { page } = await open(name, width, scheme);
     await page.evaluate(axe.source);
-    const inWords = '({ impact, id, nodes }) => [impact, id, nodes[0].html].join(" ")';
-    const found = `axe.run({ resultTypes: ['violations'] }).then(({ violations }) => violations.map(${inWords}))`;
+    const describeSteps = '({ impact, id, nodes }) => [impact, id, nodes[0].html].join(" ")';
+    const found = `axe.run({ resultTypes: ['violations'] }).then(({ violations }) => violations.map(${describeSteps}))`;
     expect(await page.evaluate(found)).toEqual([]);
   });
 
-  it.each(['hostile', 'hostileNight'] as const)('makes hostile texts harmless (%s)', async (name) => {
+  it.each(['hostile', 'hostileNight'] as const)('escapes malicious strings (%s)', async (name) => {
     const { page } = await open(name, 1280);
     expect(await page.title()).toContain('INVALID');
     expect(await page.evaluate('document.images.length')).toBe(0);
@@ -115,7 +115,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
     }
   });
 
-  it('zooms to an anomaly in charts and lanes at a click', async () => {
+  it('zooms to an anomaly in charts and lanes on click', async () => {
     const { page, troubles } = await open('invalid', 1280);
     await page.click('#A1 a[data-range]');
     const shown = '(({ min, max }) => [min, max])(raftChaos.charts.latency.scales.x)';
@@ -174,7 +174,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
     const { page } = await open('empty', 1280);
     const text = `${HOSTILE}\u0000\u001b\ud800 ]]>&`;
     const ofRuns = [validRun(), lostRun(), emptyRun(), hostileRun(text)].map(renderJunit);
-    for (const xml of [...ofRuns, renderNightJunit(hostileNight(text))]) {
+    for (const xml of [...ofRuns, renderNightlyJunit(hostileNightly(text))]) {
       const parse = `new DOMParser().parseFromString(${JSON.stringify(xml)}, 'application/xml')`;
       expect(await page.evaluate(`${parse}.querySelector('parsererror')?.textContent ?? ''`)).toBe('');
     }

@@ -2,15 +2,15 @@ import { expect, it } from 'vitest';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
 import type { FaultRecord } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
-import { pairsOf } from '../../src/report/sections/cited-operations.ts';
+import { indexPairs } from '../../src/report/sections/cited-operations.ts';
 import { clientLanes } from '../../src/report/timeline/client-lanes.ts';
 
-/** A call that starts at second `place` and takes half a second. */
-function call(place: number, process: number, f: string, value: unknown): Operation[] {
+/** A call that starts at second `index` and takes half a second. */
+function call(index: number, process: number, f: string, value: unknown): Operation[] {
   const both = { process, f, node: `n${process}` };
   return [
-    { ...both, index: 2 * place, time: place * 1e9, type: 'invoke', value: f === 'read' ? null : value },
-    { ...both, index: 2 * place + 1, time: (place + 0.5) * 1e9, type: 'ok', value },
+    { ...both, index: 2 * index, time: index * 1e9, type: 'invoke', value: f === 'read' ? null : value },
+    { ...both, index: 2 * index + 1, time: (index + 0.5) * 1e9, type: 'ok', value },
   ];
 }
 
@@ -39,8 +39,8 @@ it('explains a stale read: the old write, the newer write, and the faults in bet
   const [anomaly] = checkRegister(history).anomalies;
   if (anomaly === undefined) throw new Error('the read is stale');
   const faults = [fault('n1 | n2', 1e9, 2e9), fault('n4 | n2', 50e9, 60e9)];
-  const picture = clientLanes(anomaly, pairsOf(history), faults)?.text ?? '';
-  const rows = picture.split('<tr>').map((row) =>
+  const diagram = clientLanes(anomaly, indexPairs(history), faults)?.text ?? '';
+  const rows = diagram.split('<tr>').map((row) =>
     row
       .replaceAll(/<[^>]*>/g, ' ')
       .replaceAll(/\s+/g, ' ')

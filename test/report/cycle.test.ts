@@ -3,8 +3,8 @@ import { present } from '../../src/base/assert.ts';
 import { checkListAppend } from '../../src/checker/elle/check.ts';
 import type { Anomaly } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
-import { cyclePicture } from '../../src/report/sections/anomalies-section.ts';
-import { pairsOf } from '../../src/report/sections/cited-operations.ts';
+import { cycleDiagram } from '../../src/report/sections/anomalies-section.ts';
+import { indexPairs } from '../../src/report/sections/cited-operations.ts';
 import { atOnce } from '../checker/elle/scripts.ts';
 
 function cycleOf(history: readonly Operation[]): Anomaly {
@@ -14,9 +14,9 @@ function cycleOf(history: readonly Operation[]): Anomaly {
   );
 }
 
-/** The text of the picture, with one line for each part. */
-function picture(history: readonly Operation[], stored = history): string {
-  const { text } = present(cyclePicture(cycleOf(history), pairsOf(stored)), 'a picture');
+/** The text of the diagram, with one line for each part. */
+function diagram(history: readonly Operation[], stored = history): string {
+  const { text } = present(cycleDiagram(cycleOf(history), indexPairs(stored)), 'a picture');
   return text
     .replaceAll(/<[^>]*>/g, '')
     .replaceAll('&#39;', "'")
@@ -24,32 +24,32 @@ function picture(history: readonly Operation[], stored = history): string {
     .trim();
 }
 
-describe('the picture of a cycle', () => {
-  it('shows the transactions, the reasons for their order, and the way back to the first', () => {
-    expect(picture(atOnce('ryax1', 'rxay2'))).toBe(
+describe('the cycle diagram', () => {
+  it('shows the transactions, the reasons for their order, and the edge back to the first', () => {
+    expect(diagram(atOnce('ryax1', 'rxay2'))).toBe(
       [
         'T2 r y null · append x 1 process 0, ok',
         "↓ rw T2 read y = [] and so did not see T3's append of 2",
         'T3 r x null · append y 2 process 1, ok',
         "↩ back to T2: rw T3 read x = [] and so did not see T2's append of 1",
-        'rw: the next one replaced what this one had read',
+        'rw: the next transaction overwrote a value that this one read',
       ].join('\n'),
     );
   });
 
   it('shows the end of a long list', () => {
     const history = atOnce('ay1ay2ay3ay4ay5ay6ay7ay8ay9', 'ry123456789ax1', 'rxay0');
-    expect(picture(history)).toContain('r y [… 2 3 4 5 6 7 8 9] · append x 1');
+    expect(diagram(history)).toContain('r y [… 2 3 4 5 6 7 8 9] · append x 1');
   });
 
   it('only exists for cycles', () => {
     const details = { edges: [], transactions: [] };
-    expect(cyclePicture({ kind: 'lost', sentence: '', operations: [] }, pairsOf([]))).toBeNull();
-    expect(cyclePicture({ kind: 'G0', sentence: '', operations: [], details }, pairsOf([]))).toBeNull();
+    expect(cycleDiagram({ kind: 'lost', sentence: '', operations: [] }, indexPairs([]))).toBeNull();
+    expect(cycleDiagram({ kind: 'G0', sentence: '', operations: [], details }, indexPairs([]))).toBeNull();
   });
 
   it('says if an operation is missing in the stored history', () => {
     const history = atOnce('ryax1', 'rxay2');
-    expect(picture(history, history.slice(0, 3))).toContain('T3 missing in the stored history');
+    expect(diagram(history, history.slice(0, 3))).toContain('T3 missing in the stored history');
   });
 });

@@ -2,8 +2,8 @@ import type { ReportInput, RunData } from '../../src/report/input.ts';
 import type { Story } from '../../src/system/story.ts';
 import { nodeTraces } from './fixture-traces.ts';
 
-/** Creates a story with every kind of step, including hostile texts. Null for a run without an anomaly. */
-function storyOf({ results, test }: RunData): Story | null {
+/** Creates an explanation with every kind of step, including malicious strings. Null for a run without an anomaly. */
+function explain({ results, test }: RunData): Story | null {
   const [anomaly] = results.anomalies;
   const [node = '', other = ''] = test.options.nodes;
   if (anomaly === undefined) return null;
@@ -13,7 +13,7 @@ function storyOf({ results, test }: RunData): Story | null {
       { ...at(8), kind: 'crash', words: `Fault F2 begins: kill ${node}`, fault: 1 },
       { ...at(8.5), kind: 'start', words: `${node} starts again in term 3` },
       { ...at(8.6), kind: 'message', from: other, sentNs: 8.1e9, words: `${other} votes for ${node} in term 4` },
-      { ...at(8.7), kind: 'lost', from: other, words: `${other} sends ${node} entry 7: it does not arrive` },
+      { ...at(8.7), kind: 'lost', from: other, words: `${other} sends ${node} entry 7: message lost` },
       { ...at(8.8), kind: 'event', words: anomaly.sentence, isWrong: true, operation: anomaly.operations[0] ?? 0 },
     ],
     leftOut: { messages: 1234, others: 1 },
@@ -32,7 +32,7 @@ export function reportInput(run: RunData, changes: Partial<ReportInput> = {}): R
   return {
     ...run,
     traces: nodeTraces(),
-    story: storyOf(run),
+    explanation: explain(run),
     files: FILES,
     ...changes,
   };

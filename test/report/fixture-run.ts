@@ -84,7 +84,7 @@ export function emptyRun(): RunData {
   };
 }
 
-/** A run in which every text from outside is hostile. */
+/** A run in which every external string is malicious. */
 export function hostileRun(hostile: string): RunData {
   const run = lostRun();
   const replaceTexts = (value: unknown): unknown => {

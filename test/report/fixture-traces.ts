@@ -11,7 +11,7 @@ type Role = 'follower' | 'candidate' | 'leader';
  * The role and term of each node over 30 seconds, with the start of each period in seconds. Null means that the node is dead from then
  * on.
  */
-const STORIES: Readonly<Record<string, readonly (readonly [number, Role, number] | null)[]>> = {
+const EXPLANATIONS: Readonly<Record<string, readonly (readonly [number, Role, number] | null)[]>> = {
   n1: [
     [-1, 'follower', 0],
     [-0.5, 'candidate', 1],
@@ -57,7 +57,7 @@ export function traceEvents(node: string, durationS = 30): TraceEvent[] {
   let boot = 1;
   let deadFrom = Number.POSITIVE_INFINITY;
   let backAt = Number.POSITIVE_INFINITY;
-  for (const step of present(STORIES[node], `a story for ${node}`)) {
+  for (const step of present(EXPLANATIONS[node], `a story for ${node}`)) {
     if (step === null) {
       deadFrom = 8;
       continue;
@@ -91,7 +91,7 @@ export function nodeTraces(durationS = 30): Map<string, NodeTrace> {
 }
 
 /** The trace of a node that changes its role at least ten times per second, which is the worst case for the report. */
-export function restlessTrace(node: string, changes = 200_000): NodeTrace {
+export function flappingTrace(node: string, changes = 200_000): NodeTrace {
   const random = seededRandom(3);
   const start = traceStart(NODES.indexOf(node));
   const roles: readonly Role[] = ['follower', 'candidate', 'leader'];

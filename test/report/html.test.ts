@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { escapeHtml, html, scriptJson, trusted } from '../../src/report/html.ts';
+import { escapeHtml, html, rawHtml, scriptJson } from '../../src/report/html.ts';
 
 const HOSTILE = `</script><img src=x onerror="alert('1')">&`;
 
@@ -11,7 +11,7 @@ describe('html', () => {
     expect(text).toContain('&lt;/script&gt;');
   });
 
-  it('does not escape twice what a template made', () => {
+  it('does not double-escape nested templates', () => {
     expect(html`<ul>${['a', 'b<'].map((item) => html`<li>${item}</li>`)}</ul>`.text).toBe(
       '<ul><li>a</li><li>b&lt;</li></ul>',
     );
@@ -25,8 +25,8 @@ describe('html', () => {
     expect(escapeHtml('a\u0000b\u202e')).toBe('a\\u0000b\\u202e');
   });
 
-  it('does not escape trusted text', () => {
-    expect(html`<style>${trusted('a > b {}')}</style>`.text).toBe('<style>a > b {}</style>');
+  it('does not escape raw HTML', () => {
+    expect(html`<style>${rawHtml('a > b {}')}</style>`.text).toBe('<style>a > b {}</style>');
   });
 });
 

@@ -31,7 +31,7 @@ describe('junit.xml', () => {
     expect(xml).toContain('name="seed" value="42"');
   });
 
-  it('fails for an invalid run, with the sentences', () => {
+  it('fails for an invalid run, with the anomaly descriptions', () => {
     const xml = renderJunit(lostRun());
     expect(elements(xml).filter((name) => name === 'failure')).toHaveLength(2);
     expect(xml).toContain('failures="2"');
@@ -46,10 +46,10 @@ describe('junit.xml', () => {
     expect(xml).toContain('The checker crashed');
   });
 
-  it('is well-formed with any texts', () => {
+  it('is well-formed for arbitrary strings', () => {
     const plain = elements(renderJunit(lostRun()));
     expect(new Set(elements(renderJunit(hostileRun(HOSTILE))))).toEqual(new Set(plain));
-    // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what XML has no place for
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: XML forbids these characters
     expect(escapeXml(HOSTILE)).not.toMatch(/[\u0000-\u001f<>"\ufffe]/);
   });
 });
@@ -80,9 +80,9 @@ describe('summary.md', () => {
     ]);
   });
 
-  it('gives the reasons of checkers that could not judge', () => {
+  it('gives the reasons of inconclusive checkers', () => {
     expect(renderSummary(emptyRun())).toContain('**total-order**: The checker crashed');
-    expect(renderSummary(validRun())).not.toContain('Could not judge');
+    expect(renderSummary(validRun())).not.toContain('Inconclusive checkers');
   });
 
   it('escapes Markdown and HTML', () => {

@@ -3,7 +3,7 @@ import { renderReport } from '../../src/report/page.ts';
 import { isLong } from '../support/long.ts';
 import { reportInput } from './fixture-input.ts';
 import { emptyRun, hostileRun, lostRun, NODES, validRun } from './fixture-run.ts';
-import { restlessTrace } from './fixture-traces.ts';
+import { flappingTrace } from './fixture-traces.ts';
 
 const MEGABYTE = 1_000_000;
 
@@ -88,11 +88,11 @@ describe('the report of other runs', () => {
     const page = renderReport(reportInput(emptyRun(), { traces: new Map(), files: [] }));
     expect(page).toContain('? unknown');
     expect(page).toContain('The checker crashed: TypeError');
-    expect(page.match(/it left no trace, and never reported whether it leads/g)).toHaveLength(NODES.length);
+    expect(page.match(/no trace, and the node never reported its role/g)).toHaveLength(NODES.length);
     expect(page).toContain('there is nothing to chart');
   });
 
-  it('of a history without times works', () => {
+  it('of a history without timestamps works', () => {
     const run = lostRun();
     const operations = run.operations.map(({ time: _, ...operation }) => operation);
     expect(renderReport(reportInput({ ...run, operations }))).toContain('INVALID');
@@ -103,17 +103,17 @@ describe('the report of other runs', () => {
     expect(renderReport(reportInput({ ...run, operations: [] }))).toContain('missing in the stored history');
   });
 
-  it('says which clock was not compared', () => {
+  it('reports an unmeasured clock offset', () => {
     const run = validRun();
     const page = renderReport(reportInput({ ...run, test: { ...run.test, traceOffsetsNs: {} } }));
-    expect(page).toContain('its clock was not compared');
+    expect(page).toContain('its clock offset was not measured');
   });
 });
 
 describe('size', () => {
   it.runIf(isLong)('stays below 5 MB with 30,000 operations and constantly changing roles', () => {
     const run = lostRun(1000);
-    const traces = new Map(NODES.map((node) => [node, restlessTrace(node)]));
+    const traces = new Map(NODES.map((node) => [node, flappingTrace(node)]));
     const page = renderReport(reportInput(run, { traces }));
     expect(page).toMatch(/[67],\d{3} of 30,000 operations/);
     expect(Buffer.byteLength(page)).toBeLessThan(2 * MEGABYTE);
@@ -137,7 +137,7 @@ describe('size', () => {
 describe('escaping', () => {
   const hostile = `</script></style><img src=x onerror="document.title='broken'"><!-- '"&`;
 
-  it('escapes all texts of a run', () => {
+  it('escapes all strings from a run', () => {
     const clean = body(renderReport(reportInput(lostRun())));
     const page = body(renderReport(reportInput(hostileRun(hostile))));
     expect(page).not.toContain('<img');

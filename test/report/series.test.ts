@@ -9,7 +9,7 @@ import { emptyRun, lostRun, SECOND, validRun } from './fixture-run.ts';
 const NONE = new Set<number>();
 
 describe('quantile', () => {
-  it('is by nearest rank', () => {
+  it('uses the nearest-rank method', () => {
     const hundred = Array.from({ length: 100 }, (_, at) => at + 1);
     expect([0, 0.5, 0.95, 0.99, 1].map((q) => quantile(hundred, q))).toEqual([1, 50, 95, 99, 100]);
     expect(quantile([7], 0.99)).toBe(7);
@@ -71,7 +71,7 @@ describe('latency', () => {
   it('shows all operations of a small run', () => {
     const run = validRun();
     const scatter = latencyScatter(clientOperations(run.operations), buildTimeline(run), NONE);
-    expect(scatter.shown).toBe(3000);
+    expect(scatter.plotted).toBe(3000);
     expect(Object.values(scatter.points).flat()).toHaveLength(3000);
   });
 
@@ -81,8 +81,8 @@ describe('latency', () => {
     const cited = operations.find(({ outcome }) => outcome === 'ok')?.completion?.index ?? -1;
     const scatter = latencyScatter(operations, buildTimeline(run), new Set([cited]));
     expect(scatter.total).toBe(30_000);
-    expect(scatter.shown).toBeGreaterThan(5000);
-    expect(scatter.shown).toBeLessThan(8000);
+    expect(scatter.plotted).toBeGreaterThan(5000);
+    expect(scatter.plotted).toBeLessThan(8000);
     const slowest = operations.reduce((most, { latencyNs }) => Math.max(most, latencyNs ?? 0), 0);
     const shown = Object.values(scatter.points).flat();
     expect(shown.reduce((most, [, ms]) => Math.max(most, ms), 0)).toBeCloseTo(slowest / 1e6, 2);
@@ -109,7 +109,7 @@ describe('timeline', () => {
     expect(bands.map((band) => band.id)).toEqual(['F1', 'F2', 'F3', 'F4', 'F5']);
   });
 
-  it('marks a stale read when it was made, and a lost write when it was written', () => {
+  it('marks a stale read at the time of the read, and a lost write when it was written', () => {
     const run = validRun();
     const [write, read] = [2, 200];
     const anomalies = [

@@ -24,7 +24,7 @@ import { OnePage } from '../support/browser.ts';
 import { get } from '../support/get.ts';
 import { isLong } from '../support/long.ts';
 import { needsChromium } from '../support/needs.ts';
-import { brokenNight, pastNights } from './night/fixture-nights.ts';
+import { failingNightly, pastNightlyRuns } from './nightly/fixtures.ts';
 
 const HOSTILE = `</script></td><img src=x onerror="document.title='broken'">`;
 
@@ -53,9 +53,9 @@ beforeAll(async () => {
   expect((await runHere([...common, '--seed', '1'])).status).toBe(0);
   expect((await runHere([...common, '--seed', '2', '--workload', 'register', '--bug', 'stale-read'])).status).toBe(1);
   [valid = '', invalid = ''] = findRuns(runs, 2).map((path) => `runs/${path}`);
-  const night = pastNights().slice(-1);
-  mkdirSync(join(root, 'nights', brokenNight().id), { recursive: true });
-  writeFileSync(join(root, 'nights/history.jsonl'), night.map((past) => `${JSON.stringify(past)}\n`).join(''));
+  const nightly = pastNightlyRuns().slice(-1);
+  mkdirSync(join(root, 'nights', failingNightly().id), { recursive: true });
+  writeFileSync(join(root, 'nights/history.jsonl'), nightly.map((past) => `${JSON.stringify(past)}\n`).join(''));
   server = await serveRuns(0, { runs, nights: join(root, 'nights') });
 });
 

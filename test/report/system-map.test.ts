@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { faultsOf } from '../../src/checker/health/faults.ts';
-import { connectionsSeen } from '../../src/checker/health/never-hit.ts';
+import { connectionsOpName } from '../../src/checker/health/fault-coverage.ts';
+import { extractFaults } from '../../src/checker/health/faults.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { Html } from '../../src/report/html.ts';
 import type { RunData } from '../../src/report/input.ts';
@@ -19,23 +19,23 @@ function mapOf(value: readonly unknown[]): string {
     { type: 'info', f: 'start-partition', value: { fault: 'p', evidence: [], effective: true } },
     { type: 'invoke', f: 'start-kill', value: kill },
     { type: 'info', f: 'start-kill', value: { fault: 'k', evidence: [], effective: true } },
-    { type: 'info', f: connectionsSeen, value },
+    { type: 'info', f: connectionsOpName, value },
   ];
   const operations = recorded.map((each, index) => ({ ...each, index, time: index, process: 'nemesis' as const }));
   const options = { nodes: ['n1', 'n2', 'n3'], system: { dependencies: ['db'] }, timeLimitMs: 1000 };
-  const results = { faults: faultsOf(operations), anomalies: [] };
+  const results = { faults: extractFaults(operations), anomalies: [] };
   const run = { test: { options }, operations, results } as unknown as RunData;
   const map = systemMap(run, buildTimeline(run));
   return map instanceof Html ? map.text : '';
 }
 
-it('draws which connections the faults disturbed, and which they cannot reach', () => {
+it('draws which connections the faults affected, and which they cannot reach', () => {
   const map = mapOf([connection('n1', 'db'), connection('n2', 'db'), connection('n3', 'pay', true)]);
   const titles = [...map.matchAll(/<title>([^<]*)/g)].map(([, title]) => title);
   expect(titles).toEqual([
     'n1 to db: F1 partition',
-    'n2 to db: no fault disturbed it',
-    'n3 to pay: no fault can disturb it',
+    'n2 to db: not affected by any fault',
+    'n3 to pay: out of reach of faults',
     'n2 was hit by kill',
   ]);
   expect(map).toContain('aria-label="n1 connects to db; n2 connects to db; n3 connects to pay"');

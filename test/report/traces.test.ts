@@ -10,12 +10,12 @@ import {
   commitSteps,
   elections,
   laneMarks,
-  rolePieces,
-  silentStretches,
-} from '../../src/report/timeline/lane-pieces.ts';
+  roleSegments,
+  silentPeriods,
+} from '../../src/report/timeline/lane-segments.ts';
 import { readTraces } from '../../src/report/write-report.ts';
 import { NODES, SECOND, traceStart } from './fixture-run.ts';
-import { nodeTraces, restlessTrace, traceEvents } from './fixture-traces.ts';
+import { flappingTrace, nodeTraces, traceEvents } from './fixture-traces.ts';
 
 const summarize = present(raft.observer?.traces?.summarize, 'our own node writes traces');
 
@@ -32,7 +32,7 @@ describe('a line of a trace', () => {
     '{"time":"1","boot":1,"event":"start"}',
     '{"time":1,"boot":1,"event":"snapshot","index":1}',
     '{"time":1,"boot":1,"event":"members","members":[{"id":"n1"}]}',
-  ])('is refused: %s', (line) => expect(parseTraceLine(line)).toBeNull());
+  ])('is rejected: %s', (line) => expect(parseTraceLine(line)).toBeNull());
 
   it('may have unknown fields', () => {
     const line = '{"time":5,"node":"n1","boot":1,"event":"commit","term":2,"commitIndex":7,"position":0,"more":true}';
@@ -63,13 +63,13 @@ describe('reading traces', () => {
     expect(traces.get('n2')).toMatchObject({ lines: 0, badLines: 0 });
   });
 
-  it('stops at the size limit, and notes the time', async () => {
+  it('stops at the size limit, and records the time', async () => {
     const lines = traceEvents('n1').map((event) => JSON.stringify(event));
     await store('n1', lines.join('\n'));
     const trace = present((await readTraces(folder, ['n1'], summarize, 20_000)).get('n1'), 'a trace');
     expect(trace.lines).toBeLessThan(lines.length);
     expect(trace.cutAt).not.toBeNull();
-    const last = rolePieces(trace, -traceStart(0), END).at(-1);
+    const last = roleSegments(trace, -traceStart(0), END).at(-1);
     expect(last?.toNs).toBeLessThan(END);
   });
 
@@ -83,18 +83,18 @@ describe('reading traces', () => {
 
 describe('lanes', () => {
   const traces = nodeTraces();
-  const lane = (node: string): Parameters<typeof rolePieces> => {
+  const lane = (node: string): Parameters<typeof roleSegments> => {
     return [present(traces.get(node), node), -traceStart(NODES.indexOf(node)), END];
   };
 
   it('converts roles to the run’s time axis', () => {
-    const pieces = rolePieces(...lane('n1')).map(({ role, term, fromNs, toNs }) => [
+    const segments = roleSegments(...lane('n1')).map(({ role, term, fromNs, toNs }) => [
       role,
       term,
       fromNs / SECOND,
       toNs / SECOND,
     ]);
-    expect(pieces).toEqual([
+    expect(segments).toEqual([
       ['leader', 1, 0, 9.3],
       ['follower', 3, 9.3, 30],
     ]);
@@ -102,7 +102,7 @@ describe('lanes', () => {
 
   it('shows killed and paused nodes as silent, but not running ones', () => {
     const seconds = (node: string): number[][] => {
-      return silentStretches(...lane(node)).map(({ fromNs, toNs }) =>
+      return silentPeriods(...lane(node)).map(({ fromNs, toNs }) =>
         [fromNs, toNs].map((ns) => Math.round(ns / SECOND)),
       );
     };
@@ -142,12 +142,12 @@ describe('lanes', () => {
     }
     collector.add({ ...line, time: at(2), event: 'snapshot', index: 90, position: 0, installed: true, ...content });
     const members = [
-      { id: 'n1', standing: 'voter' },
-      { id: 'n2', standing: 'incoming' },
+      { id: 'n1', role: 'voter' },
+      { id: 'n2', role: 'incoming' },
     ];
     collector.add({ ...line, time: at(3), event: 'members', members });
     const marks = laneMarks(collector.finish(), -traceStart(0), END);
-    expect(marks.map(({ kind, what, count }) => [kind, what, count])).toEqual([
+    expect(marks.map(({ kind, description, count }) => [kind, description, count])).toEqual([
       ['snapshot', '30', 3],
       ['installed', '90', 1],
       ['members', 'n1, n2 (incoming)', 1],
@@ -155,11 +155,11 @@ describe('lanes', () => {
   });
 
   it('draws constant role changes with few shapes and without gaps', () => {
-    const pieces = rolePieces(restlessTrace('n1', 40_000), -traceStart(0), END);
-    expect(pieces.length).toBeLessThan(200);
-    expect(pieces[0]?.fromNs).toBe(0);
-    expect(pieces.at(-1)?.toNs).toBe(END);
-    for (const [at, piece] of pieces.entries()) if (at > 0) expect(piece.fromNs).toBe(pieces[at - 1]?.toNs);
-    expect(pieces.reduce((sum, piece) => sum + piece.changes, 0)).toBeGreaterThan(39_000);
+    const segments = roleSegments(flappingTrace('n1', 40_000), -traceStart(0), END);
+    expect(segments.length).toBeLessThan(200);
+    expect(segments[0]?.fromNs).toBe(0);
+    expect(segments.at(-1)?.toNs).toBe(END);
+    for (const [at, segment] of segments.entries()) if (at > 0) expect(segment.fromNs).toBe(segments[at - 1]?.toNs);
+    expect(segments.reduce((sum, segment) => sum + segment.changes, 0)).toBeGreaterThan(39_000);
   });
 });

@@ -203,7 +203,7 @@ export const readyCases: Readonly<Record<keyof Readiness, Case>> = {
 };
 
 const administered = `nodes: 3,
-  status: async ({ name }) => ({ leads: name === 'n1', members: ['n1', 'n2', 'n3'].map((id) => ({ id, standing: 'voter' })) }),
+  status: async ({ name }) => ({ leads: name === 'n1', members: ['n1', 'n2', 'n3'].map((id) => ({ id, role: 'voter' })) }),
   administration: {
     changeMembers: (node) => node.get('/note/members'),
     transferLeadership: (node) => node.get('/note/transfer'),

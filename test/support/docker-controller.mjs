@@ -6,7 +6,7 @@ import { raft } from '../../dist/node/raft.js';
 const [, , runId, then] = process.argv;
 const cluster = new DockerCluster(
   { runId, nodes: ['n1', 'n2', 'n3'], seed: 1 },
-  { system: raft, say: (line) => process.stderr.write(`${line}\n`) },
+  { system: raft, log: (line) => process.stderr.write(`${line}\n`) },
 );
 await cluster.start();
 process.stdout.write('started\n');

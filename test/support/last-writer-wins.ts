@@ -6,9 +6,7 @@ interface Entry {
   readonly by: string;
 }
 
-/**
- * A replicated store as people write it at first: a write goes to all nodes that answer within 100 ms, reads are local, and the last writer wins.
- */
+/** A naive replicated store: a write goes to all nodes that respond within 100 ms, reads are local, and the last writer wins. */
 export default defineSystem({
   name: 'last-writer-wins',
   port: 80,

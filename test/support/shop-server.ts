@@ -2,7 +2,7 @@ import { createServer } from 'node:http';
 
 const { LEDGER = '', PORT } = process.env;
 
-/** Asks the ledger until it answers. */
+/** Retries the request until the ledger responds. */
 async function ask(request: RequestInit): Promise<string> {
   for (let attempt = 1; ; attempt++) {
     try {

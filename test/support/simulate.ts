@@ -2,7 +2,7 @@ import { Interrupt } from '../../src/base/interrupt.ts';
 import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import { type StoredRun, storedRun } from '../../src/controller/stored-run.ts';
 
-/** Makes a simulated run and its folder, like `raft-chaos run`. */
+/** Runs a simulation and writes its run folder, like `raft-chaos run`. */
 export function simulate(options: RunSpec, runsDirectory: string): Promise<StoredRun> {
   const nothing = () => undefined;
   const same = { command: '', runsDirectory, interrupt: new Interrupt(), say: nothing, progress: nothing };

@@ -12,7 +12,7 @@ import type { SystemDefinition } from '../../src/system/definition.ts';
 import { TestedNode } from '../../src/system/tested-node.ts';
 import inTypeScript from '../../systems/etcd.ts';
 import { withDirectory } from '../cli/command-line.ts';
-import { newRunId, say, until } from '../cluster/docker-support.ts';
+import { log, newRunId, until } from '../cluster/docker-support.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker, needsProgram } from '../support/needs.ts';
 
@@ -41,7 +41,7 @@ describe.runIf(canRun)('clients of etcd in TypeScript, Python and Go', () => {
     const systems = [inTypeScript, inPython, inGo] as unknown as [SystemDefinition, ...SystemDefinition[]];
     const cluster = new DockerCluster(
       { runId: newRunId(), nodes: ['n1', 'n2', 'n3'], seed: 1 },
-      { say, system: systems[0], systemOptions: { version: 'debian', reads: 'serializable' } },
+      { log, system: systems[0], systemOptions: { version: 'debian', reads: 'serializable' } },
     );
     onTestFinished(() => cluster.stop());
     await cluster.start();

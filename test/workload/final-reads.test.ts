@@ -55,7 +55,7 @@ class Slow {
     });
     const ports = { clock, random: seededRandom(2), record, workload, workloadRandom: seekableRandom(3), open };
     const clients = new Clients(ports, { nodes, rate: 1, concurrency: 6, readers: 0 });
-    const deadline: Deadline = { isOver: () => this.#nowMs > deadlineMs };
+    const deadline: Deadline = { isExpired: () => this.#nowMs > deadlineMs };
     await this.clock.drive(
       (async () => {
         for (let message = 0; message < 10; message++) await clients.perform('n1', workload.probe('n1'));

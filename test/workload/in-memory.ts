@@ -1,6 +1,6 @@
 import { sleep } from '../../src/base/ports/clock.ts';
 import { type Random, seekableRandom } from '../../src/base/random.ts';
-import { judge } from '../../src/checker/judge.ts';
+import { analyzeHistory } from '../../src/checker/analyze.ts';
 import type { Results } from '../../src/checker/verdict.ts';
 import { Clients } from '../../src/controller/clients.ts';
 import { checkersOf } from '../../src/controller/named-checkers.ts';
@@ -63,10 +63,10 @@ export async function runInMemory<Typed extends object>(
     for (const type of ['invoke', 'info'] as const) record({ type, process: 'nemesis', f: 'recovery' });
     const endNs = clock.nowNs() + 30e9;
     await finishWorkload(run, { nodes, clock }, clients.perform.bind(clients), {
-      isOver: () => clock.nowNs() > endNs,
+      isExpired: () => clock.nowNs() > endNs,
     });
     clients.close();
   };
   await clock.drive(body());
-  return { ...judge(history, checkersOf(workload, {})), history };
+  return { ...analyzeHistory(history, checkersOf(workload, {})), history };
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { judge } from '../../src/checker/judge.ts';
+import { analyzeHistory } from '../../src/checker/analyze.ts';
 import { checkersOf } from '../../src/controller/named-checkers.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
@@ -85,7 +85,7 @@ describe.each([lock, lockSet])('locks of sessions, by the workload $name', (work
     const { valid, anomalies } = await runInMemory(workload, 1, (memory) => sessionLocks(memory, true));
     expect(valid).toBe(false);
     expect(anomalies[0]?.sentence).toMatch(
-      /^n\d gave k\d+ to owner-\d+ at [\d.]+ s, though owner-\d+ had it since [\d.]+ s\.$/,
+      /^n\d granted k\d+ to owner-\d+ at [\d.]+ s, while owner-\d+ had held it since [\d.]+ s\.$/,
     );
   });
 });
@@ -106,7 +106,7 @@ describe('a lock service is not blamed', () => {
         ...error,
       };
     });
-    return judge(history, checkersOf(lock, {})).checkers['linearizability']?.valid;
+    return analyzeHistory(history, checkersOf(lock, {})).checkers['linearizability']?.valid;
   };
   const acquired = ['1 acquire', '1 acquire ok'];
   const free = [...acquired, '1 release', '1 release ok'];

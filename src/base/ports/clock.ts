@@ -34,16 +34,16 @@ export function sleep(clock: Clock, delayMs: number): Promise<void> {
 /**
  * Wraps a callback-style call in a promise. Use it where speed does not matter, such as during startup. Hot paths use callbacks, which are faster.
  */
-export function promised<T>(clock: Clock, call: (done: Callback<T>) => void): Promise<T> {
+export function toPromise<T>(clock: Clock, call: (done: Callback<T>) => void): Promise<T> {
   return clock.promise((resolve, reject) => {
     call((outcome) => (outcome.ok ? resolve(outcome.value) : reject(outcome.error)));
   });
 }
 
 /** Rejects if `promise` does not settle within `timeoutMs`. Guards against user code that hangs. */
-export function inTime<T>(clock: Clock, timeoutMs: number, promise: Promise<T>): Promise<T> {
+export function withTimeout<T>(clock: Clock, timeoutMs: number, promise: Promise<T>): Promise<T> {
   return clock.promise((resolve, reject) => {
-    const timer = clock.setTimer(timeoutMs, () => reject(new Error(`no answer within ${timeoutMs} ms`)));
+    const timer = clock.setTimer(timeoutMs, () => reject(new Error(`timed out after ${timeoutMs} ms`)));
     promise.then(resolve, reject).finally(() => timer.cancel());
   });
 }
@@ -86,33 +86,33 @@ export function cancellableSleep(clock: Clock): CancellableSleep {
  * Converts a delay from integer nanoseconds to milliseconds for `setTimer`. Clocks round delays up to whole nanoseconds, so floating-point error
  * could turn 100 ns into 101 ns. Subtracting half a nanosecond first prevents that.
  */
-export function delayMsOf(delayNs: number): number {
+export function toDelayMs(delayNs: number): number {
   return Math.max(0, delayNs - 0.5) / 1e6;
 }
 
 export function deadlineAfter(clock: Clock, durationMs: number): Deadline {
   const endNs = clock.nowNs() + durationMs * 1e6;
-  return { isOver: () => clock.nowNs() >= endNs };
+  return { isExpired: () => clock.nowNs() >= endNs };
 }
 
 /**
- * Calls `look` every `everyMs` until it returns a non-null value, and resolves to that value. Resolves to null once the deadline has passed. `look`
+ * Calls `poll` every `intervalMs` until it returns a non-null value, and resolves to that value. Resolves to null once the deadline has passed. `poll`
  * is called at least once.
  */
-export async function pollUntil<Found>(
+export async function pollUntil<Result>(
   clock: Clock,
-  everyMs: number,
+  intervalMs: number,
   deadline: Deadline,
-  look: () => Promise<Found | null>,
-): Promise<Found | null> {
+  poll: () => Promise<Result | null>,
+): Promise<Result | null> {
   for (;;) {
-    const found = await look();
-    if (found !== null || deadline.isOver()) return found;
-    await sleep(clock, everyMs);
+    const result = await poll();
+    if (result !== null || deadline.isExpired()) return result;
+    await sleep(clock, intervalMs);
   }
 }
 
-/** The point at which to stop waiting. A deadline may be extended while the machine is overloaded, so callers must check `isOver` each time. */
+/** The point at which to stop waiting. A deadline may be extended while the machine is overloaded, so callers must check `isExpired` each time. */
 export interface Deadline {
-  isOver(): boolean;
+  isExpired(): boolean;
 }

@@ -3,7 +3,7 @@
 /** The effect of a fault on one direction of a link. A message is the data passed to a single `write`. */
 export interface LinkCondition {
   /** The delay added to each message, on top of the network latency. */
-  readonly delay?: Delays;
+  readonly delay?: DelayDistribution;
   /** The fraction of messages that are lost, from 0 to 1. */
   readonly lossRatio?: number;
   /** The fraction of messages that are duplicated. The duplicate arrives shortly after the original. */
@@ -18,34 +18,34 @@ export interface LinkCondition {
    * The fraction of responses that are lost, from 0 to 1. The server processes the request, but the client sees a connection reset instead of the
    * response. Any message to the host that opened the connection counts as a response.
    */
-  readonly lostAnswerRatio?: number;
+  readonly responseLossRatio?: number;
 }
 
 /** The combined effect of several faults on one link. */
 export interface CombinedCondition {
   /** The delays from all faults, which are cumulative. */
-  readonly delays: readonly Delays[];
+  readonly delays: readonly DelayDistribution[];
   readonly lossRatio: number;
   readonly duplicateRatio: number;
   readonly reorderRatio: number;
-  readonly lostAnswerRatio: number;
+  readonly responseLossRatio: number;
   /** The lowest bandwidth limit set by any fault, or Infinity if there is none. */
   readonly bandwidthBytesPerS: number;
 }
 
-export function combined(conditions: readonly LinkCondition[]): CombinedCondition {
+export function combineConditions(conditions: readonly LinkCondition[]): CombinedCondition {
   return {
     delays: conditions.flatMap(({ delay }) => (delay === undefined ? [] : [delay])),
-    lossRatio: either(conditions.map(({ lossRatio }) => lossRatio)),
-    duplicateRatio: either(conditions.map(({ duplicateRatio }) => duplicateRatio)),
-    reorderRatio: either(conditions.map(({ reorderRatio }) => reorderRatio)),
-    lostAnswerRatio: either(conditions.map(({ lostAnswerRatio }) => lostAnswerRatio)),
+    lossRatio: probabilityOfAny(conditions.map(({ lossRatio }) => lossRatio)),
+    duplicateRatio: probabilityOfAny(conditions.map(({ duplicateRatio }) => duplicateRatio)),
+    reorderRatio: probabilityOfAny(conditions.map(({ reorderRatio }) => reorderRatio)),
+    responseLossRatio: probabilityOfAny(conditions.map(({ responseLossRatio }) => responseLossRatio)),
     bandwidthBytesPerS: Math.min(...conditions.map(({ bandwidthBytesPerS = Infinity }) => bandwidthBytesPerS)),
   };
 }
 
 /** The probability that at least one of several independent events happens. */
-function either(ratios: readonly (number | undefined)[]): number {
+function probabilityOfAny(ratios: readonly (number | undefined)[]): number {
   return 1 - ratios.reduce<number>((neither, ratio = 0) => neither * (1 - ratio), 1);
 }
 
@@ -65,7 +65,7 @@ export interface LinkTraffic {
   readonly delayed: number;
   readonly delayedNs: number;
   /** The number of responses that were lost because their connection was reset. */
-  readonly lostAnswers: number;
+  readonly lostResponses: number;
 }
 
 export const noTraffic: LinkTraffic = {
@@ -77,7 +77,7 @@ export const noTraffic: LinkTraffic = {
   reordered: 0,
   delayed: 0,
   delayedNs: 0,
-  lostAnswers: 0,
+  lostResponses: 0,
 };
 
 export type DiskOperationKind =
@@ -95,7 +95,7 @@ export type DiskOperationKind =
   | 'close';
 
 /** The effect of a fault on a disk. */
-export type DiskImpairment =
+export type DiskFault =
   /** Creating or extending a file fails with ENOSPC. Existing bytes can still be overwritten. */
   | { readonly kind: 'full' }
   /** A fraction `ratio` (0 to 1) of the listed operations fail without taking effect. A failed sync loses the writes it should have made durable. */
@@ -105,7 +105,7 @@ export type DiskImpairment =
       readonly ratio: number;
       readonly operations: readonly DiskOperationKind[];
     }
-  | { readonly kind: 'slow'; readonly operations: readonly DiskOperationKind[]; readonly extra: Delays };
+  | { readonly kind: 'slow'; readonly operations: readonly DiskOperationKind[]; readonly extra: DelayDistribution };
 
 /** Operation and fault counters for a disk. */
 export interface DiskCounters {
@@ -117,8 +117,8 @@ export interface DiskCounters {
   readonly slowed: number;
   readonly slowedNs: number;
   /** The number of syncs that completed at normal speed, and their total duration. */
-  readonly soundSyncs: number;
-  readonly soundSyncsNs: number;
+  readonly normalSyncs: number;
+  readonly normalSyncsNs: number;
   readonly flippedBits: number;
   /** Unsynced changes to files and directory entries that were discarded by a power loss. */
   readonly lostWrites: number;
@@ -137,7 +137,7 @@ export interface ClockChange {
  * A probability distribution of delays in integer nanoseconds. To give the same delays on every JavaScript engine, sampling avoids logarithms, whose
  * low-order bits may differ between engines.
  */
-export type Delays =
+export type DelayDistribution =
   | { readonly kind: 'constant'; readonly ns: number }
   /** All durations from `minNs` to `maxNs` are equally likely. */
   | { readonly kind: 'uniform'; readonly minNs: number; readonly maxNs: number }

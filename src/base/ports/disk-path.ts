@@ -4,10 +4,10 @@ import { ChaosError, failure, type Outcome, success } from '../errors.ts';
  * Splits a `Disk` path into its components, outermost first. The root (`.`, `/` or the empty string) has no components. Fails with `bad-path` if the
  * path escapes the root or is not a valid file path.
  */
-export function diskPathNames(path: string): Outcome<readonly string[]> {
+export function splitDiskPath(path: string): Outcome<readonly string[]> {
   if (path === '.' || path === '' || path === '/') return success([]);
   const names = path.replace(/^\//, '').split('/');
   const bad = names.some((name) => name === '' || name === '.' || name === '..' || name.includes('\0'));
-  if (bad) return failure(new ChaosError('bad-path', `not a path below the disk's root: ${JSON.stringify(path)}`));
+  if (bad) return failure(new ChaosError('bad-path', `path is outside the disk's root: ${JSON.stringify(path)}`));
   return success(names);
 }

@@ -60,6 +60,6 @@ export function writeThenSync(
 
 export function directoryInUse(directory: string): ChaosError {
   return new ChaosError('directory-in-use', `${directory} is in use by another process`, {
-    remedy: 'Give every node a directory of its own, or stop the process that has this one and start again.',
+    remedy: 'Use a separate directory for each node, or stop the process that holds the lock.',
   });
 }

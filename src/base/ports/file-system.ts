@@ -4,9 +4,9 @@ import type { Callback } from '../errors.ts';
  * File system calls as used by ordinary programs. Programs written for this project use the `Disk` interface instead. Paths are absolute and contain
  * no `..`. Errors carry the OS error code, such as `ENOENT`.
  */
-export interface FileCalls {
+export interface FileSyscalls {
   /** Returns a file descriptor, which may be reused after `close`. */
-  open(path: string, how: OpenHow): number;
+  open(path: string, flags: OpenFlags): number;
   close(fd: number): void;
   /** Reads up to `length` bytes. If `position` is null, reads from the current file offset and advances it. */
   read(fd: number, position: number | null, length: number): Uint8Array;
@@ -17,7 +17,7 @@ export interface FileCalls {
   sync(fd: number): void;
   /** Returns the status of a file, given its path or descriptor. */
   status(file: string | number): FileStatus;
-  setStatus(file: string | number, changes: Partial<StatusThatCanBeSet>): void;
+  setStatus(file: string | number, changes: Partial<FileAttributes>): void;
   /** The entries of a directory, sorted by name. */
   list(path: string): readonly DirectoryEntry[];
   makeDirectory(path: string, mode: number): void;
@@ -28,42 +28,42 @@ export interface FileCalls {
   link(from: string, to: string): void;
 }
 
-export interface OpenHow {
-  readonly reads: boolean;
-  readonly writes: boolean;
+export interface OpenFlags {
+  readonly read: boolean;
+  readonly write: boolean;
   /** Whether each write goes to the end of the file. */
-  readonly appends: boolean;
-  readonly creates: boolean;
+  readonly append: boolean;
+  readonly create: boolean;
   /** Whether the call fails if the file exists. */
-  readonly mustBeNew: boolean;
-  readonly empties: boolean;
+  readonly exclusive: boolean;
+  readonly truncate: boolean;
   /** Whether each write is durable when it returns. */
-  readonly syncs: boolean;
+  readonly sync: boolean;
   /** Whether a power loss keeps the file's unsynced writes only up to some point, without gaps. ext4 and XFS do so for appends; POSIX does not. */
-  readonly keepsOrder?: boolean;
+  readonly orderedWrites?: boolean;
   /** The permissions of a new file. */
   readonly mode: number;
 }
 
-interface StatusThatCanBeSet {
+interface FileAttributes {
   /** The permissions. They are stored, but nothing checks them. */
   readonly mode: number;
   readonly userId: number;
   readonly groupId: number;
-  readonly readMs: number;
-  readonly writtenMs: number;
+  readonly atimeMs: number;
+  readonly mtimeMs: number;
   /** Whether the file represents a Unix socket. */
   readonly isSocket: boolean;
 }
 
 /** The status of a file. Times are in milliseconds since the Unix epoch, according to the machine's clock. */
-export interface FileStatus extends StatusThatCanBeSet {
+export interface FileStatus extends FileAttributes {
   readonly isDirectory: boolean;
   readonly bytes: number;
   /** The file's inode number on its disk. */
   readonly inode: number;
-  readonly changedMs: number;
-  readonly createdMs: number;
+  readonly ctimeMs: number;
+  readonly birthtimeMs: number;
 }
 
 export interface DirectoryEntry {
@@ -78,12 +78,15 @@ export interface FileSystem {
    * duration, and the process handles no further event until that much virtual time has passed. Data that it sends later in the current event still
    * leaves without this delay.
    */
-  now<Name extends keyof FileCalls>(name: Name, ...given: Parameters<FileCalls[Name]>): ReturnType<FileCalls[Name]>;
-  /** Makes an asynchronous call. The process continues in the meantime, and `done` receives the result. */
-  later<Name extends keyof FileCalls>(
+  callSync<Name extends keyof FileSyscalls>(
     name: Name,
-    given: Parameters<FileCalls[Name]>,
-    done: Callback<ReturnType<FileCalls[Name]>>,
+    ...args: Parameters<FileSyscalls[Name]>
+  ): ReturnType<FileSyscalls[Name]>;
+  /** Makes an asynchronous call. The process continues in the meantime, and `done` receives the result. */
+  callAsync<Name extends keyof FileSyscalls>(
+    name: Name,
+    args: Parameters<FileSyscalls[Name]>,
+    done: Callback<ReturnType<FileSyscalls[Name]>>,
   ): void;
   /**
    * Adds files to the simulated disk as if they had been there from the start. Does nothing if the path exists, or if it was provided earlier and has

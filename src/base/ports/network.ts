@@ -16,7 +16,7 @@ const addressPattern =
 const maxAddressLength = 255;
 const maxPort = 65_535;
 export const addressRemedy =
-  'Give host:port with a port from 1 to 65535; an IPv6 address stands in brackets, as in [fd00::1]:7000.';
+  'Use host:port with a port from 1 to 65535. Put an IPv6 address in brackets, as in [fd00::1]:7000.';
 
 /** Parses an address in the format produced by `formatAddress`. The port must be nonzero. Throws `bad-address` for any other input. */
 export function parseAddress(text: string): Address {
@@ -24,8 +24,8 @@ export function parseAddress(text: string): Address {
   const host = parts?.['v6'] ?? parts?.['name'];
   const port = Number(parts?.['port']);
   if (host === undefined || port > maxPort) {
-    const shown = JSON.stringify(text.slice(0, maxAddressLength));
-    throw new ChaosError('bad-address', `${shown} is not the address of a peer`, { remedy: addressRemedy });
+    const quoted = JSON.stringify(text.slice(0, maxAddressLength));
+    throw new ChaosError('bad-address', `${quoted} is not a valid peer address`, { remedy: addressRemedy });
   }
   return { host, port };
 }
@@ -55,7 +55,7 @@ export interface ConnectionEvents {
    * Called with true when the host name lookup starts, and with false when it ends. Both calls come before `opened`, and never synchronously from
    * `connect`. An implementation whose lookups are never slow need not call it.
    */
-  lookingUp?(isUnderWay: boolean): void;
+  onLookup?(isPending: boolean): void;
   opened(): void;
   /** Delivers the next chunk of the stream. The receiver owns the bytes. Chunk boundaries need not match message boundaries. */
   received(bytes: Uint8Array): void;
@@ -125,31 +125,31 @@ export interface RequestClient {
 }
 
 /** The maximum request body size in bytes. The server rejects larger requests with status 413. */
-export const requestBodyLimitBytes = 1 << 20;
+export const maxRequestBodyBytes = 1 << 20;
 
 /** Creates the error response for a request that was rejected before processing and therefore had no effect. */
-export function refusedResponse(status: number, code: string, message: string): ApiResponse {
+export function rejectionResponse(status: number, code: string, message: string): ApiResponse {
   return { status, body: { error: { code, message, definite: true } } };
 }
 
 export function tooLargeResponse(): ApiResponse {
-  return refusedResponse(413, 'too-large', `a request's body has ${requestBodyLimitBytes} bytes at most`);
+  return rejectionResponse(413, 'too-large', `request body exceeds ${maxRequestBodyBytes} bytes`);
 }
 
 /** A network whose connections use TLS. Its certificates can be replaced while it is in use. */
 export interface TlsNetwork extends Network {
   /** The period during which both this node's certificate and its CA are valid, in milliseconds since the Unix epoch. */
-  readonly validTime: ValidTime;
+  readonly validity: ValidityPeriod;
   /** Switches to these certificates for new connections. If they are invalid, throws `bad-certificate` and keeps the previous ones. */
   renew(options: TlsOptions): void;
   /**
    * Closes each connection that still uses certificates from before a `renew`, if they have expired by the wall-clock time `wallMs`. Bytes already
    * written by either side are still delivered.
    */
-  endOutdated(wallMs: number): void;
+  closeExpired(wallMs: number): void;
 }
 
-export interface ValidTime {
+export interface ValidityPeriod {
   readonly fromMs: number;
   readonly untilMs: number;
 }

@@ -6,7 +6,7 @@ import type { Address } from './network.ts';
  */
 export interface Sockets {
   /**
-   * Listens on a port of this host; port 0 selects a free one. Fails with `EADDRINUSE` if the port is in use. If `reach` is `local`, only programs on
+   * Listens on a port of this host; port 0 selects a free one. Fails with `EADDRINUSE` if the port is in use. If `scope` is `local`, only programs on
    * the same host can connect. Closing the listener leaves accepted sockets open.
    *
    * These ports are separate from those of the `Network` interface, so both can listen on the same number.
@@ -14,7 +14,7 @@ export interface Sockets {
   listen(
     port: number,
     accept: (socket: Socket) => void,
-    reach?: 'everywhere' | 'local',
+    scope?: 'everywhere' | 'local',
   ): Outcome<{
     readonly port: number;
     close(): void;
@@ -47,9 +47,9 @@ export interface Socket {
   resume(): void;
   /**
    * Closes the socket in both directions. This end receives no further events, and bytes that the kernel has not yet accepted are lost. The peer gets
-   * `ECONNRESET` if `how` is `reset` or if this end has unread data. Otherwise the peer gets `ended`, followed by an error if it writes again.
+   * `ECONNRESET` if `mode` is `reset` or if this end has unread data. Otherwise the peer gets `ended`, followed by an error if it writes again.
    */
-  close(how?: 'reset'): void;
+  close(mode?: 'reset'): void;
 }
 
 export interface SocketEvents {

@@ -5,15 +5,15 @@ import { openSync, writeSync } from 'node:fs';
  * opened on the first write, so its directory need not exist before that.
  */
 export function batchedAppender(path: string): (lines: string) => void {
-  let file: number | null = null;
-  let waiting = '';
+  let fd: number | null = null;
+  let pending = '';
   const flush = (): void => {
-    file ??= openSync(path, 'a');
-    writeSync(file, waiting);
-    waiting = '';
+    fd ??= openSync(path, 'a');
+    writeSync(fd, pending);
+    pending = '';
   };
   return (lines) => {
-    if (waiting === '') setImmediate(flush);
-    waiting += lines;
+    if (pending === '') setImmediate(flush);
+    pending += lines;
   };
 }

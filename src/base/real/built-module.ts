@@ -6,5 +6,5 @@ import { ChaosError } from '../errors.ts';
 export function builtModule(url: string): string {
   const built = url.replace(/^(.*)\/src\/([^?]*)\.ts(\?.*)?$/, '$1/dist/$2.js');
   if (existsSync(fileURLToPath(built))) return built;
-  throw new ChaosError('not-built', `${built} is not there`, { remedy: 'Run `npm run build` first.' });
+  throw new ChaosError('not-built', `${built} does not exist`, { remedy: 'Run `npm run build` first.' });
 }

@@ -13,7 +13,7 @@ export function realClock(): Clock {
 }
 
 const nsPerMs = 1e6;
-const longestTimeoutMs = 0x7fff_ffff;
+const maxTimeoutMs = 0x7fff_ffff;
 
 /** Nanoseconds since boot. After 104 days the value exceeds 2^53 and loses nanosecond precision. */
 function nowNs(): number {
@@ -24,13 +24,13 @@ function nowNs(): number {
  * Sets a timer that never fires early. `setTimeout` can fire a millisecond early and is limited to 24 days, so it is rearmed until the timer is due.
  */
 function setRealTimer(delayMs: number, fire: () => void): Timer {
-  assert(Number.isFinite(delayMs) && delayMs >= 0, () => `a timer's delay is finite and not negative: ${delayMs}`);
+  assert(Number.isFinite(delayMs) && delayMs >= 0, () => `timer delay must be finite and non-negative: ${delayMs}`);
   const dueNs = nowNs() + delayMs * nsPerMs;
-  const arm = (waitMs: number): NodeJS.Timeout => setTimeout(fireIfDue, Math.min(Math.ceil(waitMs), longestTimeoutMs));
+  const arm = (waitMs: number): NodeJS.Timeout => setTimeout(fireIfDue, Math.min(Math.ceil(waitMs), maxTimeoutMs));
   const fireIfDue = (): void => {
-    const leftNs = dueNs - nowNs();
-    if (leftNs <= 0) fire();
-    else timeout = arm(leftNs / nsPerMs);
+    const remainingNs = dueNs - nowNs();
+    if (remainingNs <= 0) fire();
+    else timeout = arm(remainingNs / nsPerMs);
   };
   let timeout = arm(delayMs);
   return { cancel: () => clearTimeout(timeout) };

@@ -23,14 +23,14 @@ import { type DirectoryLock, directoryInUse } from '../ports/disk.ts';
  */
 export function lockDirectory(directory: string, done: Callback<DirectoryLock>): void {
   acquire(directory).then(
-    (held) => done(success({ release: (released) => release(held, released) })),
+    (lock) => done(success({ release: (released) => void releaseLock(lock).then(() => released(success(undefined))) })),
     (error: unknown) => done(failure(asChaosError(error, `lock ${directory}`))),
   );
 }
 
 const lockName = /^lock-([1-9][0-9]*)$/;
 
-interface Held {
+interface HeldLock {
   readonly server: Server;
   /** The path of the socket that holds the lock. */
   readonly file: string;
@@ -38,9 +38,9 @@ interface Held {
   readonly inode: number;
 }
 
-async function acquire(directory: string): Promise<Held> {
+async function acquire(directory: string): Promise<HeldLock> {
   for (;;) {
-    const highest = Math.max(0, ...(await generations(directory)));
+    const highest = Math.max(0, ...(await listGenerations(directory)));
     if (highest > 0 && (await isAlive(directory, `lock-${highest}`))) throw directoryInUse(directory);
     const file = join(directory, `lock-${highest + 1}`);
     const server = await claim(directory, highest + 1);
@@ -48,10 +48,10 @@ async function acquire(directory: string): Promise<Held> {
     try {
       if (await isHolder(directory, highest + 1)) return { server, file, inode: await inodeOf(file) };
     } catch (error) {
-      await closed(server);
+      await closeServer(server);
       throw error;
     }
-    await closed(server);
+    await closeServer(server);
   }
 }
 
@@ -61,14 +61,14 @@ async function acquire(directory: string): Promise<Held> {
  */
 async function isHolder(directory: string, generation: number): Promise<boolean> {
   const name = `lock-${generation}`;
-  if (Math.max(...(await generations(directory))) > generation) {
+  if (Math.max(...(await listGenerations(directory))) > generation) {
     // A higher-numbered lock file exists. This process was slow and has merely recreated an old file that a later holder had deleted, so it does not
     // hold the lock.
-    await removed(join(directory, name));
+    await removeFile(join(directory, name));
     return false;
   }
   const names = await fs.promises.readdir(directory);
-  for (const other of names) if (other.startsWith('lock-') && other !== name) await removed(join(directory, other));
+  for (const other of names) if (other.startsWith('lock-') && other !== name) await removeFile(join(directory, other));
   return true;
 }
 
@@ -76,7 +76,7 @@ async function isHolder(directory: string, generation: number): Promise<boolean>
  * Returns the number N of each `lock-N` file in a directory. A small directory is read in a single system call, so the result is a consistent
  * snapshot.
  */
-async function generations(directory: string): Promise<number[]> {
+async function listGenerations(directory: string): Promise<number[]> {
   const names = await fs.promises.readdir(directory);
   return names.flatMap((name) => lockName.exec(name)?.slice(1).map(Number) ?? []);
 }
@@ -87,27 +87,27 @@ async function generations(directory: string): Promise<number[]> {
  */
 async function claim(directory: string, generation: number): Promise<Server | null> {
   const name = `lock-${generation}.${randomBytes(8).toString('hex')}`;
-  const server = await listening(directory, name);
+  const server = await listen(directory, name);
   try {
     await fs.promises.link(join(directory, name), join(directory, `lock-${generation}`));
-    await removed(join(directory, name));
+    await removeFile(join(directory, name));
     return server;
   } catch (error) {
-    await closed(server);
-    await removed(join(directory, name));
+    await closeServer(server);
+    await removeFile(join(directory, name));
     // Both codes mean that the race is lost. EEXIST: another process created this lock file first. ENOENT: another process acquired the lock and
     // deleted our temporary socket while cleaning up.
-    if (codeOf(error) === 'EEXIST' || codeOf(error) === 'ENOENT') return null;
+    if (errorCode(error) === 'EEXIST' || errorCode(error) === 'ENOENT') return null;
     throw error;
   }
 }
 
-async function removed(file: string): Promise<void> {
+async function removeFile(file: string): Promise<void> {
   await fs.promises.rm(file, { force: true });
 }
 
-function listening(directory: string, name: string): Promise<Server> {
-  return atAddress(directory, name, (path) => {
+function listen(directory: string, name: string): Promise<Server> {
+  return withSocketPath(directory, name, (path) => {
     const server = createServer((socket) => socket.destroy());
     // A lock must not keep the process alive, as an open server normally would.
     server.unref();
@@ -126,7 +126,7 @@ function listening(directory: string, name: string): Promise<Server> {
 
 /** Whether a process is listening on this socket, even if it is paused or its backlog is full. */
 function isAlive(directory: string, name: string): Promise<boolean> {
-  return atAddress(directory, name, (path) => {
+  return withSocketPath(directory, name, (path) => {
     return new Promise((resolve, reject) => {
       const socket = connect({ path });
       socket.once('connect', () => {
@@ -134,7 +134,7 @@ function isAlive(directory: string, name: string): Promise<boolean> {
         resolve(true);
       });
       socket.once('error', (error) => {
-        const code = codeOf(error);
+        const code = errorCode(error);
         if (code === 'ECONNREFUSED' || code === 'ENOENT') resolve(false);
         else if (code === 'EAGAIN' || code === 'ECONNRESET') resolve(true);
         else reject(error);
@@ -144,48 +144,44 @@ function isAlive(directory: string, name: string): Promise<boolean> {
 }
 
 /** The maximum length of a Unix socket address in bytes, on the most restrictive platform. */
-const longestAddressBytes = 103;
+const maxSocketPathBytes = 103;
 
 /** Calls `use` with the socket's path. If the path is too long for a socket address, passes a shorter equivalent under `/proc` (Linux only). */
-async function atAddress<T>(directory: string, name: string, use: (path: string) => Promise<T>): Promise<T> {
+async function withSocketPath<T>(directory: string, name: string, use: (path: string) => Promise<T>): Promise<T> {
   const path = join(directory, name);
-  if (Buffer.byteLength(path) <= longestAddressBytes) return use(path);
-  const opened = await fs.promises.open(directory, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY);
+  if (Buffer.byteLength(path) <= maxSocketPathBytes) return use(path);
+  const handle = await fs.promises.open(directory, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY);
   try {
-    return await use(`/proc/self/fd/${opened.fd}/${name}`);
+    return await use(`/proc/self/fd/${handle.fd}/${name}`);
   } finally {
-    await opened.close();
+    await handle.close();
   }
 }
 
-function release(held: Held, done: Callback<void>): void {
-  void free(held).then(() => done(success(undefined)));
-}
-
-async function free({ server, file, inode }: Held): Promise<void> {
+async function releaseLock({ server, file, inode }: HeldLock): Promise<void> {
   const empty = `${file}.${randomBytes(8).toString('hex')}`;
   try {
     await fs.promises.writeFile(empty, '', { mode: 0o600 });
     // Replace the file only if it is still this lock's socket. The directory may have been deleted and recreated, and the file may now be another
     // node's lock.
     if ((await inodeOf(file)) === inode) await fs.promises.rename(empty, file);
-    else await removed(empty);
+    else await removeFile(empty);
   } catch {
     // If the socket cannot be replaced (the directory was removed or the disk is full), leave it. That is harmless: the next process treats it like
     // the socket of a killed holder.
-    await removed(empty).catch(() => {});
+    await removeFile(empty).catch(() => {});
   }
-  await closed(server);
+  await closeServer(server);
 }
 
 async function inodeOf(file: string): Promise<number> {
   return (await fs.promises.lstat(file)).ino;
 }
 
-function closed(server: Server): Promise<void> {
+function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => void server.close(() => resolve()));
 }
 
-function codeOf(error: unknown): unknown {
+function errorCode(error: unknown): unknown {
   return (error as { code?: unknown } | null)?.code;
 }

@@ -2,7 +2,7 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { asChaosError, type Callback, ChaosError, failure, success } from '../errors.ts';
 import type { Disk, DiskFile } from '../ports/disk.ts';
-import { diskPathNames } from '../ports/disk-path.ts';
+import { splitDiskPath } from '../ports/disk-path.ts';
 import { lockDirectory } from './directory-lock.ts';
 
 /**
@@ -11,27 +11,29 @@ import { lockDirectory } from './directory-lock.ts';
  * OS error code, the operation and the path.
  */
 export function realDisk(root: string): Disk {
-  const located = <T>(path: string, done: Callback<T>, operate: (file: string) => void): void => {
-    const names = diskPathNames(path);
+  const withPath = <T>(path: string, done: Callback<T>, operate: (file: string) => void): void => {
+    const names = splitDiskPath(path);
     if (names.ok) operate(join(root, ...names.value));
     else setImmediate(done, names);
   };
   return {
     open: (path, done, access) =>
-      located(path, done, (file) => (access === 'read' ? openToRead(file, done) : openFile(file, done))),
-    readFile: (path, done) => located(path, done, (file) => readWholeFile(file, done)),
-    list: (directory, done) => located(directory, done, (file) => listNames(file, done)),
+      withPath(path, done, (file) => (access === 'read' ? openReadOnly(file, done) : openFile(file, done))),
+    readFile: (path, done) => withPath(path, done, (file) => readWholeFile(file, done)),
+    list: (directory, done) => withPath(directory, done, (file) => listNames(file, done)),
     makeDirectory: (path, done) =>
-      located(path, done, (file) =>
-        fs.mkdir(file, { recursive: true, mode: 0o700 }, report(`make directory ${file}`, done)),
+      withPath(path, done, (file) =>
+        fs.mkdir(file, { recursive: true, mode: 0o700 }, toSystemCallback(`make directory ${file}`, done)),
       ),
     rename: (from, to, done) =>
-      located(from, done, (source) => {
-        located(to, done, (target) => fs.rename(source, target, report(`rename ${source} to ${target}`, done)));
+      withPath(from, done, (source) => {
+        withPath(to, done, (target) =>
+          fs.rename(source, target, toSystemCallback(`rename ${source} to ${target}`, done)),
+        );
       }),
-    remove: (path, done) => located(path, done, (file) => fs.unlink(file, report(`remove ${file}`, done))),
-    syncDirectory: (path, done) => located(path, done, (file) => syncDirectory(file, done)),
-    lock: (directory, done) => located(directory, done, (file) => lockDirectory(file, done)),
+    remove: (path, done) => withPath(path, done, (file) => fs.unlink(file, toSystemCallback(`remove ${file}`, done))),
+    syncDirectory: (path, done) => withPath(path, done, (file) => syncDirectory(file, done)),
+    lock: (directory, done) => withPath(directory, done, (file) => lockDirectory(file, done)),
   };
 }
 
@@ -42,16 +44,16 @@ function openFile(file: string, done: Callback<DiskFile>): void {
     if (error !== null) failed(error);
     else
       fs.open(file, O_WRONLY | O_DSYNC, (durableError, durable) => {
-        if (durableError === null) done(success(openedFile({ descriptor, durable }, file)));
+        if (durableError === null) done(success(createDiskFile({ descriptor, durable }, file)));
         else fs.close(descriptor, () => failed(durableError));
       });
   });
 }
 
-function openToRead(file: string, done: Callback<DiskFile>): void {
+function openReadOnly(file: string, done: Callback<DiskFile>): void {
   fs.open(file, fs.constants.O_RDONLY, (error, descriptor) => {
     if (error !== null) done(failure(asChaosError(error, `open ${file}`)));
-    else done(success(openedFile({ descriptor, durable: descriptor }, file)));
+    else done(success(createDiskFile({ descriptor, durable: descriptor }, file)));
   });
 }
 
@@ -69,7 +71,7 @@ function listNames(directory: string, done: Callback<readonly string[]>): void {
 }
 
 function syncDirectory(directory: string, done: Callback<void>): void {
-  const finish = report(`sync directory ${directory}`, done);
+  const finish = toSystemCallback(`sync directory ${directory}`, done);
   fs.open(directory, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY, (openError, descriptor) => {
     if (openError !== null) finish(openError);
     else fs.fsync(descriptor, (syncError) => fs.close(descriptor, (closeError) => finish(syncError ?? closeError)));
@@ -89,33 +91,33 @@ interface Descriptors {
  * Implements `DiskFile` for an open file. Calls after `close` fail with EBADF. `close` waits for pending calls, because the OS reuses descriptor
  * numbers and a late call could hit a different file.
  */
-function openedFile({ descriptor, durable }: Descriptors, file: string): DiskFile {
-  let underWay = 0;
+function createDiskFile({ descriptor, durable }: Descriptors, file: string): DiskFile {
+  let pendingCalls = 0;
   let closed = false;
-  let whenIdle = (): void => {};
+  let onIdle = (): void => {};
   const call = (operation: string, finish: SystemCallback, start: (finish: SystemCallback) => void): void => {
     if (closed) {
       setImmediate(finish, new ChaosError('EBADF', `${operation} ${file}: the file is closed`));
       return;
     }
-    underWay += 1;
+    pendingCalls += 1;
     start((error) => {
-      underWay -= 1;
-      if (underWay === 0) whenIdle();
+      pendingCalls -= 1;
+      if (pendingCalls === 0) onIdle();
       finish(error);
     });
   };
   const run = (operation: string, done: Callback<void>, start: (finish: SystemCallback) => void): void =>
-    call(operation, report(`${operation} ${file}`, done), start);
+    call(operation, toSystemCallback(`${operation} ${file}`, done), start);
   return {
     read: (position, length, done) => {
       const bytes = new Uint8Array(length);
-      let found = 0;
+      let bytesRead = 0;
       const finish: SystemCallback = (error) =>
-        done(error == null ? success(bytes.subarray(0, found)) : failure(asChaosError(error, `read ${file}`)));
+        done(error == null ? success(bytes.subarray(0, bytesRead)) : failure(asChaosError(error, `read ${file}`)));
       call('read', finish, (finished) => {
         readAll(descriptor, position, bytes, (error, count) => {
-          found = count;
+          bytesRead = count;
           finished(error);
         });
       });
@@ -126,18 +128,18 @@ function openedFile({ descriptor, durable }: Descriptors, file: string): DiskFil
     truncate: (length, done) => run('truncate', done, (finish) => fs.ftruncate(descriptor, length, finish)),
     fdatasync: (done) => run('fdatasync', done, (finish) => fs.fdatasync(descriptor, finish)),
     close: (done) => {
-      const finish = report(`close ${file}`, done);
+      const finish = toSystemCallback(`close ${file}`, done);
       if (closed) {
         setImmediate(finish, new ChaosError('EBADF', `close ${file}: the file is closed`));
         return;
       }
       closed = true;
-      whenIdle = () =>
+      onIdle = () =>
         fs.close(descriptor, (error) => {
           if (durable === descriptor) finish(error);
           else fs.close(durable, (durableError) => finish(error ?? durableError));
         });
-      if (underWay === 0) whenIdle();
+      if (pendingCalls === 0) onIdle();
     },
   };
 }
@@ -148,12 +150,12 @@ function readAll(
   position: number,
   bytes: Uint8Array,
   finish: (error: Error | null, count: number) => void,
-  before = 0,
+  offset = 0,
 ): void {
-  fs.read(descriptor, bytes, before, bytes.length - before, position + before, (error, count) => {
-    const found = before + count;
-    if (error !== null || count === 0 || found === bytes.length) finish(error, found);
-    else readAll(descriptor, position, bytes, finish, found);
+  fs.read(descriptor, bytes, offset, bytes.length - offset, position + offset, (error, count) => {
+    const bytesRead = offset + count;
+    if (error !== null || count === 0 || bytesRead === bytes.length) finish(error, bytesRead);
+    else readAll(descriptor, position, bytes, finish, bytesRead);
   });
 }
 
@@ -161,13 +163,13 @@ function readAll(
 function writeAll(descriptor: number, position: number, bytes: Uint8Array, finish: SystemCallback): void {
   fs.write(descriptor, bytes, 0, bytes.length, position, (error, written) => {
     if (error !== null || written === bytes.length) finish(error);
-    else if (written === 0) finish(new ChaosError('EIO', 'the system wrote nothing and gave no error'));
+    else if (written === 0) finish(new ChaosError('EIO', 'write returned 0 bytes without an error'));
     else writeAll(descriptor, position + written, bytes.subarray(written), finish);
   });
 }
 
 type SystemCallback = (error: Error | null | undefined) => void;
 
-function report(context: string, done: Callback<void>): SystemCallback {
+function toSystemCallback(context: string, done: Callback<void>): SystemCallback {
   return (error) => done(error == null ? success(undefined) : failure(asChaosError(error, context)));
 }

@@ -22,36 +22,37 @@ import { asChaosError, UsageError } from '../errors.ts';
 
 /**
  * Returns the path of a regular file under `folder`, or null if it does not exist. `path` is relative and uses `/`. Throws a UsageError with code
- * `unsafe-file` if the path escapes the folder, or if the file is not a regular file or is larger than `mostBytes`.
+ * `unsafe-file` if the path escapes the folder, or if the file is not a regular file or is larger than `maxBytes`.
  */
-export function fileIn(folder: string, path: string, mostBytes = Number.POSITIVE_INFINITY): string | null {
+export function resolveFile(folder: string, path: string, maxBytes = Number.POSITIVE_INFINITY): string | null {
   const found = find(folder, path);
   if (found === null) return null;
-  if (!found.stats.isFile()) throw unsafe(found.path, `is ${kindOf(found.stats)}, not a file`);
-  if (found.stats.size > mostBytes) throw unsafe(found.path, `has more than ${mostBytes} bytes`);
+  if (!found.stats.isFile()) throw unsafeFileError(found.path, `is ${describeFileType(found.stats)}, not a file`);
+  if (found.stats.size > maxBytes) throw unsafeFileError(found.path, `is larger than ${maxBytes} bytes`);
   return found.path;
 }
 
-/** Returns the sorted names in a directory under `folder`, or an empty list if it does not exist. Throws the same errors as `fileIn`. */
-export function namesIn(folder: string, path: string): string[] {
+/** Returns the sorted names in a directory under `folder`, or an empty list if it does not exist. Throws the same errors as `resolveFile`. */
+export function listDirectory(folder: string, path: string): string[] {
   const found = find(folder, path);
   if (found === null) return [];
-  if (!found.stats.isDirectory()) throw unsafe(found.path, `is ${kindOf(found.stats)}, not a directory`);
+  if (!found.stats.isDirectory())
+    throw unsafeFileError(found.path, `is ${describeFileType(found.stats)}, not a directory`);
   return readdirSync(found.path).sort();
 }
 
 /** Returns the sorted names of all subdirectories, excluding symlinks. The list is empty if the directory cannot be read. */
-export function directoriesIn(directory: string): string[] {
-  const directories = entriesOf(directory).filter((entry) => entry.isDirectory());
+export function listSubdirectories(directory: string): string[] {
+  const directories = readEntries(directory).filter((entry) => entry.isDirectory());
   return directories.map(({ name }) => name).sort();
 }
 
 /** Returns the sorted relative paths of all regular files under `folder`, excluding symlinks. */
-export function allFilesIn(folder: string): { readonly path: string; readonly bytes: number }[] {
+export function listFilesRecursive(folder: string): { readonly path: string; readonly bytes: number }[] {
   const files: { path: string; bytes: number }[] = [];
-  const visit = (below: string): void => {
-    for (const entry of entriesOf(join(folder, below))) {
-      const path = `${below}${entry.name}`;
+  const visit = (prefix: string): void => {
+    for (const entry of readEntries(join(folder, prefix))) {
+      const path = `${prefix}${entry.name}`;
       if (entry.isDirectory()) visit(`${path}/`);
       const stats = entry.isFile() ? lstatSync(join(folder, path), { throwIfNoEntry: false }) : undefined;
       if (stats !== undefined) files.push({ path, bytes: stats.size });
@@ -65,10 +66,10 @@ export function allFilesIn(folder: string): { readonly path: string; readonly by
  * Replaces a file atomically by writing a new file and renaming it. Throws a UsageError with code `unsafe-file` if `path` is a symlink or a device.
  * Disk failures are thrown as OS errors.
  */
-export function replaceFile(path: string, pieces: Iterable<string>): void {
-  const { file, temporary } = createBeside(path);
+export function replaceFile(path: string, chunks: Iterable<string>): void {
+  const { file, temporary } = createTempFile(path);
   try {
-    writeAndClose(file, pieces);
+    writeAndClose(file, chunks);
     renameSync(temporary, path);
   } catch (error) {
     rmSync(temporary, { force: true });
@@ -77,9 +78,9 @@ export function replaceFile(path: string, pieces: Iterable<string>): void {
 }
 
 /** Writes a command's output to a user-specified path. A file is replaced atomically (see `replaceFile`); a device or pipe is written to directly. */
-export function writeOutput(path: string, pieces: Iterable<string>): void {
-  if (!isStream(path)) replaceFile(path, pieces);
-  else writeAndClose(openSync(path, constants.O_WRONLY | noFollow), pieces);
+export function writeOutput(path: string, chunks: Iterable<string>): void {
+  if (!isStream(path)) replaceFile(path, chunks);
+  else writeAndClose(openSync(path, constants.O_WRONLY | noFollow), chunks);
 }
 
 /**
@@ -88,19 +89,19 @@ export function writeOutput(path: string, pieces: Iterable<string>): void {
  */
 export function checkOutput(path: string): void {
   if (isStream(path)) return;
-  const { file, temporary } = createBeside(path);
+  const { file, temporary } = createTempFile(path);
   closeSync(file);
   rmSync(temporary);
 }
 
 function isStream(path: string): boolean {
-  const there = lstatSync(path, { throwIfNoEntry: false });
-  return there?.isCharacterDevice() === true || there?.isFIFO() === true;
+  const stats = lstatSync(path, { throwIfNoEntry: false });
+  return stats?.isCharacterDevice() === true || stats?.isFIFO() === true;
 }
 
-function writeAndClose(file: number, pieces: Iterable<string>): void {
+function writeAndClose(file: number, chunks: Iterable<string>): void {
   try {
-    for (const piece of pieces) writeFileSync(file, piece);
+    for (const chunk of chunks) writeFileSync(file, chunk);
   } finally {
     closeSync(file);
   }
@@ -113,9 +114,10 @@ const noFollow = constants.O_NOFOLLOW ?? 0;
  * Creates a new file with a random name next to `path`. It never opens an existing file, so an attacker cannot redirect the output by planting a
  * symlink.
  */
-function createBeside(path: string): { readonly file: number; readonly temporary: string } {
-  const there = lstatSync(path, { throwIfNoEntry: false });
-  if (there !== undefined && !there.isFile()) throw unsafe(path, `is ${kindOf(there)}, and is not written to`);
+function createTempFile(path: string): { readonly file: number; readonly temporary: string } {
+  const stats = lstatSync(path, { throwIfNoEntry: false });
+  if (stats !== undefined && !stats.isFile())
+    throw unsafeFileError(path, `is ${describeFileType(stats)}; refusing to overwrite it`);
   const temporary = `${path}.${randomUUID()}.part`;
   const { O_WRONLY, O_CREAT, O_EXCL } = constants;
   return { file: openSync(temporary, O_WRONLY | O_CREAT | O_EXCL | noFollow, 0o666), temporary };
@@ -124,20 +126,21 @@ function createBeside(path: string): { readonly file: number; readonly temporary
 function find(folder: string, path: string): { readonly path: string; readonly stats: Stats } | null {
   const names = path.split('/');
   if (names.some((name) => name === '' || name === '.' || name === '..' || /[\\\0]/.test(name))) {
-    throw unsafe(folder, `has no place for ${JSON.stringify(path)}: such a name can lead out of it`);
+    throw unsafeFileError(folder, `cannot contain ${JSON.stringify(path)}: the path could escape the folder`);
   }
-  let at = folder;
+  let current = folder;
   let stats: Stats | undefined;
   for (const name of names) {
-    if (stats !== undefined && !stats.isDirectory()) throw unsafe(at, `is ${kindOf(stats)}, not a directory`);
-    at = join(at, name);
-    stats = statsOf(at);
+    if (stats !== undefined && !stats.isDirectory())
+      throw unsafeFileError(current, `is ${describeFileType(stats)}, not a directory`);
+    current = join(current, name);
+    stats = tryLstat(current);
     if (stats === undefined) return null;
   }
-  return stats === undefined ? null : { path: at, stats };
+  return stats === undefined ? null : { path: current, stats };
 }
 
-function statsOf(path: string): Stats | undefined {
+function tryLstat(path: string): Stats | undefined {
   try {
     return lstatSync(path, { throwIfNoEntry: false });
   } catch (thrown) {
@@ -145,7 +148,7 @@ function statsOf(path: string): Stats | undefined {
   }
 }
 
-function entriesOf(directory: string): Dirent[] {
+function readEntries(directory: string): Dirent[] {
   try {
     return readdirSync(directory, { withFileTypes: true });
   } catch {
@@ -154,7 +157,7 @@ function entriesOf(directory: string): Dirent[] {
   }
 }
 
-function kindOf(stats: Stats): string {
+function describeFileType(stats: Stats): string {
   if (stats.isSymbolicLink()) return 'a symbolic link';
   if (stats.isDirectory()) return 'a directory';
   if (stats.isFIFO()) return 'a pipe';
@@ -162,8 +165,8 @@ function kindOf(stats: Stats): string {
   return stats.isFile() ? 'a file' : 'a device';
 }
 
-function unsafe(path: string, problem: string): UsageError {
+function unsafeFileError(path: string, problem: string): UsageError {
   return new UsageError('unsafe-file', `${path} ${problem}`, {
-    remedy: 'Put a plain file or directory in its place, or remove it: raft-chaos reads and writes nothing else.',
+    remedy: 'Remove it, or replace it with a regular file or directory.',
   });
 }

@@ -27,17 +27,17 @@ const host = '127.0.0.1';
 const maxHeaderBytes = 64 * 1024;
 
 /**
- * Serves pages to a browser on this machine. `answer` receives the raw, undecoded request target and must not throw. Port 0 selects a free port.
+ * Serves pages to a browser on this machine. `handler` receives the raw, undecoded request target and must not throw. Port 0 selects a free port.
  * Rejects with code `port-taken` if the port is in use.
  */
-export function serveOnLoopback(port: number, answer: (target: string) => LoopbackResponse): Promise<LoopbackServer> {
+export function serveOnLoopback(port: number, handler: (target: string) => LoopbackResponse): Promise<LoopbackServer> {
   const server = createServer({ maxHeaderSize: maxHeaderBytes }, (request, response) => {
-    send(response, refusalOf(request) ?? answer(present(request.url, 'a request that a server received has a path')));
+    send(response, validateRequest(request) ?? handler(present(request.url, 'an incoming request must have a URL')));
   });
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => reject(listenError(error, port)));
     server.listen({ host, port }, () => {
-      const bound = present(server.address() as AddressInfo | null, 'a server that listens has an address');
+      const bound = present(server.address() as AddressInfo | null, 'a listening server must have an address');
       const close = (): Promise<void> =>
         new Promise((closed) => {
           server.close(() => closed());
@@ -48,29 +48,29 @@ export function serveOnLoopback(port: number, answer: (target: string) => Loopba
   });
 }
 
-export function jsonAnswer(value: unknown, status = 200): LoopbackResponse {
+export function jsonResponse(value: unknown, status = 200): LoopbackResponse {
   return { status, type: 'application/json', body: JSON.stringify(value), policy: "default-src 'none'" };
 }
 
-export function errorAnswer(status: number, code: string, message: string): LoopbackResponse {
-  return jsonAnswer({ error: { code, message } }, status);
+export function jsonErrorResponse(status: number, code: string, message: string): LoopbackResponse {
+  return jsonResponse({ error: { code, message } }, status);
 }
 
 /**
  * Returns an error response if the request must be rejected, or null if it is allowed. Two checks keep other websites from reading from this server:
  *
- * - The `Origin` header, if present, must be this server's own origin.
+ * - The `Provenance` header, if present, must be this server's own origin.
  * - The `Host` header must be a loopback name. This defeats DNS rebinding, in which the header holds the attacker's domain. Any port is accepted,
  *   because the user may be connecting through a tunnel.
  */
-function refusalOf({ method, headers }: IncomingMessage): LoopbackResponse | null {
-  if (method !== 'GET') return errorAnswer(405, 'bad-method', 'there is nothing here but to GET');
-  const { host: asked, origin } = headers;
-  if (asked === undefined || !/^(127\.0\.0\.1|localhost|\[::1\])(:\d{1,5})?$/i.test(asked)) {
-    return errorAnswer(403, 'bad-host', 'this page is served to 127.0.0.1 and localhost only');
+function validateRequest({ method, headers }: IncomingMessage): LoopbackResponse | null {
+  if (method !== 'GET') return jsonErrorResponse(405, 'bad-method', 'only GET is allowed');
+  const { host: hostHeader, origin } = headers;
+  if (hostHeader === undefined || !/^(127\.0\.0\.1|localhost|\[::1\])(:\d{1,5})?$/i.test(hostHeader)) {
+    return jsonErrorResponse(403, 'bad-host', 'this page is served to 127.0.0.1 and localhost only');
   }
-  if (origin !== undefined && origin.toLowerCase() !== `http://${asked.toLowerCase()}`) {
-    return errorAnswer(403, 'bad-origin', 'this page answers no other page');
+  if (origin !== undefined && origin.toLowerCase() !== `http://${hostHeader.toLowerCase()}`) {
+    return jsonErrorResponse(403, 'bad-origin', 'cross-origin requests are not allowed');
   }
   return null;
 }
@@ -93,8 +93,8 @@ function send(response: ServerResponse, { status, type, body, policy }: Loopback
 
 function listenError(error: NodeJS.ErrnoException, port: number): ChaosError {
   if (error.code !== 'EADDRINUSE') return asChaosError(error, `listen on ${host}:${port}`);
-  return new ChaosError('port-taken', `port ${port} of ${host} is taken`, {
-    remedy: 'Name another with --port, or --port 0 for any that is free.',
+  return new ChaosError('port-taken', `port ${port} on ${host} is already in use`, {
+    remedy: 'Choose another port with --port, or use --port 0 for any free port.',
     cause: error,
   });
 }

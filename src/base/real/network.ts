@@ -7,9 +7,9 @@ import { socketNetwork } from './sockets.ts';
 export function tcpNetwork(): Network {
   return socketNetwork({
     connect: (options) => tcpConnect(options),
-    opened: 'connect',
+    readyEvent: 'connect',
     acceptor: (opened) => (socket) => opened(socket, socket),
-    namesOf: () => null,
+    peerNames: () => null,
     toError: asChaosError,
   });
 }

@@ -5,11 +5,11 @@ import { constants, getPriority, setPriority } from 'node:os';
  * function that restores the original priority.
  */
 export function raisePriority(): () => void {
-  const former = getPriority();
+  const previous = getPriority();
   try {
-    setPriority(Math.min(former, constants.priority.PRIORITY_HIGH));
+    setPriority(Math.min(previous, constants.priority.PRIORITY_HIGH));
   } catch {
     return () => undefined;
   }
-  return () => setPriority(former);
+  return () => setPriority(previous);
 }

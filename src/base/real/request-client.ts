@@ -20,7 +20,7 @@ type HttpClient = Pick<typeof http, 'Agent' | 'request'>;
 export function httpRequestClient(clock: Clock, module: object = http): RequestClient {
   const { Agent, request: send } = module as HttpClient;
   const agent = new Agent({ keepAlive: true, noDelay: true });
-  const lose = new Set<() => void>();
+  const pendingAborts = new Set<() => void>();
   let closed = false;
   return {
     call: (address, request, timeoutMs, done) => {
@@ -28,15 +28,15 @@ export function httpRequestClient(clock: Clock, module: object = http): RequestC
         setImmediate(done, failure(new ChaosError('connection-refused', 'the client is closed')));
         return;
       }
-      const loseThis = startCall(clock, { agent, send }, address, request, timeoutMs, (outcome) => {
-        lose.delete(loseThis);
+      const abort = startCall(clock, { agent, send }, address, request, timeoutMs, (outcome) => {
+        pendingAborts.delete(abort);
         done(outcome);
       });
-      lose.add(loseThis);
+      pendingAborts.add(abort);
     },
     close: () => {
       closed = true;
-      for (const loseThis of [...lose]) loseThis();
+      for (const abort of [...pendingAborts]) abort();
       agent.destroy();
     },
   };
@@ -65,12 +65,12 @@ function startCall(
     const text = cause instanceof Error ? asChaosError(cause, context).message : `${context}: ${cause}`;
     settle(failure(new ChaosError(code, text, { cause })));
   };
-  const abandon = (code: string, reason: string): void => {
+  const abort = (code: string, reason: string): void => {
     fail(code, reason);
     // `destroy` stops the request from being sent, and its connection from being reused.
-    sent.destroy();
+    httpRequest.destroy();
   };
-  const sent = send({
+  const httpRequest = send({
     agent,
     host: address.host,
     port: address.port,
@@ -85,10 +85,10 @@ function startCall(
   // not been read yet.
   const timer = clock.setTimer(timeoutMs, () =>
     clock.soon(() => {
-      if (!settled) abandon('timeout', `no answer within ${timeoutMs} ms`);
+      if (!settled) abort('timeout', `timed out after ${timeoutMs} ms`);
     }),
   );
-  sent.on('socket', (socket: Socket) => {
+  httpRequest.on('socket', (socket: Socket) => {
     // Wait for `connect` only on a new connection. A reused one never emits it again, so the listener would leak.
     connected = !socket.connecting;
     if (connected) return;
@@ -96,19 +96,19 @@ function startCall(
       connected = true;
     });
   });
-  sent.on('error', (error) => fail(connected ? codeOfLoss(error) : 'connection-refused', error));
-  sent.on('response', (response) => {
+  httpRequest.on('error', (error) => fail(connected ? connectionErrorCode(error) : 'connection-refused', error));
+  httpRequest.on('response', (response) => {
     readBody(response, (outcome) => {
       if (outcome.ok) settle(outcome);
       else fail(outcome.error.code, outcome.error);
     });
   });
-  sent.end(body);
-  return () => abandon('connection-lost', 'the client was closed');
+  httpRequest.end(body);
+  return () => abort('connection-lost', 'the client was closed');
 }
 
 /** Returns the error code for a call whose connection failed. Node error codes starting with `HPE_` mean that the response was not valid HTTP. */
-function codeOfLoss(error: NodeJS.ErrnoException): string {
+function connectionErrorCode(error: NodeJS.ErrnoException): string {
   return error.code?.startsWith('HPE_') ? 'bad-response' : 'connection-lost';
 }
 
@@ -118,16 +118,16 @@ function readBody(response: IncomingMessage, done: Callback<ApiResponse>): void 
   const chunks: Buffer[] = [];
   response.on('data', (chunk: Buffer) => chunks.push(chunk));
   response.on('error', (error: NodeJS.ErrnoException) => {
-    done(failure(new ChaosError(codeOfLoss(error), error.message, { cause: error })));
+    done(failure(new ChaosError(connectionErrorCode(error), error.message, { cause: error })));
   });
   response.on('end', () => {
     try {
       const text = strictUtf8.decode(Buffer.concat(chunks));
       const { statusCode: status = 0 } = response;
       // A response with status 204 (No Content) has no body.
-      done(success({ status, body: status === 204 ? null : bodyOf(text, response.headers['content-type']) }));
+      done(success({ status, body: status === 204 ? null : parseBody(text, response.headers['content-type']) }));
     } catch (error) {
-      done(failure(new ChaosError('bad-response', 'the answer is not JSON', { cause: error })));
+      done(failure(new ChaosError('bad-response', 'the response is not valid JSON', { cause: error })));
     }
   });
 }
@@ -136,7 +136,7 @@ function readBody(response: IncomingMessage, done: Callback<ApiResponse>): void 
  * Parses a response body as JSON. Other bodies are returned as text, such as the `OK` of a health check, an empty `201 Created` or an error page.
  * Throws if the content type promises JSON and the body is something else.
  */
-function bodyOf(text: string, contentType = ''): unknown {
+function parseBody(text: string, contentType = ''): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {

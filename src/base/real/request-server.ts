@@ -6,9 +6,9 @@ import {
   type ApiHandler,
   type ApiResponse,
   formatAddress,
+  maxRequestBodyBytes,
   type RequestServer,
-  refusedResponse,
-  requestBodyLimitBytes,
+  rejectionResponse,
   tooLargeResponse,
 } from '../ports/network.ts';
 import { listenAt } from './sockets.ts';
@@ -32,23 +32,23 @@ const serve: RequestServer['serve'] = (address: Address, handler: ApiHandler, do
 function receive(request: IncomingMessage, response: ServerResponse, handler: ApiHandler): void {
   const { method, url } = request;
   if (method !== 'GET' && method !== 'POST') {
-    refuse(response, refusedResponse(405, 'bad-method', `the API knows GET and POST, not ${method}`));
+    reject(response, rejectionResponse(405, 'bad-method', `method ${method} is not allowed; use GET or POST`));
     return;
   }
   const chunks: Buffer[] = [];
   let length = 0;
   request.on('data', (chunk: Buffer) => {
     length += chunk.length;
-    if (length <= requestBodyLimitBytes) chunks.push(chunk);
-    else if (!response.headersSent) refuse(response, tooLargeResponse());
+    if (length <= maxRequestBodyBytes) chunks.push(chunk);
+    else if (!response.headersSent) reject(response, tooLargeResponse());
   });
-  // Ignore the error: it means that the client disconnected before its request was complete. The request had no effect and needs no answer.
+  // Ignore the error: it means that the client disconnected before its request was complete. The request had no effect and needs no response.
   request.on('error', () => {});
   request.on('end', () => {
     if (response.headersSent) return;
-    const path = present(url, 'a request that a server received has a path');
+    const path = present(url, 'an incoming request must have a URL');
     const body = method === 'GET' || length === 0 ? noBody : parseBody(Buffer.concat(chunks));
-    if (body === null) refuse(response, refusedResponse(400, 'bad-json', 'the body is not JSON'));
+    if (body === null) reject(response, rejectionResponse(400, 'bad-json', 'the body is not JSON'));
     else handler({ method, path, ...body }, respondOnce(response));
   });
 }
@@ -63,23 +63,23 @@ function parseBody(bytes: Buffer): { readonly body?: unknown } | null {
   }
 }
 
-function respondOnce(response: ServerResponse): (answer: ApiResponse) => void {
+function respondOnce(response: ServerResponse): (result: ApiResponse) => void {
   let responded = false;
-  return (answer) => {
-    assert(!responded, 'a request is answered once');
+  return (result) => {
+    assert(!responded, 'a request must get only one response');
     responded = true;
-    if (!response.destroyed) send(response, answer);
+    if (!response.destroyed) send(response, result);
   };
 }
 
 /** Sends an error and closes the connection, because the rest of the request may be unreadable. */
-function refuse(response: ServerResponse, answer: ApiResponse): void {
+function reject(response: ServerResponse, result: ApiResponse): void {
   response.setHeader('connection', 'close');
-  send(response, answer);
+  send(response, result);
 }
 
-function send(response: ServerResponse, answer: ApiResponse): void {
-  const body = Buffer.from(JSON.stringify(answer.body ?? null));
-  response.writeHead(answer.status, { 'content-type': 'application/json', 'content-length': body.length });
+function send(response: ServerResponse, result: ApiResponse): void {
+  const body = Buffer.from(JSON.stringify(result.body ?? null));
+  response.writeHead(result.status, { 'content-type': 'application/json', 'content-length': body.length });
   response.end(body);
 }

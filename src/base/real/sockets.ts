@@ -9,21 +9,21 @@ import {
   type Listener,
   type Network,
 } from '../ports/network.ts';
-import { rememberingLookup } from './host-names.ts';
+import { cachingLookup } from './dns-cache.ts';
 
 /** The behaviour that differs between TCP and TLS sockets. */
-export interface SocketKind {
+export interface SocketAdapter {
   /** Opens a connection. `lookup` resolves the host name to an IP address. */
   connect(options: Address & { readonly lookup: LookupFunction }): Socket;
   /** The event emitted when the connection is ready for use. */
-  readonly opened: 'connect' | 'secureConnect';
+  readonly readyEvent: 'connect' | 'secureConnect';
   /**
    * Returns a function that authenticates the peer of each accepted TCP socket. On success, that function calls `opened` with two sockets: the
    * accepted one, and the one that carries the data. With TLS, the second is the encrypted wrapper; with plain TCP, they are the same.
    */
-  acceptor(opened: (accepted: Socket, used: Socket) => void): (accepted: Socket) => void;
+  acceptor(opened: (accepted: Socket, dataSocket: Socket) => void): (accepted: Socket) => void;
   /** Returns the authenticated names from the peer's certificate (`Connection.peerNames`). Called once, when the socket opens. */
-  namesOf(socket: Socket): readonly string[] | null;
+  peerNames(socket: Socket): readonly string[] | null;
   toError(error: Error, context: string): ChaosError;
 }
 
@@ -35,17 +35,17 @@ export interface SocketKind {
  * - A listener's `accept` callback runs before the TLS handshake, but no data is sent or received until the peer has authenticated.
  * - Buffers must not be modified after they are written.
  */
-export function socketNetwork(kind: SocketKind): Network {
-  const lookup = rememberingLookup();
+export function socketNetwork(adapter: SocketAdapter): Network {
+  const lookup = cachingLookup();
   return {
-    listen: (address, accept, done) => listen(kind, address, accept, done),
+    listen: (address, accept, done) => listen(adapter, address, accept, done),
     connect: (address, events) => {
-      const socket = kind.connect({ ...address, lookup });
-      const connection = new SocketConnection(kind, socket, `connection to ${formatAddress(address)}`);
+      const socket = adapter.connect({ ...address, lookup });
+      const connection = new SocketConnection(adapter, socket, `connection to ${formatAddress(address)}`);
       connection.observe(events);
       if (isIP(address.host) === 0) {
-        process.nextTick(() => events.lookingUp?.(true));
-        socket.once('lookup', () => events.lookingUp?.(false));
+        process.nextTick(() => events.onLookup?.(true));
+        socket.once('lookup', () => events.onLookup?.(false));
       }
       connection.listen();
       return connection;
@@ -57,40 +57,40 @@ export function socketNetwork(kind: SocketKind): Network {
 const closeLingerMs = 1000;
 
 function listen(
-  kind: SocketKind,
+  adapter: SocketAdapter,
   address: Address,
   accept: Parameters<Network['listen']>[1],
   done: Parameters<Network['listen']>[2],
 ): void {
   const accepted = new Map<Socket, SocketConnection>();
-  const prove = kind.acceptor((socket, used) => accepted.get(socket)?.proved(used));
+  const authenticate = adapter.acceptor((socket, dataSocket) => accepted.get(socket)?.onAuthenticated(dataSocket));
   const server = createServer((socket) => {
     const from = `connection from ${socket.remoteAddress}:${socket.remotePort}`;
-    const connection = new SocketConnection(kind, socket, from);
-    connection.awaitProof();
+    const connection = new SocketConnection(adapter, socket, from);
+    connection.awaitAuthentication();
     accepted.set(socket, connection);
     socket.once('close', () => {
       accepted.delete(socket);
-      connection.unproved();
+      connection.onRawSocketClosed();
     });
     accept(connection);
-    prove(socket);
+    authenticate(socket);
   });
-  const endAll = (): void => {
+  const closeAll = (): void => {
     for (const socket of accepted.keys()) socket.destroy();
   };
-  listenAt(server, address, (error) => kind.toError(error, `listen on ${formatAddress(address)}`), endAll, done);
+  listenAt(server, address, (error) => adapter.toError(error, `listen on ${formatAddress(address)}`), closeAll, done);
 }
 
 /**
- * Starts a server listening on `address`. Calls `done` with the bound address or an error. `endAll` is called when the server stops, and must close
+ * Starts a server listening on `address`. Calls `done` with the bound address or an error. `closeAll` is called when the server stops, and must close
  * its connections.
  */
 export function listenAt(
   server: Server,
   address: Address,
   toError: (error: Error) => ChaosError,
-  endAll: () => void,
+  closeAll: () => void,
   done: Callback<Listener>,
 ): void {
   const onListenError = (error: Error): void => done(failure(toError(error)));
@@ -100,10 +100,10 @@ export function listenAt(
     // Ignore errors once the server is listening. They only mean that a single connection could not be accepted, and that client sees the failure
     // itself.
     server.on('error', () => {});
-    const bound = present(server.address() as AddressInfo | null, 'a server that listens has an address');
+    const bound = present(server.address() as AddressInfo | null, 'a listening server must have an address');
     const close = (): void => {
       server.close();
-      endAll();
+      closeAll();
     };
     done(success({ address: { host: address.host, port: bound.port }, close }));
   });
@@ -112,53 +112,53 @@ export function listenAt(
 class SocketConnection implements Connection {
   peerNames: readonly string[] | null = null;
   readonly remoteHost: string | undefined;
-  readonly #kind: SocketKind;
+  readonly #adapter: SocketAdapter;
   readonly #context: string;
   #socket: Socket;
   #events: ConnectionEvents | null = null;
   #open = false;
   /** Buffers writes to an accepted connection until the peer has authenticated, when they are sent. Null after that, and for outgoing connections. */
-  #early: Uint8Array[] | null = null;
+  #pendingWrites: Uint8Array[] | null = null;
   #closing = false;
-  #broken: ChaosError | null = null;
+  #error: ChaosError | null = null;
 
-  constructor(kind: SocketKind, socket: Socket, context: string) {
-    this.#kind = kind;
+  constructor(adapter: SocketAdapter, socket: Socket, context: string) {
+    this.#adapter = adapter;
     this.#socket = socket;
     this.#context = context;
     this.remoteHost = socket.remoteAddress;
     socket.setNoDelay(true);
-    this.#noteErrors();
+    this.#recordErrors();
   }
 
-  awaitProof(): void {
-    this.#early = [];
+  awaitAuthentication(): void {
+    this.#pendingWrites = [];
   }
 
   /** Called when the peer of an accepted connection has authenticated. `socket` is the socket to use from then on. */
-  proved(socket: Socket): void {
+  onAuthenticated(socket: Socket): void {
     if (this.#closing) {
       socket.destroy();
       return;
     }
     if (socket !== this.#socket) {
       this.#socket = socket;
-      this.#noteErrors();
+      this.#recordErrors();
     }
     this.#open = true;
-    this.peerNames = this.#kind.namesOf(socket);
+    this.peerNames = this.#adapter.peerNames(socket);
     this.listen();
-    const early = this.#early ?? [];
-    this.#early = null;
-    if (early.length > 0) this.write(...early);
+    const pendingWrites = this.#pendingWrites ?? [];
+    this.#pendingWrites = null;
+    if (pendingWrites.length > 0) this.write(...pendingWrites);
   }
 
   /**
    * Called when an accepted connection's socket closes. Emits the `closed` event if the peer never authenticated. After authentication, the regular
    * socket handlers emit it instead.
    */
-  unproved(): void {
-    if (!this.#open && !this.#closing) this.#events?.closed(this.#broken);
+  onRawSocketClosed(): void {
+    if (!this.#open && !this.#closing) this.#events?.closed(this.#error);
   }
 
   get bufferedBytes(): number {
@@ -171,10 +171,10 @@ class SocketConnection implements Connection {
 
   /** Forwards socket events to the observer. */
   listen(): void {
-    this.#socket.on(this.#kind.opened, () => {
+    this.#socket.on(this.#adapter.readyEvent, () => {
       if (this.#open || this.#closing) return;
       this.#open = true;
-      this.peerNames = this.#kind.namesOf(this.#socket);
+      this.peerNames = this.#adapter.peerNames(this.#socket);
       this.#events?.opened();
     });
     this.#socket.on('data', (chunk: Buffer) => {
@@ -187,13 +187,13 @@ class SocketConnection implements Connection {
       this.#events?.closed(null);
     });
     this.#socket.on('close', () => {
-      if (!this.#closing) this.#events?.closed(this.#broken);
+      if (!this.#closing) this.#events?.closed(this.#error);
     });
   }
 
   write(...parts: readonly Uint8Array[]): void {
-    if (this.#early !== null) this.#early.push(...parts);
-    if (this.#early !== null || this.#closing || !this.#socket.writable) return;
+    if (this.#pendingWrites !== null) this.#pendingWrites.push(...parts);
+    if (this.#pendingWrites !== null || this.#closing || !this.#socket.writable) return;
     // Corking combines all writes from one event loop turn into a single system call.
     if (this.#socket.writableCorked === 0) {
       this.#socket.cork();
@@ -205,7 +205,7 @@ class SocketConnection implements Connection {
   close(): void {
     if (this.#closing || this.#socket.closed) return;
     // The peer may be unreachable, so `closed` is reported without waiting for it.
-    setImmediate(() => this.#events?.closed(this.#broken));
+    setImmediate(() => this.#events?.closed(this.#error));
     this.#finish();
   }
 
@@ -220,9 +220,9 @@ class SocketConnection implements Connection {
     this.#socket.destroySoon();
   }
 
-  #noteErrors(): void {
+  #recordErrors(): void {
     this.#socket.on('error', (error) => {
-      this.#broken ??= this.#kind.toError(error, this.#context);
+      this.#error ??= this.#adapter.toError(error, this.#context);
     });
   }
 }

@@ -9,11 +9,11 @@ import {
   connect as tlsConnect,
 } from 'node:tls';
 import { asChaosError, ChaosError } from '../errors.ts';
-import type { Network, TlsNetwork, TlsOptions, ValidTime } from '../ports/network.ts';
+import type { Network, TlsNetwork, TlsOptions, ValidityPeriod } from '../ports/network.ts';
 import { socketNetwork } from './sockets.ts';
 
 /** The certificates this node authenticates with, and their validity period. */
-interface Proof extends ValidTime {
+interface Credentials extends ValidityPeriod {
   readonly secureContext: SecureContext;
   readonly options: TlsOptions;
 }
@@ -23,39 +23,39 @@ interface Proof extends ValidTime {
  * than hosts, so the caller must check `peerNames` against the expected node.
  */
 export function tlsNetwork(initial: TlsOptions): TlsNetwork {
-  let proof = proofOf(initial);
+  let current = loadCredentials(initial);
   const servers: Server[] = [];
   /**
    * The open connections, tracked so that they can be closed when a replaced certificate expires. Each entry holds the certificates that this node
    * used for the connection, and a function that closes it.
    */
-  const made = new Set<{ readonly by: Proof; readonly end: () => void }>();
+  const connections = new Set<{ readonly credentials: Credentials; readonly end: () => void }>();
 
   /**
    * Returns a function that starts TLS on an accepted TCP connection. The caller must limit the number of connections and how long each peer may take
    * to authenticate.
    */
-  const acceptor = (opened: (accepted: Socket, used: Socket) => void): ((accepted: Socket) => void) => {
-    const proving = new Map<string, { readonly accepted: Socket; readonly by: Proof }>();
-    const server = createServer({ ...serverOptions(proof), requestCert: true, rejectUnauthorized: true });
+  const acceptor = (opened: (accepted: Socket, dataSocket: Socket) => void): ((accepted: Socket) => void) => {
+    const handshakes = new Map<string, { readonly accepted: Socket; readonly credentials: Credentials }>();
+    const server = createServer({ ...serverOptions(current), requestCert: true, rejectUnauthorized: true });
     servers.push(server);
     server.on('secureConnection', (socket) => {
-      const begun = proving.get(farEndOf(socket));
-      if (begun === undefined) {
+      const handshake = handshakes.get(remoteEndpoint(socket));
+      if (handshake === undefined) {
         socket.destroy();
         return;
       }
-      const connection = { by: begun.by, end: () => socket.end() };
-      made.add(connection);
-      socket.once('close', () => made.delete(connection));
-      opened(begun.accepted, socket);
+      const connection = { credentials: handshake.credentials, end: () => socket.end() };
+      connections.add(connection);
+      socket.once('close', () => connections.delete(connection));
+      opened(handshake.accepted, socket);
     });
     server.on('tlsClientError', (_error, socket) => socket.destroy());
     return (accepted) => {
-      const farEnd = farEndOf(accepted);
-      proving.set(farEnd, { accepted, by: proof });
+      const endpoint = remoteEndpoint(accepted);
+      handshakes.set(endpoint, { accepted, credentials: current });
       accepted.once('close', () => {
-        if (proving.get(farEnd)?.accepted === accepted) proving.delete(farEnd);
+        if (handshakes.get(endpoint)?.accepted === accepted) handshakes.delete(endpoint);
       });
       server.emit('connection', accepted);
     };
@@ -63,12 +63,12 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
 
   const network = socketNetwork({
     connect: (options) => {
-      const verification = { secureContext: proof.secureContext, rejectUnauthorized: true };
+      const verification = { secureContext: current.secureContext, rejectUnauthorized: true };
       return tlsConnect({ ...options, ...verification, checkServerIdentity: () => undefined });
     },
-    opened: 'secureConnect',
+    readyEvent: 'secureConnect',
     acceptor,
-    namesOf: (socket) => namesOf((socket as TLSSocket).getPeerX509Certificate()),
+    peerNames: (socket) => certificateNames((socket as TLSSocket).getPeerX509Certificate()),
     toError: (error, context) => {
       const { code, message } = asChaosError(error, context);
       return new ChaosError(systemCode.test(code) ? code : 'untrusted', message, { cause: error });
@@ -76,7 +76,7 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
   });
   const connect: Network['connect'] = (address, events) => {
     const closed = (error: ChaosError | null): void => {
-      if (made.delete(entry)) events.closed(error);
+      if (connections.delete(entry)) events.closed(error);
     };
     const connection = network.connect(address, { ...events, closed });
     const end = (): void => {
@@ -85,62 +85,63 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
       closed(null);
       connection.close();
     };
-    const entry = { by: proof, end };
-    made.add(entry);
+    const entry = { credentials: current, end };
+    connections.add(entry);
     return connection;
   };
   return {
     ...network,
     connect,
-    get validTime() {
-      return proof;
+    get validity() {
+      return current;
     },
     renew: (options) => {
-      proof = proofOf(options);
-      for (const server of servers) server.setSecureContext(serverOptions(proof));
+      current = loadCredentials(options);
+      for (const server of servers) server.setSecureContext(serverOptions(current));
     },
-    endOutdated: (wallMs) => {
-      for (const { by, end } of [...made]) if (by !== proof && by.untilMs <= wallMs) end();
+    closeExpired: (wallMs) => {
+      for (const { credentials, end } of [...connections])
+        if (credentials !== current && credentials.untilMs <= wallMs) end();
     },
   };
 }
 
-function serverOptions({ options: { certificate: cert, key, authority: ca } }: Proof) {
+function serverOptions({ options: { certificate: cert, key, authority: ca } }: Credentials) {
   return { cert, key, ca, minVersion: 'TLSv1.3' } as const;
 }
 
-function farEndOf({ remoteAddress, remotePort }: Socket): string {
+function remoteEndpoint({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`;
 }
 
 /** Matches OS error codes such as `ECONNRESET`. All other codes indicate certificate or TLS protocol errors. */
 const systemCode = /^E[A-Z\d]+$/;
 
-function proofOf(options: TlsOptions): Proof {
+function loadCredentials(options: TlsOptions): Credentials {
   const { certificate, key, authority } = options;
   try {
     // Parse the CA certificates ourselves so that an invalid one causes an error here. The TLS library would silently ignore it and then trust no
     // peer.
-    const authorities = certificatesOf(authority);
+    const authorities = parseCertificates(authority);
     const secureContext = createSecureContext({ cert: certificate, key, ca: authority, minVersion: 'TLSv1.3' });
-    const chain = certificatesOf(certificate);
-    const issuer = Math.max(...authorities.map(({ validTo }) => Date.parse(validTo)));
+    const chain = parseCertificates(certificate);
+    const caExpiryMs = Math.max(...authorities.map(({ validTo }) => Date.parse(validTo)));
     return {
       options,
       secureContext,
       fromMs: Math.max(...chain.map(({ validFrom }) => Date.parse(validFrom))),
-      untilMs: Math.min(issuer, ...chain.map(({ validTo }) => Date.parse(validTo))),
+      untilMs: Math.min(caExpiryMs, ...chain.map(({ validTo }) => Date.parse(validTo))),
     };
   } catch (error) {
-    throw new ChaosError('bad-certificate', `the certificates cannot be used: ${asChaosError(error, 'TLS').message}`, {
-      remedy: 'Give the certificate, its own private key without a password, and the authority as PEM.',
+    throw new ChaosError('bad-certificate', `invalid TLS certificates: ${asChaosError(error, 'TLS').message}`, {
+      remedy: 'Provide the certificate, its unencrypted private key and the CA certificate in PEM format.',
       cause: error,
     });
   }
 }
 
 /** Parses all certificates in a PEM string. Throws if any of them is invalid or if there are none. */
-function certificatesOf(pem: string): readonly X509Certificate[] {
+function parseCertificates(pem: string): readonly X509Certificate[] {
   const texts = pem.match(/-----BEGIN [^-]*CERTIFICATE-----[^-]+-----END [^-]*CERTIFICATE-----/g) ?? [pem];
   return texts.map((text) => new X509Certificate(text));
 }
@@ -149,7 +150,7 @@ function certificatesOf(pem: string): readonly X509Certificate[] {
  * Returns a certificate's DNS names, or its common name if it has none. OpenSSL quotes a name that contains special characters, such as a comma. Such
  * a list cannot be split safely, so the result is then empty.
  */
-function namesOf(certificate: X509Certificate | undefined): readonly string[] {
+function certificateNames(certificate: X509Certificate | undefined): readonly string[] {
   if (certificate === undefined || certificate.subjectAltName?.includes('"')) return [];
   const alternatives = certificate.subjectAltName?.split(', ') ?? [];
   const names = alternatives.filter((name) => name.startsWith(dns)).map((name) => name.slice(dns.length));

@@ -9,11 +9,11 @@ export function callStack(callee: (...args: never[]) => unknown, maxFrames: numb
   Error.captureStackTrace(holder, callee);
   const { stack } = holder;
   Object.assign(Error, { stackTraceLimit, prepareStackTrace });
-  return locationsIn(stack);
+  return parseStack(stack);
 }
 
 /** The locations in a stack trace, innermost first. */
-export function locationsIn(stack: string): readonly string[] {
+export function parseStack(stack: string): readonly string[] {
   // The frame of evaluated code begins with the location of its `eval`.
   const frames = stack.matchAll(/^ +at (?:async )?(?:eval \(eval at )?(?:[^(\n]*\()?(?:file:\/\/)?(.+?:\d+:\d+)/gm);
   return [...frames].map(([, location = '']) => location);

@@ -47,7 +47,7 @@ export class Subprocess {
       this.child.on('error', ({ message }) => resolve(message));
       this.child.once('exit', (status, signal) => resolve(signal ?? `status ${status}`));
     });
-    this.#ended = Promise.all([exited, closed]).then(([cause]) => this.#rejectCall(abortOf(report, cause)));
+    this.#ended = Promise.all([exited, closed]).then(([cause]) => this.#rejectCall(toAbortedError(report, cause)));
   }
 
   /**
@@ -88,7 +88,7 @@ export class Subprocess {
   }
 }
 
-function abortOf(report: string, cause: string): AbortedError {
+function toAbortedError(report: string, cause: string): AbortedError {
   const [first = ''] = report.split('\n');
   if (first !== '') {
     const { code, message, remedy } = JSON.parse(first) as ErrorFields;
@@ -98,5 +98,5 @@ function abortOf(report: string, cause: string): AbortedError {
   const remedy = /^SIG(ABRT|TRAP|KILL)$/.test(cause)
     ? 'It has probably run out of memory. Look for a leak, or raise --max-old-space-size in NODE_OPTIONS.'
     : undefined;
-  return new AbortedError('exited', `the process of the run ended (${cause}) before there was a verdict`, { remedy });
+  return new AbortedError('exited', `the run's process exited (${cause}) before there was a verdict`, { remedy });
 }

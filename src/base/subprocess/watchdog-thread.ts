@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { getHeapStatistics } from 'node:v8';
 import { workerData } from 'node:worker_threads';
 import { AbortedError } from '../errors.ts';
-import { slowdownByLoad } from '../real/patience.ts';
+import { loadFactor } from '../real/load-scaling.ts';
 import { type Activity, reportAbort, type WatchdogData, yieldRemedy } from './watchdog.ts';
 
 const { counters, timeoutMs, parentFd, canInspect } = workerData as WatchdogData;
@@ -34,7 +34,7 @@ if (parentFd !== null) {
 
 /** Interrupts the watched thread to see what it executes. Native code, such as `execSync`, cannot be interrupted. */
 async function inspect(): Promise<Activity> {
-  const unknown = { who: 'a program or client', where: '', isCompiling: false };
+  const unknown = { actor: 'a program or client', location: '', isCompiling: false };
   if (!canInspect) return unknown;
   const session = new Session();
   session.connectToMainThread();
@@ -45,41 +45,41 @@ async function inspect(): Promise<Activity> {
   return activity ?? unknown;
 }
 
-async function abort(code: string, what: string, remedy: string): Promise<void> {
-  const { who, where } = await inspect();
-  reportAbort(new AbortedError(code, `${who} ${what}${where}`, { remedy }), parentFd);
+async function abort(code: string, problem: string, remedy: string): Promise<void> {
+  const { actor, location } = await inspect();
+  reportAbort(new AbortedError(code, `${actor} ${problem}${location}`, { remedy }), parentFd);
   kill();
 }
 
 let heartbeats = -1;
 /** The last heartbeat. Time is counted in ticks, so that a suspended process or an overloaded machine is not taken for a loop. */
-let since = { ticks: 0, scaledMs: 0, rss: 0 };
+let sinceHeartbeat = { ticks: 0, scaledMs: 0, rss: 0 };
 let idleRss = process.memoryUsage.rss();
 for (;;) {
   await sleep(tickMs);
   const rss = process.memoryUsage.rss();
-  const seen = Atomics.load(counters, 0);
+  const currentHeartbeats = Atomics.load(counters, 0);
   // A breakpoint blocks the thread too.
   const isWatching = Atomics.load(counters, 1) > 0 && debuggerUrl() === undefined;
-  const isCompiling = isWatching && since.ticks % 5 === 4 && (await inspect()).isCompiling;
-  since =
-    seen !== heartbeats || isCompiling
+  const isCompiling = isWatching && sinceHeartbeat.ticks % 5 === 4 && (await inspect()).isCompiling;
+  sinceHeartbeat =
+    currentHeartbeats !== heartbeats || isCompiling
       ? { ticks: 0, scaledMs: 0, rss }
       : {
-          ticks: since.ticks + 1,
-          scaledMs: since.scaledMs + tickMs / Math.min(maxSlowdown, slowdownByLoad()),
-          rss: since.rss,
+          ticks: sinceHeartbeat.ticks + 1,
+          scaledMs: sinceHeartbeat.scaledMs + tickMs / Math.min(maxSlowdown, loadFactor()),
+          rss: sinceHeartbeat.rss,
         };
-  heartbeats = seen;
-  if (stopRequests > (isWatching ? 0 : 1) && since.ticks * tickMs >= graceMs)
-    await abort('interrupted', 'was stopped, as asked, while it did not yield', yieldRemedy);
+  heartbeats = currentHeartbeats;
+  if (stopRequests > (isWatching ? 0 : 1) && sinceHeartbeat.ticks * tickMs >= graceMs)
+    await abort('interrupted', 'was interrupted while it blocked the event loop', yieldRemedy);
   if (!isWatching) idleRss = rss;
-  else if (rss - since.rss > maxBurstBytes || rss - idleRss > maxGrowthBytes)
+  else if (rss - sinceHeartbeat.rss > maxBurstBytes || rss - idleRss > maxGrowthBytes)
     await abort(
       'out-of-memory',
       `was running when the process ran out of memory (${Math.round(rss / 2 ** 20)} MiB)`,
       'Look for a collection that grows without bound.',
     );
-  else if (since.scaledMs >= timeoutMs && Atomics.load(counters, 0) === seen)
+  else if (sinceHeartbeat.scaledMs >= timeoutMs && Atomics.load(counters, 0) === currentHeartbeats)
     await abort('did-not-yield', `did not yield for ${timeoutMs / 1000} s`, yieldRemedy);
 }

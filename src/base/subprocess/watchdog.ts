@@ -25,15 +25,15 @@ export interface WatchdogData {
 /** The code that the watched thread is executing. */
 export interface Activity {
   /** Such as `n1`. */
-  readonly who: string;
+  readonly actor: string;
   /** Such as ` at /srv/shop/server.js:12:3`. Empty if unknown. */
-  readonly where: string;
+  readonly location: string;
   readonly isCompiling: boolean;
 }
 
 const counters = new Int32Array(new SharedArrayBuffer(8));
 const nodeLocators: (() => string | undefined)[] = [];
-let started: WatchdogData | null = null;
+let config: WatchdogData | null = null;
 
 /** Tells the watchdog that this thread makes progress. */
 export function heartbeat(): void {
@@ -51,16 +51,16 @@ export function yieldTimeoutMs(): number {
 }
 
 export const yieldRemedy =
-  'Look for an endless loop, query or script. In a simulation, time stands still until the code yields. If it only computes for long, raise RAFT_CHAOS_YIELD_TIMEOUT.';
+  'Look for an endless loop, query or script. In a simulation, time stands still until the code yields. If the computation is just slow, raise RAFT_CHAOS_YIELD_TIMEOUT.';
 
 /** Starts the watchdog of this thread, unless it is running. */
 export function startWatchdog(parentFd: number | null): void {
-  if (started !== null) return;
-  started = { counters, timeoutMs: yieldTimeoutMs(), parentFd, canInspect: isMainThread };
+  if (config !== null) return;
+  config = { counters, timeoutMs: yieldTimeoutMs(), parentFd, canInspect: isMainThread };
   Reflect.set(globalThis, Symbol.for('raft-chaos.activity'), activity);
   setInterval(heartbeat, 50).unref();
   const module = new URL('./watchdog-thread.js', builtModule(import.meta.url));
-  new Worker(module, { workerData: started, execArgv: [], trackUnmanagedFds: false }).unref();
+  new Worker(module, { workerData: config, execArgv: [], trackUnmanagedFds: false }).unref();
 }
 
 /** Runs `work`, which executes user code. If that code does not yield, exhausts the memory or exits, the process ends and reports why. */
@@ -88,14 +88,14 @@ export function guardExit(): () => void {
 }
 
 function onExit(): void {
-  const { who, where } = activity();
+  const { actor, location } = activity();
   const error =
-    where === ''
+    location === ''
       ? new AbortedError('exited', 'the process exited before there was a verdict', {
           remedy: 'Look for a promise that never settles, or an uncaught error, in the modules of the test.',
         })
-      : new AbortedError('exited', `${who} called process.exit${where}`, { remedy: 'Throw an error instead.' });
-  reportAbort(error, started?.parentFd ?? null);
+      : new AbortedError('exited', `${actor} called process.exit${location}`, { remedy: 'Throw an error instead.' });
+  reportAbort(error, config?.parentFd ?? null);
   process.exitCode = 2;
 }
 
@@ -112,13 +112,13 @@ export function reportAbort({ code, message, remedy }: AbortedError, parentFd: n
 /** The inspector calls this on top of the interrupted code, so the stack is that of the interrupted code. */
 function activity(): Activity {
   const frames = callStack(activity, 200);
-  const foreign = frames.filter((frame) => isAbsolute(frame) && isUserCode(frame));
-  const [innermost] = foreign;
-  const own = foreign.find((frame) => !frame.includes('/node_modules/'));
-  const caller = own === undefined || own === innermost ? '' : `, called from ${own}`;
+  const userFrames = frames.filter((frame) => isAbsolute(frame) && isUserCode(frame));
+  const [innermost] = userFrames;
+  const projectFrame = userFrames.find((frame) => !frame.includes('/node_modules/'));
+  const caller = projectFrame === undefined || projectFrame === innermost ? '' : `, called from ${projectFrame}`;
   return {
-    who: nodeLocators.map((locate) => locate()).find((name) => name !== undefined) ?? 'a module of the test',
-    where: innermost === undefined ? '' : ` at ${innermost}${caller}`,
+    actor: nodeLocators.map((locate) => locate()).find((name) => name !== undefined) ?? 'a module of the test',
+    location: innermost === undefined ? '' : ` at ${innermost}${caller}`,
     isCompiling: frames.some((frame) => frame.includes('/jiti/dist/babel.')),
   };
 }

@@ -1,11 +1,11 @@
-import { plural } from '../../base/figures.ts';
-import type { ActionAnswer, PlaceAnswer } from '../../model/explorer/api.ts';
+import { plural } from '../../base/format.ts';
+import type { ActionSummary, StateResponse } from '../../model/explorer/api.ts';
 import type { DiagramStep } from '../../model/model.ts';
 import { byId } from '../dom.ts';
-import { make } from './make.ts';
+import { h } from './element.ts';
 
 /** The SVG path of a 16x16 icon for each kind of action. The order of the keys is also the order in which the page lists a node's actions. */
-const signs: Readonly<Record<DiagramStep['kind'], string>> = {
+const iconPaths: Readonly<Record<DiagramStep['kind'], string>> = {
   deliver: 'M2,4h12v8h-12z M2,4l6,5l6,-5',
   timeout: 'M8,2a6,6 0 1 0 0.01,0z M8,5v3l2,2',
   choice: 'M8,2l6,6l-6,6l-6,-6z',
@@ -14,73 +14,73 @@ const signs: Readonly<Record<DiagramStep['kind'], string>> = {
   recover: 'M13,8a5,5 0 1 1 -2,-4 M12,1v3h-3',
   drop: 'M4,4l8,8 M12,4l-8,8',
 };
-const kinds = Object.keys(signs);
+const kinds = Object.keys(iconPaths);
 
-function sign(kind: DiagramStep['kind']): SVGElement {
+function createIcon(kind: DiagramStep['kind']): SVGElement {
   const namespace = 'http://www.w3.org/2000/svg';
   const svg = document.createElementNS(namespace, 'svg');
   const attributes = { class: `sign ${kind}`, viewBox: '0 0 16 16', 'aria-hidden': 'true' };
   for (const [name, value] of Object.entries(attributes)) svg.setAttribute(name, value);
   const path = document.createElementNS(namespace, 'path');
-  path.setAttribute('d', signs[kind]);
+  path.setAttribute('d', iconPaths[kind]);
   svg.append(path);
   return svg;
 }
 
 /** Lists the possible next actions, grouped by node. The first nine are numbered for keyboard shortcuts. */
 export function drawActions(
-  { actions, idle, path }: PlaceAnswer,
+  { actions, noopCount, path }: StateResponse,
   lifelines: readonly string[],
-  choose: (action: ActionAnswer) => void,
+  onSelect: (action: ActionSummary) => void,
 ): void {
   let number = 0;
-  const rank = ({ kind }: ActionAnswer): number => kinds.indexOf(kind ?? '');
+  const rank = ({ kind }: ActionSummary): number => kinds.indexOf(kind ?? '');
   const groups = Map.groupBy(
     actions.toSorted((a, b) => rank(a) - rank(b)),
     ({ lifeline }) => lifeline,
   );
-  const drawn = [...groups]
+  const elements = [...groups]
     .sort(([a], [b]) => (a ?? -1) - (b ?? -1))
     .map(([lifeline, group]) => {
       const node = lifeline === null ? null : (lifelines[lifeline] ?? '');
       const buttons = group.map((action) =>
-        make(
+        h(
           'li',
           {},
-          actionButton(action, ++number, () => choose(action)),
+          actionButton(action, ++number, () => onSelect(action)),
         ),
       );
-      const title = node === null ? null : make('h3', {}, node);
+      const title = node === null ? null : h('h3', {}, node);
       const label = node === null ? 'actions' : `at ${node}`;
-      return make('div', { role: 'group', 'aria-label': label }, title, make('ul', {}, buttons));
+      return h('div', { role: 'group', 'aria-label': label }, title, h('ul', {}, buttons));
     });
-  byId('actions').replaceChildren(...drawn);
+  byId('actions').replaceChildren(...elements);
   const isEnd = actions.length === 0 && path.length > 0;
   const sentences = [
-    isEnd ? 'Nothing more can happen.' : [],
-    idle === 0 ? [] : `${plural(idle, 'more action')} would change nothing.`,
+    isEnd ? 'No actions are enabled.' : [],
+    noopCount === 0 ? [] : `${plural(noopCount, 'more action')} would change nothing.`,
   ];
   byId('idle').textContent = sentences.flat().join(' ');
 }
 
-function actionButton(action: ActionAnswer, number: number, click: () => void): HTMLButtonElement {
-  const { short, kind, withinBoundary, backTo, same } = action;
-  const marks = [
+function actionButton(action: ActionSummary, number: number, click: () => void): HTMLButtonElement {
+  const { shortDescription, kind, withinBoundary, cycleIndex, equivalents } = action;
+  const notes = [
     withinBoundary ? [] : 'outside the boundary',
-    backTo === null ? [] : `back to step ${backTo}`,
-    same.length === 0 ? [] : `leads to the same: ${same.join('; ')}`,
+    cycleIndex === null ? [] : `back to step ${cycleIndex}`,
+    equivalents.length === 0 ? [] : `same result as: ${equivalents.join('; ')}`,
   ].flat();
   const key = number <= 9 ? String(number) : null;
-  return make(
+  return h(
     'button',
     { type: 'button', class: withinBoundary ? null : 'outside', 'aria-keyshortcuts': key, click },
-    make('kbd', { 'aria-hidden': 'true' }, key),
-    kind === null ? null : sign(kind),
-    make(
+    h('kbd', { 'aria-hidden': 'true' }, key),
+    kind === null ? null : createIcon(kind),
+    h(
       'span',
       { class: 'words' },
-      short,
-      marks.map((mark) => make('span', { class: 'mark' }, mark)),
+      shortDescription,
+      notes.map((note) => h('span', { class: 'mark' }, note)),
     ),
   );
 }
@@ -90,7 +90,7 @@ export function actionButtons(): HTMLButtonElement[] {
 }
 
 /** Focuses the action with this index, or the nearest one. */
-export function focusAction(at: number): void {
+export function focusAction(index: number): void {
   const buttons = actionButtons();
-  (buttons[Math.min(Math.max(at, 0), buttons.length - 1)] ?? byId('actions')).focus();
+  (buttons[Math.min(Math.max(index, 0), buttons.length - 1)] ?? byId('actions')).focus();
 }

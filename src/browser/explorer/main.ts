@@ -1,92 +1,92 @@
-import type { ModelAnswer, PlaceAnswer, SearchAnswer } from '../../model/explorer/api.ts';
-import { byId, placeOfFocus } from '../dom.ts';
+import type { ModelResponse, SearchResponse, StateResponse } from '../../model/explorer/api.ts';
+import { byId, focusedIndex } from '../dom.ts';
 import { actionButtons, drawActions, focusAction } from './actions.ts';
-import { make } from './make.ts';
+import { h } from './element.ts';
 import { type Fingerprints, fingerprintsIn, linkToPath, pathIn } from './paths.ts';
 import { drawProperties, drawSearch } from './properties.ts';
 import { drawState } from './state.ts';
 
 let lifelines: readonly string[] = [];
 /** The currently displayed state and the path to it. Null while the first state is loading. */
-let place: PlaceAnswer | null = null;
-let search: SearchAnswer | null = null;
+let current: StateResponse | null = null;
+let search: SearchResponse | null = null;
 /** The sequence number of the latest request for a state. A response to an earlier request is ignored. */
-let requests = 0;
+let lastRequestId = 0;
 
-async function ask<Answer>(path: string): Promise<Answer> {
+async function fetchJson<Body>(path: string): Promise<Body> {
   const response = await fetch(path);
   const body = await response.json();
   if (response.ok) return body;
   throw new Error(body.error.message);
 }
 
-function complain(thrown: unknown): void {
+function showError(error: unknown): void {
   const problem = byId('problem');
   problem.hidden = false;
   // A TypeError comes from `fetch` and means that the server is not responding.
   problem.textContent =
-    thrown instanceof Error && !(thrown instanceof TypeError)
-      ? `This path cannot be shown: ${thrown.message}. Start over, or choose a step of another path.`
-      : 'The program behind this page does not answer: is “raft-chaos model explore” still running?';
+    error instanceof Error && !(error instanceof TypeError)
+      ? `This path cannot be shown: ${error.message}. Restart, or choose another path.`
+      : 'The server is not responding. Is “raft-chaos model explore” still running?';
 }
 
 /** Shows the state identified by the page URL. */
-async function show(): Promise<void> {
-  const request = ++requests;
-  let found: PlaceAnswer;
+async function showState(): Promise<void> {
+  const requestId = ++lastRequestId;
+  let state: StateResponse;
   try {
-    found = await ask(`/api/state/${pathIn(location.hash).map(encodeURIComponent).join('/')}`);
-  } catch (thrown) {
-    if (request === requests) complain(thrown);
+    state = await fetchJson(`/api/state/${pathIn(location.hash).map(encodeURIComponent).join('/')}`);
+  } catch (error) {
+    if (requestId === lastRequestId) showError(error);
     return;
   }
-  if (request !== requests) return;
+  if (requestId !== lastRequestId) return;
   byId('problem').hidden = true;
-  const wasAtActions = byId('actions').contains(document.activeElement);
-  place = found;
-  drawState(found, lifelines);
-  drawActions(found, lifelines, ({ fingerprint }) => go([...fingerprintsIn(found.path), fingerprint]));
-  drawPath(fingerprintsIn(found.path), found);
-  drawProperties(found, search);
-  if (wasAtActions) focusAction(0);
+  const hadFocus = byId('actions').contains(document.activeElement);
+  current = state;
+  drawState(state, lifelines);
+  drawActions(state, lifelines, ({ fingerprint }) => navigate([...fingerprintsIn(state.path), fingerprint]));
+  drawPath(fingerprintsIn(state.path), state);
+  drawProperties(state, search);
+  if (hadFocus) focusAction(0);
 }
 
-function drawPath(fingerprints: Fingerprints, { path }: PlaceAnswer): void {
+function drawPath(fingerprints: Fingerprints, { path }: StateResponse): void {
   const last = path.length - 1;
   document.title = `${last < 1 ? '' : `Step ${last} · `}${byId('name').textContent}`;
   for (const id of ['undo', 'restart']) byId(id, HTMLButtonElement).disabled = last < 1;
-  const steps = path.map(({ words }, at) => {
-    const href = linkToPath(fingerprints.slice(0, at + 1));
-    return make('li', {}, make('a', { href, 'aria-current': at === last ? 'step' : null }, words));
+  const steps = path.map(({ description }, index) => {
+    const href = linkToPath(fingerprints.slice(0, index + 1));
+    return h('li', {}, h('a', { href, 'aria-current': index === last ? 'step' : null }, description));
   });
   byId('path').replaceChildren(...steps);
   byId('path').scrollTop = byId('path').scrollHeight;
 }
 
-function go(path: Fingerprints): void {
+function navigate(path: Fingerprints): void {
   const link = linkToPath(path);
-  if ((location.hash || '#') === link) void show();
+  if ((location.hash || '#') === link) void showState();
   else location.hash = link;
 }
 
 function undo(): void {
-  if (place !== null && place.path.length > 1) go(fingerprintsIn(place.path).slice(0, -1));
+  if (current !== null && current.path.length > 1) navigate(fingerprintsIn(current.path).slice(0, -1));
 }
 
 function restart(): void {
-  go([]);
+  navigate([]);
 }
 
 async function copyLink(): Promise<void> {
-  if (place === null) return;
-  const said = byId('copied');
+  if (current === null) return;
+  const status = byId('copied');
   try {
-    await navigator.clipboard.writeText(`${location.origin}/${linkToPath(fingerprintsIn(place.path))}`);
-    said.textContent = 'Copied';
+    await navigator.clipboard.writeText(`${location.origin}/${linkToPath(fingerprintsIn(current.path))}`);
+    status.textContent = 'Copied';
   } catch {
-    said.textContent = 'Copy it from the address line';
+    status.textContent = 'Copy it from the address bar';
   }
-  setTimeout(() => said.replaceChildren(), 4000);
+  setTimeout(() => status.replaceChildren(), 4000);
 }
 
 const shortcuts = new Map<string, () => unknown>([
@@ -112,27 +112,27 @@ function onKey(event: KeyboardEvent): void {
  */
 function actionFor(key: string): (() => unknown) | undefined {
   const buttons = actionButtons();
-  const at = placeOfFocus(buttons);
-  if (at !== -1 && key === 'ArrowDown') return () => focusAction(at + 1);
-  if (at !== -1 && key === 'ArrowUp') return () => focusAction(at - 1);
+  const index = focusedIndex(buttons);
+  if (index !== -1 && key === 'ArrowDown') return () => focusAction(index + 1);
+  if (index !== -1 && key === 'ArrowUp') return () => focusAction(index - 1);
   if (!byId('shortcuts', HTMLInputElement).checked) return undefined;
   const button = /^[1-9]$/.test(key) ? buttons[Number(key) - 1] : undefined;
   return button === undefined ? shortcuts.get(key) : () => button.click();
 }
 
 /** Polls the search progress every 500 ms until the search finishes. */
-async function follow(): Promise<void> {
+async function pollSearch(): Promise<void> {
   try {
-    search = await ask<SearchAnswer>('/api/search');
+    search = await fetchJson<SearchResponse>('/api/search');
     drawSearch(search);
-    if (place !== null) drawProperties(place, search);
-    if (search.status === 'searching') setTimeout(follow, 500);
-  } catch (thrown) {
-    complain(thrown);
+    if (current !== null) drawProperties(current, search);
+    if (search.status === 'searching') setTimeout(pollSearch, 500);
+  } catch (error) {
+    showError(error);
   }
 }
 
-async function begin(): Promise<void> {
+async function main(): Promise<void> {
   const buttons = { undo: 'u', restart: 's', copy: 'c', ask: '?' };
   for (const [id, key] of Object.entries(buttons)) byId(id).addEventListener('click', () => shortcuts.get(key)?.());
   byId('skip').addEventListener('click', (event) => {
@@ -140,18 +140,18 @@ async function begin(): Promise<void> {
     focusAction(0);
   });
   addEventListener('keydown', onKey);
-  addEventListener('hashchange', () => void show());
+  addEventListener('hashchange', () => void showState());
   try {
-    const model = await ask<ModelAnswer>('/api/model');
+    const model = await fetchJson<ModelResponse>('/api/model');
     lifelines = model.lifelines;
     byId('name').textContent = model.name;
     byId('command').textContent = model.command;
-  } catch (thrown) {
-    complain(thrown);
+  } catch (error) {
+    showError(error);
     return;
   }
-  await show();
-  await follow();
+  await showState();
+  await pollSearch();
 }
 
-void begin();
+void main();

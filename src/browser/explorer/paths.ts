@@ -1,9 +1,9 @@
-import type { StepAnswer } from '../../model/explorer/api.ts';
+import type { StepSummary } from '../../model/explorer/api.ts';
 
 /** A path through the model as encoded in the page URL: a list of state fingerprints. */
 export type Fingerprints = readonly string[];
 
-export function fingerprintsIn(steps: readonly StepAnswer[]): Fingerprints {
+export function fingerprintsIn(steps: readonly StepSummary[]): Fingerprints {
   return steps.map(({ fingerprint }) => fingerprint);
 }
 

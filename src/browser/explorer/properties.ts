@@ -1,66 +1,66 @@
-import { formatCount } from '../../base/figures.ts';
-import type { PlaceAnswer, PropertyFound, PropertyHere, SearchAnswer } from '../../model/explorer/api.ts';
-import { byId, placeOfFocus } from '../dom.ts';
-import { make, unseen } from './make.ts';
+import { formatCount } from '../../base/format.ts';
+import type { PropertyDiscovery, PropertyStatus, SearchResponse, StateResponse } from '../../model/explorer/api.ts';
+import { byId, focusedIndex } from '../dom.ts';
+import { h, srOnly } from './element.ts';
 import { linkToPath } from './paths.ts';
-import { wordsHere } from './words.ts';
+import { propertyNote } from './property-note.ts';
 
-export function drawSearch({ words, states, unique, depth, seconds }: SearchAnswer): void {
+export function drawSearch({ description, states, unique, depth, seconds }: SearchResponse): void {
   // Write the text only if it has changed, because screen readers announce every write.
-  if (byId('search-words').textContent !== words) byId('search-words').textContent = words;
+  if (byId('search-words').textContent !== description) byId('search-words').textContent = description;
   const facts = Object.entries({ states, unique, depth, seconds: Math.round(seconds) });
   byId('search').replaceChildren(
-    ...facts.map(([name, value]) => make('div', {}, make('dt', {}, name), make('dd', {}, formatCount(value)))),
+    ...facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, formatCount(value)))),
   );
 }
 
 const titles = { always: 'Always', sometimes: 'Sometimes', eventually: 'Eventually, on every path' } as const;
 
 /** Shows whether each property holds in the current state, and what the search has found. `search` is null until the first search result arrives. */
-export function drawProperties({ properties, path }: PlaceAnswer, search: SearchAnswer | null): void {
-  const drawn = Object.entries(titles).flatMap(([expectation, title]) => {
-    const items = properties.flatMap((property, at) => {
+export function drawProperties({ properties, path }: StateResponse, search: SearchResponse | null): void {
+  const elements = Object.entries(titles).flatMap(([expectation, title]) => {
+    const items = properties.flatMap((property, index) => {
       if (property.expectation !== expectation) return [];
-      return [propertyItem(property, path.length - 1, search?.properties[at] ?? null, search?.status === 'done')];
+      return [propertyItem(property, path.length - 1, search?.properties[index] ?? null, search?.status === 'done')];
     });
-    return items.length === 0 ? [] : [make('h3', {}, title), make('ul', {}, items)];
+    return items.length === 0 ? [] : [h('h3', {}, title), h('ul', {}, items)];
   });
-  const place = byId('properties');
+  const container = byId('properties');
   // Leave the page alone if the content is unchanged, so that readers do not lose their place or focus.
-  const now = make('div', {}, drawn);
-  if (place.innerHTML === now.innerHTML) return;
-  const focused = placeOfFocus(place.querySelectorAll('a'));
-  place.replaceChildren(...drawn);
-  place.querySelectorAll('a')[focused]?.focus();
+  const updated = h('div', {}, elements);
+  if (container.innerHTML === updated.innerHTML) return;
+  const focused = focusedIndex(container.querySelectorAll('a'));
+  container.replaceChildren(...elements);
+  container.querySelectorAll('a')[focused]?.focus();
 }
 
 function propertyItem(
-  property: PropertyHere,
+  property: PropertyStatus,
   step: number,
-  found: PropertyFound | null,
+  result: PropertyDiscovery | null,
   isSearched: boolean,
 ): HTMLElement {
   const { name, expectation } = property;
-  const path = found?.path ?? null;
+  const path = result?.path ?? null;
   const isExample = expectation === 'sometimes';
   const isGood = (path !== null) === isExample;
-  const here = wordsHere(property, step);
+  const note = propertyNote(property, step);
   const link = path && [
     ' ',
-    make(
+    h(
       'a',
       { href: linkToPath(path) },
       'show',
-      unseen(` this ${isExample ? 'example of' : 'counterexample to'} ${name}`),
+      srOnly(` this ${isExample ? 'example of' : 'counterexample to'} ${name}`),
     ),
   ];
-  return make(
+  return h(
     'li',
     { class: path === null && !isSearched ? 'open' : isGood ? 'good' : 'bad' },
-    make('strong', {}, name),
+    h('strong', {}, name),
     ' ',
-    make('span', { class: 'verdict' }, found?.words ?? 'not searched yet'),
+    h('span', { class: 'verdict' }, result?.description ?? 'not searched yet'),
     link,
-    here && make('p', { class: `here ${here.tone}` }, here.words),
+    note && h('p', { class: `here ${note.tone}` }, note.text),
   );
 }

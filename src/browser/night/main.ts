@@ -1,24 +1,24 @@
 import type { ChartDataset, Plugin } from 'chart.js';
-import { formatDuration } from '../../base/figures.ts';
+import { formatDuration } from '../../base/format.ts';
 import type { TrendsData } from '../../report/page-data.ts';
 import {
   type ChartKind,
-  type ChartPlan,
+  type ChartSpec,
   charts,
   drawChart,
-  keepPainted,
+  enableRedraw,
   logarithmicAxis,
   type Series,
 } from '../charts.ts';
-import { property } from '../colours.ts';
-import { enableCopying } from '../copying.ts';
+import { enableCopying } from '../clipboard.ts';
+import { cssVariable } from '../colours.ts';
 import { pageData } from '../dom.ts';
 
 const { nights, kinds } = pageData<TrendsData>();
 
-type Trend = Pick<ChartPlan, 'type' | 'series' | 'y'> &
-  Partial<Pick<ChartPlan, 'x' | 'plugins' | 'top'>> & {
-    readonly label: NonNullable<ChartPlan['tooltip']['label']>;
+type Trend = Pick<ChartSpec, 'type' | 'series' | 'y'> &
+  Partial<Pick<ChartSpec, 'x' | 'plugins' | 'top'>> & {
+    readonly label: NonNullable<ChartSpec['tooltip']['label']>;
   };
 
 function drawTrend(id: string, { type, series, y, label, x = {}, plugins = [], top = 4 }: Trend): void {
@@ -36,17 +36,17 @@ function drawTrend(id: string, { type, series, y, label, x = {}, plugins = [], t
   });
 }
 
-/** A chart plugin that draws each night's verdict symbol above its bar. */
-const signs: Plugin<ChartKind> = {
+/** A chart plugin that draws each nightly run's verdict symbol above its bar. */
+const verdictSymbols: Plugin<ChartKind> = {
   id: 'signs',
   afterDatasetsDraw({ ctx, chartArea, scales: { x } }) {
     if (x === undefined) return;
     ctx.save();
     ctx.font = 'bold 13px system-ui, sans-serif';
     ctx.textAlign = 'center';
-    for (const [at, { sign, verdict }] of nights.entries()) {
-      ctx.fillStyle = property(verdict === 'unknown' ? 'info' : `${verdict}-text`);
-      ctx.fillText(sign, x.getPixelForValue(at), chartArea.top - 8);
+    for (const [index, { sign, verdict }] of nights.entries()) {
+      ctx.fillStyle = cssVariable(verdict === 'unknown' ? 'info' : `${verdict}-text`);
+      ctx.fillText(sign, x.getPixelForValue(index), chartArea.top - 8);
     }
     ctx.restore();
   },
@@ -70,7 +70,7 @@ function drawVerdicts(): void {
       ticks: { precision: 0, maxTicksLimit: 5 },
     },
     label: ({ dataset, parsed }) => `${dataset.label}: ${parsed.y}`,
-    plugins: [signs],
+    plugins: [verdictSymbols],
     top: 24,
   });
 }
@@ -78,13 +78,13 @@ function drawVerdicts(): void {
 function line(
   colour: string,
   data: (number | null)[],
-  more: Pick<ChartDataset<'line'>, 'label' | 'borderDash' | 'pointRadius'>,
+  overrides: Pick<ChartDataset<'line'>, 'label' | 'borderDash' | 'pointRadius'>,
 ): Series {
-  return { colour, data, borderWidth: 2, pointRadius: 2, spanGaps: false, ...more };
+  return { colour, data, borderWidth: 2, pointRadius: 2, spanGaps: false, ...overrides };
 }
 
 function drawRecovery(): void {
-  const [median, longest] = [nights.map((night) => night.median), nights.map((night) => night.longest)];
+  const [median, longest] = [nights.map((night) => night.median), nights.map((night) => night.max)];
   drawTrend('recovery', {
     type: 'line',
     series: [line('p99', median, { label: 'median' }), line('p50', longest, { label: 'longest', borderDash: [6, 3] })],
@@ -97,8 +97,8 @@ function drawRecovery(): void {
 function drawSuccesses(): void {
   const lowest = Math.min(100, ...kinds.flat().filter((share) => share !== null));
   const min = Math.floor(lowest / 10) * 10;
-  for (const [at, shares] of kinds.entries()) {
-    drawTrend(`kind-${at}`, {
+  for (const [index, shares] of kinds.entries()) {
+    drawTrend(`kind-${index}`, {
       type: 'line',
       series: [line('ok', [...shares], { pointRadius: 1 })],
       x: { display: false },
@@ -119,7 +119,7 @@ enableCopying();
 drawVerdicts();
 if (document.getElementById('recovery') !== null) drawRecovery();
 drawSuccesses();
-keepPainted();
+enableRedraw();
 
 /** The page's charts, exposed as `raftChaos.charts` for tests and for ad hoc analysis in the browser console. */
 export { charts };

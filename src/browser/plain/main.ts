@@ -1,5 +1,5 @@
-import { enableCopying } from '../copying.ts';
-import { preparePaper } from '../paper.ts';
+import { enableCopying } from '../clipboard.ts';
+import { enablePrintMode } from '../print.ts';
 
 enableCopying();
-preparePaper();
+enablePrintMode();

@@ -1,6 +1,6 @@
 import type { Plugin } from 'chart.js';
 import type { ChartKind, PageChart } from '../charts.ts';
-import { property } from '../colours.ts';
+import { cssVariable } from '../colours.ts';
 import { data } from './data.ts';
 
 /** The range being selected with the mouse, in chart pixels. */
@@ -13,30 +13,30 @@ export const selection: Plugin<ChartKind> = {
     if (dragged?.chart.canvas !== canvas) return;
     ctx.save();
     ctx.globalAlpha = 0.2;
-    ctx.fillStyle = property('link');
+    ctx.fillStyle = cssVariable('link');
     ctx.fillRect(dragged.from, top, dragged.to - dragged.from, height);
     ctx.restore();
   },
 };
 
 /**
- * Lets the user drag across a chart with the mouse to select a range, which is passed to `show` in seconds. Touch input is ignored because it scrolls
- * the page.
+ * Lets the user drag across a chart with the mouse to select a range, which is passed to `onSelect` in seconds. Touch input is ignored because it
+ * scrolls the page.
  */
-export function dragToZoom(chart: PageChart, show: (from: number, to: number) => void): void {
+export function dragToZoom(chart: PageChart, onSelect: (from: number, to: number) => void): void {
   const { canvas } = chart;
-  const place = ({ clientX }: PointerEvent): number => {
+  const pointerX = ({ clientX }: PointerEvent): number => {
     const { left, right } = chart.chartArea;
     return Math.min(right, Math.max(left, clientX - canvas.getBoundingClientRect().left));
   };
   canvas.addEventListener('pointerdown', (event) => {
     if (event.pointerType !== 'mouse' || event.button !== 0) return;
     canvas.setPointerCapture(event.pointerId);
-    dragged = { chart, from: place(event), to: place(event) };
+    dragged = { chart, from: pointerX(event), to: pointerX(event) };
   });
   canvas.addEventListener('pointermove', (event) => {
     if (dragged === null) return;
-    dragged.to = place(event);
+    dragged.to = pointerX(event);
     chart.draw();
   });
   canvas.addEventListener('pointercancel', () => {
@@ -49,6 +49,6 @@ export function dragToZoom(chart: PageChart, show: (from: number, to: number) =>
     dragged = null;
     const time = chart.scales['x'];
     if (time === undefined || to - from < 5) chart.draw();
-    else show(time.getValueForPixel(from) ?? 0, time.getValueForPixel(to) ?? data.end);
+    else onSelect(time.getValueForPixel(from) ?? 0, time.getValueForPixel(to) ?? data.end);
   });
 }

@@ -1,18 +1,18 @@
 import type { Chart, Plugin, Scale } from 'chart.js';
 import type { FaultBand } from '../../report/page-data.ts';
 import type { ChartKind } from '../charts.ts';
-import { property } from '../colours.ts';
+import { cssVariable } from '../colours.ts';
 import { data } from './data.ts';
 
 /** Draws faults as labelled, coloured bands behind the data, and anomalies as dashed lines. */
 export const overlay: Plugin<ChartKind> = {
   id: 'overlay',
   beforeDatasetsDraw(chart) {
-    onTime(chart, shadeFaults);
+    drawOnTimeAxis(chart, shadeFaults);
   },
   afterDatasetsDraw(chart) {
-    onTime(chart, (context, time, area) => {
-      nameFaults(context, time, area);
+    drawOnTimeAxis(chart, (context, time, area) => {
+      labelFaults(context, time, area);
       markAnomalies(context, time, area);
     });
   },
@@ -20,7 +20,7 @@ export const overlay: Plugin<ChartKind> = {
 
 type Draw = (context: CanvasRenderingContext2D, time: Scale, area: Chart['chartArea']) => void;
 
-function onTime(
+function drawOnTimeAxis(
   { ctx, scales: { x: time }, chartArea }: Pick<Chart, 'ctx' | 'scales' | 'chartArea'>,
   draw: Draw,
 ): void {
@@ -36,32 +36,32 @@ const shadeFaults: Draw = (context, time, { left, top, width, height }) => {
   context.clip();
   for (const { from, to, colour, effective } of data.bands) {
     const begin = time.getPixelForValue(from);
-    context.fillStyle = property(`fault-${colour}`);
-    context.globalAlpha = Number(property('shade')) * (effective ? 1 : 0.4);
+    context.fillStyle = cssVariable(`fault-${colour}`);
+    context.globalAlpha = Number(cssVariable('shade')) * (effective ? 1 : 0.4);
     context.fillRect(begin, top, Math.max(1, time.getPixelForValue(to) - begin), height);
   }
 };
 
 const rowHeight = 13;
-const mostRows = 4;
+const maxRows = 4;
 
 /** Draws the fault labels. A label that would overlap another moves to the next row. */
-const nameFaults: Draw = (context, time, { left, right, top }) => {
+const labelFaults: Draw = (context, time, { left, right, top }) => {
   context.font = '11px system-ui, sans-serif';
   context.textBaseline = 'top';
-  context.fillStyle = property('text');
+  context.fillStyle = cssVariable('text');
   /** The row and horizontal pixel range of each label drawn so far. */
-  const taken: { readonly row: number; readonly from: number; readonly to: number }[] = [];
+  const placedLabels: { readonly row: number; readonly from: number; readonly to: number }[] = [];
   for (const band of data.bands) {
     const from = Math.max(left, time.getPixelForValue(band.from));
-    const room = Math.min(right, time.getPixelForValue(band.to)) - from - 6;
-    const name = longestName(band, (text) => context.measureText(text).width <= room);
+    const availableWidth = Math.min(right, time.getPixelForValue(band.to)) - from - 6;
+    const name = longestName(band, (text) => context.measureText(text).width <= availableWidth);
     if (name === undefined) continue;
     const to = from + context.measureText(name).width + 6;
     let row = 0;
-    while (taken.some((other) => other.row === row && from < other.to && to > other.from)) row++;
-    if (row >= mostRows) continue;
-    taken.push({ row, from, to });
+    while (placedLabels.some((other) => other.row === row && from < other.to && to > other.from)) row++;
+    if (row >= maxRows) continue;
+    placedLabels.push({ row, from, to });
     context.fillText(name, from + 3, top + 3 + row * rowHeight);
   }
 };
@@ -71,14 +71,14 @@ function longestName({ id, nemesis }: FaultBand, fits: (text: string) => boolean
 }
 
 const markAnomalies: Draw = (context, time, { left, right, top, bottom }) => {
-  context.strokeStyle = property('invalid-text');
-  context.fillStyle = property('invalid-text');
+  context.strokeStyle = cssVariable('invalid-text');
+  context.fillStyle = cssVariable('invalid-text');
   context.lineWidth = 1.5;
   context.setLineDash([4, 3]);
   context.textAlign = 'center';
   let last = Number.NEGATIVE_INFINITY;
-  for (const { id, at } of data.marks) {
-    const x = time.getPixelForValue(at);
+  for (const { id, time: timeSeconds } of data.marks) {
+    const x = time.getPixelForValue(timeSeconds);
     if (x < left || x > right) continue;
     context.beginPath();
     context.moveTo(x, top);

@@ -1,7 +1,7 @@
 import type { Plugin, TooltipItem } from 'chart.js';
-import { formatDuration } from '../../base/figures.ts';
-import { type ChartKind, type ChartPlan, drawChart, logarithmicAxis, type Series } from '../charts.ts';
-import { data, seconds } from './data.ts';
+import { formatDuration } from '../../base/format.ts';
+import { type ChartKind, type ChartSpec, drawChart, logarithmicAxis, type Series } from '../charts.ts';
+import { data, formatSeconds } from './data.ts';
 import { selection } from './drag.ts';
 import { overlay } from './overlay.ts';
 
@@ -16,7 +16,7 @@ const outcomes = ['ok', 'fail', 'info'] as const;
 
 function drawThroughput(): void {
   const series = outcomes.map((name): Series => {
-    return { label: name, colour: name, data: middles(data.throughput[name]) };
+    return { label: name, colour: name, data: bucketCenters(data.throughput[name]) };
   });
   /**
    * A chart plugin that makes each bar as wide as its time bucket. The Chart.js default width depends on the axis ticks and is too narrow when zoomed
@@ -27,7 +27,7 @@ function drawThroughput(): void {
     beforeDatasetsUpdate({ chartArea, scales: { x } }) {
       if (x === undefined) return;
       const width = (chartArea.width * data.bucket) / (x.max - x.min) + 0.3;
-      for (const each of series) each.barThickness = width;
+      for (const dataset of series) dataset.barThickness = width;
     },
   };
   drawOverTime('throughput', {
@@ -35,7 +35,7 @@ function drawThroughput(): void {
     series,
     plugins: [wideBars],
     y: { stacked: true, beginAtZero: true, ticks: { maxTicksLimit: 6 } },
-    tooltip: { title: sliceInWords, label: ({ dataset, parsed }) => `${dataset.label}: ${parsed.y} a second` },
+    tooltip: { title: formatBucket, label: ({ dataset, parsed }) => `${dataset.label}: ${parsed.y} ops/s` },
   });
 }
 
@@ -59,7 +59,8 @@ function drawLatency(): void {
     series,
     y: logarithmicAxis(outcomes.flatMap((name) => data.latency[name].map(([, ms]) => ms))),
     tooltip: {
-      label: ({ dataset, parsed }) => `${dataset.label} after ${latency(parsed.y)}, begun at ${seconds(parsed.x ?? 0)}`,
+      label: ({ dataset, parsed }) =>
+        `${dataset.label} after ${formatLatency(parsed.y)}, invoked at ${formatSeconds(parsed.x ?? 0)}`,
     },
   });
 }
@@ -72,7 +73,7 @@ function drawQuantiles(): void {
     return {
       label: name,
       colour: name,
-      data: middles(data.quantiles[name]),
+      data: bucketCenters(data.quantiles[name]),
       pointRadius: 1.5,
       borderWidth: name === 'p99' ? 2 : 1.5,
       borderDash: dashes[name],
@@ -83,20 +84,20 @@ function drawQuantiles(): void {
     type: 'line',
     series,
     y: logarithmicAxis(names.flatMap((name) => data.quantiles[name])),
-    tooltip: { title: sliceInWords, label: ({ dataset, parsed }) => `${dataset.label}: ${latency(parsed.y)}` },
+    tooltip: { title: formatBucket, label: ({ dataset, parsed }) => `${dataset.label}: ${formatLatency(parsed.y)}` },
   });
 }
 
-function drawOverTime(id: string, plan: Omit<ChartPlan, 'x' | 'options' | 'top'>): void {
-  const isScatter = plan.type === 'scatter';
+function drawOverTime(id: string, spec: Omit<ChartSpec, 'x' | 'options' | 'top'>): void {
+  const isScatter = spec.type === 'scatter';
   drawChart(id, {
-    ...plan,
+    ...spec,
     x: {
       type: 'linear',
       min: 0,
       max: data.end,
       offset: false,
-      stacked: plan.type === 'bar',
+      stacked: spec.type === 'bar',
       ticks: { maxRotation: 0, includeBounds: false, autoSkipPadding: 24 },
       // Removes the padding that Chart.js adds for the last label on the time axis, so that all charts on the page line up.
       afterFit: (scale) => {
@@ -110,20 +111,22 @@ function drawOverTime(id: string, plan: Omit<ChartPlan, 'x' | 'options' | 'top'>
       interaction: { mode: isScatter ? 'nearest' : 'x', intersect: isScatter, axis: 'x' },
     },
     top: data.marks.length > 0 ? 14 : 4,
-    plugins: [overlay, selection, ...(plan.plugins ?? [])],
+    plugins: [overlay, selection, ...(spec.plugins ?? [])],
   });
 }
 
 /** Converts per-bucket values to points, each centred in its time bucket. */
-function middles(values: readonly (number | null)[]): { x: number; y: number | null }[] {
-  return values.map((y, at) => ({ x: (at + 0.5) * data.bucket, y }));
+function bucketCenters(values: readonly (number | null)[]): { x: number; y: number | null }[] {
+  return values.map((y, index) => ({ x: (index + 0.5) * data.bucket, y }));
 }
 
-function sliceInWords([item]: readonly TooltipItem<ChartKind>[]): string {
+function formatBucket([item]: readonly TooltipItem<ChartKind>[]): string {
   const middle = item?.parsed.x ?? null;
-  return middle === null ? '' : `${seconds(middle - data.bucket / 2)} to ${seconds(middle + data.bucket / 2)}`;
+  return middle === null
+    ? ''
+    : `${formatSeconds(middle - data.bucket / 2)} to ${formatSeconds(middle + data.bucket / 2)}`;
 }
 
-function latency(ms: number | null): string {
+function formatLatency(ms: number | null): string {
   return formatDuration((ms ?? 0) * 1e6);
 }

@@ -1,28 +1,28 @@
 import { charts } from '../charts.ts';
 import { byId, onClick } from '../dom.ts';
 import { linearTicks } from '../ticks.ts';
-import { data, seconds } from './data.ts';
+import { data, formatSeconds } from './data.ts';
 import { dragToZoom } from './drag.ts';
 
 /** The visible part of the run, in seconds. */
 let range: readonly [from: number, to: number] = [0, data.end];
 
-const choice = byId('view', HTMLSelectElement);
+const rangeSelect = byId('view', HTMLSelectElement);
 
 /** Enables the controls for zooming and for hiding series. */
-export function enableView(): void {
-  choice.addEventListener('change', () => showRange(choice.value));
+export function enableZoom(): void {
+  rangeSelect.addEventListener('change', () => showRange(rangeSelect.value));
   onClick('data-range', showRange);
   onClick('data-move', (quarters) => {
     const [from, to] = range;
     const step = ((to - from) * Number(quarters)) / 4;
-    show(from + step, to + step);
+    zoomTo(from + step, to + step);
   });
   onClick('data-zoom', (factor) => {
     const [from, to] = range;
     const middle = (from + to) / 2;
     const half = ((to - from) / 2) * Number(factor);
-    show(middle - half, middle + half);
+    zoomTo(middle - half, middle + half);
   });
   onClick('data-series', (series, button) => {
     const isVisible = button.getAttribute('aria-pressed') !== 'true';
@@ -32,21 +32,21 @@ export function enableView(): void {
     chart?.update('none');
   });
   addEventListener('resize', drawLabels);
-  for (const chart of Object.values(charts)) dragToZoom(chart, show);
-  show(0, data.end);
+  for (const chart of Object.values(charts)) dragToZoom(chart, zoomTo);
+  zoomTo(0, data.end);
 }
 
 /** Shows a range given as a `start,end` string, in seconds. */
 function showRange(text: string): void {
   const [from = 0, to = data.end] = text.split(',').map(Number);
-  show(from, to);
+  zoomTo(from, to);
 }
 
 /**
  * Zooms the page to the time range from `from` to `to`, in seconds. This covers the charts and the timeline rows of nodes and clients. The rows are
  * zoomed by scaling and shifting their inner SVG element.
  */
-function show(from: number, to: number): void {
+function zoomTo(from: number, to: number): void {
   const width = Math.min(data.end, Math.max(data.end / 2000, to - from));
   const start = Math.min(Math.max(0, from), data.end - width);
   range = [start, start + width];
@@ -58,9 +58,9 @@ function show(from: number, to: number): void {
     inner.setAttribute('width', `${(data.end / width) * 100}%`);
     inner.setAttribute('x', `${-(start / width) * 100}%`);
   }
-  byId('shown').textContent = `${seconds(start)} – ${seconds(start + width)}`;
+  byId('shown').textContent = `${formatSeconds(start)} – ${formatSeconds(start + width)}`;
   const value = `${from},${to}`;
-  choice.value = [...choice.options].some((option) => option.value === value) ? value : '';
+  rangeSelect.value = [...rangeSelect.options].some((option) => option.value === value) ? value : '';
   drawLabels();
 }
 
@@ -72,13 +72,13 @@ function drawLabels(): void {
   const axis = document.querySelector('svg.axis');
   if (axis === null) return;
   const [from, to] = range;
-  const pixelsOfRun = (axis.clientWidth * data.end) / (to - from);
+  const runWidthPx = (axis.clientWidth * data.end) / (to - from);
   for (const label of document.querySelectorAll<SVGTextElement>('svg text[data-share]')) {
     const { at, share, long = '', short = '' } = label.dataset;
     const begin = Math.max(Number(at), from / data.end);
     const end = Math.min(Number(at) + Number(share), to / data.end);
-    const room = (end - begin) * pixelsOfRun - 8;
-    const text = [long, short].find(({ length }) => length * 6.4 <= room);
+    const availableWidth = (end - begin) * runWidthPx - 8;
+    const text = [long, short].find(({ length }) => length * 6.4 <= availableWidth);
     label.setAttribute('x', `${begin * 100}%`);
     label.classList.toggle('hidden', text === undefined);
     if (text !== undefined) label.textContent = text;

@@ -1,4 +1,4 @@
-import { plural } from '../../base/figures.ts';
+import { plural } from '../../base/format.ts';
 import { byId } from '../dom.ts';
 import { show, watchServer } from '../watch.ts';
 import { matchesWords } from './words.ts';

@@ -1,15 +1,15 @@
 import type { Anomaly } from '../verdict.ts';
-import type { GraphBuilder, KindName, Subgraph } from './cycles/graph.ts';
+import type { EdgeKindName, GraphBuilder, Subgraph } from './cycles/graph.ts';
 import type { UnreadOrder, UnreadWriters } from './registers/unread-order.ts';
 import { none } from './registers/versions.ts';
 import type { ResolvedOptions } from './request.ts';
 import { outcomes, type Transactions } from './transactions.ts';
 
 /** Adds an anomaly to the result. `describe` is called only if the anomaly will be listed rather than merely counted. */
-export type Report = (kind: string, describe: () => Omit<Anomaly, 'kind'>) => void;
+export type ReportAnomaly = (kind: string, describe: () => Omit<Anomaly, 'kind'>) => void;
 
 /** The result of searching for an order of the transactions that explains every read and satisfies all requested consistency models. */
-export type Ruling =
+export type OrderVerdict =
   /**
    * A valid order exists. If `isSerial` is true, the transactions run one at a time in that order, so there is no need to search for dependency
    * cycles. `dependencies` is the number of reads of keys that some transaction wrote.
@@ -20,7 +20,7 @@ export type Ruling =
    * cycle search reports that.
    */
   | { readonly kind: 'violated'; readonly anomaly: Anomaly | null }
-  | { readonly kind: 'undecided'; readonly why: string };
+  | { readonly kind: 'undecided'; readonly reason: string };
 
 /**
  * The facts about transaction order that can be inferred from a history's reads and writes. There is one implementation for lists and one for
@@ -29,30 +29,30 @@ export type Ruling =
 export interface Analysis {
   readonly transactions: Transactions;
   /** Reports all anomalies that are not cycles. */
-  report(report: Report): void;
+  report(report: ReportAnomaly): void;
   /** Reports violations of session guarantees. */
-  reportSessions(report: Report): void;
+  reportSessions(report: ReportAnomaly): void;
   /**
    * Returns a predicate for detecting lost writes to `key`, given its final `reads`. The predicate is true for a version if one of the reads returned
    * that version or a possibly later one. An acknowledged write for which it is false was lost.
    *
    * Returns null if several transactions may have written the same value to the key, because its reads then prove nothing.
    */
-  keptBy(key: number, reads: readonly number[]): ((version: number) => boolean) | null;
+  survivalTest(key: number, reads: readonly number[]): ((version: number) => boolean) | null;
   /** Describes what a read returned, such as `x = [1 2]`. */
-  found(read: number): string;
+  describeRead(read: number): string;
   /** Adds the ww, wr and rw dependencies between transactions to the graph. */
   addDependencies(graph: GraphBuilder): void;
   /**
-   * Searches for a transaction order that satisfies the requested models. If `quickly` is true, the search is kept short; otherwise it may use the
+   * Searches for a transaction order that satisfies the requested models. If `isQuick` is true, the search is kept short; otherwise it may use the
    * whole budget. Null for lists, because list reads already reveal the write order.
    */
-  readonly rule: ((request: ResolvedOptions, quickly: boolean) => Ruling) | null;
+  readonly searchOrder: ((request: ResolvedOptions, isQuick: boolean) => OrderVerdict) | null;
   /**
    * Expands a strongly connected component of the dependency graph so that each read and append is a node of its own. Weak isolation levels need
    * this, because they depend on which operation saw or missed a write. `order` is the order to assume for appends that no read observed.
    *
-   * Null for register histories, where these levels are decided by searching for a transaction order (`rule`).
+   * Null for register histories, where these levels are decided by searching for a transaction order (`searchOrder`).
    */
   readonly unfold: ((subgraph: Subgraph, order: UnreadOrder | null) => Subgraph) | null;
   /**
@@ -61,35 +61,41 @@ export interface Analysis {
    */
   unreadWriters(subgraph: Subgraph): UnreadWriters[];
   /** Returns a clause that explains why one transaction precedes another, or null if there is no edge of this kind between them. */
-  reason(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null;
+  explainEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null;
   /** Explains which parts of the history could not be checked, one sentence per problem. */
-  unjudged(): string[];
+  uncheckedReasons(): string[];
   readonly stats: Readonly<Record<string, unknown>>;
 }
 
 /** Returns the number that identifies a transaction in reports: its completion index, or its invocation index if it never completed. */
-export function transactionNumberOf(transactions: Transactions, transaction: number): number {
+export function transactionId(transactions: Transactions, transaction: number): number {
   const { completions, invocations, indices } = transactions;
   const completed = completions[transaction] as number;
   return indices[completed === none ? (invocations[transaction] as number) : completed] as number;
 }
 
 /** The name of a transaction in reports, such as `T12`. */
-export function nameOf(transactions: Transactions, transaction: number): string {
-  return `T${transactionNumberOf(transactions, transaction)}`;
+export function txnName(transactions: Transactions, transaction: number): string {
+  return `T${transactionId(transactions, transaction)}`;
 }
 
 /** Returns the sorted invocation and completion indices of the given transactions. */
-export function operationsOf({ invocations, completions, indices }: Transactions, of: readonly number[]): number[] {
-  const places = of.flatMap((transaction) => [invocations[transaction] as number, completions[transaction] as number]);
-  const operations = places.filter((place) => place !== none).map((place) => indices[place] as number);
+export function operationIndices(
+  { invocations, completions, indices }: Transactions,
+  txns: readonly number[],
+): number[] {
+  const positions = txns.flatMap((transaction) => [
+    invocations[transaction] as number,
+    completions[transaction] as number,
+  ]);
+  const operations = positions.filter((position) => position !== none).map((position) => indices[position] as number);
   return [...new Set(operations)].sort((a, b) => a - b);
 }
 
 /** Returns the transaction that wrote a version, or `none` if the version was never written or was written only by a failed transaction. */
 export function writerOf({ versions, owners }: Transactions, version: number): number {
-  const micro = versions.writers.at(version);
-  return micro === none ? none : (owners[micro] as number);
+  const mop = versions.writers.at(version);
+  return mop === none ? none : (owners[mop] as number);
 }
 
 export function isCommitted(transactions: Transactions, transaction: number): boolean {
@@ -97,22 +103,22 @@ export function isCommitted(transactions: Transactions, transaction: number): bo
 }
 
 /**
- * Describes a session anomaly as a sequence of reads and writes by one process, such as `Process 1 wrote 2 to x in T3, then read x = 1 in T5`. `did`
- * describes a single read or write.
+ * Describes a session anomaly as a sequence of reads and writes by one process, such as `Process 1 wrote 2 to x in T3, then read x = 1 in T5`.
+ * `describeOp` describes a single read or write.
  */
 export function describeSession(
   transactions: Transactions,
-  micros: readonly number[],
-  did: (micro: number) => string,
-  after = '',
+  mops: readonly number[],
+  describeOp: (mop: number) => string,
+  suffix = '',
 ): Omit<Anomaly, 'kind'> {
   const { owners, keys, versions, processes, processNames } = transactions;
-  const members = micros.map((micro) => owners[micro] as number);
-  const steps = micros.map((micro, at) => `${did(micro)} in ${nameOf(transactions, members[at] as number)}`);
+  const members = mops.map((mop) => owners[mop] as number);
+  const steps = mops.map((mop, i) => `${describeOp(mop)} in ${txnName(transactions, members[i] as number)}`);
   return {
-    sentence: `Process ${processNames[processes[members[0] as number] as number]} ${steps.join(', then ')}${after}.`,
-    operations: operationsOf(transactions, members),
-    details: { key: versions.keyText(keys[micros[0] as number] as number) },
+    sentence: `Process ${processNames[processes[members[0] as number] as number]} ${steps.join(', then ')}${suffix}.`,
+    operations: operationIndices(transactions, members),
+    details: { key: versions.formatKey(keys[mops[0] as number] as number) },
   };
 }
 
@@ -120,12 +126,12 @@ export function describeSession(
  * Returns a clause that explains why one transaction precedes another in time. For a `process` edge, the same process ran them in that order. For a
  * `realtime` edge, the first completed before the second began.
  */
-export function reasonOfTime(transactions: Transactions, from: number, to: number, kind: KindName): string {
+export function explainTimeEdge(transactions: Transactions, from: number, to: number, kind: EdgeKindName): string {
   const { indices, processes, processNames, completions, invocations } = transactions;
-  const [first, second] = [nameOf(transactions, from), nameOf(transactions, to)];
+  const [first, second] = [txnName(transactions, from), txnName(transactions, to)];
   const process = processNames[processes[from] as number];
   if (kind === 'process') return `process ${process} had completed ${first} before it began ${second}`;
   const [completed, invoked] = [indices[completions[from] as number], indices[invocations[to] as number]];
-  const by = processes[from] === processes[to] ? `, both by process ${process}` : '';
-  return `${first} had completed (operation ${completed}) before ${second} began (operation ${invoked})${by}`;
+  const suffix = processes[from] === processes[to] ? `, both by process ${process}` : '';
+  return `${first} had completed (operation ${completed}) before ${second} began (operation ${invoked})${suffix}`;
 }

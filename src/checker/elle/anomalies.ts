@@ -1,4 +1,4 @@
-import { noSuchName } from '../../base/errors.ts';
+import { unknownNameError } from '../../base/errors.ts';
 import { scopes } from './cycles/cycle-classes.ts';
 
 /**
@@ -6,7 +6,7 @@ import { scopes } from './cycles/cycle-classes.ts';
  * example, G0 is a G1c cycle without read dependencies. Transactions here have no predicate reads, so G-single and G-nonadjacent also imply G2-item.
  * The `-process` and `-realtime` variants are derived from this table.
  */
-const implied: Readonly<Record<string, readonly string[]>> = {
+const implications: Readonly<Record<string, readonly string[]>> = {
   G0: ['G1c'],
   G1a: ['G1'],
   G1b: ['G1'],
@@ -88,53 +88,55 @@ const aliases: Readonly<Record<string, string>> = {
 };
 
 const graph: ReadonlyMap<string, readonly string[]> = new Map([
-  ...Object.entries(implied),
+  ...Object.entries(implications),
   ...scopedAnomalies.flatMap((name) =>
-    scopes.map((_, depth) => [nameIn(name, depth), impliedIn(name, depth)] as const),
+    scopes.map((_, scopeIndex) => [scopedName(name, scopeIndex), scopedImplications(name, scopeIndex)] as const),
   ),
 ]);
 
 /**
- * Returns the anomalies directly implied by one variant of `name`. `depth` selects the variant: 0 for plain, 1 for `-process` and 2 for `-realtime`.
- * Each variant also implies the next (`G0` implies `G0-process`), because allowing more kinds of edges keeps all existing cycles.
+ * Returns the anomalies directly implied by one variant of `name`. `scopeIndex` selects the variant: 0 for plain, 1 for `-process` and 2 for
+ * `-realtime`. Each variant also implies the next (`G0` implies `G0-process`), because allowing more kinds of edges keeps all existing cycles.
  */
-function impliedIn(name: string, depth: number): string[] {
-  const wider = depth + 1 < scopes.length ? [nameIn(name, depth + 1)] : [];
-  const others = (implied[name] ?? []).filter((other) => depth === 0 || scopedAnomalies.includes(other));
-  return [...others.map((other) => nameIn(other, depth)), ...wider];
+function scopedImplications(name: string, scopeIndex: number): string[] {
+  const widerScope = scopeIndex + 1 < scopes.length ? [scopedName(name, scopeIndex + 1)] : [];
+  const others = (implications[name] ?? []).filter((other) => scopeIndex === 0 || scopedAnomalies.includes(other));
+  return [...others.map((other) => scopedName(other, scopeIndex)), ...widerScope];
 }
 
-function nameIn(name: string, depth: number): string {
-  return depth === 0 ? name : `${name}-${scopes[depth]}`;
+function scopedName(name: string, scopeIndex: number): string {
+  return scopeIndex === 0 ? name : `${name}-${scopes[scopeIndex]}`;
 }
 
 /** The names that `--anomalies` accepts. */
 export const anomalyNames: readonly string[] = [...graph.keys()];
 
 /** Resolves an alias or a Clojure keyword (`:G0`) to the anomaly's name. Throws a UsageError for unknown names. */
-export function anomalyNamed(name: string): string {
+export function resolveAnomaly(name: string): string {
   const [, base = name, scope = ''] = /^:?(.*?)(-process|-realtime)?$/.exec(name) ?? [];
-  const known = `${aliases[base] ?? base}${scope}`;
-  if (graph.has(known)) return known;
-  throw noSuchName('bad-option', 'anomaly', name, anomalyNames);
+  const canonical = `${aliases[base] ?? base}${scope}`;
+  if (graph.has(canonical)) return canonical;
+  throw unknownNameError('bad-option', 'anomaly', name, anomalyNames);
 }
 
 /** Computes the transitive closure of `next`, mapping each name to all names reachable from it, including itself. */
-export function closureOf(
+export function transitiveClosure(
   names: readonly string[],
   next: (name: string) => readonly string[],
 ): ReadonlyMap<string, ReadonlySet<string>> {
   return new Map(
     names.map((name) => {
       const reached = new Set([name]);
-      for (const each of reached) for (const other of next(each)) reached.add(other);
+      for (const current of reached) for (const other of next(current)) reached.add(other);
       return [name, reached];
     }),
   );
 }
 
-const impliedBy = closureOf(anomalyNames, (name) => [...(graph.get(name) ?? [])]);
-const implying = closureOf(anomalyNames, (name) => anomalyNames.filter((other) => graph.get(other)?.includes(name)));
+const impliedBy = transitiveClosure(anomalyNames, (name) => [...(graph.get(name) ?? [])]);
+const implying = transitiveClosure(anomalyNames, (name) =>
+  anomalyNames.filter((other) => graph.get(other)?.includes(name)),
+);
 
 /** Returns the given anomalies plus every anomaly they imply. */
 export function withImplied(anomalies: Iterable<string>): Set<string> {

@@ -1,14 +1,14 @@
 import type { Operation } from '../../history/operation.ts';
-import { exhaustedInWords } from '../budget.ts';
-import { type CheckerResult, counted, Findings } from '../verdict.ts';
-import type { Analysis, Report, Ruling } from './analysis.ts';
-import { type Cycle, type Cycles, describeCycle, findCycles, isRetold, noCycles } from './cycles/cycles.ts';
-import { judgeDurability } from './durability.ts';
+import { describeLimit } from '../budget.ts';
+import { AnomalyCollector, type CheckerResult, pluralize } from '../verdict.ts';
+import type { Analysis, OrderVerdict, ReportAnomaly } from './analysis.ts';
+import { type Cycle, type Cycles, describeCycle, findCycles, isRedundant, noCycles } from './cycles/cycles.ts';
+import { checkDurability } from './durability.ts';
 import { analyzeLists } from './lists/list-append.ts';
 import { boundaryOf, modelsRuledOutBy } from './models.ts';
 import { analyzeRegisters } from './registers/rw-register.ts';
 import { none } from './registers/versions.ts';
-import { type ResolvedOptions, resolveRequest, type TransactionOptions } from './request.ts';
+import { type ResolvedOptions, resolveOptions, type TransactionOptions } from './request.ts';
 import { outcomes, type Transactions } from './transactions.ts';
 
 export interface RegisterOptions extends TransactionOptions {
@@ -22,8 +22,8 @@ export interface RegisterOptions extends TransactionOptions {
  * Alvaro 2020). Runs in linear time, apart from the cycle search.
  */
 export function checkListAppend(history: Iterable<Operation>, options: TransactionOptions = {}): CheckerResult {
-  const request = resolveRequest(options);
-  return judge(analyzeLists(history), request);
+  const request = resolveOptions(options);
+  return checkAnalysis(analyzeLists(history), request);
 }
 
 /**
@@ -31,66 +31,67 @@ export function checkListAppend(history: Iterable<Operation>, options: Transacti
  * value may be written to a key only once.
  */
 export function checkRwRegister(history: Iterable<Operation>, options: RegisterOptions = {}): CheckerResult {
-  const request = resolveRequest(options);
-  return judge(analyzeRegisters(history, options.initial), request);
+  const request = resolveOptions(options);
+  return checkAnalysis(analyzeRegisters(history, options.initial), request);
 }
 
-function judge(analysis: Analysis, request: ResolvedOptions): CheckerResult {
-  const wrong = new Findings();
-  const others = new Findings();
-  const findingsOf = (kind: string): Findings => (request.forbidden.has(kind) ? wrong : others);
-  const report: Report = (kind, describe) => {
+function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerResult {
+  const violations = new AnomalyCollector();
+  const unrequested = new AnomalyCollector();
+  const findingsOf = (kind: string): AnomalyCollector => (request.forbidden.has(kind) ? violations : unrequested);
+  const report: ReportAnomaly = (kind, describe) => {
     // Skip G-cursor if G-single is also being checked, because the G-single cycle shows the same problem.
-    if (kind !== 'G-cursor' || !request.sought.has('G-single')) findingsOf(kind).add(kind, describe);
+    if (kind !== 'G-cursor' || !request.targets.has('G-single')) findingsOf(kind).add(kind, describe);
   };
   analysis.report(report);
-  if (request.seeksSessions) analysis.reportSessions(report);
-  const early = wrong.total === 0 ? (analysis.rule?.(request, true) ?? null) : null;
+  if (request.checksSessions) analysis.reportSessions(report);
+  const quickVerdict = violations.total === 0 ? (analysis.searchOrder?.(request, true) ?? null) : null;
   const cycles =
-    early?.kind === 'holds' && early.isSerial && others.total === 0
-      ? noCycles(early.dependencies)
+    quickVerdict?.kind === 'holds' && quickVerdict.isSerial && unrequested.total === 0
+      ? noCycles(quickVerdict.dependencies)
       : findCycles(analysis, request);
-  const impossible = new Set(
-    modelsRuledOutBy([...wrong.kinds, ...others.kinds, ...cycles.found.map(({ kind }) => kind)]),
+  const ruledOutModels = new Set(
+    modelsRuledOutBy([...violations.kinds, ...unrequested.kinds, ...cycles.found.map(({ kind }) => kind)]),
   );
-  for (const cycle of worthTelling(analysis, request, cycles.found, [...wrong.kinds, ...others.kinds])) {
+  for (const cycle of dropRedundant(analysis, request, cycles.found, [...violations.kinds, ...unrequested.kinds])) {
     findingsOf(cycle.kind).add(cycle.kind, () => describeCycle(analysis, cycle));
   }
-  const isOpen = wrong.total === 0 && early?.kind === 'undecided';
-  const ruling = isOpen ? (analysis.rule?.(request, false) ?? null) : early;
-  if (wrong.total === 0 && ruling?.kind === 'violated' && ruling.anomaly !== null) {
-    const { kind, ...described } = ruling.anomaly;
-    wrong.add(kind, () => described);
+  const needsFullSearch = violations.total === 0 && quickVerdict?.kind === 'undecided';
+  const orderVerdict = needsFullSearch ? (analysis.searchOrder?.(request, false) ?? null) : quickVerdict;
+  if (violations.total === 0 && orderVerdict?.kind === 'violated' && orderVerdict.anomaly !== null) {
+    const { kind, ...described } = orderVerdict.anomaly;
+    violations.add(kind, () => described);
   }
-  const boundary = boundaryOf([...wrong.kinds, ...others.kinds]);
+  const boundary = boundaryOf([...violations.kinds, ...unrequested.kinds]);
   const ruledOut = boundary.not.length === 0 ? '' : `; so it is not ${boundary.not.join(', not ')}`;
-  const durability = request.asksForModel ? judgeDurability(analysis) : null;
+  const durability = request.hasModel ? checkDurability(analysis) : null;
   const lost = durability?.findings.total ?? 0;
-  const besides = `${others.total === 0 ? '' : `; beside what was asked for: ${others.inWords()}`}${ruledOut}`;
+  const suffix = `${unrequested.total === 0 ? '' : `; other anomalies (not requested): ${unrequested.formatCounts()}`}${ruledOut}`;
   const stats = {
-    asked: request.asked,
+    requested: request.description,
     not: boundary.not,
     'also-not': boundary.alsoNot,
-    ...countsOf(analysis.transactions),
+    ...countOutcomes(analysis.transactions),
     ...analysis.stats,
     dependencies: cycles.dependencies,
     components: cycles.components,
     largestComponent: cycles.largest,
     ...(durability === null ? {} : { acknowledgedWrites: durability.acknowledged }),
-    ...(others.total === 0 ? {} : { notAskedFor: others.result() }),
+    ...(unrequested.total === 0 ? {} : { unrequested: unrequested.result() }),
   };
-  if (wrong.total + lost > 0) {
+  if (violations.total + lost > 0) {
     // List lost writes first: they are the most severe anomalies and often cause others.
-    const all = new Findings();
-    for (const findings of [durability?.findings, wrong]) if (findings !== undefined) all.addAll(findings.result());
-    return { valid: false, reason: `anomalies: ${all.inWords()}${besides}`, ...all.result(), stats };
+    const all = new AnomalyCollector();
+    for (const findings of [durability?.findings, violations])
+      if (findings !== undefined) all.addAll(findings.result());
+    return { valid: false, reason: `anomalies: ${all.formatCounts()}${suffix}`, ...all.result(), stats };
   }
-  const unknown = whyUnknown(analysis, request, cycles, impossible, ruling);
-  if (unknown !== null) return { valid: 'unknown', reason: `${unknown}${besides}`, anomalies: [], stats };
-  const committed = counted(stats.ok, 'committed transaction');
+  const unknownText = unknownReason(analysis, request, cycles, ruledOutModels, orderVerdict);
+  if (unknownText !== null) return { valid: 'unknown', reason: `${unknownText}${suffix}`, anomalies: [], stats };
+  const committed = pluralize(stats.ok, 'committed transaction');
   return {
     valid: true,
-    reason: `nothing that ${request.asked} rules out was found among ${committed}${durability?.inWords ?? ''}${besides}`,
+    reason: `no violation of ${request.description} found in ${committed}${durability?.summary ?? ''}${suffix}`,
     anomalies: [],
     stats,
   };
@@ -101,65 +102,59 @@ function judge(analysis: Analysis, request: ResolvedOptions): CheckerResult {
  * because it then repeats a plain dependency cycle. Such a cycle is still kept if it rules out a model that the other anomalies do not, or if it is
  * forbidden and none of the others is.
  */
-function worthTelling(
+function dropRedundant(
   analysis: Analysis,
   { forbidden }: ResolvedOptions,
   cycles: readonly Cycle[],
   otherKinds: readonly string[],
 ): readonly Cycle[] {
-  const retold = new Set(cycles.filter((cycle) => isRetold(analysis, cycle)));
-  if (retold.size === 0) return cycles;
-  const told = [...otherKinds, ...cycles.filter((cycle) => !retold.has(cycle)).map(({ kind }) => kind)];
-  const impossible = new Set(modelsRuledOutBy(told));
-  const isWrong = told.some((kind) => forbidden.has(kind));
-  const says = (kind: string): boolean =>
-    (!isWrong && forbidden.has(kind)) || modelsRuledOutBy([kind]).some((model) => !impossible.has(model));
-  return cycles.filter((cycle) => !retold.has(cycle) || says(cycle.kind));
+  const redundant = new Set(cycles.filter((cycle) => isRedundant(analysis, cycle)));
+  if (redundant.size === 0) return cycles;
+  const reportedKinds = [...otherKinds, ...cycles.filter((cycle) => !redundant.has(cycle)).map(({ kind }) => kind)];
+  const ruledOutModels = new Set(modelsRuledOutBy(reportedKinds));
+  const hasViolation = reportedKinds.some((kind) => forbidden.has(kind));
+  const addsInformation = (kind: string): boolean =>
+    (!hasViolation && forbidden.has(kind)) || modelsRuledOutBy([kind]).some((model) => !ruledOutModels.has(model));
+  return cycles.filter((cycle) => !redundant.has(cycle) || addsInformation(cycle.kind));
 }
 
-/** Returns the reason the verdict is unknown, or null if it is known. `impossible` holds the models ruled out by anomalies. */
-function whyUnknown(
+/** Returns the reason the verdict is unknown, or null if it is known. `ruledOutModels` holds the models ruled out by anomalies. */
+function unknownReason(
   analysis: Analysis,
   request: ResolvedOptions,
   cycles: Cycles,
-  impossible: ReadonlySet<string>,
-  ruling: Ruling | null,
+  ruledOutModels: ReadonlySet<string>,
+  orderVerdict: OrderVerdict | null,
 ): string | null {
   const { transactions } = analysis;
-  if (ruling?.kind === 'undecided') return ruling.why;
-  if (ruling?.kind === 'violated')
-    return `${request.asked} cannot be judged, because the history has worse anomalies than it forbids`;
-  const open = request.partlyDecided.find(({ shownBy }) => impossible.has(shownBy));
-  if (ruling === null && open !== undefined) {
-    return `nothing was found against ${open.name}, but a history shows it only if ${open.shownBy} holds, which does not`;
+  if (orderVerdict?.kind === 'undecided') return orderVerdict.reason;
+  if (orderVerdict?.kind === 'violated')
+    return `${request.description} cannot be checked, because the history has more severe anomalies`;
+  const unconfirmed = request.indirectChecks.find(({ impliedBy }) => ruledOutModels.has(impliedBy));
+  if (orderVerdict === null && unconfirmed !== undefined) {
+    return `no violation of ${unconfirmed.name} found, but it can only be confirmed through ${unconfirmed.impliedBy}, which is violated`;
   }
   if (request.scopes.includes('realtime') && transactions.invocations.includes(none)) {
-    return `nothing was found, but transactions without invocations may have begun at any time, and ${request.asked} goes by the order in time`;
+    return `no anomaly found, but ${request.description} depends on real-time order, and some transactions have no invocation`;
   }
-  const [first, ...more] = analysis.unjudged();
+  const [first, ...more] = analysis.uncheckedReasons();
   if (first !== undefined)
-    return more.length === 0 ? first : `${first}; the same of ${counted(more.length, 'key')} more`;
-  const undecided = [...cycles.undecided].filter((kind) => request.sought.has(kind));
-  if (ruling === null && undecided.length > 0) {
-    const why = request.budget.deadlineReached()
-      ? exhaustedInWords('time', request.budget)
-      : 'the search would have been too long';
-    return `whether there is ${undecided.join(', ')} was not decided: among ${cycles.largest} transactions that follow one another in cycles, ${why}`;
+    return more.length === 0 ? first : `${first}; likewise for ${pluralize(more.length, 'more key')}`;
+  const undecided = [...cycles.undecided].filter((kind) => request.targets.has(kind));
+  if (orderVerdict === null && undecided.length > 0) {
+    const cause = request.budget.deadlineReached()
+      ? describeLimit('time', request.budget)
+      : 'the search reached its step limit';
+    return `could not rule out ${undecided.join(', ')} in a strongly connected component of ${cycles.largest} transactions: ${cause}`;
   }
-  if (!transactions.writes.includes(0))
-    return 'no committed transaction has read anything, so nothing shows what the others did';
+  if (!transactions.writes.includes(0)) return 'no committed transaction read anything, so there is nothing to check';
   if (cycles.dependencies === 0)
-    return 'no transaction has read or overwritten what another wrote, so nothing was put to the test';
+    return 'no transaction read or overwrote the write of another, so there is nothing to check';
   return null;
 }
 
-function countsOf({ count, outcomes: all, versions }: Transactions) {
-  const of = (outcome: number): number => all.reduce((sum, each) => sum + (each === outcome ? 1 : 0), 0);
-  return {
-    transactions: count,
-    ok: of(outcomes.ok),
-    fail: of(outcomes.fail),
-    info: of(outcomes.info),
-    keys: versions.keyCount,
-  };
+function countOutcomes({ count, outcomes: allOutcomes, versions }: Transactions) {
+  const countOf = (outcome: number): number => allOutcomes.reduce((sum, value) => sum + (value === outcome ? 1 : 0), 0);
+  const [ok, fail, info] = [countOf(outcomes.ok), countOf(outcomes.fail), countOf(outcomes.info)];
+  return { transactions: count, ok, fail, info, keys: versions.keyCount };
 }

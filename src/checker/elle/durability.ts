@@ -1,69 +1,69 @@
 import { addToList } from '../../base/multimap.ts';
-import { counted, Findings } from '../verdict.ts';
-import { type Analysis, isCommitted, nameOf, operationsOf } from './analysis.ts';
+import { AnomalyCollector, pluralize } from '../verdict.ts';
+import { type Analysis, isCommitted, operationIndices, txnName } from './analysis.ts';
 import { none } from './registers/versions.ts';
 import type { Transactions } from './transactions.ts';
 
 export interface Durability {
   /** The acknowledged writes that are missing at the end, reported as `lost` anomalies. */
-  readonly findings: Findings;
+  readonly findings: AnomalyCollector;
   /** The number of writes by committed transactions. */
   readonly acknowledged: number;
   /** A clause that describes the checked writes, for use in the verdict's reason. Empty if no write was acknowledged. */
-  readonly inWords: string;
+  readonly summary: string;
 }
 
 /**
  * Checks that no acknowledged write is missing at the end, regardless of the isolation model. A write is lost if it is absent from every final read
  * of its key. Keys without a final read are not checked.
  */
-export function judgeDurability(analysis: Analysis): Durability {
+export function checkDurability(analysis: Analysis): Durability {
   const { transactions } = analysis;
-  const { writes, operands, keys, owners, versions, begins } = transactions;
-  const findings = new Findings();
+  const { writes, operands, keys, owners, versions, starts } = transactions;
+  const findings = new AnomalyCollector();
   const readsOf = new Map<number, number[]>();
-  for (const reader of finalReadsOf(transactions)) {
-    for (let micro = begins[reader] as number; micro < (begins[reader + 1] as number); micro++) {
-      addToList(readsOf, keys[micro] as number, micro);
+  for (const reader of findFinalReads(transactions)) {
+    for (let mop = starts[reader] as number; mop < (starts[reader + 1] as number); mop++) {
+      addToList(readsOf, keys[mop] as number, mop);
     }
   }
-  let judged = 0;
-  let unjudged = 0;
-  const keptOf = new Map([...readsOf].map(([key, reads]) => [key, analysis.keptBy(key, reads)]));
-  for (let micro = 0; micro < owners.length; micro++) {
-    const writer = owners[micro] as number;
-    if (writes[micro] === 0 || !isCommitted(transactions, writer)) continue;
-    const key = keys[micro] as number;
-    const version = operands[micro] as number;
-    const isKept = keptOf.get(key);
-    if (!isKept) {
-      unjudged++;
+  let checked = 0;
+  let unchecked = 0;
+  const survivalTests = new Map([...readsOf].map(([key, reads]) => [key, analysis.survivalTest(key, reads)]));
+  for (let mop = 0; mop < owners.length; mop++) {
+    const writer = owners[mop] as number;
+    if (writes[mop] === 0 || !isCommitted(transactions, writer)) continue;
+    const key = keys[mop] as number;
+    const version = operands[mop] as number;
+    const survives = survivalTests.get(key);
+    if (!survives) {
+      unchecked++;
       continue;
     }
-    judged++;
-    if (isKept(version)) continue;
+    checked++;
+    if (survives(version)) continue;
     findings.add('lost', () => {
       const read = readsOf.get(key)?.at(-1) as number;
       const reader = owners[read] as number;
-      const words = versions.words(version);
-      const [name, last] = [writer, reader].map((each) => nameOf(transactions, each));
+      const labels = versions.labels(version);
+      const [name, last] = [writer, reader].map((txn) => txnName(transactions, txn));
       return {
-        sentence: `${name} was acknowledged, but its write of ${words.value} to ${words.key} is gone: ${last}, a final read, found ${analysis.found(read)}.`,
-        operations: operationsOf(transactions, [writer, reader]),
-        details: { key: words.key, value: words.value },
+        sentence: `${name} was acknowledged, but its write of ${labels.value} to ${labels.key} is lost: ${last}, a final read, returned ${analysis.describeRead(read)}.`,
+        operations: operationIndices(transactions, [writer, reader]),
+        details: { key: labels.key, value: labels.value },
       };
     });
   }
-  const kept = judged === 0 ? '' : `; none of ${counted(judged, 'acknowledged write')} was lost`;
-  const open = unjudged === 0 ? '' : `; no final read tells of ${counted(unjudged, 'acknowledged write')}`;
-  return { findings, acknowledged: judged + unjudged, inWords: `${kept}${open}` };
+  const checkedText = checked === 0 ? '' : `; none of ${pluralize(checked, 'acknowledged write')} was lost`;
+  const uncheckedText = unchecked === 0 ? '' : `; no final read covers ${pluralize(unchecked, 'acknowledged write')}`;
+  return { findings, acknowledged: checked + unchecked, summary: `${checkedText}${uncheckedText}` };
 }
 
 /**
  * How long to wait after the last write before all replicas can be assumed to have caught up. The wait is this factor times the longer of two
  * durations: the slowest committed transaction, and the longest gap between operations before that write.
  */
-const leastPause = 10;
+const settleFactor = 10;
 
 /**
  * Returns the final reads: committed read-only transactions that began after all writes had finished.
@@ -71,10 +71,10 @@ const leastPause = 10;
  * A read right after the last write may hit a lagging replica and make a write look lost. So if the history marks the point of recovery or its first
  * final read, only reads from that point on count. Otherwise only reads after a long pause count.
  */
-function finalReadsOf(transactions: Transactions): number[] {
-  const { count, owners, writes, invocations, completions, times, end } = transactions;
+function findFinalReads(transactions: Transactions): number[] {
+  const { count, owners, writes, invocations, completions, times, finalReadsFrom } = transactions;
   const wrote = new Uint8Array(count);
-  for (let micro = 0; micro < owners.length; micro++) if (writes[micro] === 1) wrote[owners[micro] as number] = 1;
+  for (let mop = 0; mop < owners.length; mop++) if (writes[mop] === 1) wrote[owners[mop] as number] = 1;
   let lastWrite = none;
   for (let writer = 0; writer < count; writer++) {
     if (wrote[writer] === 1)
@@ -86,18 +86,18 @@ function finalReadsOf(transactions: Transactions): number[] {
     if (isCommitted(transactions, reader)) readers.push(reader);
   }
   if (readers.length === 0) return readers;
-  if (end !== none) return readers.filter((reader) => (invocations[reader] as number) >= end);
-  const timeAt = (place: number | undefined): number => times[place ?? none] ?? Number.NaN;
-  let longest = 0;
+  if (finalReadsFrom !== none) return readers.filter((reader) => (invocations[reader] as number) >= finalReadsFrom);
+  const timeAt = (position: number | undefined): number => times[position ?? none] ?? Number.NaN;
+  let maxDelay = 0;
   for (let transaction = 0; transaction < count; transaction++) {
-    const took = timeAt(completions[transaction]) - timeAt(invocations[transaction]);
-    if (took > longest && isCommitted(transactions, transaction)) longest = took;
+    const duration = timeAt(completions[transaction]) - timeAt(invocations[transaction]);
+    if (duration > maxDelay && isCommitted(transactions, transaction)) maxDelay = duration;
   }
   // Also consider the longest gap between operations. In a test with a low transaction rate, such a gap is normal and does not count as a pause.
-  for (let place = 1; place <= lastWrite; place++) {
-    const silence = timeAt(place) - timeAt(place - 1);
-    if (silence > longest) longest = silence;
+  for (let position = 1; position <= lastWrite; position++) {
+    const gap = timeAt(position) - timeAt(position - 1);
+    if (gap > maxDelay) maxDelay = gap;
   }
-  const begin = timeAt(lastWrite) + leastPause * longest;
-  return readers.filter((reader) => timeAt(invocations[reader]) > begin);
+  const settledAt = timeAt(lastWrite) + settleFactor * maxDelay;
+  return readers.filter((reader) => timeAt(invocations[reader]) > settledAt);
 }

@@ -1,14 +1,22 @@
 import { type Accesses, updatesOnly } from './accesses.ts';
-import { componentsOf } from './cycles/components.ts';
+import { findComponents } from './cycles/components.ts';
 import { type Scope, scopes } from './cycles/cycle-classes.ts';
-import { type InferredEdge, linksOf } from './cycles/cycle-edges.ts';
-import { type Edge, filtered, type Graph, GraphBuilder, kinds, shortestPath, withEdges } from './cycles/graph.ts';
+import { type InferredEdge, toCycleEdges } from './cycles/cycle-edges.ts';
+import {
+  type Edge,
+  edgeKinds,
+  filterEdges,
+  type Graph,
+  GraphBuilder,
+  shortestPath,
+  withEdges,
+} from './cycles/graph.ts';
 import { addProcessOrder, addRealtimeOrder, recordedOrder } from './cycles/time-order.ts';
 import { causalOrders } from './registers/causal-orders.ts';
-import { type Events, eventsOf, type Rule } from './registers/events.ts';
-import { firstOrder, orderLike, sortedByEdges } from './registers/first-order.ts';
+import { buildEventGraph, type EventGraph, type OrderRule } from './registers/events.ts';
+import { closestOrder, initialOrder, topologicalSort } from './registers/initial-order.ts';
 import { type OrderDecision, OrderSearch, type SearchBudget } from './registers/order-search.ts';
-import { type DirectAxiom, directOrders, type Orders } from './registers/read-axioms.ts';
+import { type DirectAxiom, directOrders, type WriteOrders } from './registers/read-axioms.ts';
 import type { VersionEdge } from './registers/version-order.ts';
 import { none } from './registers/versions.ts';
 import { outcomes, type Transactions } from './transactions.ts';
@@ -21,25 +29,27 @@ import { outcomes, type Transactions } from './transactions.ts';
  * - `parallel`: parallel snapshot isolation. Like `causal`, but a transaction must also see all earlier writers of the keys it writes.
  * - `serial`, `snapshot` and `prefix`: serializability, snapshot isolation and prefix consistency (see `events.ts`).
  */
-export interface Level {
-  readonly rule: 'committed' | 'cursor' | DirectAxiom | 'causal' | 'parallel' | Rule;
+export interface IsolationLevel {
+  readonly rule: 'committed' | 'cursor' | DirectAxiom | 'causal' | 'parallel' | OrderRule;
   readonly scope: Scope;
 }
 
+type SearchLevel = { readonly rule: OrderRule; readonly scope: Scope };
+
 /** Decides which isolation levels a register history satisfies. `known` lists the pairs of versions whose order is known. */
-export class Levels {
+export class IsolationChecker {
   readonly #transactions: Transactions;
   readonly #accesses: Accesses;
-  readonly #known: readonly VersionEdge[];
+  readonly #versionEdges: readonly VersionEdge[];
   readonly #graphs = new Map<Scope, Graph>();
   /** The transaction order searches, keyed by rule and scope. Each search resumes where it last stopped. */
   readonly #searches = new Map<string, OrderSearch>();
-  #isFoundStrict: boolean | null = null;
+  #isStrictCache: boolean | null = null;
 
   constructor(transactions: Transactions, accesses: Accesses, known: readonly VersionEdge[]) {
     this.#transactions = transactions;
     this.#accesses = accesses;
-    this.#known = known;
+    this.#versionEdges = known;
   }
 
   /** Number of reads of keys that some transaction writes. */
@@ -55,39 +65,39 @@ export class Levels {
 
   /** Whether the history is strictly serializable and therefore satisfies every level. The result is cached so that the search runs only once. */
   isStrict(budget: SearchBudget): boolean {
-    this.#isFoundStrict ??= this.#isTimed && this.#search('serial', 'realtime', budget).kind === 'holds';
-    return this.#isFoundStrict;
+    this.#isStrictCache ??= this.#hasRealtimeOrder && this.#search('serial', 'realtime', budget).kind === 'holds';
+    return this.#isStrictCache;
   }
 
   /**
    * Whether the real-time order includes each session's order, so that respecting the first also respects the second. This is not guaranteed if the
    * history was reordered to allow for clock skew, or if a transaction has no invocation and therefore no known start time.
    */
-  get #isTimed(): boolean {
+  get #hasRealtimeOrder(): boolean {
     const { invocations, recorded } = this.#transactions;
     return recorded.length === 0 && !invocations.includes(none);
   }
 
-  decide({ rule, scope }: Level, budget: SearchBudget): OrderDecision {
+  decide({ rule, scope }: IsolationLevel, budget: SearchBudget): OrderDecision {
     switch (rule) {
       case 'committed':
-        return sortedByEdges(this.#graphOf(scope)) === null ? { kind: 'violated', cycle: null } : { kind: 'holds' };
+        return topologicalSort(this.#graphOf(scope)) === null ? { kind: 'violated', cycle: null } : { kind: 'holds' };
       case 'cursor':
         return this.#search('serial', scope, budget, updatesOnly(this.#accesses));
       case 'parallel':
-        return this.#parallel(scope, budget);
+        return this.#checkPsi(scope, budget);
       case 'serial':
       case 'snapshot':
       case 'prefix':
         return this.#search(rule, scope, budget);
       case 'monotonic':
       case 'atomic':
-        return this.#judge(this.#graphOf(scope), directOrders(rule, this.#accesses));
+        return this.#checkAcyclic(this.#graphOf(scope), directOrders(rule, this.#accesses));
       case 'causal': {
         const graph = this.#graphOf(scope);
         // The edges that carry causality. Overwriting a value (ww) does not, because the later writer need not have seen it.
-        const known = this.#known.length === 0 ? graph : filtered(graph, (kind) => kind !== kinds.ww);
-        return this.#causal(graph, scope, budget, known);
+        const known = this.#versionEdges.length === 0 ? graph : filterEdges(graph, (kind) => kind !== edgeKinds.ww);
+        return this.#checkCausal(graph, scope, budget, known);
       }
     }
   }
@@ -96,11 +106,11 @@ export class Levels {
    * Decides causal consistency. `known` is the part of `graph` that carries causality: a transaction must see the writes of every transaction that
    * has a path to it in `known`.
    */
-  #causal(graph: Graph, scope: Scope, budget: SearchBudget, known = graph): OrderDecision {
-    const sorted = sortedByEdges(graph);
+  #checkCausal(graph: Graph, scope: Scope, budget: SearchBudget, known = graph): OrderDecision {
+    const sorted = topologicalSort(graph);
     if (sorted === null) return { kind: 'violated', cycle: null };
     const orders = causalOrders(this.#accesses, known, sorted, this.#sessionsOf(scope), budget);
-    return orders === null ? undecidedBy(budget) : this.#judge(graph, orders, known);
+    return orders === null ? budgetExhausted(budget) : this.#checkAcyclic(graph, orders, known);
   }
 
   /**
@@ -111,41 +121,44 @@ export class Levels {
    * 2. Guess an order for the remaining writes, and check causal consistency.
    * 3. If that fails, pick two writes whose order was only guessed, and repeat from step 1 with each of their two orders.
    */
-  #parallel(scope: Scope, budget: SearchBudget): OrderDecision {
+  #checkPsi(scope: Scope, budget: SearchBudget): OrderDecision {
     if (this.decide({ rule: 'snapshot', scope }, budget).kind === 'holds') return { kind: 'holds' };
     let steps = budget.steps;
     let refuted: OrderDecision | null = null;
-    const open: (readonly Edge[])[] = [[]];
-    for (let chosen = open.pop(); chosen !== undefined; chosen = open.pop()) {
+    const pending: (readonly Edge[])[] = [[]];
+    for (let chosen = pending.pop(); chosen !== undefined; chosen = pending.pop()) {
       const graph = withEdges(this.#graphOf(scope), chosen);
       steps -= graph.edges.length;
       if (steps < 0 || budget.deadlineReached()) return { kind: 'undecided', reason: steps < 0 ? 'steps' : 'time' };
-      const forced = this.#saturated(graph, scope, { ...budget, steps });
-      if (!('begins' in forced)) {
+      const forced = this.#saturate(graph, scope, { ...budget, steps });
+      if (!('starts' in forced)) {
         if (forced.kind === 'undecided') return forced;
         refuted ??= forced;
         continue;
       }
-      const sorted = sortedByEdges(forced) as Int32Array;
+      const sorted = topologicalSort(forced) as Int32Array;
       const inOrder = this.#writesInOrder(sorted);
-      const judged = this.#causal(withEdges(forced, inOrder), scope, { ...budget, steps });
-      if (judged.kind !== 'violated') return judged;
+      const decision = this.#checkCausal(withEdges(forced, inOrder), scope, { ...budget, steps });
+      if (decision.kind !== 'violated') return decision;
       // Whether two writes are still unordered. Always returns true once the budget is exhausted, because the search will stop in its next iteration
       // anyway.
-      const isOpen = ({ from, to }: { readonly from: number; readonly to: number }): boolean => {
+      const isUnordered = ({ from, to }: { readonly from: number; readonly to: number }): boolean => {
         steps -= forced.edges.length;
         if (steps < 0 || budget.deadlineReached()) return true;
         return shortestPath(forced, from, to) === null && shortestPath(forced, to, from) === null;
       };
-      const inCycle = (judged.cycle ?? []).filter(({ kind }) => kind === 'ww');
-      const disputed = inCycle.find(isOpen) ?? inOrder.find(isOpen);
+      const inCycle = (decision.cycle ?? []).filter(({ kind }) => kind === 'ww');
+      const unordered = inCycle.find(isUnordered) ?? inOrder.find(isUnordered);
       // If all writes are already ordered, no other order can avoid this contradiction.
-      if (disputed === undefined) {
-        refuted ??= judged;
+      if (unordered === undefined) {
+        refuted ??= decision;
         continue;
       }
-      const { from, to } = disputed;
-      open.push([...chosen, { from: to, to: from, kind: kinds.ww }], [...chosen, { from, to, kind: kinds.ww }]);
+      const { from, to } = unordered;
+      pending.push(
+        [...chosen, { from: to, to: from, kind: edgeKinds.ww }],
+        [...chosen, { from, to, kind: edgeKinds.ww }],
+      );
     }
     return refuted ?? { kind: 'violated', cycle: null };
   }
@@ -154,29 +167,29 @@ export class Levels {
    * Returns the graph extended with all write orders that causality requires. Returns an `OrderDecision` instead if these orders contradict each
    * other or the budget runs out.
    */
-  #saturated(graph: Graph, scope: Scope, budget: SearchBudget): Graph | OrderDecision {
+  #saturate(graph: Graph, scope: Scope, budget: SearchBudget): Graph | OrderDecision {
     for (let known = graph; ; ) {
-      const sorted = sortedByEdges(known);
+      const sorted = topologicalSort(known);
       if (sorted === null) return { kind: 'violated', cycle: null };
       const orders = causalOrders(this.#accesses, known, sorted, this.#sessionsOf(scope), budget);
-      if (orders === null || budget.deadlineReached()) return undecidedBy(budget);
+      if (orders === null || budget.deadlineReached()) return budgetExhausted(budget);
       if (orders.before.length === 0) return known;
-      const judged = this.#judge(known, orders);
-      if (judged.kind !== 'holds') return judged;
+      const decision = this.#checkAcyclic(known, orders);
+      if (decision.kind !== 'holds') return decision;
       known = withEdges(known, this.#edgesOf(orders));
     }
   }
 
   /** Returns an edge from each write to the next write of the same key, following the node order in `sorted`. */
   #writesInOrder(sorted: Int32Array): Edge[] {
-    const { writeBegins, writes, keys, keyCount } = this.#accesses;
+    const { writeStarts, writes, keys, keyCount } = this.#accesses;
     const last = new Int32Array(keyCount).fill(none);
     const edges: Edge[] = [];
     for (const node of sorted) {
       if (node >= this.#transactions.count) continue;
-      for (let at = writeBegins[node] as number; at < (writeBegins[node + 1] as number); at++) {
-        const key = keys[writes[at] as number] as number;
-        if (last[key] !== none) edges.push({ from: last[key] as number, to: node, kind: kinds.ww });
+      for (let i = writeStarts[node] as number; i < (writeStarts[node + 1] as number); i++) {
+        const key = keys[writes[i] as number] as number;
+        if (last[key] !== none) edges.push({ from: last[key] as number, to: node, kind: edgeKinds.ww });
         last[key] = node;
       }
     }
@@ -190,35 +203,35 @@ export class Levels {
    * So one search is run for this level and one for each stricter level. They take turns, strictest first, with a larger step limit in each round,
    * until one finds an order or this level is proved impossible.
    */
-  #search(rule: Rule, scope: Scope, budget: SearchBudget, accesses = this.#accesses): OrderDecision {
+  #search(rule: OrderRule, scope: Scope, budget: SearchBudget, accesses = this.#accesses): OrderDecision {
     const searches = accesses === this.#accesses ? this.#searches : new Map<string, OrderSearch>();
-    const open = new Set(this.#strictestFirst(rule, scope));
+    const pending = new Set(this.#strictestFirst(rule, scope));
     let last: OrderSearch | null = null;
-    const fewSteps = stepsPerEdge * (1 + this.#graphOf(scope).edges.length);
-    for (let steps = Math.min(budget.steps, fewSteps); ; steps = Math.min(budget.steps, turnGrowth * steps)) {
-      for (const level of open) {
+    const initialSteps = stepsPerEdge * (1 + this.#graphOf(scope).edges.length);
+    for (let steps = Math.min(budget.steps, initialSteps); ; steps = Math.min(budget.steps, turnGrowth * steps)) {
+      for (const level of pending) {
         if (budget.deadlineReached()) return { kind: 'undecided', reason: 'time' };
         const name = `${level.rule} ${level.scope}`;
-        const search: OrderSearch = searches.get(name) ?? this.#begin(level, accesses, last);
+        const search: OrderSearch = searches.get(name) ?? this.#startSearch(level, accesses, last);
         searches.set(name, search);
-        const found = search.run({ ...budget, steps });
-        const isAsked = level.rule === rule && level.scope === scope;
-        if (found.kind === 'holds' || (found.kind === 'violated' && isAsked)) return found;
-        if (found.kind === 'violated') open.delete(level);
+        const decision = search.run({ ...budget, steps });
+        const isRequested = level.rule === rule && level.scope === scope;
+        if (decision.kind === 'holds' || (decision.kind === 'violated' && isRequested)) return decision;
+        if (decision.kind === 'violated') pending.delete(level);
         last = search;
       }
-      if (steps === budget.steps) return undecidedBy(budget);
+      if (steps === budget.steps) return budgetExhausted(budget);
     }
   }
 
   /** Returns the levels that imply this level, strictest first and ending with the level itself. */
-  #strictestFirst(rule: Rule, scope: Scope): { readonly rule: Rule; readonly scope: Scope }[] {
-    const rules: readonly Rule[] = rule === 'serial' ? [rule] : ['serial', rule];
+  #strictestFirst(rule: OrderRule, scope: Scope): SearchLevel[] {
+    const rules: readonly OrderRule[] = rule === 'serial' ? [rule] : ['serial', rule];
     return scopes
       .slice(scopes.indexOf(scope))
-      .filter((each) => each === scope || each !== 'realtime' || this.#isTimed)
+      .filter((candidate) => candidate === scope || candidate !== 'realtime' || this.#hasRealtimeOrder)
       .reverse()
-      .flatMap((each) => rules.map((itsRule) => ({ rule: itsRule, scope: each })));
+      .flatMap((candidate) => rules.map((levelRule) => ({ rule: levelRule, scope: candidate })));
   }
 
   /**
@@ -226,24 +239,21 @@ export class Levels {
    * order is complete, the new search starts from the order that `last` has reached. Otherwise it starts from the order in which the transactions
    * completed.
    */
-  #begin(
-    { rule, scope }: { readonly rule: Rule; readonly scope: Scope },
-    accesses: Accesses,
-    last: OrderSearch | null,
-  ): OrderSearch {
-    const events = eventsOf(rule, accesses, this.#transactions.count, this.#graphOf(scope));
-    const places = this.#isTimed ? (last?.placesFor(events) ?? null) : null;
-    const order = places === null ? firstOrder(events, this.#ends()) : orderLike(events.graph, places);
+  #startSearch({ rule, scope }: SearchLevel, accesses: Accesses, last: OrderSearch | null): OrderSearch {
+    const events = buildEventGraph(rule, accesses, this.#transactions.count, this.#graphOf(scope));
+    const positions = this.#hasRealtimeOrder ? (last?.positionsFor(events) ?? null) : null;
+    const order =
+      positions === null ? initialOrder(events, this.#endPositions()) : closestOrder(events.graph, positions);
     return new OrderSearch(events, order);
   }
 
   /**
    * Returns the position in the history at which each transaction ended. Transactions with an unknown outcome are treated as ending after all others.
    */
-  #ends(): Int32Array {
-    const { outcomes: all, invocations, completions, atPlace } = this.#transactions;
-    return completions.map((place, at) =>
-      all[at] === outcomes.ok ? place : atPlace.length + (invocations[at] as number),
+  #endPositions(): Int32Array {
+    const { outcomes: allOutcomes, invocations, completions, txnAt } = this.#transactions;
+    return completions.map((position, i) =>
+      allOutcomes[i] === outcomes.ok ? position : txnAt.length + (invocations[i] as number),
     );
   }
 
@@ -254,18 +264,18 @@ export class Levels {
   #graphOf(scope: Scope): Graph {
     const known = this.#graphs.get(scope);
     if (known !== undefined) return known;
-    const { readBegins, reads, writers } = this.#accesses;
+    const { readStarts, reads, writers } = this.#accesses;
     const { count } = this.#transactions;
     const builder = new GraphBuilder(count, reads.length + 3 * count);
     for (let reader = 0; reader < count; reader++) {
-      for (let at = readBegins[reader] as number; at < (readBegins[reader + 1] as number); at++) {
-        const writer = writers[reads[at] as number] as number;
-        if (writer !== none) builder.add(writer, reader, kinds.wr);
+      for (let i = readStarts[reader] as number; i < (readStarts[reader + 1] as number); i++) {
+        const writer = writers[reads[i] as number] as number;
+        if (writer !== none) builder.add(writer, reader, edgeKinds.wr);
       }
     }
-    for (const { from, to } of this.#known) {
+    for (const { from, to } of this.#versionEdges) {
       const [first, second] = [from === none ? none : (writers[from] as number), writers[to] as number];
-      if (first !== none && second !== none && first !== second) builder.add(first, second, kinds.ww);
+      if (first !== none && second !== none && first !== second) builder.add(first, second, edgeKinds.ww);
     }
     if (scope === 'process') addProcessOrder(this.#transactions, builder);
     if (scope === 'realtime') addRealtimeOrder(this.#transactions, builder);
@@ -276,17 +286,17 @@ export class Levels {
 
   /** Maps each transaction to the last transaction that its process completed before starting it, or `none`. */
   #sessionsOf(scope: Scope): Int32Array {
-    const { count, atPlace, processes, processNames, invocations, outcomes: all } = this.#transactions;
+    const { count, txnAt, processes, processNames, invocations, outcomes: allOutcomes } = this.#transactions;
     const sessions = new Int32Array(count).fill(none);
     if (scope === 'data') return sessions;
     const last = new Int32Array(processNames.length).fill(none);
-    for (const place of recordedOrder(this.#transactions) ?? this.#transactions.atPlace.keys()) {
-      const transaction = atPlace[place] as number;
-      if (transaction === none || all[transaction] === outcomes.fail) continue;
+    for (const position of recordedOrder(this.#transactions) ?? this.#transactions.txnAt.keys()) {
+      const transaction = txnAt[position] as number;
+      if (transaction === none || allOutcomes[transaction] === outcomes.fail) continue;
       const process = processes[transaction] as number;
       const invoked = invocations[transaction] as number;
-      if (invoked === place || invoked === none) sessions[transaction] = last[process] as number;
-      if (invoked !== place && all[transaction] === outcomes.ok) last[process] = transaction;
+      if (invoked === position || invoked === none) sessions[transaction] = last[process] as number;
+      if (invoked !== position && allOutcomes[transaction] === outcomes.ok) last[process] = transaction;
     }
     return sessions;
   }
@@ -295,42 +305,42 @@ export class Levels {
    * Decides whether the graph stays acyclic when the inferred write orderings in `orders` are added as edges. If not, returns a short cycle. `known`
    * is the subgraph from which the orderings were inferred, and is used to explain the cycle's edges.
    */
-  #judge(graph: Graph, orders: Orders, known = graph): OrderDecision {
+  #checkAcyclic(graph: Graph, orders: WriteOrders, known = graph): OrderDecision {
     const edges = this.#edgesOf(orders);
-    const all = withEdges(graph, edges);
-    if (sortedByEdges(all) !== null) return { kind: 'holds' };
-    const components = componentsOf(all);
+    const extended = withEdges(graph, edges);
+    if (topologicalSort(extended) !== null) return { kind: 'holds' };
+    const components = findComponents(extended);
     const isClosing = ({ from, to }: InferredEdge): boolean => components[from] === components[to];
     const closing = edges.filter(isClosing);
     let shortest: readonly { from: number; to: number; kind: number }[] | null = null;
-    for (const edge of closing.slice(0, mostTried)) {
-      const path = shortestPath(all, edge.to, edge.from);
+    for (const edge of closing.slice(0, maxCycleAttempts)) {
+      const path = shortestPath(extended, edge.to, edge.from);
       if (path !== null && (shortest === null || path.length + 1 < shortest.length)) shortest = [edge, ...path];
     }
     if (shortest === null) return { kind: 'violated', cycle: null };
-    const events: Events = eventsOf('serial', this.#accesses, this.#transactions.count, graph);
-    return { kind: 'violated', cycle: linksOf(events, shortest, edges, () => known) };
+    const events: EventGraph = buildEventGraph('serial', this.#accesses, this.#transactions.count, graph);
+    return { kind: 'violated', cycle: toCycleEdges(events, shortest, edges, () => known) };
   }
 
-  #edgesOf({ before, after, readers }: Orders): InferredEdge[] {
+  #edgesOf({ before, after, readers }: WriteOrders): InferredEdge[] {
     const { writers } = this.#accesses;
     const edges: InferredEdge[] = [];
-    for (let at = 0; at < before.length; at++) {
-      const [first, second, reader] = [before.at(at), after.at(at), readers.at(at)];
+    for (let i = 0; i < before.length; i++) {
+      const [first, second, reader] = [before.at(i), after.at(i), readers.at(i)];
       const [from, to] = [writers[first] as number, writers[second] as number];
       // The ordering says that a write precedes the value that was read. If that value is the key's initial value, it has no writer to draw a ww edge
       // to. Instead, add an rw edge from the reader to the write that it missed.
       edges.push(
         to === none
-          ? { from: reader, to: from, kind: kinds.rw, before: second, after: first, reader }
-          : { from, to, kind: kinds.ww, before: first, after: second, reader },
+          ? { from: reader, to: from, kind: edgeKinds.rw, before: second, after: first, reader }
+          : { from, to, kind: edgeKinds.ww, before: first, after: second, reader },
       );
     }
     return edges;
   }
 }
 
-function undecidedBy(budget: SearchBudget): OrderDecision {
+function budgetExhausted(budget: SearchBudget): OrderDecision {
   return { kind: 'undecided', reason: budget.deadlineReached() ? 'time' : 'steps' };
 }
 
@@ -341,4 +351,4 @@ const stepsPerEdge = 20;
 const turnGrowth = 4;
 
 /** The maximum number of edges to try when looking for a short cycle. Each attempt finds the shortest cycle through one edge. */
-const mostTried = 20;
+const maxCycleAttempts = 20;

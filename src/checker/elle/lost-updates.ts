@@ -1,6 +1,6 @@
-import { type Anomaly, enumeration } from '../verdict.ts';
-import { nameOf, operationsOf } from './analysis.ts';
-import { elementText, none } from './registers/versions.ts';
+import { type Anomaly, formatList } from '../verdict.ts';
+import { operationIndices, txnName } from './analysis.ts';
+import { formatValue, none } from './registers/versions.ts';
 import type { Transactions } from './transactions.ts';
 
 /** A read of a key followed by a write to that key in the same transaction. The fields identify the two micro-operations. */
@@ -13,7 +13,7 @@ export interface Update {
  * Finds lost updates, in which several transactions read the same version of a key and then write the key. The check does not depend on write order
  * or on later reads, so it catches cases that the cycle search misses.
  */
-export class LostUpdates {
+export class LostUpdateDetector {
   readonly #transactions: Transactions;
   readonly #slotOf: (read: number) => number;
   /**
@@ -22,7 +22,7 @@ export class LostUpdates {
    */
   readonly #reads: Int32Array;
   readonly #writes: Int32Array;
-  readonly #found = new Map<number, Update[]>();
+  readonly #conflicts = new Map<number, Update[]>();
 
   /** `slotOf` returns the number of the version that a read observed, or `none` if it is unknown. Version numbers are less than `slots`. */
   constructor(transactions: Transactions, slots: number, slotOf: (read: number) => number) {
@@ -38,7 +38,7 @@ export class LostUpdates {
    *
    * `previous` links each micro-operation to the same transaction's previous one on the same key.
    */
-  take(write: number, previous: Int32Array): number {
+  addWrite(write: number, previous: Int32Array): number {
     const { writes } = this.#transactions;
     let read = none;
     for (let before = previous[write] as number; before !== none; before = previous[before] as number) {
@@ -53,40 +53,38 @@ export class LostUpdates {
       this.#writes[slot] = write;
       return read;
     }
-    const found = this.#found.get(slot);
+    const conflicts = this.#conflicts.get(slot);
     const first = { read: this.#reads[slot] as number, write: this.#writes[slot] as number };
-    if (found === undefined) this.#found.set(slot, [first, { read, write }]);
-    else found.push({ read, write });
+    if (conflicts === undefined) this.#conflicts.set(slot, [first, { read, write }]);
+    else conflicts.push({ read, write });
     return read;
   }
 
   get lost(): Iterable<readonly Update[]> {
-    return this.#found.values();
+    return this.#conflicts.values();
   }
 }
 
 /** The maximum number of transactions named in a sentence. */
-const mostNamed = 3;
+const maxListed = 3;
 
-/** Describes a lost update in a sentence. `found` is the display text for the version that all the transactions read. */
+/** Describes a lost update in a sentence. `conflicts` is the display text for the version that all the transactions read. */
 export function describeLostUpdate(
   transactions: Transactions,
   updates: readonly Update[],
-  found: string,
-  wrote: string,
+  readText: string,
+  verb: string,
 ): Omit<Anomaly, 'kind'> {
   const { owners, keys, operands, versions } = transactions;
-  const named = updates.slice(0, mostNamed);
-  const names = named.map(({ write }) => nameOf(transactions, owners[write] as number));
-  const more = updates.length > mostNamed ? [`${updates.length - mostNamed} more`] : [];
-  const values = named.map(({ write }) => versions.text(operands[write] as number));
-  const key = elementText(versions.keyValues[keys[updates[0]?.write ?? 0] as number] ?? '');
+  const writers = updates.map(({ write }) => owners[write] as number);
+  const listed = updates.slice(0, maxListed);
+  const names = listed.map(({ write }) => txnName(transactions, owners[write] as number));
+  const more = updates.length > maxListed ? [`${updates.length - maxListed} more`] : [];
+  const values = listed.map(({ write }) => versions.format(operands[write] as number));
+  const key = formatValue(versions.keyValues[keys[updates[0]?.write ?? 0] as number] ?? '');
   return {
-    sentence: `${enumeration([...names, ...more])} ${updates.length === 2 ? 'both' : 'all'} read ${key} = ${found} and then ${wrote} (${values.join(', ')}), so that no more than one of them can have known what it updated.`,
-    operations: operationsOf(
-      transactions,
-      updates.map(({ write }) => owners[write] as number),
-    ),
+    sentence: `${formatList([...names, ...more])} ${updates.length === 2 ? 'both' : 'all'} read ${key} = ${readText} and then ${verb} (${values.join(', ')}), so at most one of them saw the version that it overwrote.`,
+    operations: operationIndices(transactions, writers),
     details: { key },
   };
 }

@@ -1,5 +1,5 @@
-import { noSuchName } from '../../base/errors.ts';
-import { closureOf, union, withImplying } from './anomalies.ts';
+import { unknownNameError } from '../../base/errors.ts';
+import { transitiveClosure, union, withImplying } from './anomalies.ts';
 
 interface Model {
   /** The names of the weaker models that this model implies. */
@@ -10,7 +10,7 @@ interface Model {
    * Set for a model that the checker cannot confirm directly from a history. Names a stronger model that is checked instead: if that one holds, so
    * does this one. If it does not hold, this model's verdict is false if a forbidden anomaly was found, and unknown otherwise.
    */
-  readonly shownBy?: string;
+  readonly impliedBy?: string;
 }
 
 /**
@@ -29,11 +29,8 @@ const models: Readonly<Record<string, Model>> = {
   'monotonic-view': { implies: ['read-committed'], forbids: ['G-monotonic'] },
   // This model cannot be checked directly, because it depends on when the database started each read, which a history does not record. It is
   // confirmed by showing that snapshot isolation holds.
-  'monotonic-snapshot-read': { implies: ['read-committed'], forbids: [], shownBy: 'snapshot-isolation' },
-  'monotonic-atomic-view': {
-    implies: ['read-committed'],
-    forbids: ['observed-transaction-vanishes'],
-  },
+  'monotonic-snapshot-read': { implies: ['read-committed'], forbids: [], impliedBy: 'snapshot-isolation' },
+  'monotonic-atomic-view': { implies: ['read-committed'], forbids: ['observed-transaction-vanishes'] },
   'cursor-stability': { implies: ['read-committed'], forbids: ['lost-update', 'G-cursor'] },
   'consistent-view': {
     implies: ['cursor-stability', 'monotonic-atomic-view', 'monotonic-view'],
@@ -47,14 +44,8 @@ const models: Readonly<Record<string, Model>> = {
     implies: ['cursor-stability', 'monotonic-atomic-view', 'monotonic-view'],
     forbids: ['G2-item', 'lost-update'],
   },
-  'read-atomic': {
-    implies: ['monotonic-atomic-view'],
-    forbids: ['internal', 'fractured-read'],
-  },
-  'update-atomic': {
-    implies: ['read-atomic'],
-    forbids: ['lost-update', 'write-conflict'],
-  },
+  'read-atomic': { implies: ['monotonic-atomic-view'], forbids: ['internal', 'fractured-read'] },
+  'update-atomic': { implies: ['read-atomic'], forbids: ['lost-update', 'write-conflict'] },
   'causal-cerone': { implies: ['read-atomic'], forbids: ['causality-violation'] },
   prefix: { implies: ['causal-cerone'], forbids: ['long-fork'] },
   'parallel-snapshot-isolation': { implies: ['causal-cerone', 'consistent-view', 'update-atomic'], forbids: [] },
@@ -62,10 +53,7 @@ const models: Readonly<Record<string, Model>> = {
     implies: ['forward-consistent-view', 'monotonic-snapshot-read', 'parallel-snapshot-isolation', 'prefix'],
     forbids: ['G-nonadjacent'],
   },
-  serializable: {
-    implies: ['repeatable-read', 'snapshot-isolation', 'update-serializable'],
-    forbids: ['G2'],
-  },
+  serializable: { implies: ['repeatable-read', 'snapshot-isolation', 'update-serializable'], forbids: ['G2'] },
   'strong-session-read-uncommitted': { implies: ['read-uncommitted'], forbids: ['G0-process'] },
   'strong-session-read-committed': {
     implies: ['read-committed', 'strong-session-read-uncommitted'],
@@ -98,18 +86,10 @@ const models: Readonly<Record<string, Model>> = {
   },
   // `linearizable` and `sequential` are defined for single operations on single objects, not for multi-object transactions. They are confirmed by
   // checking their transactional counterparts.
-  linearizable: { implies: ['sequential'], forbids: [], shownBy: 'strong-serializable' },
-  sequential: { implies: ['PRAM', 'writes-follow-reads'], forbids: [], shownBy: 'strong-session-serializable' },
-  PRAM: {
-    implies: ['monotonic-reads', 'monotonic-writes', 'read-your-writes'],
-    forbids: [],
-    shownBy: 'causal',
-  },
-  'writes-follow-reads': {
-    implies: [],
-    forbids: ['missing-read-write-dependency'],
-    shownBy: 'causal',
-  },
+  linearizable: { implies: ['sequential'], forbids: [], impliedBy: 'strong-serializable' },
+  sequential: { implies: ['PRAM', 'writes-follow-reads'], forbids: [], impliedBy: 'strong-session-serializable' },
+  PRAM: { implies: ['monotonic-reads', 'monotonic-writes', 'read-your-writes'], forbids: [], impliedBy: 'causal' },
+  'writes-follow-reads': { implies: [], forbids: ['missing-read-write-dependency'], impliedBy: 'causal' },
   'monotonic-reads': { implies: [], forbids: ['non-monotonic-reads'] },
   'monotonic-writes': { implies: [], forbids: ['non-monotonic-writes'] },
   'read-your-writes': { implies: [], forbids: ['missing-your-writes'] },
@@ -145,29 +125,29 @@ const aliases: Readonly<Record<string, string>> = {
 };
 
 /** For a model that the checker cannot confirm directly, returns the stronger model that is checked instead. Returns null for all other models. */
-export function shownBy(name: string): string | null {
-  return models[name]?.shownBy ?? null;
+export function confirmingModel(name: string): string | null {
+  return models[name]?.impliedBy ?? null;
 }
 
 /** The names that `--consistency-models` accepts. */
 export const consistencyModelNames: readonly string[] = [...Object.keys(models), ...Object.keys(aliases)];
 
 /** Resolves an alias or a Clojure keyword to the model's name. Throws a UsageError for unknown names. */
-export function consistencyModelNamed(name: string): string {
-  const plain = name.replace(/^:/, '');
-  const known = aliases[plain] ?? plain;
-  if (Object.hasOwn(models, known)) return known;
-  throw noSuchName('bad-option', 'consistency model', name, consistencyModelNames);
+export function resolveConsistencyModel(name: string): string {
+  const bareName = name.replace(/^:/, '');
+  const canonical = aliases[bareName] ?? bareName;
+  if (Object.hasOwn(models, canonical)) return canonical;
+  throw unknownNameError('bad-option', 'consistency model', name, consistencyModelNames);
 }
 
 /** Maps each model to itself and all weaker models. */
-const weakerThan = closureOf(Object.keys(models), (name) => models[name]?.implies ?? []);
+const weakerThan = transitiveClosure(Object.keys(models), (name) => models[name]?.implies ?? []);
 
 /** Maps each model to the anomalies that rule it out. */
 const ruledOutBy: ReadonlyMap<string, ReadonlySet<string>> = new Map(
   [...weakerThan].map(([name, weaker]) => [
     name,
-    withImplying([...weaker].flatMap((each) => models[each]?.forbids ?? [])),
+    withImplying([...weaker].flatMap((model) => models[model]?.forbids ?? [])),
   ]),
 );
 

@@ -1,7 +1,7 @@
 import { type Budget, unlimited } from '../budget.ts';
-import { anomalyNamed, sessionAnomalies, snapshotAnomalies, withImplying } from './anomalies.ts';
+import { resolveAnomaly, sessionAnomalies, snapshotAnomalies, withImplying } from './anomalies.ts';
 import { type Scope, scopes } from './cycles/cycle-classes.ts';
-import { anomaliesRuledOutBy, consistencyModelNamed, shownBy } from './models.ts';
+import { anomaliesRuledOutBy, confirmingModel, resolveConsistencyModel } from './models.ts';
 
 /** The models or anomalies to check. Strict serializability is the default. */
 export interface TransactionOptions {
@@ -13,10 +13,10 @@ export interface TransactionOptions {
   readonly budget?: Budget;
 }
 
-/** A requested model or anomaly (`name`) that the checker cannot confirm directly from a history. It passes if the stronger model `shownBy` holds. */
-export interface PartlyDecided {
+/** A requested model or anomaly (`name`) that the checker cannot confirm directly. It passes if the stronger model `impliedBy` holds. */
+export interface IndirectCheck {
   readonly name: string;
-  readonly shownBy: string;
+  readonly impliedBy: string;
 }
 
 /** The options with all defaults and aliases resolved. */
@@ -24,14 +24,14 @@ export interface ResolvedOptions {
   /** The requested models and anomalies. */
   readonly names: readonly string[];
   /** A human-readable description of the request. */
-  readonly asked: string;
+  readonly description: string;
   /** Anomalies that make the history invalid. */
   readonly forbidden: ReadonlySet<string>;
   /**
    * The anomalies to search for. These are the forbidden ones, plus those needed to confirm a model indirectly. For example, PRAM is confirmed by
    * showing that `causal` holds, so requesting it adds all anomalies that `causal` forbids.
    */
-  readonly sought: ReadonlySet<string>;
+  readonly targets: ReadonlySet<string>;
   /**
    * The kinds of cycle search to run, in this order: data dependencies only (`data`), plus process order (`process`), plus real-time order
    * (`realtime`). The `realtime` search also follows process order, so a separate `process` search runs only if a session model or a `-process`
@@ -41,51 +41,51 @@ export interface ResolvedOptions {
   /**
    * Whether the user requested a consistency model rather than only individual anomalies. A model also requires that no acknowledged write is lost.
    */
-  readonly asksForModel: boolean;
+  readonly hasModel: boolean;
   /** Whether to check for session anomalies. */
-  readonly seeksSessions: boolean;
-  readonly partlyDecided: readonly PartlyDecided[];
+  readonly checksSessions: boolean;
+  readonly indirectChecks: readonly IndirectCheck[];
   readonly budget: Budget;
 }
 
 /** Applies defaults to a request and resolves its aliases. Throws a UsageError for an unknown name. */
-export function resolveRequest({
+export function resolveOptions({
   consistencyModels,
   anomalies,
   budget = unlimited,
 }: TransactionOptions): ResolvedOptions {
   const isDefault = consistencyModels === undefined && anomalies === undefined;
-  const models = (isDefault ? ['strong-serializable'] : (consistencyModels ?? [])).map(consistencyModelNamed);
-  const names = (anomalies ?? []).map(anomalyNamed);
-  const partlyDecided = [
-    ...models.flatMap((name) => partOf(name, shownBy(name))),
-    ...names.flatMap((name) => partOf(name, snapshotAnomalies.includes(name) ? 'snapshot-isolation' : null)),
+  const models = (isDefault ? ['strong-serializable'] : (consistencyModels ?? [])).map(resolveConsistencyModel);
+  const names = (anomalies ?? []).map(resolveAnomaly);
+  const indirectChecks = [
+    ...models.flatMap((name) => indirectCheck(name, confirmingModel(name))),
+    ...names.flatMap((name) => indirectCheck(name, snapshotAnomalies.includes(name) ? 'snapshot-isolation' : null)),
   ];
-  const stronger = partlyDecided.map((part) => part.shownBy);
+  const stronger = indirectChecks.map((check) => check.impliedBy);
   const forbidden = new Set([...anomaliesRuledOutBy(models), ...withImplying(names)]);
-  const asked = new Set<Scope>(['data', ...[...models, ...stronger].map(scopeOfModel), ...names.map(scopeOfAnomaly)]);
+  const needed = new Set<Scope>(['data', ...[...models, ...stronger].map(scopeOfModel), ...names.map(scopeOfAnomaly)]);
   return {
     budget,
     names: [...models, ...names],
-    asked: [...models, ...names].join(', '),
+    description: [...models, ...names].join(', '),
     forbidden,
-    sought: new Set([...forbidden, ...anomaliesRuledOutBy(stronger)]),
-    scopes: scopes.filter((scope) => asked.has(scope)),
-    asksForModel: models.length > 0,
-    seeksSessions: models.some(isOfSessions) || names.some((name) => sessionAnomalies.includes(name)),
-    partlyDecided,
+    targets: new Set([...forbidden, ...anomaliesRuledOutBy(stronger)]),
+    scopes: scopes.filter((scope) => needed.has(scope)),
+    hasModel: models.length > 0,
+    checksSessions: models.some(needsSessionChecks) || names.some((name) => sessionAnomalies.includes(name)),
+    indirectChecks,
   };
 }
 
-function partOf(name: string, stronger: string | null): PartlyDecided[] {
-  return stronger === null ? [] : [{ name, shownBy: stronger }];
+function indirectCheck(name: string, stronger: string | null): IndirectCheck[] {
+  return stronger === null ? [] : [{ name, impliedBy: stronger }];
 }
 
 /**
  * Whether a model needs the explicit checks of session guarantees, such as read-your-writes. It does not if it includes no such guarantee, or if it
  * is strong enough that every violation already shows up as a forbidden cycle.
  */
-function isOfSessions(name: string): boolean {
+function needsSessionChecks(name: string): boolean {
   const forbidden = anomaliesRuledOutBy([name]);
   return !forbidden.has('G-single-process') && sessionAnomalies.some((anomaly) => forbidden.has(anomaly));
 }

@@ -1,7 +1,7 @@
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
 import { isOk, type Success } from '../invariants/values.ts';
-import { type CheckerResult, counted, type FaultRecord, Findings } from '../verdict.ts';
-import { faultsOf } from './faults.ts';
+import { AnomalyCollector, type CheckerResult, type FaultRecord, pluralize } from '../verdict.ts';
+import { extractFaults } from './faults.ts';
 import { isUnsent } from './unsent.ts';
 
 export interface AvailabilityOptions {
@@ -10,36 +10,37 @@ export interface AvailabilityOptions {
   /** The longest allowed period without a successful operation, in milliseconds. A longer one is reported as `outage`. No limit by default. */
   readonly maxOutageMs?: number;
   /** The minimum fraction of operations that must succeed over the whole history. A lower one is reported as `unavailable`. No limit by default. */
-  readonly minOkShare?: number;
+  readonly minOkRate?: number;
 }
 
 /**
  * Measures availability: the success rate per time window, the longest outage, and two recovery times for each fault. One runs from the fault's
  * injection and the other from its end. Each lasts until a newly invoked operation succeeds.
  *
- * These are only statistics unless `maxOutageMs` or `minOkShare` is set, in which case a violated limit is an anomaly. Operations that were never
+ * These are only statistics unless `maxOutageMs` or `minOkRate` is set, in which case a violated limit is an anomaly. Operations that were never
  * sent are ignored.
  */
 export function checkAvailability(history: readonly Operation[], options: AvailabilityOptions = {}): CheckerResult {
-  const { windowMs = 1000, maxOutageMs = Number.POSITIVE_INFINITY, minOkShare = 0 } = options;
+  const { windowMs = 1000, maxOutageMs = Number.POSITIVE_INFINITY, minOkRate = 0 } = options;
   const all = clientPairs(history);
   const pairs = all.filter(wasSent);
   const successes = pairs.filter(isOk).toSorted((a, b) => a.completion.index - b.completion.index);
-  const outages = outagesOf(history, successes);
+  const outages = findOutages(history, successes);
   if (outages === null) {
-    const reason = pairs.length === 0 ? 'no client did anything' : 'the operations have no times';
+    const reason = pairs.length === 0 ? 'there are no client operations' : 'the operations have no timestamps';
     return { valid: 'unknown', reason, anomalies: [], stats: { operations: pairs.length, ok: successes.length } };
   }
   const okShare = successes.length / pairs.length;
   const longest = outages.reduce((a, b) => (lengthNs(b) > lengthNs(a) ? b : a));
-  const findings = new Findings();
+  const findings = new AnomalyCollector();
   const isObserved = ({ fromNs, toNs }: Outage): boolean => {
-    const begun = all.filter(({ invocation: { time = 0 } }) => time >= fromNs && time < toNs);
-    return begun.filter(wasSent).length >= begun.length / 2;
+    const invoked = all.filter(({ invocation: { time = 0 } }) => time >= fromNs && time < toNs);
+    return invoked.filter(wasSent).length >= invoked.length / 2;
   };
-  const beyond = outages.filter((outage) => lengthNs(outage) > maxOutageMs * 1e6);
-  for (const outage of beyond.filter(isObserved)) findings.add('outage', () => tooLong(outage, maxOutageMs));
-  if (okShare < minOkShare) findings.add('unavailable', () => tooFew(successes.length, pairs.length, minOkShare));
+  const longOutages = outages.filter((outage) => lengthNs(outage) > maxOutageMs * 1e6);
+  for (const outage of longOutages.filter(isObserved)) findings.add('outage', () => outageAnomaly(outage, maxOutageMs));
+  if (okShare < minOkRate)
+    findings.add('unavailable', () => unavailableAnomaly(successes.length, pairs.length, minOkRate));
   const stats = {
     operations: pairs.length,
     ok: successes.length,
@@ -47,14 +48,14 @@ export function checkAvailability(history: readonly Operation[], options: Availa
     longestOutageMs: lengthNs(longest) / 1e6,
     longestOutageFromMs: longest.fromNs / 1e6,
     windowMs,
-    okShareByWindow: sharesOf(pairs, windowMs * 1e6),
-    faults: faultsOf(history).map((fault) => recoveryFrom(fault, successes)),
+    okShareByWindow: okRatesByWindow(pairs, windowMs * 1e6),
+    faults: extractFaults(history).map((fault) => recoveryTimes(fault, successes)),
   };
   return findings.verdict(stats, () => {
     if (successes.length === 0) return ['unknown', 'no operation succeeded'];
-    if (beyond.length > 0) return ['unknown', 'clients were not open for longer than an outage may take'];
-    const share = `${counted(successes.length, 'operation')} of ${pairs.length} succeeded`;
-    return [true, `${share}, and the longest outage took ${Math.round(stats.longestOutageMs)} ms`];
+    if (longOutages.length > 0) return ['unknown', 'clients were disconnected for longer than the outage limit'];
+    const summary = `${pluralize(successes.length, 'operation')} of ${pairs.length} succeeded`;
+    return [true, `${summary}, and the longest outage took ${Math.round(stats.longestOutageMs)} ms`];
   });
 }
 
@@ -73,8 +74,8 @@ function lengthNs({ fromNs, toNs }: Outage): number {
   return toNs - fromNs;
 }
 
-/** Returns all gaps between successes, from the first invocation to the end of the history. Returns null if the operations have no timestamps. */
-function outagesOf(history: readonly Operation[], successes: readonly Success[]): Outage[] | null {
+/** Returns all gaps between successes, from the first invocation to the end of the history. Returns null if the operations have no timestampstamps. */
+function findOutages(history: readonly Operation[], successes: readonly Success[]): Outage[] | null {
   const first = history.find(({ process, time }) => process !== 'nemesis' && time !== undefined);
   const last = history.findLast(({ process, time }) => process !== 'nemesis' && time !== undefined);
   if (first?.time === undefined || last?.time === undefined) return null;
@@ -92,25 +93,25 @@ function outagesOf(history: readonly Operation[], successes: readonly Success[])
   return outages;
 }
 
-function tooLong(outage: Outage, maxOutageMs: number) {
+function outageAnomaly(outage: Outage, maxOutageMs: number) {
   const seconds = (ns: number): string => (ns / 1e9).toFixed(3);
   return {
-    sentence: `No operation succeeded for ${Math.round(lengthNs(outage) / 1e6)} ms, from ${seconds(outage.fromNs)} s to ${seconds(outage.toNs)} s: the most that is allowed is ${maxOutageMs} ms.`,
+    sentence: `No operation succeeded for ${Math.round(lengthNs(outage) / 1e6)} ms, from ${seconds(outage.fromNs)} s to ${seconds(outage.toNs)} s: the limit is ${maxOutageMs} ms.`,
     operations: outage.operations,
     details: { fromNs: outage.fromNs, toNs: outage.toNs },
   };
 }
 
-function tooFew(ok: number, operations: number, minOkShare: number) {
+function unavailableAnomaly(ok: number, operations: number, minOkRate: number) {
   return {
-    sentence: `${ok} of ${operations} operations succeeded, a share of ${(ok / operations).toFixed(3)}: the least that is allowed is ${minOkShare}.`,
+    sentence: `${ok} of ${operations} operations succeeded, a rate of ${(ok / operations).toFixed(3)}: the minimum is ${minOkRate}.`,
     operations: [],
     details: { okShare: ok / operations },
   };
 }
 
 /** Returns the success rate of the operations invoked in each time window, or null for a window with no operations. */
-function sharesOf(pairs: readonly Pair[], windowNs: number): (number | null)[] {
+function okRatesByWindow(pairs: readonly Pair[], windowNs: number): (number | null)[] {
   const counts: { operations: number; ok: number }[] = [];
   for (const pair of pairs) {
     const { time } = pair.invocation;
@@ -125,7 +126,7 @@ function sharesOf(pairs: readonly Pair[], windowNs: number): (number | null)[] {
 }
 
 /** Measures the time to the next success from both the start and the end of a fault. Each value is null if no success followed. */
-function recoveryFrom(fault: FaultRecord, successes: readonly Success[]) {
+function recoveryTimes(fault: FaultRecord, successes: readonly Success[]) {
   const { nemesis, description, injectedTime, endTime } = fault;
   return {
     nemesis,
@@ -135,9 +136,9 @@ function recoveryFrom(fault: FaultRecord, successes: readonly Success[]) {
   };
 }
 
-function firstOkAfterMs(momentNs: number | undefined, successes: readonly Success[]): number | null {
-  if (momentNs === undefined) return null;
-  const success = successes.find(({ invocation }) => (invocation.time ?? Number.NEGATIVE_INFINITY) >= momentNs);
+function firstOkAfterMs(fromNs: number | undefined, successes: readonly Success[]): number | null {
+  if (fromNs === undefined) return null;
+  const success = successes.find(({ invocation }) => (invocation.time ?? Number.NEGATIVE_INFINITY) >= fromNs);
   const time = success?.completion.time;
-  return time === undefined ? null : (time - momentNs) / 1e6;
+  return time === undefined ? null : (time - fromNs) / 1e6;
 }

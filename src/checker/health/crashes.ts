@@ -1,5 +1,5 @@
 import type { Operation } from '../../history/operation.ts';
-import { type Anomaly, type CheckerResult, counted, enumeration, lastLineOf, type Results } from '../verdict.ts';
+import { type Anomaly, type CheckerResult, formatList, lastOutputLine, pluralize, type Results } from '../verdict.ts';
 
 /**
  * Why a process exited when no fault was responsible:
@@ -30,78 +30,78 @@ export interface NodeCrashValue {
  */
 export function checkCrashes(history: readonly Operation[]): CheckerResult {
   const anomalies: Anomaly[] = [];
-  const fromOutside: string[] = [];
+  const externalKills: string[] = [];
   const restarted: string[] = [];
-  for (const { index, value } of crashesIn(history)) {
-    const end = value as NodeCrashValue;
-    if (end.restart !== undefined) {
-      restarted.push(end.node);
+  for (const { index, value } of findCrashes(history)) {
+    const crash = value as NodeCrashValue;
+    if (crash.restart !== undefined) {
+      restarted.push(crash.node);
       continue;
     }
-    const { node, cause = 'itself', output } = end;
-    const culprit = outsideCulprit(cause);
-    if (culprit === null) {
+    const { node, cause = 'itself', output } = crash;
+    const externalReason = describeExternalCause(cause);
+    if (externalReason === null) {
       const times = restarted.filter((other) => other === node).length;
-      const row = times === 0 ? '' : ` It had been started again ${times === 1 ? 'once' : `${times} times`}.`;
-      const sentence = `${crashInWords(end)}${row}`;
+      const restartNote = times === 0 ? '' : ` It had been restarted ${times === 1 ? 'once' : `${times} times`}.`;
+      const sentence = `${describeCrash(crash)}${restartNote}`;
       anomalies.push({ kind: 'node-crash', sentence, operations: [index], nodes: [node], details: { output } });
     } else {
-      fromOutside.push(`${node} was ended from outside: ${culprit}`);
+      externalKills.push(`${node} was killed externally: ${externalReason}`);
     }
   }
   if (anomalies.length > 0) {
-    return { valid: false, reason: `${counted(anomalies.length, 'time')} a node ended by itself`, anomalies };
+    return { valid: false, reason: `${pluralize(anomalies.length, 'node crash', 'node crashes')}`, anomalies };
   }
-  if (fromOutside.length > 0) return { valid: 'unknown', reason: fromOutside.join('; '), anomalies };
-  if (restarted.length === 0) return { valid: true, reason: 'no node ended by itself', anomalies };
-  const times = `${counted(restarted.length, 'time')} a node ended by itself and was started again`;
+  if (externalKills.length > 0) return { valid: 'unknown', reason: externalKills.join('; '), anomalies };
+  if (restarted.length === 0) return { valid: true, reason: 'no node crashed', anomalies };
+  const times = `${pluralize(restarted.length, 'node crash', 'node crashes')} followed by a restart`;
   return {
     valid: true,
-    reason: `${times} (${enumeration([...new Set(restarted)].sort())})`,
+    reason: `${times} (${formatList([...new Set(restarted)].sort())})`,
     anomalies,
     stats: { restarts: restarted.length },
   };
 }
 
-function crashesIn(history: readonly Operation[]): readonly Operation[] {
+function findCrashes(history: readonly Operation[]): readonly Operation[] {
   return history.filter(({ f, type, process }) => process === 'nemesis' && f === 'node-crash' && type === 'info');
 }
 
 /** Warns about the crashes that a supervisor covered up. They are no anomaly, but may well be bugs. Returns no sentence if there were none. */
 export function restartWarnings(history: readonly Operation[]): readonly string[] {
-  const crashes = crashesIn(history)
+  const crashes = findCrashes(history)
     .map(({ value }) => value as NodeCrashValue)
     .filter(({ restart }) => restart !== undefined);
   const last = crashes.at(-1);
   if (last === undefined) return [];
-  const nodes = enumeration([...new Set(crashes.map(({ node }) => node))].sort());
+  const nodes = formatList([...new Set(crashes.map(({ node }) => node))].sort());
   return [
-    `${counted(crashes.length, 'crash', 'crashes')} of ${nodes}, each followed by a restart. ${crashInWords(last)}`,
+    `${pluralize(crashes.length, 'crash', 'crashes')} of ${nodes}, each followed by a restart. ${describeCrash(last)}`,
   ];
 }
 
 /** Describes a crash. Quotes the last line of output, unless the kernel killed the process. */
-function crashInWords({ node, cause, exitCode, output }: NodeCrashValue): string {
+function describeCrash({ node, cause, exitCode, output }: NodeCrashValue): string {
   if (cause === 'memory-limit') {
-    return `The kernel ended the process of ${node}, which used more memory than its container may have.`;
+    return `The process of ${node} was OOM-killed for exceeding its container's memory limit.`;
   }
   const code = exitCode === null ? '' : ` with exit code ${exitCode}`;
-  const line = lastLineOf(output);
-  return `The process of ${node} ended by itself${code}${line === null ? '. It printed nothing' : `: ${line}`}.`;
+  const line = lastOutputLine(output);
+  return `The process of ${node} crashed${code}${line === null ? '. It printed nothing' : `: ${line}`}.`;
 }
 
 /** Describes the external cause of a process exit, or returns null if the node itself is to blame. */
-export function outsideCulprit(cause: ExitCause): string | null {
+export function describeExternalCause(cause: ExitCause): string | null {
   switch (cause) {
     case 'itself':
     case 'memory-limit':
       return null;
     case 'machine-memory':
-      return 'the machine had no memory left, and the kernel chose this process';
+      return 'the host ran out of memory, and the kernel killed this process';
     case 'operator':
-      return 'somebody stopped, killed or removed its container by a command to the engine';
+      return 'its container was stopped, killed or removed by an external Docker command';
     case 'unknown-signal':
-      return 'it got SIGKILL, which neither the harness nor the engine had sent';
+      return 'it received a SIGKILL that came from neither the harness nor Docker';
   }
 }
 

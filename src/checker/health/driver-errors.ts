@@ -1,5 +1,5 @@
 import type { Operation } from '../../history/operation.ts';
-import { type CheckerResult, counted } from '../verdict.ts';
+import { type CheckerResult, pluralize } from '../verdict.ts';
 
 /** The value of a `driver-error` nemesis operation, which records an error that a database driver raised outside any operation. */
 export interface DriverErrorValue {
@@ -25,6 +25,6 @@ export function checkDriverErrors(history: readonly Operation[]): CheckerResult 
   const codes = [...counts]
     .map(([code, count]) => `${count} ${code === 'unknown' ? 'without a code' : code}`)
     .join(', ');
-  const reason = `drivers raised ${counted(total, 'error')} outside of operations (${codes})`;
+  const reason = `drivers raised ${pluralize(total, 'error')} outside of operations (${codes})`;
   return { valid: true, reason, anomalies: [], stats: { errors: total } };
 }

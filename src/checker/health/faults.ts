@@ -12,34 +12,34 @@ import type { FaultRecord } from '../verdict.ts';
  * Faults may overlap. A fault took effect if either completion has `"effective":true`, because some evidence is only available during the fault and
  * some only afterwards. A fault whose `start-X` never completed counts as ineffective. A fault that was never healed has no end time.
  */
-export function faultsOf(history: readonly Operation[]): FaultRecord[] {
+export function extractFaults(history: readonly Operation[]): FaultRecord[] {
   const starts = new Map<string, Pair>();
   const stops = new Map<string, Pair>();
   for (const pair of pairOperations(history)) {
     const { process, f } = pair.invocation;
     if (process !== 'nemesis') continue;
-    const name = nameOf(pair.invocation);
+    const name = faultName(pair.invocation);
     // A nemesis may make several attempts to heal a fault. Use the last successful `stop-` operation, or the last attempt if none succeeded.
     if (f.startsWith('start-') && !starts.has(name)) starts.set(name, pair);
-    if (f.startsWith('stop-') && (hasEnded(pair) || !hasEnded(stops.get(name)))) stops.set(name, pair);
+    if (f.startsWith('stop-') && (isHealed(pair) || !isHealed(stops.get(name)))) stops.set(name, pair);
   }
-  return [...starts].map(([name, start]) => faultOf(start, stops.get(name) ?? null));
+  return [...starts].map(([name, start]) => toFaultRecord(start, stops.get(name) ?? null));
 }
 
 /**
  * Describes whether a fault took effect, or reports that the run ended too early to tell. Some effects are counted only when the fault is healed, and
  * a shrunk run often ends before that.
  */
-export function effectInWords({ effective, endTime }: FaultRecord): string {
+export function describeEffect({ effective, endTime }: FaultRecord): string {
   if (effective) return 'effective';
   return endTime === undefined ? 'the run ended before its effect could be measured' : 'no effect seen';
 }
 
-function faultOf(start: Pair, lastStop: Pair | null): FaultRecord {
+function toFaultRecord(start: Pair, lastStop: Pair | null): FaultRecord {
   const { description, leavesQuorum, hit, hub, leader, nodeCount } = recordOf(start.invocation.value);
   const nemesis = start.invocation.f.slice('start-'.length);
-  const injected = seenBy(start.completion);
-  const healed = seenBy(lastStop?.completion ?? null);
+  const injected = readEvidence(start.completion);
+  const healed = readEvidence(lastStop?.completion ?? null);
   const stop = recordOf(lastStop?.completion?.value)['stillInForce'] === true ? null : lastStop;
   const endTime = stop?.completion?.time;
   const parts = [start.invocation, start.completion, stop?.invocation, stop?.completion];
@@ -62,11 +62,14 @@ function faultOf(start: Pair, lastStop: Pair | null): FaultRecord {
 }
 
 /** Whether this `stop-` operation healed its fault. */
-function hasEnded(stop: Pair | undefined): boolean {
+function isHealed(stop: Pair | undefined): boolean {
   return stop?.completion != null && recordOf(stop.completion.value)['stillInForce'] !== true;
 }
 
-function seenBy(completion: Operation | null): { readonly evidence: readonly string[]; readonly effective: boolean } {
+function readEvidence(completion: Operation | null): {
+  readonly evidence: readonly string[];
+  readonly effective: boolean;
+} {
   const { evidence, effective } = recordOf(completion?.value);
   const sentences = Array.isArray(evidence) ? evidence.filter((sentence) => typeof sentence === 'string') : [];
   const error = completion?.error;
@@ -77,7 +80,7 @@ function seenBy(completion: Operation | null): { readonly evidence: readonly str
 }
 
 /** Returns the name that links a fault's operations. Falls back to the nemesis name, which may be all that histories from other tools provide. */
-function nameOf({ f, value }: Operation): string {
+function faultName({ f, value }: Operation): string {
   const { fault } = recordOf(value);
   return typeof fault === 'string' ? fault : f.slice(f.indexOf('-') + 1);
 }

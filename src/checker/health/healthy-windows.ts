@@ -1,7 +1,7 @@
 import { recordOf } from '../../base/value-checks.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
-import { faultsOf } from './faults.ts';
+import { extractFaults } from './faults.ts';
 
 /** An interval during which the set of active faults did not change and a majority of nodes were healthy. */
 export interface HealthyWindow {
@@ -13,26 +13,28 @@ export interface HealthyWindow {
 }
 
 /**
- * Returns all healthy windows that last at least `shortestNs`, from the first client operation until all faults are healed. Periods in which a fault
+ * Returns all healthy windows that last at least `minDurationNs`, from the first client operation until all faults are healed. Periods in which a fault
  * is being injected or healed are excluded, because the fault's effect is uncertain during them. After a majority was killed, healing includes the time
  * that the nodes take to start, up to `startNs`.
  */
-export function healthyWindows(history: readonly Operation[], shortestNs: number, startNs = 0): HealthyWindow[] {
-  const faults = faultsOf(history).map((fault) => withStartup(fault, history, startNs));
+export function healthyWindows(history: readonly Operation[], minDurationNs: number, startNs = 0): HealthyWindow[] {
+  const faults = extractFaults(history).map((fault) => withStartup(fault, history, startNs));
   const { beginNs, endNs } = timeUnderLoad(history);
   const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
     [startTime, injectedTime, stopTime, endTime].filter((time) => time !== undefined),
   );
-  const moments = [beginNs, ...changes.filter((time) => time > beginNs && time < endNs), endNs].sort((a, b) => a - b);
-  return moments.slice(1).flatMap((toNs, at): HealthyWindow[] => {
-    const fromNs = moments[at] ?? beginNs;
-    if (toNs - fromNs < shortestNs) return [];
-    const present = faults.filter(({ startTime, endTime = endNs }) => startTime < toNs && endTime > fromNs);
-    const isSettled = present.every(
+  const boundaries = [beginNs, ...changes.filter((time) => time > beginNs && time < endNs), endNs].sort(
+    (a, b) => a - b,
+  );
+  return boundaries.slice(1).flatMap((toNs, index): HealthyWindow[] => {
+    const fromNs = boundaries[index] ?? beginNs;
+    if (toNs - fromNs < minDurationNs) return [];
+    const active = faults.filter(({ startTime, endTime = endNs }) => startTime < toNs && endTime > fromNs);
+    const isSettled = active.every(
       ({ injectedTime = endNs, stopTime = endNs }) => injectedTime <= fromNs && stopTime >= toNs,
     );
-    if (!isSettled || !leaveQuorumTogether(present)) return [];
-    return [{ beginNs: fromNs, endNs: toNs, faults: present, hit: nodesHit(present) }];
+    if (!isSettled || !leaveQuorumTogether(active)) return [];
+    return [{ beginNs: fromNs, endNs: toNs, faults: active, hit: affectedNodes(active) }];
   });
 }
 
@@ -43,10 +45,10 @@ export function healthyWindows(history: readonly Operation[], shortestNs: number
 function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord {
   const { nemesis, leavesQuorum, endTime } = fault;
   if (startNs === 0 || leavesQuorum || endTime === undefined || !['kill', 'power'].includes(nemesis)) return fault;
-  const served = history.find(
+  const firstSuccess = history.find(
     ({ type, process, time = 0 }) => type === 'ok' && process !== 'nemesis' && time > endTime,
   );
-  return { ...fault, endTime: Math.min(endTime + startNs, served?.time ?? Number.POSITIVE_INFINITY) };
+  return { ...fault, endTime: Math.min(endTime + startNs, firstSuccess?.time ?? Number.POSITIVE_INFINITY) };
 }
 
 /**
@@ -60,14 +62,14 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
   const first = history.some(isFirst)
     ? (history.find((operation) => isFirst(operation) && operation.type === 'info') ?? history.at(-1))
     : history.find(({ process }) => process !== 'nemesis');
-  const isOver = ({ f, process, index, type, value }: Operation): boolean => {
+  const endsLoad = ({ f, process, index, type, value }: Operation): boolean => {
     if (process !== 'nemesis') return false;
     // Look for healthy windows only up to the first unexpected node crash, because the history does not show which nodes are healthy afterwards. A
     // crash during startup does not count if the node was restarted.
     const isUpAgain = recordOf(value)['restart'] !== undefined && index < (first?.index ?? 0);
     return f === 'recovery' || (f === 'node-crash' && type === 'info' && !isUpAgain);
   };
-  const last = history.find(isOver);
+  const last = history.find(endsLoad);
   return { beginNs: first?.time ?? 0, endNs: (last ?? history.at(-1))?.time ?? 0 };
 }
 
@@ -77,7 +79,7 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
  * hit that node.
  */
 function leaveQuorumTogether(faults: readonly FaultRecord[]): boolean {
-  const hit = nodesHit(faults);
+  const hit = affectedNodes(faults);
   const hubs = new Set(faults.flatMap((fault) => fault.hub ?? []));
   const nodeCount = Math.max(0, ...faults.map((fault) => fault.nodeCount ?? 0));
   if (!faults.every((fault) => fault.leavesQuorum)) return false;
@@ -89,6 +91,6 @@ function leaveQuorumTogether(faults: readonly FaultRecord[]): boolean {
   return nodeCount === 0 || nodeCount - hit.size > nodeCount / 2;
 }
 
-function nodesHit(faults: readonly FaultRecord[]): Set<string> {
+function affectedNodes(faults: readonly FaultRecord[]): Set<string> {
   return new Set(faults.flatMap((fault) => fault.hit ?? []));
 }

@@ -1,4 +1,4 @@
-import { type Anomaly, type CheckerResult, counted, Findings } from '../verdict.ts';
+import { type Anomaly, AnomalyCollector, type CheckerResult, pluralize } from '../verdict.ts';
 
 /** A node's output or log file. */
 export interface NodeLog {
@@ -51,12 +51,12 @@ export interface NodeLogsValue {
   readonly logs: number;
   readonly lines: number;
   /** The first few matching lines for each kind of anomaly, such as `crash`. */
-  readonly failing: readonly FailingLine[];
+  readonly failing: readonly LogMatch[];
   /** The number of matching lines omitted from `failing`, by kind. */
   readonly unlisted: Readonly<Record<string, number>>;
 }
 
-export interface FailingLine {
+export interface LogMatch {
   readonly kind: string;
   readonly node: string;
   readonly source: string;
@@ -64,8 +64,8 @@ export interface FailingLine {
   readonly text: string;
 }
 
-const longestLine = 300;
-const listedPerKind = 10;
+const maxLineLength = 300;
+const maxListedPerKind = 10;
 
 /** Searches the logs of all nodes for lines that match a pattern. Throws if a pattern is invalid. */
 export function searchLogs(
@@ -75,17 +75,17 @@ export function searchLogs(
 ): NodeLogsValue {
   const compiled = patterns.map(({ kind, pattern, except }) => ({
     kind,
-    pattern: expression(pattern),
-    except: except === undefined ? null : expression(except),
+    pattern: toRegExp(pattern),
+    except: except === undefined ? null : toRegExp(except),
   }));
-  const failing: FailingLine[] = [];
+  const failing: LogMatch[] = [];
   const unlisted: Record<string, number> = {};
   const total = { logs: 0, lines: 0 };
   for (const { node, source, lines } of logs) {
     total.logs++;
-    let number = 0;
+    let lineNumber = 0;
     for (const line of lines) {
-      number++;
+      lineNumber++;
       // The first matching pattern determines the kind of anomaly. Use `search` rather than `test`, because `search` ignores a regular expression's
       // `lastIndex`.
       const match = compiled.find(
@@ -93,11 +93,11 @@ export function searchLogs(
       );
       if (match === undefined || isHarmless(line, node, match.kind)) continue;
       const { kind } = match;
-      const isListed = failing.filter((found) => found.kind === kind).length < listedPerKind;
-      if (isListed) failing.push({ kind, node, source, line: number, text: shortened(line.trim()) });
+      const isListed = failing.filter((found) => found.kind === kind).length < maxListedPerKind;
+      if (isListed) failing.push({ kind, node, source, line: lineNumber, text: truncateLine(line.trim()) });
       else unlisted[kind] = (unlisted[kind] ?? 0) + 1;
     }
-    total.lines += number;
+    total.lines += lineNumber;
   }
   return { ...total, failing, unlisted };
 }
@@ -105,36 +105,36 @@ export function searchLogs(
 /** Checks logs on their own, without a history. The verdict is `unknown` if the logs are empty. */
 export function checkLogs(logs: Iterable<NodeLog>, patterns: readonly LogPattern[] = crashPatterns): CheckerResult {
   const found = searchLogs(logs, patterns);
-  const result = judgeLogs(found);
+  const result = checkLogMatches(found);
   return found.lines > 0 ? result : { ...result, valid: 'unknown' };
 }
 
 /** Checks the node logs from a run. Empty logs are valid here, because the run is also covered by other checkers. */
-export function judgeLogs({ logs, lines, failing, unlisted }: NodeLogsValue): CheckerResult {
-  const findings = new Findings();
-  findings.addAll({ anomalies: failing.map((found) => ({ kind: found.kind, ...anomalyOf(found) })), unlisted });
+export function checkLogMatches({ logs, lines, failing, unlisted }: NodeLogsValue): CheckerResult {
+  const findings = new AnomalyCollector();
+  findings.addAll({ anomalies: failing.map((found) => ({ kind: found.kind, ...toAnomaly(found) })), unlisted });
   const stats = { logs, lines, ...findings.counts() };
   if (findings.total > 0) {
-    return { valid: false, reason: `log lines: ${findings.inWords()}`, ...findings.result(), stats };
+    return { valid: false, reason: `log lines: ${findings.formatCounts()}`, ...findings.result(), stats };
   }
   const reason =
     lines === 0
       ? 'no node has logged anything'
-      : `nothing of note in ${counted(lines, 'line')} of ${counted(logs, 'log')}`;
+      : `no error patterns in ${pluralize(lines, 'line')} of ${pluralize(logs, 'log')}`;
   return { valid: true, reason, anomalies: [], stats };
 }
 
-function expression(pattern: string | RegExp): RegExp {
+function toRegExp(pattern: string | RegExp): RegExp {
   return typeof pattern === 'string' ? new RegExp(pattern, 'u') : pattern;
 }
 
-function shortened(text: string): string {
-  return text.length > longestLine ? `${text.slice(0, longestLine)}...` : text;
+function truncateLine(text: string): string {
+  return text.length > maxLineLength ? `${text.slice(0, maxLineLength)}...` : text;
 }
 
-function anomalyOf({ node, source, line, text }: FailingLine): Omit<Anomaly, 'kind'> {
+function toAnomaly({ node, source, line, text }: LogMatch): Omit<Anomaly, 'kind'> {
   return {
-    sentence: `${node} wrote in line ${line} of ${source}: ${text}`,
+    sentence: `${node} logged at line ${line} of ${source}: ${text}`,
     operations: [],
     nodes: [node],
     details: { source, line, text },

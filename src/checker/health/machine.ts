@@ -1,5 +1,5 @@
 import { type Operation, pairOperations } from '../../history/operation.ts';
-import { enumeration } from '../verdict.ts';
+import { formatList } from '../verdict.ts';
 
 /**
  * The completion value of the `machine-load` nemesis operation: the worst delays since the operation was invoked. Real-time runs record these
@@ -17,7 +17,7 @@ export interface MachineLoadValue {
 }
 
 /** The delays that a run can tolerate, in milliseconds. */
-export interface Tolerance {
+export interface DelayTolerance {
   readonly nodesMs: number;
   readonly controllerMs: number;
   /**
@@ -31,7 +31,7 @@ export interface Tolerance {
 
 type Delays = Pick<MachineLoadValue, 'timersLateMs' | 'processorWaitMs' | 'diskWriteMs'>;
 
-interface Stretch {
+interface OverloadInterval {
   readonly beginNs: number;
   readonly endNs: number;
   readonly load: Delays;
@@ -46,18 +46,18 @@ interface Stretch {
  * system upholds its guarantees no matter how slow the machine is.
  */
 export class MachineLoad {
-  readonly #tolerance: Tolerance;
+  readonly #tolerance: DelayTolerance;
   /** The intervals during which the machine was overloaded. */
-  readonly #busy: readonly Stretch[];
+  readonly #busy: readonly OverloadInterval[];
 
   /** Reads the `machine-load` operations from a history and ignores all others. */
-  constructor(operations: Iterable<Operation>, tolerance: Tolerance) {
+  constructor(operations: Iterable<Operation>, tolerance: DelayTolerance) {
     this.#tolerance = tolerance;
     const measured = pairOperations([...operations].filter(({ f }) => f === 'machine-load'));
     this.#busy = measured.flatMap(({ invocation, completion }) => {
-      const load = delaysIn(completion?.value);
+      const load = parseDelays(completion?.value);
       if (completion === null || load === null) return [];
-      const lost = lostShare(load, tolerance);
+      const lost = lostFraction(load, tolerance);
       return lost === 0 ? [] : [{ beginNs: invocation.time ?? 0, endNs: completion.time ?? 0, load, lost }];
     });
   }
@@ -73,33 +73,33 @@ export class MachineLoad {
   }
 
   /** Describes which resources were too slow, with measurements and advice. Returns null if none were, or if nothing was measured. */
-  inWords(): string | null {
+  describe(): string | null {
     if (this.#busy.length === 0) return null;
     const loads = this.#busy.map(({ load }) => load);
     const { nodesMs, controllerMs, slowedFromMs = Number.POSITIVE_INFINITY, remedy } = this.#tolerance;
-    const limitOf = (who: string): number => Math.min(who === 'controller' ? controllerMs : nodesMs, slowedFromMs);
-    const worst = (words: string, of: (load: Delays) => Figures): string[] =>
-      delayInWords(words, loads.map(of), limitOf);
+    const limitOf = (host: string): number => Math.min(host === 'controller' ? controllerMs : nodesMs, slowedFromMs);
+    const worst = (template: string, select: (load: Delays) => DelaysByHost): string[] =>
+      describeWorstDelay(template, loads.map(select), limitOf);
     const delays = [
       ...worst('timers were up to %s late', (load) => load.timersLateMs),
-      ...worst('nodes waited for a processor for up to %s', (load) => load.processorWaitMs),
+      ...worst('nodes waited for a CPU for up to %s', (load) => load.processorWaitMs),
       ...worst('small writes to the disk took up to %s', (load) => load.diskWriteMs),
     ];
     const seconds = Math.ceil(this.lostNs() / 1e9);
-    return `The machine was too busy for ${seconds} s of the run: ${enumeration(delays)}. ${remedy}`;
+    return `The machine was too busy for ${seconds} s of the run: ${formatList(delays)}. ${remedy}`;
   }
 }
 
-type Figures = Readonly<Record<string, number>>;
+type DelaysByHost = Readonly<Record<string, number>>;
 
 /** Parses measured delays. Returns null for invalid values, because the history may come from any source. */
-function delaysIn(value: unknown): Delays | null {
+function parseDelays(value: unknown): Delays | null {
   const { timersLateMs, processorWaitMs, diskWriteMs } = (value ?? {}) as Partial<Record<keyof Delays, unknown>>;
-  const areFigures = isFigures(timersLateMs) && isFigures(processorWaitMs) && isFigures(diskWriteMs);
-  return areFigures ? { timersLateMs, processorWaitMs, diskWriteMs } : null;
+  const isValid = isDelaysByHost(timersLateMs) && isDelaysByHost(processorWaitMs) && isDelaysByHost(diskWriteMs);
+  return isValid ? { timersLateMs, processorWaitMs, diskWriteMs } : null;
 }
 
-function isFigures(value: unknown): value is Figures {
+function isDelaysByHost(value: unknown): value is DelaysByHost {
   return typeof value === 'object' && value !== null && Object.values(value).every(Number.isFinite);
 }
 
@@ -107,20 +107,24 @@ function isFigures(value: unknown): value is Figures {
  * Returns the fraction of a measurement interval, from 0 to 1, that counts as lost because the machine was overloaded. It is 1 if any delay exceeds
  * its tolerance. Otherwise, it is the share of the longest delay that lies above `slowedFromMs`, or 0 if there is no such threshold.
  */
-export function lostShare(load: Delays, tolerance: Tolerance): number {
+export function lostFraction(load: Delays, tolerance: DelayTolerance): number {
   const { nodesMs, controllerMs, slowedFromMs = Number.POSITIVE_INFINITY } = tolerance;
-  const { controller = 0, ...besideNodes } = load.timersLateMs;
-  const ofNodes = [besideNodes, load.processorWaitMs, load.diskWriteMs].flatMap(Object.values<number>);
-  const worstMs = Math.max(controller, ...ofNodes);
-  if (controller > controllerMs || ofNodes.some((delayMs) => delayMs > nodesMs)) return 1;
+  const { controller = 0, ...nodeTimers } = load.timersLateMs;
+  const nodeDelays = [nodeTimers, load.processorWaitMs, load.diskWriteMs].flatMap(Object.values<number>);
+  const worstMs = Math.max(controller, ...nodeDelays);
+  if (controller > controllerMs || nodeDelays.some((delayMs) => delayMs > nodesMs)) return 1;
   return Math.max(0, 1 - slowedFromMs / worstMs);
 }
 
 /** Describes the longest delay that exceeded its limit, and names the affected node. Returns an empty list if there is none. */
-function delayInWords(words: string, loads: readonly Figures[], limitOf: (who: string) => number): string[] {
-  const beyond = loads.flatMap(Object.entries<number>).filter(([who, delayMs]) => delayMs > limitOf(who));
-  const [worst] = beyond.toSorted(([, a], [, b]) => b - a);
+function describeWorstDelay(
+  template: string,
+  loads: readonly DelaysByHost[],
+  limitOf: (host: string) => number,
+): string[] {
+  const exceeded = loads.flatMap(Object.entries<number>).filter(([host, delayMs]) => delayMs > limitOf(host));
+  const [worst] = exceeded.toSorted(([, a], [, b]) => b - a);
   if (worst === undefined) return [];
-  const [who, delayMs] = worst;
-  return [`${words.replace('%s', `${(delayMs / 1000).toFixed(1)} s`)} (${who})`];
+  const [host, delayMs] = worst;
+  return [`${template.replace('%s', `${(delayMs / 1000).toFixed(1)} s`)} (${host})`];
 }

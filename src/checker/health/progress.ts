@@ -1,6 +1,6 @@
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
 import { isLocal } from '../overview.ts';
-import { type CheckerResult, counted, enumeration, Findings } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, formatList, pluralize } from '../verdict.ts';
 import { type HealthyWindow, healthyWindows } from './healthy-windows.ts';
 import type { MachineLoad } from './machine.ts';
 import { isUnsent } from './unsent.ts';
@@ -9,101 +9,101 @@ import { isUnsent } from './unsent.ts';
  * The default time, in milliseconds, that a cluster with a healthy majority may go without a successful operation. This is five times the Raft
  * library's maximum election timeout (600 ms), which allows for several failed elections in a row.
  */
-export const defaultPatienceMs = 3000;
+export const defaultMaxOutageMs = 3000;
 
 /** The minimum number of unsuccessful operations for an outage to count as an anomaly. A smaller number could have failed for unrelated reasons. */
-const fewestDenied = 3;
+const minFailuresPerOutage = 3;
 
 /** Error codes that a healthy system uses to refuse an operation, because it found a different value or another client holds the lock. */
-const declining: readonly string[] = ['cas-mismatch', 'held', 'declined'];
+const declinedCodes: readonly string[] = ['cas-mismatch', 'held', 'declined'];
 
 /**
  * Checks that the cluster makes progress whenever a majority of nodes are healthy. Reports `no-progress` if one kind of operation goes unanswered for
- * longer than a time limit, called the patience. Throughout that time, the set of active faults must have been unchanged, a majority must have been
+ * longer than `maxOutageMs`. Throughout that time, the set of active faults must have been unchanged, a majority must have been
  * healthy, and clients must have been sending requests to that majority.
  *
- * Time lost to an overloaded machine is not counted, and neither are operations that were never sent. If an outage exceeds the patience only when
- * they are counted, the verdict is `unknown`. After a majority was killed, its nodes may take `startMs` to start before the patience begins.
+ * Time lost to an overloaded machine is not counted, and neither are operations that were never sent. If an outage exceeds the limit only when
+ * they are counted, the verdict is `unknown`. After a majority was killed, its nodes may take `startMs` to start before the limit applies.
  */
 export function checkProgress(
   history: readonly Operation[],
-  patienceMs = defaultPatienceMs,
+  maxOutageMs = defaultMaxOutageMs,
   machine?: MachineLoad,
   startMs = 0,
 ): CheckerResult {
-  const all = attemptsUnderLoad(history, patienceMs * 1e6);
+  const all = attemptsUnderLoad(history, maxOutageMs * 1e6);
   const attempts = all.filter(({ outcome }) => outcome !== 'unsent');
-  const windows = healthyWindows(history, patienceMs * 1e6, startMs * 1e6);
+  const windows = healthyWindows(history, maxOutageMs * 1e6, startMs * 1e6);
   const underFault = windows.filter(({ faults }) => faults.length > 0);
-  const findings = new Findings();
+  const findings = new AnomalyCollector();
   for (const window of windows) {
-    const outage = longestOutage(window, attempts, patienceMs * 1e6, machine);
-    if (outage !== null) findings.add('no-progress', () => described(outage, window));
+    const outage = longestOutage(window, attempts, maxOutageMs * 1e6, machine);
+    if (outage !== null) findings.add('no-progress', () => describeOutage(outage, window));
   }
   const answered = attempts.filter(({ outcome }) => outcome !== 'denied').length;
-  const answeredUnderFault = attempts.filter((attempt) => underFault.some((window) => isAnsweredIn(window, attempt)));
+  const servedUnderFault = attempts.filter((attempt) => underFault.some((window) => isServedIn(window, attempt)));
   const stats = {
     attempted: attempts.length,
     answered,
     healthyWindows: windows.length,
     healthyWindowsUnderFault: underFault.length,
-    answeredInThese: answeredUnderFault.length,
+    answeredInThese: servedUnderFault.length,
   };
   const result = (valid: CheckerResult['valid'], reason: string) => ({ valid, reason, ...findings.result(), stats });
   if (findings.total > 0) {
     return result(
       false,
-      `no progress in ${findings.total} of ${counted(windows.length, 'window')} with a healthy majority`,
+      `no progress in ${findings.total} of ${pluralize(windows.length, 'window')} with a healthy majority`,
     );
   }
   // Look for outages again, first counting the time lost to machine overload, and then also the operations that were never sent. An outage that
   // appears only now may be the fault of the harness or its machine, so the verdict is unknown rather than false.
-  for (const [asked, excuse] of [
+  for (const [requests, caveat] of [
     [attempts, 'the machine was too busy to tell why'],
-    [all, 'some were never sent, since no client was open'],
+    [all, 'some were never sent, since no client was connected'],
   ] as const) {
     for (const window of windows) {
-      const outage = longestOutage(window, asked, patienceMs * 1e6);
+      const outage = longestOutage(window, requests, maxOutageMs * 1e6);
       if (outage === null) continue;
-      const { sentence } = described(outage, window);
-      return result('unknown', `${sentence.slice(0, -1)}, but ${excuse}`);
+      const { sentence } = describeOutage(outage, window);
+      return result('unknown', `${sentence.slice(0, -1)}, but ${caveat}`);
     }
   }
-  const vain = kindInVain(attempts);
-  if (vain !== null) return result('unknown', vain);
-  const inThese = (times: number) => `${counted(times, 'window')} in which faults left a majority healthy`;
-  if (underFault.length > 0 && answeredUnderFault.length === 0) {
-    return result('unknown', `no operation succeeded in ${inThese(underFault.length)}`);
+  const neverSucceeded = describeAlwaysFailing(attempts);
+  if (neverSucceeded !== null) return result('unknown', neverSucceeded);
+  const formatWindows = (times: number) => `${pluralize(times, 'window')} in which faults left a majority healthy`;
+  if (underFault.length > 0 && servedUnderFault.length === 0) {
+    return result('unknown', `no operation succeeded in ${formatWindows(underFault.length)}`);
   }
   if (underFault.length > 0) {
     return result(
       true,
-      `${counted(answeredUnderFault.length, 'operation')} succeeded in ${inThese(underFault.length)}`,
+      `${pluralize(servedUnderFault.length, 'operation')} succeeded in ${formatWindows(underFault.length)}`,
     );
   }
   // No fault left a majority healthy for long enough to detect an outage. Fall back to shorter periods, which can still show that clients were served
   // during a fault.
   const served = healthyWindows(history, 0)
-    .map((window) => servedIn(window, attempts))
+    .map((window) => countServed(window, attempts))
     .filter((count) => count > 0);
   if (served.length === 0) {
     return result(true, 'availability was not tested, since no fault left a majority healthy for long enough');
   }
   const total = served.reduce((sum, count) => sum + count, 0);
-  return result(true, `${counted(total, 'operation')} succeeded in ${inThese(served.length)}`);
+  return result(true, `${pluralize(total, 'operation')} succeeded in ${formatWindows(served.length)}`);
 }
 
 /** If this many operations of one kind fail and none succeed, the likely cause is a client bug rather than a fault. */
-export const fewestInVain = 20;
+export const minFailedAttempts = 20;
 
 /** Describes a kind of operation that never succeeded during the run. Returns null if there is none. Kinds with only a few attempts are ignored. */
-function kindInVain(attempts: readonly Attempt[]): string | null {
+function describeAlwaysFailing(attempts: readonly Attempt[]): string | null {
   for (const f of new Set(attempts.map(({ invocation }) => invocation.f))) {
     const ofKind = attempts.filter(({ invocation }) => invocation.f === f);
-    if (ofKind.length < fewestInVain || ofKind.some(({ outcome }) => outcome !== 'denied')) continue;
+    if (ofKind.length < minFailedAttempts || ofKind.some(({ outcome }) => outcome !== 'denied')) continue;
     const error = ofKind.findLast((attempt) => attempt.error !== undefined)?.error;
-    const words = error === undefined ? '' : `; the last error: ${error.message} (${error.code})`;
-    return `not one ${f} succeeded, though clients tried ${ofKind.length} times${words}`;
+    const lastError = error === undefined ? '' : `; the last error: ${error.message} (${error.code})`;
+    return `no ${f} ever succeeded in ${ofKind.length} attempts${lastError}`;
   }
   return null;
 }
@@ -112,15 +112,15 @@ function kindInVain(attempts: readonly Attempt[]): string | null {
  * Counts the operations that healthy nodes answered during a window in which other nodes were faulted. Returns 0 if any kind of operation went
  * entirely unanswered.
  */
-function servedIn(window: HealthyWindow, attempts: readonly Attempt[]): number {
+function countServed(window: HealthyWindow, attempts: readonly Attempt[]): number {
   if (window.hit.size === 0) return 0;
-  const asked = attempts.filter(
+  const requests = attempts.filter(
     ({ invocation, beginNs }) =>
       beginNs > window.beginNs && beginNs < window.endNs && !window.hit.has(invocation.node ?? ''),
   );
-  const answered = asked.filter((attempt) => isAnsweredIn(window, attempt));
+  const answered = requests.filter((attempt) => isServedIn(window, attempt));
   const kinds = new Set(answered.map(({ invocation }) => invocation.f));
-  return asked.every(({ invocation }) => kinds.has(invocation.f)) ? answered.length : 0;
+  return requests.every(({ invocation }) => kinds.has(invocation.f)) ? answered.length : 0;
 }
 
 /**
@@ -139,19 +139,19 @@ interface Attempt {
   readonly error: Operation['error'];
 }
 
-function attemptsUnderLoad(history: readonly Operation[], patienceNs: number): Attempt[] {
+function attemptsUnderLoad(history: readonly Operation[], maxOutageNs: number): Attempt[] {
   const recovery = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery');
   const attempts = clientPairs(recovery === undefined ? history : history.slice(0, recovery.index))
     .filter(({ invocation }) => !isLocal(invocation))
-    .map(attemptOf);
-  return withoutWaitsForLocks(attempts, patienceNs);
+    .map(toAttempt);
+  return withoutLockWaits(attempts, maxOutageNs);
 }
 
 /**
- * Removes lock acquires that got no answer while the lock was held. Waiting is correct in that case and is not a lack of progress. After an acquire
- * or release with an unknown outcome, the lock is assumed to be held for another `patienceNs`.
+ * Removes lock acquires that got no response while the lock was held. Waiting is correct in that case and is not a lack of progress. After an acquire
+ * or release with an unknown outcome, the lock is assumed to be held for another `maxOutageNs`.
  */
-function withoutWaitsForLocks(attempts: readonly Attempt[], patienceNs: number): Attempt[] {
+function withoutLockWaits(attempts: readonly Attempt[], maxOutageNs: number): Attempt[] {
   const holders = new Map<Operation['key'], { readonly owner: unknown; readonly untilNs: number }>();
   return attempts.filter(({ invocation: { f, key, value }, beginNs, endNs, outcome }) => {
     const holder = holders.get(key);
@@ -162,12 +162,12 @@ function withoutWaitsForLocks(attempts: readonly Attempt[], patienceNs: number):
     }
     if (f === 'release' && holder?.owner === value) holders.delete(key);
     if (isUnknown && (f === 'acquire' || f === 'release'))
-      holders.set(key, { owner: value, untilNs: endNs + patienceNs });
+      holders.set(key, { owner: value, untilNs: endNs + maxOutageNs });
     return true;
   });
 }
 
-function attemptOf({ invocation, completion }: Pair): Attempt {
+function toAttempt({ invocation, completion }: Pair): Attempt {
   const outcome = completion === null ? 'denied' : attemptOutcome(completion);
   const [beginNs, endNs] = [invocation.time ?? 0, completion?.time ?? Number.POSITIVE_INFINITY];
   return { invocation, beginNs, endNs, outcome, error: completion?.error };
@@ -178,14 +178,14 @@ export function attemptOutcome(completion: Pick<Operation, 'f' | 'type' | 'error
   const { f, type, error } = completion;
   if (type === 'ok') return 'succeeded';
   if (isUnsent(completion)) return 'unsent';
-  return type === 'fail' && (f === 'cas' || declining.includes(error?.code ?? '')) ? 'refused' : 'denied';
+  return type === 'fail' && (f === 'cas' || declinedCodes.includes(error?.code ?? '')) ? 'refused' : 'denied';
 }
 
-function isAnsweredIn(window: HealthyWindow, { outcome, beginNs, endNs }: Attempt): boolean {
-  return isAnswer(outcome) && beginNs > window.beginNs && endNs < window.endNs;
+function isServedIn(window: HealthyWindow, { outcome, beginNs, endNs }: Attempt): boolean {
+  return isResponse(outcome) && beginNs > window.beginNs && endNs < window.endNs;
 }
 
-export function isAnswer(outcome: Attempt['outcome']): boolean {
+export function isResponse(outcome: Attempt['outcome']): boolean {
   return outcome === 'succeeded' || outcome === 'refused';
 }
 
@@ -198,29 +198,30 @@ interface Outage {
 }
 
 /**
- * Returns the longest period in a window during which one kind of operation went unanswered. Returns null if no such period exceeded `patienceNs`, or
+ * Returns the longest period in a window during which one kind of operation went unanswered. Returns null if no such period exceeded `maxOutageNs`, or
  * if too few operations were attempted.
  */
 function longestOutage(
   window: HealthyWindow,
   attempts: readonly Attempt[],
-  patienceNs: number,
+  maxOutageNs: number,
   machine?: MachineLoad,
 ): Outage | null {
   const within = attempts.filter(({ beginNs, endNs }) => beginNs < window.endNs && endNs > window.beginNs);
   const kinds = [...new Set(within.map(({ invocation }) => invocation.f))];
   const outages = kinds.flatMap((f) => {
     const ofKind = within.filter(({ invocation }) => invocation.f === f);
-    return gapsBetweenAnswers(window, ofKind)
-      .filter(({ beginNs, endNs }) => endNs - beginNs - (machine?.lostNs(beginNs, endNs) ?? 0) > patienceNs)
+    return gapsBetweenResponses(window, ofKind)
+      .filter(({ beginNs, endNs }) => endNs - beginNs - (machine?.lostNs(beginNs, endNs) ?? 0) > maxOutageNs)
       .map(({ beginNs, endNs }): Outage => {
         const denied = ofKind.filter(
           (attempt) =>
-            !window.hit.has(attempt.invocation.node ?? '') && isDenied(attempt, { beginNs, endNs }, patienceNs),
+            !window.hit.has(attempt.invocation.node ?? '') &&
+            isOutageEvidence(attempt, { beginNs, endNs }, maxOutageNs),
         );
         return { f, beginNs, endNs, denied };
       })
-      .filter(({ denied }) => denied.length >= fewestDenied);
+      .filter(({ denied }) => denied.length >= minFailuresPerOutage);
   });
   const lengthNs = (outage: Outage): number => outage.endNs - outage.beginNs;
   return outages.toSorted((a, b) => lengthNs(b) - lengthNs(a))[0] ?? null;
@@ -232,36 +233,37 @@ type Gap = Pick<Outage, 'beginNs' | 'endNs'>;
  * Returns the gaps between consecutive responses in a window. The first gap starts at the beginning of the window, and the last gap extends to its
  * end.
  */
-function gapsBetweenAnswers(window: HealthyWindow, attempts: readonly Attempt[]): Gap[] {
-  const answers = attempts
-    .filter(({ outcome, endNs }) => isAnswer(outcome) && endNs < window.endNs)
+function gapsBetweenResponses(window: HealthyWindow, attempts: readonly Attempt[]): Gap[] {
+  const responseTimes = attempts
+    .filter(({ outcome, endNs }) => isResponse(outcome) && endNs < window.endNs)
     .map(({ endNs }) => endNs)
     .sort((a, b) => a - b);
-  const limits = [window.beginNs, ...answers, window.endNs];
-  return limits.slice(1).map((endNs, at) => ({ beginNs: limits[at] ?? window.beginNs, endNs }));
+  const limits = [window.beginNs, ...responseTimes, window.endNs];
+  return limits.slice(1).map((endNs, index) => ({ beginNs: limits[index] ?? window.beginNs, endNs }));
 }
 
 /**
  * Whether an operation is evidence of an outage. `gap` is a period in which no operation of this kind was answered, and the operation must have been
  * invoked during it. One of the following must also hold:
- * - The operation failed within the gap, at least `patienceNs` after the gap began.
- * - The gap lasted at least `patienceNs`, and when it ended, the operation had been waiting for longer than one election timeout (a fifth of
- *   `patienceNs`).
+ * - The operation failed within the gap, at least `maxOutageNs` after the gap began.
+ * - The gap lasted at least `maxOutageNs`, and when it ended, the operation had been waiting for longer than one election timeout (a fifth of
+ *   `maxOutageNs`).
  */
-function isDenied({ outcome, beginNs, endNs }: Attempt, gap: Gap, patienceNs: number): boolean {
-  if (beginNs < gap.beginNs || Math.min(endNs, gap.endNs) < gap.beginNs + patienceNs) return false;
-  return endNs > gap.endNs ? gap.endNs - beginNs > patienceNs / 5 : !isAnswer(outcome);
+function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Gap, maxOutageNs: number): boolean {
+  if (beginNs < gap.beginNs || Math.min(endNs, gap.endNs) < gap.beginNs + maxOutageNs) return false;
+  return endNs > gap.endNs ? gap.endNs - beginNs > maxOutageNs / 5 : !isResponse(outcome);
 }
 
-function described({ f, beginNs, endNs, denied }: Outage, { faults }: HealthyWindow) {
+function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: HealthyWindow) {
   const seconds = (ns: number): string => (ns / 1e9).toFixed(1);
   const nodes = [...new Set(denied.flatMap(({ invocation }) => invocation.node ?? []))].sort();
-  const inForce = faults.map(({ nemesis, description }) => `${nemesis} (${description})`);
-  const meanwhile = faults.length === 0 ? 'without any fault' : `while ${enumeration(inForce)} left a majority healthy`;
+  const activeFaults = faults.map(({ nemesis, description }) => `${nemesis} (${description})`);
+  const circumstances =
+    faults.length === 0 ? 'without any fault' : `while ${formatList(activeFaults)} left a majority healthy`;
   return {
     sentence:
-      `No ${f} succeeded for ${seconds(endNs - beginNs)} s, from ${seconds(beginNs)} s to ${seconds(endNs)} s, ${meanwhile}: ` +
-      `${counted(denied.length, 'operation')} at ${enumeration(nodes)} failed or got no answer.`,
+      `No ${f} succeeded for ${seconds(endNs - beginNs)} s, from ${seconds(beginNs)} s to ${seconds(endNs)} s, ${circumstances}: ` +
+      `${pluralize(denied.length, 'operation')} at ${formatList(nodes)} failed or got no response.`,
     operations: denied.slice(0, 10).map(({ invocation }) => invocation.index),
     nodes,
     details: { f, beginNs, endNs, denied: denied.length },

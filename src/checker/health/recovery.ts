@@ -1,6 +1,6 @@
 import type { Operation } from '../../history/operation.ts';
-import { type CheckerResult, enumeration, lastLineOf, type Results } from '../verdict.ts';
-import { faultsOf } from './faults.ts';
+import { type CheckerResult, formatList, lastOutputLine, type Results } from '../verdict.ts';
+import { extractFaults } from './faults.ts';
 import type { MachineLoad } from './machine.ts';
 import { isUnsent } from './unsent.ts';
 
@@ -10,28 +10,28 @@ export interface RecoveryValue {
   readonly recovered: boolean;
   readonly answeredAfterMs: Readonly<Record<string, number | null>>;
   /** The nodes that did not respond, keyed by name. Absent if all nodes responded. */
-  readonly silent?: Readonly<Record<string, SilentNode>>;
+  readonly silent?: Readonly<Record<string, UnresponsiveNode>>;
   /** The nodes that kept crashing under their supervisor, even after the timeout. Absent if there are none. */
   readonly crashLooping?: readonly string[];
   /** The nodes that responded, but declined every operation until the timeout, for example with "sold out". Absent if there are none. */
   readonly declining?: readonly string[];
   /** The state that each node reported when the wait ended, or null for a node that did not respond. Absent if all nodes recovered. */
-  readonly states?: Readonly<Record<string, ClaimedRole | null>>;
+  readonly states?: Readonly<Record<string, ReportedState | null>>;
   /** The time until all nodes were voters, in milliseconds. Null if they never all became voters, and absent if this was not checked. */
   readonly membersAfterMs?: number | null;
 }
 
-export interface ClaimedRole {
+export interface ReportedState {
   readonly leads: boolean;
   readonly leader?: string | null;
   readonly term?: number;
   readonly lastIndex?: number | undefined;
   readonly commitIndex?: number | undefined;
   readonly matchIndexes?: Readonly<Record<string, number>> | null | undefined;
-  readonly members?: readonly { readonly id: string; readonly standing: string }[];
+  readonly members?: readonly { readonly id: string; readonly role: string }[];
 }
 
-export interface SilentNode {
+export interface UnresponsiveNode {
   /** The error from the last operation sent to the node. */
   readonly error: string;
   /** The last lines that the node printed. */
@@ -54,7 +54,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     timeoutMs,
     answeredAfterMs,
     membersAfterMs,
-    silent: known = {},
+    silent: details = {},
     declining = [],
     crashLooping = [],
     states = {},
@@ -63,55 +63,60 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
   const times = Object.values(answeredAfterMs).filter((afterMs) => afterMs !== null);
   const stats = { answeredAfterMs, ...(membersAfterMs === undefined ? {} : { membersAfterMs }) };
   if (crashLooping.length > 0) {
-    const sentence = `${enumeration(crashLooping)} still crashed again and again ${timeoutMs / 1000} s after all faults were undone.`;
+    const sentence = `${formatList(crashLooping)} kept crashing ${timeoutMs / 1000} s after all faults were healed.`;
     const anomaly = { kind: 'no-recovery', sentence, operations: [operation.index], nodes: crashLooping };
     return { valid: false, reason: sentence, anomalies: [anomaly], stats };
   }
   if (silent.length === 0 && membersAfterMs !== null) {
     // Declining may be correct, or the system may be stuck. The history cannot tell which.
     if (declining.length > 0) {
-      const reason = `${enumeration(declining.toSorted())} declined every operation after the faults, so it is not known whether writes work again`;
+      const reason = `${formatList(declining.toSorted())} declined every operation after the faults, so it is not known whether writes work again`;
       return { valid: 'unknown', reason, anomalies: [], stats };
     }
     return {
       valid: true,
-      reason: `every node answered within ${Math.max(0, ...times)} ms of the last heal`,
+      reason: `every node responded within ${Math.max(0, ...times)} ms of the last heal`,
       anomalies: [],
       stats,
     };
   }
   // Healing can fail because of the system under test, for example if it refuses to readmit a member. In that case, the message must not claim that
   // all faults were healed.
-  const isHealed = faultsOf(history).every(({ endTime }) => endTime !== undefined);
-  const since = isHealed ? 'all faults were undone' : 'the last attempt to undo the faults';
-  const haveExited = membersAfterMs !== null && silent.every((node) => known[node]?.exited === true);
+  const isHealed = extractFaults(history).every(({ endTime }) => endTime !== undefined);
+  const since = isHealed ? 'all faults were healed' : 'the last attempt to heal the faults';
+  const haveExited = membersAfterMs !== null && silent.every((node) => details[node]?.exited === true);
   const failure = haveExited
-    ? `${enumeration(silent)} exited and did not complete an operation after ${since}`
-    : `${failureOf(silent, membersAfterMs !== null)} within ${timeoutMs / 1000} s after ${since}`;
-  const refusal = sharedError(Object.values(known));
-  const reasons = [lagInWords(silent, states), membersAfterMs === null ? changeInWords(states) : null, refusal];
-  const reason = reasons.find((each) => each !== null);
+    ? `${formatList(silent)} exited and did not complete an operation after ${since}`
+    : `${describeFailure(silent, membersAfterMs !== null)} within ${timeoutMs / 1000} s after ${since}`;
+  const refusal = sharedError(Object.values(details));
+  const reasons = [
+    describeLag(silent, states),
+    membersAfterMs === null ? describeMembershipChange(states) : null,
+    refusal,
+  ];
+  const reason = reasons.find((candidate) => candidate !== null);
   const sentence = `${failure}${reason === undefined ? '' : `: ${reason}`}.`;
-  const excuse = hadTheTime(history, operation, timeoutMs, machine)
-    ? wasHardlyAsked(history, silent) && 'clients were not open, so most operations were never sent'
+  const caveat = hadEnoughTime(history, operation, timeoutMs, machine)
+    ? wereMostlyUnsent(history, silent) && 'clients were not connected, so most operations were never sent'
     : 'the machine was too busy to tell why';
-  if (excuse !== false) {
-    return { valid: 'unknown', reason: `${sentence.slice(0, -1)}, but ${excuse}`, anomalies: [], stats };
+  if (caveat !== false) {
+    return { valid: 'unknown', reason: `${sentence.slice(0, -1)}, but ${caveat}`, anomalies: [], stats };
   }
-  const advice = Object.values(known).some(({ error }) => error.endsWith('(refused)')) ? [declinedAdvice] : [];
+  const advice = Object.values(details).some(({ error }) => error.endsWith('(refused)')) ? [declinedAdvice] : [];
   const anomaly = {
     kind: 'no-recovery',
-    sentence: [sentence, ...statesInWords(states), ...Object.entries(known).map(reasonInWords), ...advice].join(' '),
+    sentence: [sentence, ...describeStates(states), ...Object.entries(details).map(describeLastError), ...advice].join(
+      ' ',
+    ),
     operations: [operation.index],
     nodes: silent,
-    ...(Object.keys(known).length === 0 ? {} : { details: known }),
+    ...(Object.keys(details).length === 0 ? {} : { details }),
   };
   return { valid: false, reason: sentence, anomalies: [anomaly], stats };
 }
 
-/** Advice for clients that throw `Refused` without a code, which may stand for an outage or for an ordinary answer. */
-const declinedAdvice =
-  "If a working system gives such an answer, let its client throw `new Refused(reason, 'declined')`.";
+/** Advice for clients that throw `Refused` without a code, which may stand for an outage or for a normal response. */
+const declinedAdvice = "If this is a normal response, have the client throw `new Refused(reason, 'declined')`.";
 
 /**
  * Returns the longest time that any node took to respond, in milliseconds. Nodes that never responded are ignored. Returns null if no node responded
@@ -124,7 +129,7 @@ export function recoveredAfterMs({ recovery }: Results['checkers']): number | nu
 }
 
 /** Whether the nodes had enough time to recover. Time during which the machine was overloaded does not count. */
-function hadTheTime(
+function hadEnoughTime(
   history: readonly Operation[],
   { time: untilNs = 0 }: Operation,
   timeoutMs: number,
@@ -141,17 +146,19 @@ function hadTheTime(
  * Whether the harness is to blame for these nodes' silence. This is the case if, for each node, most of the operations meant for it during recovery
  * were never sent.
  */
-function wasHardlyAsked(history: readonly Operation[], silent: readonly string[]): boolean {
-  const beginning = history.findLast(({ f, type }) => f === 'recovery' && type === 'invoke')?.index ?? 0;
-  const ended = history.slice(beginning).filter(({ process, type }) => process !== 'nemesis' && type !== 'invoke');
-  const isHardlyAsked = (node: string): boolean => {
-    const ofNode = ended.filter((operation) => operation.node === node);
-    return ofNode.filter(isUnsent).length > ofNode.length / 2;
+function wereMostlyUnsent(history: readonly Operation[], silent: readonly string[]): boolean {
+  const startIndex = history.findLast(({ f, type }) => f === 'recovery' && type === 'invoke')?.index ?? 0;
+  const completions = history
+    .slice(startIndex)
+    .filter(({ process, type }) => process !== 'nemesis' && type !== 'invoke');
+  const isMostlyUnsent = (node: string): boolean => {
+    const nodeOps = completions.filter((operation) => operation.node === node);
+    return nodeOps.filter(isUnsent).length > nodeOps.length / 2;
   };
-  return silent.length > 0 && silent.every(isHardlyAsked);
+  return silent.length > 0 && silent.every(isMostlyUnsent);
 }
 
-function failureOf(silent: readonly string[], restored: boolean): string {
+function describeFailure(silent: readonly string[], restored: boolean): string {
   const silence = `${silent.join(', ')} did not complete an operation`;
   if (restored) return silence;
   return silent.length > 0 ? `${silence}, and not all nodes became voters again,` : 'Not all nodes became voters again';
@@ -161,67 +168,67 @@ function failureOf(silent: readonly string[], restored: boolean): string {
  * Returns the nodes' last error if there are several nodes and they all report the same one, and null otherwise. A shared error suggests that the
  * whole cluster is refusing requests.
  */
-function sharedError([first, ...others]: readonly SilentNode[]): string | null {
+function sharedError([first, ...others]: readonly UnresponsiveNode[]): string | null {
   if (first === undefined || others.length === 0) return null;
   return others.every(({ error }) => error === first.error) ? first.error : null;
 }
 
 type States = NonNullable<RecoveryValue['states']>;
 
-function leaderIn(states: States): (ClaimedRole & { readonly id: string }) | undefined {
+function findLeader(states: States): (ReportedState & { readonly id: string }) | undefined {
   const leaders = Object.entries(states).flatMap(([id, state]) => (state?.leads ? [{ id, ...state }] : []));
   return leaders.toSorted((a, b) => (b.term ?? 0) - (a.term ?? 0))[0];
 }
 
 /**
- * Describes an unfinished membership change: `the leader n3 had not ended a change of members, with n1 (incoming) and n2 (outgoing)`. Returns null if
+ * Describes an unfinished membership change: `the leader n3 had not completions a change of members, with n1 (incoming) and n2 (outgoing)`. Returns null if
  * there was none.
  */
-function changeInWords(states: States): string | null {
-  const { id, members = [] } = leaderIn(states) ?? {};
-  const changing = members.filter(({ standing }) => !['voter', 'learner'].includes(standing));
+function describeMembershipChange(states: States): string | null {
+  const { id, members = [] } = findLeader(states) ?? {};
+  const changing = members.filter(({ role }) => !['voter', 'learner'].includes(role));
   if (changing.length === 0) return null;
-  const standings = changing.map((member) => `${member.id} (${member.standing})`);
-  return `the leader ${id} had not ended a change of members, with ${enumeration(standings)}`;
+  const roles = changing.map((member) => `${member.id} (${member.role})`);
+  return `the leader ${id} had not finished a membership change, with ${formatList(roles)}`;
 }
 
 /**
  * Describes how far the unresponsive nodes lagged behind:
- * `the log of n3 ended at entry 14, and entry 105 was committed; the leader n1 had matchIndex 14 for it`. Returns null if none of them lagged.
+ * `the log of n3 completions at entry 14, and entry 105 was committed; the leader n1 had matchIndex 14 for it`. Returns null if none of them lagged.
  */
-function lagInWords(silent: readonly string[], states: States): string | null {
-  const leader = leaderIn(states);
+function describeLag(silent: readonly string[], states: States): string | null {
+  const leader = findLeader(states);
   if (leader?.commitIndex === undefined) return null;
   const { id, commitIndex, matchIndexes } = leader;
   const parts = silent.flatMap((node) => {
     const lastIndex = states[node]?.lastIndex;
     if (lastIndex === undefined || lastIndex >= commitIndex) return [];
     const match = matchIndexes?.[node];
-    const belief = match === undefined ? '' : `; the leader ${id} had matchIndex ${match} for it`;
-    return [`the log of ${node} ended at entry ${lastIndex}, and entry ${commitIndex} was committed${belief}`];
+    const matchNote = match === undefined ? '' : `; the leader ${id} had matchIndex ${match} for it`;
+    return [`the log of ${node} ended at entry ${lastIndex}, and entry ${commitIndex} was committed${matchNote}`];
   });
   return parts.length === 0 ? null : parts.join('; ');
 }
 
-function reasonInWords([node, { error, output }]: [string, SilentNode]): string {
-  const line = lastLineOf(output);
-  const printed = line === null ? 'It printed nothing.' : `The last it printed: ${line}.`;
+function describeLastError([node, { error, output }]: [string, UnresponsiveNode]): string {
+  const line = lastOutputLine(output);
+  const printed = line === null ? 'It printed nothing.' : `Its last output: ${line}.`;
   return `The last error of ${node}: ${error}. ${printed}`;
 }
 
 /**
  * Describes the final states: `At the end n1 led term 3, with 20 entries, 18 committed, of the members n1, n2 and n3;
- * n2 did not answer.`
+ * n2 did not respond.`
  */
-function statesInWords(states: States): readonly string[] {
+function describeStates(states: States): readonly string[] {
   const parts = Object.entries(states).map(([node, state]) => {
-    if (state === null) return `${node} did not answer`;
+    if (state === null) return `${node} did not respond`;
     const { leads, leader, term, lastIndex, commitIndex, members } = state;
     const role = leads ? 'led' : leader ? `followed ${leader}` : 'knew no leader';
     const log =
       lastIndex === undefined ? '' : `, with ${lastIndex} entries, ${commitIndex ?? 'an unknown number'} committed`;
-    const standings = members?.map(({ id, standing }) => (standing === 'voter' ? id : `${id} (${standing})`)) ?? [];
-    const group = standings.length === 0 ? '' : `, of the members ${enumeration(standings)}`;
+    const roles = members?.map(({ id, role }) => (role === 'voter' ? id : `${id} (${role})`)) ?? [];
+    const group = roles.length === 0 ? '' : `, of the members ${formatList(roles)}`;
     return `${node} ${role}${term ? ` in term ${term}` : ''}${log}${group}`;
   });
   return parts.length === 0 ? [] : [`At the end ${parts.join('; ')}.`];

@@ -1,18 +1,25 @@
 import { recordOf } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { type Anomaly, type CheckerResult, citing, counted, enumeration, Findings } from '../verdict.ts';
-import { callsOf, type Vocabulary } from '../vocabulary.ts';
+import {
+  type Anomaly,
+  AnomalyCollector,
+  type CheckerResult,
+  formatList,
+  pluralize,
+  sortedIndices,
+} from '../verdict.ts';
+import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
-  greatest,
+  addExact,
+  filterCalls,
   isNumeric,
   isOk,
-  least,
-  malformed,
+  malformedError,
+  maxOf,
+  minOf,
   type Numeric,
-  named,
   operationOutcome,
-  plus,
   type Success,
   updatesByRead,
 } from './values.ts';
@@ -48,35 +55,35 @@ export const bankVocabulary: Vocabulary = {
  * Beyond that, each balance only has to lie within its possible range.
  */
 export function checkBank(history: readonly Operation[], options: BankOptions = {}): CheckerResult {
-  const calls = callsOf(history, bankVocabulary);
-  const reads = named(calls, 'read')
+  const calls = validatedCalls(history, bankVocabulary);
+  const reads = filterCalls(calls, 'read')
     .filter(isOk)
     .sort((a, b) => a.completion.index - b.completion.index)
-    .map(balancesOf);
+    .map(parseBalances);
   const [first] = reads;
   if (first === undefined) {
     return { valid: 'unknown', reason: 'no read of the balances succeeded', anomalies: [], stats: { reads: 0 } };
   }
   // A transfer may open an account.
-  const transferred = named(calls, 'transfer').flatMap(({ invocation }) => {
+  const transferred = filterCalls(calls, 'transfer').flatMap(({ invocation }) => {
     const { from, to } = recordOf(invocation.value);
     return [from, to].filter((account) => account !== undefined).map(String);
   });
   const expected: Expected = {
     first: first.read,
-    total: options.total === undefined ? first.total : plus(options.total, 0),
-    isGiven: options.total !== undefined,
+    total: options.total === undefined ? first.total : addExact(options.total, 0),
+    isExplicit: options.total !== undefined,
     accounts: new Set(options.accounts ?? [...first.balances.keys(), ...transferred]),
     negativeBalances: options.negativeBalances === true,
   };
-  const findings = new Findings();
-  for (const balances of reads) judgeBalances(balances, expected, findings);
+  const findings = new AnomalyCollector();
+  for (const balances of reads) checkBalances(balances, expected, findings);
   const { linearizable = false } = options;
-  const convergence = new Convergence(history, named(calls, 'read'), findings, { linearizable });
-  const checked = (linearizable ? named(calls, 'read').filter(isOk) : convergence.reads).filter(
+  const convergence = new Convergence(history, filterCalls(calls, 'read'), findings, { linearizable });
+  const checked = (linearizable ? filterCalls(calls, 'read').filter(isOk) : convergence.reads).filter(
     ({ invocation }) => invocation.index > first.read.completion.index,
   );
-  const problems = wrongBalances(checked, named(calls, 'transfer'), first, new Set(convergence.reads));
+  const problems = wrongBalances(checked, filterCalls(calls, 'transfer'), first, new Set(convergence.reads));
   if (findings.total === 0) convergence.checkStates((read) => problems.get(read), stateOf);
   if (findings.total === 0 && linearizable) {
     for (const { sentence, operations } of problems.values()) findings.add('stale', () => ({ sentence, operations }));
@@ -90,8 +97,8 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
   };
   const isComplete = (read: Success): boolean => !problems.has(read);
   return convergence.verdict(stats, isComplete, () => {
-    const shown = reads.length === 1 ? 'the one read shows' : `all ${reads.length} reads show`;
-    return [true, `${shown} the total ${expected.total} over ${counted(expected.accounts.size, 'account')}`];
+    const observed = reads.length === 1 ? 'the one read shows' : `all ${reads.length} reads show`;
+    return [true, `${observed} the total ${expected.total} over ${pluralize(expected.accounts.size, 'account')}`];
   });
 }
 
@@ -99,7 +106,7 @@ interface Expected {
   /** The first read, which supplies the total and the accounts unless the user specified them. */
   readonly first: Success;
   readonly total: Numeric;
-  readonly isGiven: boolean;
+  readonly isExplicit: boolean;
   readonly accounts: ReadonlySet<string>;
   readonly negativeBalances: boolean;
 }
@@ -110,47 +117,50 @@ interface Balances {
   readonly total: Numeric;
 }
 
-function balancesOf(read: Success): Balances {
+function parseBalances(read: Success): Balances {
   const { completion } = read;
   const { value } = completion;
   if (typeof value !== 'object' || value === null) {
-    throw malformed(completion, 'the value of a read must be a map of accounts to balances, or a list of balances');
+    throw malformedError(
+      completion,
+      'the value of a read must be a map of accounts to balances, or a list of balances',
+    );
   }
   const balances = new Map<string, Numeric | null>();
   let total: Numeric = 0;
   for (const [account, balance] of Object.entries(value)) {
     if (balance !== null && !isNumeric(balance)) {
-      throw malformed(completion, `the balance of account ${account} is not a number`);
+      throw malformedError(completion, `the balance of account ${account} is not a number`);
     }
     balances.set(account, balance);
-    total = plus(total, balance ?? 0);
+    total = addExact(total, balance ?? 0);
   }
   return { read, balances, total };
 }
 
 /** Checks the balances returned by one read. Reports at most one anomaly, because any others would be consequences of the first. */
-function judgeBalances({ read, balances, total }: Balances, expected: Expected, findings: Findings): void {
+function checkBalances({ read, balances, total }: Balances, expected: Expected, findings: AnomalyCollector): void {
   const { index } = read.completion;
-  const strangers = [...balances.keys()].filter((account) => !expected.accounts.has(account));
-  const without = accountsWhere(balances, (balance) => balance === null);
+  const unknownAccounts = [...balances.keys()].filter((account) => !expected.accounts.has(account));
+  const nilAccounts = accountsWhere(balances, (balance) => balance === null);
   const negative = accountsWhere(balances, (balance) => balance !== null && balance < 0);
-  if (strangers.length > 0) {
+  if (unknownAccounts.length > 0) {
     findings.add('unexpected-account', () => ({
-      sentence: `A read shows ${inWords(strangers)}, which should not exist (operation ${index}).`,
-      operations: citing(index, ...(expected.first === read ? [] : [expected.first.completion.index])),
-      details: { accounts: strangers },
+      sentence: `A read shows ${formatAccounts(unknownAccounts)}, which should not exist (operation ${index}).`,
+      operations: sortedIndices(index, ...(expected.first === read ? [] : [expected.first.completion.index])),
+      details: { accounts: unknownAccounts },
     }));
-  } else if (without.length > 0) {
+  } else if (nilAccounts.length > 0) {
     findings.add('nil-balance', () => ({
-      sentence: `A read shows no balance for ${inWords(without)} (operation ${index}).`,
+      sentence: `A read shows no balance for ${formatAccounts(nilAccounts)} (operation ${index}).`,
       operations: [index],
-      details: { accounts: without },
+      details: { accounts: nilAccounts },
     }));
   } else if (total !== expected.total) {
     findings.add('wrong-total', () => wrongTotal(read, total, expected));
   } else if (negative.length > 0 && !expected.negativeBalances) {
     findings.add('negative-balance', () => ({
-      sentence: `A read shows less than nothing on ${inWords(negative)} (operation ${index}).`,
+      sentence: `A read shows a negative balance for ${formatAccounts(negative)} (operation ${index}).`,
       operations: [index],
       details: { balances: Object.fromEntries(negative.map((account) => [account, balances.get(account)])) },
     }));
@@ -175,12 +185,12 @@ function changesOf({ invocation }: Pair): Changes {
 }
 
 function apply(changes: Changes, balances: Map<string, Numeric>): void {
-  for (const [account, change] of changes) balances.set(account, plus(balances.get(account) ?? 0, change));
+  for (const [account, change] of changes) balances.set(account, addExact(balances.get(account) ?? 0, change));
 }
 
 /** Formats balances so that equal states have equal strings. A read may omit an empty account. */
 function stateOf(read: Success): string {
-  const entries = [...balancesOf(read).balances].filter(([, balance]) => balance !== 0);
+  const entries = [...parseBalances(read).balances].filter(([, balance]) => balance !== 0);
   return JSON.stringify(entries.map((entry) => entry.join(': ')).sort());
 }
 
@@ -200,21 +210,21 @@ function wrongBalances(
   for (const { read, acknowledged, possible } of updatesByRead(reads, updates)) {
     for (const transfer of acknowledged) apply(changesOf(transfer), balances);
     const transfers = { balances, possible: possible.map(changesOf) };
-    const shown = balancesOf(read).balances;
-    const accounts = finals.has(read) ? unexplained(shown, transfers) : outOfBounds(shown, transfers);
+    const observed = parseBalances(read).balances;
+    const accounts = finals.has(read) ? unexplainedAccounts(observed, transfers) : outOfBounds(observed, transfers);
     const [account] = accounts;
     if (account === undefined) continue;
     const { index } = read.completion;
     const { lower, upper } = boundsOf(account, transfers);
     const expected = lower === upper ? `${lower}` : `between ${lower} and ${upper}`;
-    const found = shown.get(account) ?? 0;
-    const [when, which] = finals.has(read) ? ['in the end', 'a final read'] : ['by then', 'a read'];
+    const found = observed.get(account) ?? 0;
+    const [when, readLabel] = finals.has(read) ? ['in the end', 'a final read'] : ['by then', 'a read'];
     const problem =
       found < lower || found > upper
-        ? `By the acknowledged transfers account ${account} has ${expected} ${when}, but ${which} shows ${found}`
-        : `The balances of a final read do not fit the acknowledged transfers, whichever of the ${counted(possible.length, 'unknown one')} were made`;
+        ? `According to the acknowledged transfers, account ${account} has ${expected} ${when}, but ${readLabel} shows ${found}`
+        : `The balances of a final read do not match the acknowledged transfers plus any subset of the ${pluralize(possible.length, 'indeterminate one')}`;
     const sentence = `${problem} (operation ${index}): some are missing, or were applied twice.`;
-    const gapOf = (name: string): number => Math.abs(Number(balances.get(name) ?? 0) - Number(shown.get(name) ?? 0));
+    const gapOf = (name: string): number => Math.abs(Number(balances.get(name) ?? 0) - Number(observed.get(name) ?? 0));
     const missing = accounts.reduce((sum, name) => sum + gapOf(name), 0);
     anomalies.set(read, { kind: 'wrong-balance', sentence, operations: [index], details: { accounts, missing } });
   }
@@ -225,7 +235,7 @@ function wrongBalances(
  * The maximum number of uncertain transfers for which every combination is checked against a read. The search splits them into two halves, so 24
  * transfers need only 2 × 2^12 sums.
  */
-const mostChosen = 24;
+const maxUncertainTransfers = 24;
 
 /** Returns the accounts whose balances are out of bounds. An account that a read omits has the balance 0. */
 function outOfBounds(read: Balances['balances'], transfers: Transfers): readonly string[] {
@@ -237,29 +247,29 @@ function outOfBounds(read: Balances['balances'], transfers: Transfers): readonly
 }
 
 /** Returns the accounts whose balances cannot be explained by any subset of the uncertain transfers. */
-function unexplained(read: Balances['balances'], transfers: Transfers): readonly string[] {
+function unexplainedAccounts(read: Balances['balances'], transfers: Transfers): readonly string[] {
   const outside = outOfBounds(read, transfers);
   const { possible, balances } = transfers;
-  if (outside.length > 0 || possible.length > mostChosen) return outside;
+  if (outside.length > 0 || possible.length > maxUncertainTransfers) return outside;
   const accounts = [...new Set([...read.keys(), ...possible.flat().map(([account]) => account)])];
   // Meet in the middle. Apply every subset of the first half of the transfers to the known balances, and undo every subset of the second half from
   // the read's balances. The read is explained if the two sets of results overlap.
   const half = Math.ceil(possible.length / 2);
-  const forwards = new Set(choices(accounts, balances, possible.slice(0, half)));
+  const forwards = new Set(subsetSums(accounts, balances, possible.slice(0, half)));
   const others = possible.slice(half).map((changes) => changes.map(([account, change]) => [account, -change] as const));
-  return choices(accounts, read, others).some((sums) => forwards.has(sums)) ? [] : accounts;
+  return subsetSums(accounts, read, others).some((sums) => forwards.has(sums)) ? [] : accounts;
 }
 
 /** Returns the balances that result from each subset of the transfers, encoded as strings. */
-function choices(accounts: readonly string[], start: Balances['balances'], transfers: readonly Changes[]): string[] {
+function subsetSums(accounts: readonly string[], start: Balances['balances'], transfers: readonly Changes[]): string[] {
   let sums = [new Map(accounts.map((account) => [account, start.get(account) ?? 0]))];
   for (const changes of transfers) {
-    const made = sums.map((before) => {
+    const applied = sums.map((before) => {
       const after = new Map(before);
       apply(changes, after);
       return after;
     });
-    sums = [...sums, ...made];
+    sums = [...sums, ...applied];
   }
   return sums.map((balances) => [...balances.values()].join(' '));
 }
@@ -269,8 +279,8 @@ function boundsOf(account: string, { balances, possible }: Transfers): { lower: 
   let lower = balances.get(account) ?? 0;
   let upper = lower;
   for (const [, change] of possible.flat().filter(([changed]) => changed === account)) {
-    if (change < 0) lower = plus(lower, change);
-    else upper = plus(upper, change);
+    if (change < 0) lower = addExact(lower, change);
+    else upper = addExact(upper, change);
   }
   return { lower, upper };
 }
@@ -282,23 +292,23 @@ function accountsWhere(
   return [...balances].filter(([, balance]) => condition(balance)).map(([account]) => account);
 }
 
-function inWords(accounts: readonly string[]): string {
-  return `${accounts.length === 1 ? 'account' : 'accounts'} ${enumeration(accounts)}`;
+function formatAccounts(accounts: readonly string[]): string {
+  return `${accounts.length === 1 ? 'account' : 'accounts'} ${formatList(accounts)}`;
 }
 
-function wrongTotal(read: Success, total: Numeric, { first, total: expected, isGiven }: Expected) {
+function wrongTotal(read: Success, total: Numeric, { first, total: expected, isExplicit }: Expected) {
   const { index } = read.completion;
-  const source = isGiven
+  const source = isExplicit
     ? `and it should be ${expected}`
     : `and that of the first read is ${expected} (operation ${first.completion.index})`;
   return {
     sentence: `The total of a read is ${total} (operation ${index}), ${source}.`,
-    operations: citing(index, ...(isGiven ? [] : [first.completion.index])),
+    operations: sortedIndices(index, ...(isExplicit ? [] : [first.completion.index])),
     details: { total, expected },
   };
 }
 
 function rangeOf(reads: readonly Balances[]): { readonly lowest: Numeric; readonly highest: Numeric } {
   const totals = reads.map(({ total }) => total);
-  return { lowest: least(totals), highest: greatest(totals) };
+  return { lowest: minOf(totals), highest: maxOf(totals) };
 }

@@ -1,11 +1,11 @@
-import { formatDuration } from '../../base/figures.ts';
-import { entryOf } from '../../base/multimap.ts';
+import { formatDuration } from '../../base/format.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { type Anomaly, type CheckerResult, citing, enumeration, type Findings } from '../verdict.ts';
-import { isMarkedFinal, isOk, recoveryOf, type Success } from './values.ts';
+import { type Anomaly, type AnomalyCollector, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
+import { isMarkedFinal, isOk, recoveryIndex, type Success } from './values.ts';
 
 /** The nemesis operation that spans a run's repeated final reads. Its completion value is a `ConvergenceOutcome`. */
-export const convergenceWait = 'convergence';
+export const convergenceOpName = 'convergence';
 export type ConvergenceOutcome = 'converged' | 'timeout' | 'interrupted' | 'unresponsive' | 'progressing';
 
 /** The outcomes after which missing data may just be late. */
@@ -35,27 +35,32 @@ export class Convergence {
   /** How far the nodes are from convergence, such as the number of elements that they lack. A run repeats its final reads until this is 0. */
   missing = 0;
   readonly #byNode = new Map<string, Success[]>();
-  readonly #unread: readonly string[];
+  readonly #unreadNodes: readonly string[];
   readonly #startNs: number;
   /** Why missing data proves nothing, if that is so. */
-  readonly #excuse: string | undefined;
+  readonly #inconclusiveReason: string | undefined;
   readonly #isLinearizable: boolean;
-  readonly #findings: Findings;
-  #hasExcused = false;
+  readonly #findings: AnomalyCollector;
+  #isInconclusive = false;
 
-  constructor(history: readonly Operation[], reads: readonly Pair[], findings: Findings, options: ConvergenceOptions) {
-    const [start, end] = history.filter(({ process, f }) => process === 'nemesis' && f === convergenceWait);
-    const fromIndex = Math.min(recoveryOf(history), start?.index ?? Number.POSITIVE_INFINITY);
+  constructor(
+    history: readonly Operation[],
+    reads: readonly Pair[],
+    findings: AnomalyCollector,
+    options: ConvergenceOptions,
+  ) {
+    const [start, end] = history.filter(({ process, f }) => process === 'nemesis' && f === convergenceOpName);
+    const fromIndex = Math.min(recoveryIndex(history), start?.index ?? Number.POSITIVE_INFINITY);
     const finals = reads.filter((read) => isMarkedFinal(read) || read.invocation.index > fromIndex);
     this.reads = finals.filter(isOk);
-    for (const read of this.reads) entryOf(this.#byNode, readerOf(read), () => []).push(read);
-    this.last = [...this.#byNode.values()].flatMap((ofNode) => ofNode.slice(-1));
+    for (const read of this.reads) getOrCreate(this.#byNode, readerOf(read), () => []).push(read);
+    this.last = [...this.#byNode.values()].flatMap((nodeReads) => nodeReads.slice(-1));
     const nodes = new Set(finals.flatMap(({ invocation }) => invocation.node ?? []));
-    this.#unread = [...nodes].filter((node) => !this.#byNode.has(node));
+    this.#unreadNodes = [...nodes].filter((node) => !this.#byNode.has(node));
     this.mustAgree = start !== undefined;
     this.#startNs = (start ?? finals[0]?.invocation)?.time ?? 0;
-    if (options.eventual === true && this.reads.length === 0) this.#excuse = 'no final read succeeded';
-    else if (start !== undefined) this.#excuse = inconclusive[String(end?.value ?? 'interrupted')];
+    if (options.eventual === true && this.reads.length === 0) this.#inconclusiveReason = 'no final read succeeded';
+    else if (start !== undefined) this.#inconclusiveReason = inconclusive[String(end?.value ?? 'interrupted')];
     this.#isLinearizable = options.linearizable === true;
     this.#findings = findings;
   }
@@ -63,9 +68,9 @@ export class Convergence {
   /** Reports missing data as an anomaly. If the system did not get its time to converge, the verdict becomes `unknown` instead. */
   report(kind: string, describe: () => Omit<Anomaly, 'kind'>, missing = 1): void {
     this.missing += missing;
-    const isProven = this.#excuse === undefined || (this.#isLinearizable && kind !== 'not-converged');
+    const isProven = this.#inconclusiveReason === undefined || (this.#isLinearizable && kind !== 'not-converged');
     if (isProven) this.#findings.add(kind, describe);
-    else this.#hasExcused = true;
+    else this.#isInconclusive = true;
   }
 
   /** Reports that the node of a final read has not converged, for the reason given. `details.missing` may say how much it lacks. */
@@ -88,16 +93,23 @@ export class Convergence {
       } else if (problem !== undefined) this.reportNode(read, problem);
       else if (this.mustAgree && stateOf(read) !== stateOf(correct)) {
         const sentence = `It returned ${stateOf(read)}, but ${readerOf(correct)} returned ${stateOf(correct)}.`;
-        this.reportNode(read, { sentence, operations: citing(read.completion.index, correct.completion.index) });
+        this.reportNode(read, { sentence, operations: sortedIndices(read.completion.index, correct.completion.index) });
       }
     }
   }
 
-  /** Like `Findings.verdict`. Adds the statistic `missing`, or else `convergedAfterNs`: the time from the first final read to complete ones. */
-  verdict(stats: object, isComplete: (read: Success) => boolean, rest: Parameters<Findings['verdict']>[1]) {
+  /** Like `AnomalyCollector.verdict`. Adds the statistic `missing`, or else `convergedAfterNs`: the time from the first final read to complete ones. */
+  verdict(
+    stats: object,
+    isComplete: (read: Success) => boolean,
+    otherwise: Parameters<AnomalyCollector['verdict']>[1],
+  ) {
     const result: CheckerResult = this.#findings.verdict({ ...stats, missing: this.missing }, () => {
-      if (this.#hasExcused) return ['unknown', `data is missing, but may only be late: ${this.#excuse}`];
-      return this.#unread.length > 0 ? ['unknown', `no final read succeeded on ${enumeration(this.#unread)}`] : rest();
+      if (this.#isInconclusive)
+        return ['unknown', `data is missing, but may only be late: ${this.#inconclusiveReason}`];
+      return this.#unreadNodes.length > 0
+        ? ['unknown', `no final read succeeded on ${formatList(this.#unreadNodes)}`]
+        : otherwise();
     });
     if (result.valid !== true || this.reads.length === 0) return result;
     const afterStale = (all: readonly Success[]) => all[all.findLastIndex((read) => !isComplete(read)) + 1 || Infinity];

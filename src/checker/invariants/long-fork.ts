@@ -1,16 +1,16 @@
-import { entryOf } from '../../base/multimap.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { type CheckerResult, citing, counted, Findings } from '../verdict.ts';
-import { callsOf, type Vocabulary } from '../vocabulary.ts';
+import { AnomalyCollector, type CheckerResult, pluralize, sortedIndices } from '../verdict.ts';
+import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import {
+  displayValue,
   type Identity,
   identityOf,
   isOk,
-  malformed,
+  malformedError,
   operationOutcome,
-  recoveryOf,
+  recoveryIndex,
   type Success,
-  valueText,
 } from './values.ts';
 
 export interface LongForkOptions {
@@ -38,12 +38,12 @@ export const longForkVocabulary: Vocabulary = {
  * A key that is written twice cannot be checked, because there is no way to tell which write a read missed.
  */
 export function checkLongFork(history: readonly Operation[], { groupSize }: LongForkOptions = {}): CheckerResult {
-  const transactions = callsOf(history, longForkVocabulary);
-  const writes = writesOf(transactions);
-  const findings = new Findings();
-  const sightings = new Map<Identity, Map<Identity, Sighting>>();
+  const transactions = validatedCalls(history, longForkVocabulary);
+  const writes = collectWrites(transactions);
+  const findings = new AnomalyCollector();
+  const partialReads = new Map<Identity, Map<Identity, PartialRead>>();
   /** The first value read for each key. If the history records no writes, later reads are compared with this value instead of the written one. */
-  const shownValues = new Map<Identity, Identity>();
+  const firstValues = new Map<Identity, Identity>();
   const problems: string[] = [];
   let reads = 0;
   for (const pair of transactions.filter(isOk)) {
@@ -52,19 +52,19 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
     reads++;
     if (groupSize !== undefined && read.keys.length !== groupSize) {
       problems.push(
-        `operation ${pair.completion.index} reads ${counted(read.keys.length, 'key')}, and a group has ${groupSize}`,
+        `operation ${pair.completion.index} reads ${pluralize(read.keys.length, 'key')}, and a group has ${groupSize}`,
       );
     }
-    judgeValues(read, writes, shownValues, findings, problems);
-    judgeForks(read, sightings, findings);
+    checkValues(read, writes, firstValues, findings, problems);
+    checkForks(read, partialReads, findings);
   }
-  judgeLosses(history, transactions, writes, findings);
+  checkLostWrites(history, transactions, writes, findings);
   const stats = { reads, keys: writes.keys.size, ...findings.counts() };
   return findings.verdict(stats, () => {
     if (reads === 0) return ['unknown', 'no read succeeded'];
-    const [problem] = [...writes.twice, ...problems];
-    if (problem !== undefined) return ['unknown', `the history is no long-fork test: ${problem}`];
-    return [true, `${counted(reads, 'read')} agree on one order of the writes`];
+    const [problem] = [...writes.duplicates, ...problems];
+    if (problem !== undefined) return ['unknown', `the history is not a long-fork test: ${problem}`];
+    return [true, `${pluralize(reads, 'read')} agree on one order of the writes`];
   });
 }
 
@@ -79,7 +79,7 @@ interface Write {
 interface Writes {
   /** Maps each key to its write. If a key was written several times, this is the first write that did not fail, or the last one if all failed. */
   readonly keys: ReadonlyMap<Identity, Write>;
-  readonly twice: readonly string[];
+  readonly duplicates: readonly string[];
 }
 
 interface Read {
@@ -88,29 +88,29 @@ interface Read {
 }
 
 /** A single read or write within a transaction, such as `["r","x",1]`. */
-type Access = readonly [name: string, key: unknown, value: unknown];
+type MicroOp = readonly [name: string, key: unknown, value: unknown];
 
-function accessesOf(operation: Operation): readonly Access[] {
+function parseMicroOps(operation: Operation): readonly MicroOp[] {
   const { value, type } = operation;
   // An invocation without a value is a read whose keys only appear in its completion.
   if (type === 'invoke' && (value === null || value === undefined)) return [];
-  const isAccess = (access: unknown): access is Access => Array.isArray(access) && typeof access[0] === 'string';
-  if (Array.isArray(value) && value.every(isAccess)) return value;
-  throw malformed(operation, 'the value of a transaction must be a list of ["r",k,v] and ["w",k,v]');
+  const isMicroOp = (microOp: unknown): microOp is MicroOp => Array.isArray(microOp) && typeof microOp[0] === 'string';
+  if (Array.isArray(value) && value.every(isMicroOp)) return value;
+  throw malformedError(operation, 'the value of a transaction must be a list of ["r",k,v] and ["w",k,v]');
 }
 
-function writesOf(transactions: readonly Pair[]): Writes {
+function collectWrites(transactions: readonly Pair[]): Writes {
   const keys = new Map<Identity, Write>();
-  const twice: string[] = [];
+  const duplicates: string[] = [];
   for (const pair of transactions) {
-    for (const [name, key, value] of accessesOf(pair.invocation)) {
+    for (const [name, key, value] of parseMicroOps(pair.invocation)) {
       if (name !== 'w' && name !== 'write') continue;
       const id = identityOf(key);
       const outcome = operationOutcome(pair);
       const failed = outcome === 'fail';
       const known = keys.get(id);
       if (known !== undefined && !known.failed && !failed) {
-        twice.push(`key ${valueText(key)} is written more than once (operation ${pair.invocation.index})`);
+        duplicates.push(`key ${displayValue(key)} is written more than once (operation ${pair.invocation.index})`);
       }
       if (known === undefined || known.failed) {
         const { index } = pair.completion ?? pair.invocation;
@@ -118,21 +118,21 @@ function writesOf(transactions: readonly Pair[]): Writes {
       }
     }
   }
-  return { keys, twice };
+  return { keys, duplicates };
 }
 
 /** Returns the keys and values that a transaction read, or null if the transaction is not read-only. */
 function readOf(pair: Success): Read | null {
-  const accesses = accessesOf(pair.completion);
-  const isRead = accesses.length > 0 && accesses.every(([name]) => name === 'r' || name === 'read');
-  return isRead ? { pair, keys: accesses.map(([, key, value]) => ({ key, value: value ?? null })) } : null;
+  const microOps = parseMicroOps(pair.completion);
+  const isRead = microOps.length > 0 && microOps.every(([name]) => name === 'r' || name === 'read');
+  return isRead ? { pair, keys: microOps.map(([, key, value]) => ({ key, value: value ?? null })) } : null;
 }
 
-function judgeValues(
+function checkValues(
   { pair, keys }: Read,
   writes: Writes,
-  shownValues: Map<Identity, Identity>,
-  findings: Findings,
+  firstValues: Map<Identity, Identity>,
+  findings: AnomalyCollector,
   problems: string[],
 ): void {
   const { index } = pair.completion;
@@ -141,44 +141,45 @@ function judgeValues(
     const id = identityOf(key);
     // If the history contains no writes, reads can only be compared with each other.
     if (writes.keys.size === 0) {
-      const other = shownValues.get(id);
-      if (other === undefined) shownValues.set(id, identityOf(value));
+      const other = firstValues.get(id);
+      if (other === undefined) firstValues.set(id, identityOf(value));
       else if (other !== identityOf(value))
-        problems.push(`reads show two values of key ${valueText(key)} (operation ${index})`);
+        problems.push(`reads show two values of key ${displayValue(key)} (operation ${index})`);
       continue;
     }
     const write = writes.keys.get(id);
     if (write?.value === identityOf(value) && !write.failed) continue;
-    if (write !== undefined && writes.twice.length > 0) {
+    if (write !== undefined && writes.duplicates.length > 0) {
       problems.push(
-        `operation ${index} reads ${valueText(value)} of key ${valueText(key)}, which is written more than once`,
+        `operation ${index} reads ${displayValue(value)} of key ${displayValue(key)}, which is written more than once`,
       );
       continue;
     }
     const failed = write?.value === identityOf(value) ? write.index : null;
-    const why = failed === null ? 'which nobody wrote there' : `whose write had certainly failed (operation ${failed})`;
+    const reason =
+      failed === null ? 'which was never written to it' : `whose write had definitely failed (operation ${failed})`;
     findings.add('garbage-read', () => ({
-      sentence: `A read returned ${valueText(value)} for key ${valueText(key)}, ${why} (operation ${index}).`,
-      operations: citing(index, failed ?? index),
+      sentence: `A read returned ${displayValue(value)} for key ${displayValue(key)}, ${reason} (operation ${index}).`,
+      operations: sortedIndices(index, failed ?? index),
       details: { key, value },
     }));
   }
 }
 
 /** A read that observed the write to one key but not the write to another. */
-interface Sighting {
+interface PartialRead {
   readonly pair: Success;
   readonly value: unknown;
 }
 
 /** Finds acknowledged writes that are missing from all final reads. */
-function judgeLosses(
+function checkLostWrites(
   history: readonly Operation[],
   transactions: readonly Pair[],
   writes: Writes,
-  findings: Findings,
+  findings: AnomalyCollector,
 ): void {
-  const recovered = recoveryOf(history);
+  const recovered = recoveryIndex(history);
   const finalReads = transactions
     .filter(isOk)
     .filter(({ invocation }) => invocation.index > recovered)
@@ -195,25 +196,29 @@ function judgeLosses(
     const write = writes.keys.get(id);
     if (isSeen || write?.acknowledged !== true) continue;
     findings.add('lost', () => ({
-      sentence: `The write of key ${valueText(key)} was acknowledged (operation ${write.index}), but no final read shows it (operation ${pair.completion.index}).`,
-      operations: citing(write.index, pair.completion.index),
+      sentence: `The write of key ${displayValue(key)} was acknowledged (operation ${write.index}), but no final read shows it (operation ${pair.completion.index}).`,
+      operations: sortedIndices(write.index, pair.completion.index),
       details: { key },
     }));
   }
 }
 
 /** Reports a long fork if this read observed the write to one key but not to another, and an earlier read observed the opposite. */
-function judgeForks({ pair, keys }: Read, sightings: Map<Identity, Map<Identity, Sighting>>, findings: Findings): void {
+function checkForks(
+  { pair, keys }: Read,
+  partialReads: Map<Identity, Map<Identity, PartialRead>>,
+  findings: AnomalyCollector,
+): void {
   const seen = keys.filter(({ value }) => value !== null);
   const unseen = keys.filter(({ value }) => value === null);
   let isReported = false;
   for (const { key, value } of seen) {
     const id = identityOf(key);
-    const after = entryOf(sightings, id, () => new Map<Identity, Sighting>());
+    const after = getOrCreate(partialReads, id, () => new Map<Identity, PartialRead>());
     for (const { key: other } of unseen) {
       const otherId = identityOf(other);
       if (!after.has(otherId)) after.set(otherId, { pair, value });
-      const reverse = sightings.get(otherId)?.get(id);
+      const reverse = partialReads.get(otherId)?.get(id);
       // Report at most one fork per read, because all of the read's keys reveal the same fork.
       if (reverse === undefined || isReported) continue;
       isReported = true;
@@ -222,13 +227,13 @@ function judgeForks({ pair, keys }: Read, sightings: Map<Identity, Map<Identity,
   }
 }
 
-function longFork(pair: Success, seen: { key: unknown; value: unknown }, reverse: Sighting, other: unknown) {
-  const [x, y] = [valueText(seen.key), valueText(other)];
-  const here = `Operation ${pair.completion.index} read ${valueText(seen.value)} of key ${x} and nothing of key ${y}`;
-  const there = `operation ${reverse.pair.completion.index} read ${valueText(reverse.value)} of key ${y} and nothing of key ${x}`;
+function longFork(pair: Success, seen: { key: unknown; value: unknown }, reverse: PartialRead, other: unknown) {
+  const [x, y] = [displayValue(seen.key), displayValue(other)];
+  const firstRead = `Operation ${pair.completion.index} read ${displayValue(seen.value)} of key ${x} and nothing of key ${y}`;
+  const secondRead = `operation ${reverse.pair.completion.index} read ${displayValue(reverse.value)} of key ${y} and nothing of key ${x}`;
   return {
-    sentence: `${here}, but ${there}: the two writes are in different orders for them.`,
-    operations: citing(pair.completion.index, reverse.pair.completion.index),
+    sentence: `${firstRead}, but ${secondRead}: they disagree on the order of the two writes.`,
+    operations: sortedIndices(pair.completion.index, reverse.pair.completion.index),
     details: { keys: [seen.key, other] },
   };
 }

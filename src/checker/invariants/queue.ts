@@ -1,19 +1,20 @@
+import { getOrCreate } from '../../base/multimap.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { type CheckerResult, citing, counted, Findings } from '../verdict.ts';
-import { callsOf, type Vocabulary } from '../vocabulary.ts';
+import { AnomalyCollector, type CheckerResult, pluralize, sortedIndices } from '../verdict.ts';
+import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
-  acknowledgedAt,
-  atFirst,
+  describeAck,
+  displayValue,
+  filterCalls,
   type Identity,
   identityOf,
   initialElements,
+  initialIndex,
   isOk,
-  malformed,
-  named,
+  malformedError,
   operationOutcome,
   type Success,
-  valueText,
 } from './values.ts';
 
 export interface QueueOptions extends Pick<ConvergenceOptions, 'eventual'> {
@@ -35,10 +36,10 @@ export const queueVocabulary: Vocabulary = {
  */
 export function checkQueue(history: readonly Operation[], options: QueueOptions = {}): CheckerResult {
   const queue = observe(history, options);
-  const findings = new Findings();
-  judgeDequeues(queue, options, findings);
-  const stats = { ...statsOf(queue), ...findings.counts() };
-  return findings.verdict(stats, () => verdictOn(stats, 'each element that was dequeued had been enqueued before'));
+  const findings = new AnomalyCollector();
+  checkDequeues(queue, options, findings);
+  const stats = { ...computeStats(queue), ...findings.counts() };
+  return findings.verdict(stats, () => queueVerdict(stats, 'each element that was dequeued had been enqueued before'));
 }
 
 /**
@@ -51,8 +52,8 @@ export function checkQueue(history: readonly Operation[], options: QueueOptions 
  */
 export function checkTotalQueue(history: readonly Operation[], options: QueueOptions = {}): CheckerResult {
   const queue = observe(history, options);
-  const findings = new Findings();
-  judgeDequeues(queue, options, findings);
+  const findings = new AnomalyCollector();
+  checkDequeues(queue, options, findings);
   const missing = [...queue.elements.values()].filter(
     (element) => element.dequeued.length < element.acknowledged.length,
   );
@@ -62,18 +63,18 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
     for (const element of missing) convergence.report('lost', () => lost(element, count, queue.uncertain));
   // A run also waits for elements that a dequeue with an unknown outcome may have taken, because they may be delivered again.
   convergence.missing = count;
-  let lastArrival = atFirst;
-  for (const { dequeued } of queue.elements.values()) lastArrival = Math.max(lastArrival, dequeued[0] ?? atFirst);
+  let lastArrival = initialIndex;
+  for (const { dequeued } of queue.elements.values()) lastArrival = Math.max(lastArrival, dequeued[0] ?? initialIndex);
   // An element was late if it came out after the queue had appeared empty.
-  const isComplete = ({ completion }: Success) => completion.index > lastArrival || takenBy(completion).length > 0;
-  const stats = { ...statsOf(queue), ...findings.counts() };
+  const isComplete = ({ completion }: Success) => completion.index > lastArrival || dequeuedBy(completion).length > 0;
+  const stats = { ...computeStats(queue), ...findings.counts() };
   return convergence.verdict(stats, isComplete, () => {
     const times = options.atLeastOnce ? 'at least once' : 'once';
-    if (count === 0) return verdictOn(stats, `every acknowledged element came out, each ${times}`);
-    const takers = queue.uncertain === Number.POSITIVE_INFINITY ? 'a drain' : counted(queue.uncertain, 'dequeue');
+    if (count === 0) return queueVerdict(stats, `every acknowledged element was dequeued, each ${times}`);
+    const consumers = queue.uncertain === Number.POSITIVE_INFINITY ? 'a drain' : pluralize(queue.uncertain, 'dequeue');
     return [
       'unknown',
-      `${counted(count, 'element')} did not come out, and ${takers} of unknown outcome may have taken them`,
+      `${pluralize(count, 'element')} never got dequeued, but ${consumers} with an unknown outcome may have removed them`,
     ];
   });
 }
@@ -98,21 +99,21 @@ interface Queue {
 
 function observe(history: readonly Operation[], { initial }: QueueOptions): Queue {
   const elements = new Map<Identity, Element>();
-  const elementOf = (value: unknown): Element => {
-    const id = identityOf(value);
-    const known = elements.get(id);
-    if (known !== undefined) return known;
-    const element: Element = { value, enqueued: [], acknowledged: [], failed: null, dequeued: [] };
-    elements.set(id, element);
-    return element;
-  };
+  const elementOf = (value: unknown): Element =>
+    getOrCreate(elements, identityOf(value), () => ({
+      value,
+      enqueued: [],
+      acknowledged: [],
+      failed: null,
+      dequeued: [],
+    }));
   for (const value of initialElements(initial)) {
     const element = elementOf(value);
-    element.enqueued.push(atFirst);
-    element.acknowledged.push(atFirst);
+    element.enqueued.push(initialIndex);
+    element.acknowledged.push(initialIndex);
   }
   let uncertain = 0;
-  const pairs = callsOf(history, queueVocabulary);
+  const pairs = validatedCalls(history, queueVocabulary);
   for (const pair of pairs) {
     const { invocation, completion } = pair;
     const outcome = operationOutcome(pair);
@@ -125,23 +126,23 @@ function observe(history: readonly Operation[], { initial }: QueueOptions): Queu
     else element.enqueued.push(invocation.index);
     if (outcome === 'ok' && completion !== null) element.acknowledged.push(completion.index);
   }
-  const dequeues = named(pairs, 'dequeue', 'drain');
+  const dequeues = filterCalls(pairs, 'dequeue', 'drain');
   for (const { completion } of dequeues.filter(isOk).sort((a, b) => a.completion.index - b.completion.index)) {
-    for (const value of takenBy(completion)) elementOf(value).dequeued.push(completion.index);
+    for (const value of dequeuedBy(completion)) elementOf(value).dequeued.push(completion.index);
   }
   return { elements, uncertain, dequeues };
 }
 
 /** Returns the elements that an operation removed from the queue. Some systems return nil when the queue is empty. */
-function takenBy(completion: Operation): readonly unknown[] {
+function dequeuedBy(completion: Operation): readonly unknown[] {
   const { f, value } = completion;
   if (value === null || value === undefined) return [];
   if (f === 'dequeue') return [value];
   if (Array.isArray(value)) return value;
-  throw malformed(completion, 'the value of a drain must be the list of the elements that it removed');
+  throw malformedError(completion, 'the value of a drain must be the list of the elements that it removed');
 }
 
-function judgeDequeues({ elements }: Queue, { atLeastOnce = false }: QueueOptions, findings: Findings): void {
+function checkDequeues({ elements }: Queue, { atLeastOnce = false }: QueueOptions, findings: AnomalyCollector): void {
   for (const element of elements.values()) {
     let available = 0;
     element.dequeued.forEach((index, taken) => {
@@ -154,17 +155,17 @@ function judgeDequeues({ elements }: Queue, { atLeastOnce = false }: QueueOption
 }
 
 function unexpected({ value, enqueued, failed }: Element, index: number) {
-  const taken = `Element ${valueText(value)} was taken out (operation ${index})`;
+  const taken = `Element ${displayValue(value)} was dequeued (operation ${index})`;
   const [later] = enqueued;
-  const why =
+  const reason =
     later !== undefined
-      ? `before anybody put it in (operation ${later})`
+      ? `before it was enqueued (operation ${later})`
       : failed === null
-        ? 'which nobody put in'
-        : `although its enqueue had certainly failed (operation ${failed})`;
+        ? 'but it was never enqueued'
+        : `although its enqueue had definitely failed (operation ${failed})`;
   return {
-    sentence: `${taken}, ${why}.`,
-    operations: citing(index, later ?? index, failed ?? index),
+    sentence: `${taken}, ${reason}.`,
+    operations: sortedIndices(index, later ?? index, failed ?? index),
     details: { element: value },
   };
 }
@@ -173,27 +174,27 @@ function duplicated({ value, enqueued, dequeued }: Element, index: number, avail
   const earlier = dequeued.slice(0, available);
   const times = available === 1 ? 'once' : `${available} times`;
   return {
-    sentence: `Element ${valueText(value)} was taken out again (operation ${index}), though it had been put in only ${times} and was taken out before (operation ${earlier.at(-1)}).`,
-    operations: citing(...enqueued.slice(0, available), ...earlier, index),
+    sentence: `Element ${displayValue(value)} was dequeued again (operation ${index}), though it had been enqueued only ${times} and was dequeued before (operation ${earlier.at(-1)}).`,
+    operations: sortedIndices(...enqueued.slice(0, available), ...earlier, index),
     details: { element: value },
   };
 }
 
 function lost({ value, enqueued, acknowledged }: Element, missing: number, uncertain: number) {
   const rest =
-    uncertain === 0 ? '' : ` (${missing} are missing, and no more than ${uncertain} can have been taken out unseen)`;
+    uncertain === 0 ? '' : ` (${missing} are missing, and no more than ${uncertain} can have been dequeued unobserved)`;
   return {
-    sentence: `Element ${valueText(value)} ${acknowledgedAt(acknowledged.at(-1))} and never came out${rest}.`,
-    operations: citing(...enqueued, ...acknowledged),
+    sentence: `Element ${displayValue(value)} ${describeAck(acknowledged.at(-1))} and was never dequeued${rest}.`,
+    operations: sortedIndices(...enqueued, ...acknowledged),
     details: { element: value },
   };
 }
 
-function verdictOn({ dequeued }: { readonly dequeued: number }, established: string): [true | 'unknown', string] {
-  return dequeued === 0 ? ['unknown', 'nothing was dequeued'] : [true, `${established} (${dequeued})`];
+function queueVerdict({ dequeued }: { readonly dequeued: number }, reason: string): [true | 'unknown', string] {
+  return dequeued === 0 ? ['unknown', 'nothing was dequeued'] : [true, `${reason} (${dequeued})`];
 }
 
-function statsOf({ elements, uncertain }: Queue) {
+function computeStats({ elements, uncertain }: Queue) {
   let acknowledged = 0;
   let dequeued = 0;
   let recovered = 0;

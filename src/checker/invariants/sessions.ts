@@ -1,10 +1,10 @@
-import { addToList, entryOf } from '../../base/multimap.ts';
+import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { type Operation, type Pair, sessionOf } from '../../history/operation.ts';
-import { afterAll, circlesOf } from '../elle/registers/version-order.ts';
+import { findVersionCycles, followsAll } from '../elle/registers/version-order.ts';
 import { initialAt } from '../linearizability/model.ts';
-import { type CheckerResult, citing, counted, enumeration, Findings } from '../verdict.ts';
-import { callsOf, type Vocabulary } from '../vocabulary.ts';
-import { type Identity, identityOf, isOk, operationOutcome, recoveryOf, valueText } from './values.ts';
+import { AnomalyCollector, type CheckerResult, formatList, pluralize, sortedIndices } from '../verdict.ts';
+import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
+import { displayValue, type Identity, identityOf, isOk, operationOutcome, recoveryIndex } from './values.ts';
 
 /**
  * The four session guarantees (Terry et al., PDIS 1994), keyed by the pair of operations that each one constrains. For example, `write read` is a
@@ -50,32 +50,32 @@ export const sessionsVocabulary: Vocabulary = {
  * same value was written to it twice.
  */
 export function checkSessions(history: readonly Operation[], { initial }: SessionsOptions = {}): CheckerResult {
-  const registers = registersOf(history, initial);
-  const findings = new Findings();
-  const recovered = recoveryOf(history);
+  const registers = collectRegisters(history, initial);
+  const findings = new AnomalyCollector();
+  const recovered = recoveryIndex(history);
   let ambiguous: Register | null = null;
   let steps = 0;
   for (const register of registers.values()) {
-    if (register.twice !== null) {
+    if (register.duplicateValue !== null) {
       ambiguous ??= register;
       continue;
     }
-    steps += judgeRegister(register, recovered, findings);
+    steps += checkRegister(register, recovered, findings);
   }
   const stats = { keys: registers.size, judged: steps, ...findings.counts() };
   return findings.verdict(stats, () => {
     if (ambiguous !== null) {
-      const twice = `${valueText(ambiguous.twice)} is written to it more than once`;
-      return ['unknown', `${nameOf(ambiguous)} cannot be judged: ${twice}`];
+      const problem = `${displayValue(ambiguous.duplicateValue)} is written to it more than once`;
+      return ['unknown', `${registerName(ambiguous)} cannot be checked: ${problem}`];
     }
     if (steps === 0) return ['unknown', 'no session did more than one operation on a key'];
-    const judged = `${counted(steps, 'step')} on ${counted(registers.size, 'key')}`;
-    return [true, `no session went back to an older version (${judged})`];
+    const summary = `${pluralize(steps, 'step')} on ${pluralize(registers.size, 'key')}`;
+    return [true, `no session went back to an older version (${summary})`];
   });
 }
 
 /** A read or write of a key by a session. */
-interface Touch {
+interface Access {
   readonly kind: 'read' | 'write';
   readonly version: Identity;
   readonly value: unknown;
@@ -87,29 +87,30 @@ interface Touch {
 interface Register {
   readonly key: Operation['key'];
   /** Each session's reads and writes, in order. */
-  readonly sessions: Map<Operation['process'], Touch[]>;
+  readonly sessions: Map<Operation['process'], Access[]>;
   /** Maps each written value to the write's outcome and operation index. */
   readonly writes: Map<Identity, { readonly outcome: ReturnType<typeof operationOutcome>; readonly index: number }>;
   /** A value that was written to the register twice, or null if there is none. */
-  twice: unknown;
+  duplicateValue: unknown;
 }
 
-function registersOf(history: readonly Operation[], initial: unknown): Map<Identity, Register> {
+function collectRegisters(history: readonly Operation[], initial: unknown): Map<Identity, Register> {
   const registers = new Map<Identity, Register>();
-  for (const pair of callsOf(history, sessionsVocabulary)) {
+  for (const pair of validatedCalls(history, sessionsVocabulary)) {
     const { invocation } = pair;
     const { f, key } = invocation;
     const process = sessionOf(invocation);
-    const register = entryOf(registers, identityOf(key), () => ({
+    const register = getOrCreate(registers, identityOf(key), () => ({
       key,
       sessions: new Map(),
       writes: new Map(),
-      twice: null,
+      duplicateValue: null,
     }));
     const outcome = operationOutcome(pair);
     const first = identityOf(initialAt(initial, key));
     // Writing the initial value counts as a duplicate write, because reads cannot distinguish it from the initial state.
-    if (f === 'write' && first !== null && identityOf(invocation.value) === first) register.twice ??= invocation.value;
+    if (f === 'write' && first !== null && identityOf(invocation.value) === first)
+      register.duplicateValue ??= invocation.value;
     if (f === 'write') recordWrite(register, pair);
     if (outcome === 'fail' || (f === 'read' && !isOk(pair))) continue;
     const { index, value } = f === 'read' && isOk(pair) ? pair.completion : invocation;
@@ -129,95 +130,103 @@ function recordWrite(register: Register, pair: Pair): void {
   const outcome = operationOutcome(pair);
   const version = identityOf(value);
   const known = register.writes.get(version);
-  if (known !== undefined && known.outcome !== 'fail' && outcome !== 'fail') register.twice ??= value;
+  if (known !== undefined && known.outcome !== 'fail' && outcome !== 'fail') register.duplicateValue ??= value;
   if (known === undefined || known.outcome === 'fail') {
     register.writes.set(version, { outcome, index: (pair.completion ?? pair.invocation).index });
   }
 }
 
 /** An ordering of two versions, established by two consecutive operations in a session: `from` is no newer than `to`. */
-interface Order {
+interface VersionEdge {
   readonly from: Identity;
   readonly to: Identity;
-  readonly by: readonly [Touch, Touch];
+  readonly accesses: readonly [Access, Access];
 }
 
 /** Checks the session guarantees for one register. Returns how many pairs of consecutive operations were compared. */
-function judgeRegister(register: Register, recovered: number, findings: Findings): number {
-  const orders: Order[] = [];
+function checkRegister(register: Register, recovered: number, findings: AnomalyCollector): number {
+  const edges: VersionEdge[] = [];
   let steps = 0;
-  for (const touches of register.sessions.values()) {
-    touches.forEach((touch, at) => {
-      if (touch.kind === 'read') judgeRead(register, touch, findings);
-      const before = touches[at - 1];
+  for (const accesses of register.sessions.values()) {
+    accesses.forEach((access, position) => {
+      if (access.kind === 'read') checkRead(register, access, findings);
+      const before = accesses[position - 1];
       if (before === undefined) return;
       steps++;
-      if (before.version !== touch.version)
-        orders.push({ from: before.version, to: touch.version, by: [before, touch] });
+      if (before.version !== access.version)
+        edges.push({ from: before.version, to: access.version, accesses: [before, access] });
     });
   }
-  const [cycle] = circlesOf(orders, null);
+  const [cycle] = findVersionCycles(edges, null);
   if (cycle !== undefined) reportCycle(register, cycle, findings);
-  else judgeLosses(register, orders, recovered, findings);
+  else checkLostWrites(register, edges, recovered, findings);
   return steps;
 }
 
 /** Reports a write as lost if all of the run's final reads returned older versions. */
-function judgeLosses(register: Register, orders: readonly Order[], recovered: number, findings: Findings): void {
-  const touches = [...register.sessions.values()].flat();
-  const finalReads = touches.filter(({ kind, index }) => kind === 'read' && index > recovered);
+function checkLostWrites(
+  register: Register,
+  edges: readonly VersionEdge[],
+  recovered: number,
+  findings: AnomalyCollector,
+): void {
+  const accesses = [...register.sessions.values()].flat();
+  const finalReads = accesses.filter(({ kind, index }) => kind === 'read' && index > recovered);
   const last = finalReads.at(-1);
   if (last === undefined) return;
-  const isReplaced = afterAll(new Set(finalReads.map(({ version }) => version)), null, orders);
+  const isReplaced = followsAll(new Set(finalReads.map(({ version }) => version)), null, edges);
   for (const [version, { outcome, index }] of register.writes) {
     if (outcome !== 'ok' || !isReplaced(version)) continue;
     findings.add('lost', () => ({
-      sentence: `The write of ${valueText(version)} to ${nameOf(register)} was acknowledged (operation ${index}), but the final reads show only what was there before it: ${valueText(last.value)} (operation ${last.index}).`,
-      operations: citing(index, last.index),
+      sentence: `The write of ${displayValue(version)} to ${registerName(register)} was acknowledged (operation ${index}), but the final reads show only an older value: ${displayValue(last.value)} (operation ${last.index}).`,
+      operations: sortedIndices(index, last.index),
       details: { key: register.key, value: version },
     }));
   }
 }
 
-function judgeRead(register: Register, { version, value, index }: Touch, findings: Findings): void {
+function checkRead(register: Register, { version, value, index }: Access, findings: AnomalyCollector): void {
   // Skip the check for never-written values in two cases: the read returned the initial state, or the history records no writes to this key to
   // compare it with.
   if (version === null || register.writes.size === 0) return;
   const write = register.writes.get(version);
   if (write !== undefined && write.outcome !== 'fail') return;
-  const why = write === undefined ? 'which nobody wrote' : `whose write certainly failed (operation ${write.index})`;
+  const reason =
+    write === undefined ? 'which was never written' : `whose write definitely failed (operation ${write.index})`;
   findings.add('garbage-read', () => ({
-    sentence: `A read of ${nameOf(register)} returned ${valueText(value)}, ${why} (operation ${index}).`,
-    operations: citing(index, write?.index ?? index),
+    sentence: `A read of ${registerName(register)} returned ${displayValue(value)}, ${reason} (operation ${index}).`,
+    operations: sortedIndices(index, write?.index ?? index),
     details: { key: register.key, value },
   }));
 }
 
-function reportCycle(register: Register, cycle: readonly Order[], findings: Findings): void {
-  const broken = precedence.filter((guarantee) =>
-    cycle.some(({ by: [from, to] }) => guaranteeOf(from, to) === guarantee),
+function reportCycle(register: Register, cycle: readonly VersionEdge[], findings: AnomalyCollector): void {
+  const violated = precedence.filter((guarantee) =>
+    cycle.some(({ accesses: [from, to] }) => guaranteeOf(from, to) === guarantee),
   );
-  const [kind = 'monotonic-reads'] = broken;
+  const [kind = 'monotonic-reads'] = violated;
   findings.add(kind, () => {
-    const steps = cycle.map(({ by: [from, to] }) => `process ${from.process} ${inWords(from)} and then ${inWords(to)}`);
+    const steps = cycle.map(
+      ({ accesses: [from, to] }) => `process ${from.process} ${describeAccess(from)} and then ${describeAccess(to)}`,
+    );
     const nil = cycle.some(({ to }) => to === null) ? ', and nothing is older than the initial nil' : '';
-    const also = broken.length > 1 ? ` (${enumeration(broken)} cannot all hold)` : '';
+    const also = violated.length > 1 ? ` (${formatList(violated)} cannot all hold)` : '';
     return {
-      sentence: `On ${nameOf(register)} ${steps.join('; ')}${nil}: no order of the versions allows that${also}.`,
-      operations: citing(...cycle.flatMap(({ by }) => by.map(({ index }) => index))),
-      details: { key: register.key, guarantees: broken },
+      sentence: `On ${registerName(register)} ${steps.join('; ')}${nil}: no version order allows that${also}.`,
+      operations: sortedIndices(...cycle.flatMap(({ accesses }) => accesses.map(({ index }) => index))),
+      details: { key: register.key, guarantees: violated },
     };
   });
 }
 
-function guaranteeOf(from: Touch, to: Touch): Guarantee {
+function guaranteeOf(from: Access, to: Access): Guarantee {
   return guarantees[`${from.kind} ${to.kind}`];
 }
 
-function inWords({ kind, value, index }: Touch): string {
-  return `${kind === 'read' ? 'read' : 'wrote'} ${valueText(value)} (operation ${index})`;
+function describeAccess({ kind, value, index }: Access): string {
+  return `${kind === 'read' ? 'read' : 'wrote'} ${displayValue(value)} (operation ${index})`;
 }
 
-function nameOf({ key }: Register): string {
-  return key === undefined ? 'the register' : `key ${valueText(key)}`;
+function registerName({ key }: Register): string {
+  return key === undefined ? 'the register' : `key ${displayValue(key)}`;
 }

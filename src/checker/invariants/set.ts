@@ -1,18 +1,18 @@
 import type { Operation, Pair } from '../../history/operation.ts';
-import { type CheckerResult, citing, counted, Findings } from '../verdict.ts';
-import { callsOf, type Vocabulary } from '../vocabulary.ts';
+import { AnomalyCollector, type CheckerResult, pluralize, sortedIndices } from '../verdict.ts';
+import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import {
-  acknowledgedAt,
-  atFirst,
+  describeAck,
+  displayValue,
+  filterCalls,
   type Identity,
   identityOf,
   initialElements,
+  initialIndex,
   isOk,
-  malformed,
-  named,
+  malformedError,
   operationOutcome,
   type Success,
-  valueText,
 } from './values.ts';
 
 export interface SetOptions {
@@ -29,15 +29,16 @@ export interface SetOptions {
  * An element that is present although its add had an unknown outcome is not an anomaly. The statistics count it as recovered.
  */
 export function checkSet(history: readonly Operation[], { initial }: SetOptions = {}): CheckerResult {
-  const calls = callsOf(history, setVocabulary);
-  const attempts = attemptsOf(calls, initial);
-  const read = lastRead(calls);
-  if (read === null) {
+  const calls = validatedCalls(history, setVocabulary);
+  const attempts = collectAttempts(calls, initial);
+  const reads = filterCalls(calls, 'read').filter(isOk);
+  const [read] = reads.sort((a, b) => b.completion.index - a.completion.index);
+  if (read === undefined) {
     const stats = { attempted: attempts.size };
     return { valid: 'unknown', reason: 'no read of the set succeeded', anomalies: [], stats };
   }
-  const findings = new Findings();
-  const seen = judgeRead(read, attempts, findings);
+  const findings = new AnomalyCollector();
+  const seen = checkRead(read, attempts, findings);
   let acknowledged = 0;
   let recovered = 0;
   let concurrent = 0;
@@ -53,26 +54,18 @@ export function checkSet(history: readonly Operation[], { initial }: SetOptions 
   const stats = { attempted: attempts.size, acknowledged, read: seen.size, recovered, ...findings.counts() };
   return findings.verdict(stats, () => {
     if (concurrent > 0) {
-      const what = `${counted(concurrent, 'element')} acknowledged while the last read was under way`;
-      return ['unknown', `${what} could not be judged: the read does not have them, and need not`];
+      const subject = `${pluralize(concurrent, 'element')} acknowledged during the last read`;
+      return ['unknown', `${subject} could not be checked: the read is not required to contain them`];
     }
-    if (acknowledged === 0 && seen.size === 0) return ['unknown', 'no element was added for certain, and none read'];
+    if (acknowledged === 0 && seen.size === 0) return ['unknown', 'no add was acknowledged, and no element was read'];
     return [true, `all ${acknowledged} acknowledged elements were read in the end`];
   });
 }
 
-function lastRead(calls: readonly Pair[]): Success | null {
-  const reads = named(calls, 'read').filter(isOk);
-  return reads.reduce<Success | null>(
-    (last, read) => (last === null || read.completion.index > last.completion.index ? read : last),
-    null,
-  );
-}
-
 /** Reports unexpected and duplicated elements in a read. Returns all elements that the read contains. */
-function judgeRead(read: Success, attempts: ReadonlyMap<Identity, Attempt>, findings: Findings): Set<Identity> {
+function checkRead(read: Success, attempts: ReadonlyMap<Identity, Attempt>, findings: AnomalyCollector): Set<Identity> {
   const seen = new Set<Identity>();
-  for (const element of collectionOf(read.completion)) {
+  for (const element of readElements(read.completion)) {
     const id = identityOf(element);
     if (seen.has(id)) findings.add('duplicated', () => duplicated(element, read));
     else if (!isPossible(attempts.get(id), read))
@@ -84,18 +77,18 @@ function judgeRead(read: Success, attempts: ReadonlyMap<Identity, Attempt>, find
 
 function lost({ element, acknowledged, invoked }: Attempt, { invocation, completion }: Success) {
   return {
-    sentence: `Element ${valueText(element)} ${acknowledgedAt(acknowledged)}, but the last read does not have it (operation ${completion.index}).`,
-    operations: citing(invoked, acknowledged ?? invoked, invocation.index, completion.index),
+    sentence: `Element ${displayValue(element)} ${describeAck(acknowledged)}, but the last read does not have it (operation ${completion.index}).`,
+    operations: sortedIndices(invoked, acknowledged ?? invoked, invocation.index, completion.index),
     details: { element },
   };
 }
 
 /** Describes an element that appears more than once in a read. If `attempt` is given, the anomaly also cites the element's add. */
-export function duplicated(element: unknown, { completion }: Success, words = ofElements, attempt?: Attempt) {
+export function duplicated(element: unknown, { completion }: Success, labels = defaultLabels, attempt?: Attempt) {
   const added = attempt === undefined ? [] : [attempt.invoked, attempt.acknowledged ?? attempt.invoked];
   return {
-    sentence: `${words.repeated(valueText(element))} (operation ${completion.index}).`,
-    operations: citing(...added, completion.index),
+    sentence: `${labels.repeated(displayValue(element))} (operation ${completion.index}).`,
+    operations: sortedIndices(...added, completion.index),
     details: { element },
   };
 }
@@ -104,26 +97,30 @@ export function unexpected(
   element: unknown,
   attempt: Attempt | undefined,
   { completion }: Success,
-  { noun, made } = ofElements,
+  { noun, verb } = defaultLabels,
 ) {
-  const read = `A read returned ${noun} ${valueText(element)} (operation ${completion.index})`;
+  const read = `A read returned ${noun} ${displayValue(element)} (operation ${completion.index})`;
   const details = { element };
   if (attempt === undefined) {
-    return { sentence: `${read}, which nobody ${made}.`, operations: [completion.index], details };
+    return { sentence: `${read}, which was never ${verb}.`, operations: [completion.index], details };
   }
   const { invoked, failed } = attempt;
-  const why =
+  const reason =
     invoked > completion.index
-      ? `before anybody ${made} it (operation ${invoked})`
-      : `although it had certainly failed (operation ${failed})`;
-  return { sentence: `${read}, ${why}.`, operations: citing(invoked, failed ?? invoked, completion.index), details };
+      ? `before it was ${verb} (operation ${invoked})`
+      : `although it had definitely failed (operation ${failed})`;
+  return {
+    sentence: `${read}, ${reason}.`,
+    operations: sortedIndices(invoked, failed ?? invoked, completion.index),
+    details,
+  };
 }
 
 /** The wording used for set elements in anomaly messages. Other workloads have their own names for elements. */
-export interface SetWords {
+export interface SetLabels {
   readonly noun: string;
   /** The past-tense verb for inserting an element, such as `added`. */
-  readonly made: string;
+  readonly verb: string;
   /** Completes the sentence `The element was known to ...`, such as `be in the set`. */
   readonly present: string;
   readonly repeated: (element: string) => string;
@@ -131,9 +128,9 @@ export interface SetWords {
   readonly stayed: string;
 }
 
-export const ofElements: SetWords = {
+export const defaultLabels: SetLabels = {
   noun: 'element',
-  made: 'added',
+  verb: 'added',
   present: 'be in the set',
   repeated: (element) => `A read returned element ${element} more than once`,
   stayed: 'stayed in the set',
@@ -161,14 +158,19 @@ export const setVocabulary: Vocabulary = {
 };
 
 /** Returns the initial elements, followed by every element that a client tried to add, in order of first attempt. */
-export function attemptsOf(calls: readonly Pair[], initial: unknown): Map<Identity, Attempt> {
+export function collectAttempts(calls: readonly Pair[], initial: unknown): Map<Identity, Attempt> {
   const attempts = new Map<Identity, Attempt>();
   for (const element of initialElements(initial)) {
     attempts.set(identityOf(element), {
-      ...{ element, invoked: atFirst, acknowledged: atFirst, acknowledgedTime: 0, failed: null, impossible: false },
+      element,
+      invoked: initialIndex,
+      acknowledged: initialIndex,
+      acknowledgedTime: 0,
+      failed: null,
+      impossible: false,
     });
   }
-  for (const pair of named(calls, 'add', 'broadcast', 'request')) {
+  for (const pair of filterCalls(calls, 'add', 'broadcast', 'request')) {
     const { invocation, completion } = pair;
     const outcome = operationOutcome(pair);
     const id = identityOf(invocation.value);
@@ -196,9 +198,9 @@ export function isPossible(attempt: Attempt | undefined, { completion }: Success
 }
 
 /** Returns the elements in a read's result. Some systems return nil for an empty set. */
-export function collectionOf(completion: Operation): readonly unknown[] {
+export function readElements(completion: Operation): readonly unknown[] {
   const { value } = completion;
   if (Array.isArray(value)) return value;
   if (value === null || value === undefined) return [];
-  throw malformed(completion, 'the value of a read must be the list of all elements');
+  throw malformedError(completion, 'the value of a read must be the list of all elements');
 }

@@ -1,7 +1,7 @@
 import { UsageError } from '../../base/errors.ts';
-import { type Operation, type Pair, RefusedOperation } from '../../history/operation.ts';
+import { type Operation, type Pair, RejectedOperationError } from '../../history/operation.ts';
 import { toValue, type Value } from '../elle/registers/versions.ts';
-import { cutInTheMiddle, textOf } from '../linearizability/values.ts';
+import { stringify, truncateMiddle } from '../linearizability/values.ts';
 
 /** A value in a form that can be used as a Map or Set key. Equal values have equal identities. */
 export type Identity = Value | null;
@@ -11,12 +11,12 @@ export function identityOf(value: unknown): Identity {
 }
 
 /** Formats a value for use in a message. */
-export function valueText(value: unknown): string {
-  return cutInTheMiddle(textOf(value));
+export function displayValue(value: unknown): string {
+  return truncateMiddle(stringify(value));
 }
 
 /** Returns the calls whose operation name is one of `names`. */
-export function named(calls: readonly Pair[], ...names: readonly string[]): Pair[] {
+export function filterCalls(calls: readonly Pair[], ...names: readonly string[]): Pair[] {
   return calls.filter(({ invocation }) => names.includes(invocation.f));
 }
 
@@ -41,34 +41,36 @@ export function isMarkedFinal({ invocation, completion }: Pair): boolean {
 export function* updatesByRead(reads: readonly Success[], updates: readonly Pair[]) {
   let [open, next] = [[] as Pair[], 0];
   for (const read of reads) {
-    const hasBegun = (update?: Pair): update is Pair => (update?.invocation.index ?? Infinity) < read.completion.index;
-    for (let update = updates[next]; hasBegun(update); update = updates[++next]) open.push(update);
+    const isInvoked = (update?: Pair): update is Pair => (update?.invocation.index ?? Infinity) < read.completion.index;
+    for (let update = updates[next]; isInvoked(update); update = updates[++next]) open.push(update);
     const isAcknowledged = (update: Pair): boolean => isOk(update) && update.completion.index < read.invocation.index;
     const acknowledged = open.filter(isAcknowledged);
     open = open.filter((update) => !isAcknowledged(update) && operationOutcome(update) !== 'fail');
-    yield { read, acknowledged, possible: open.filter(hasBegun) };
+    yield { read, acknowledged, possible: open.filter(isInvoked) };
   }
 }
 
-export function badInitial(expected: string): UsageError {
-  return new UsageError('bad-option', `the initial value must be ${expected}`, { remedy: 'Give another --initial.' });
+export function badInitialError(expected: string): UsageError {
+  return new UsageError('bad-option', `the initial value must be ${expected}`, {
+    remedy: 'Change the value of --initial.',
+  });
 }
 
 /** A sentinel index for the time before the first operation. */
-export const atFirst = -1;
+export const initialIndex = -1;
 
 /**
- * Returns a phrase that explains why an element was expected to be present: `was acknowledged (operation 5)`, or `was there at first` for an initial
+ * Returns a phrase that explains why an element was expected to be present: `was acknowledged (operation 5)`, or `was in the initial state` for an initial
  * element.
  */
-export function acknowledgedAt(index: number | null | undefined): string {
-  return index === atFirst ? 'was there at first' : `was acknowledged (operation ${index})`;
+export function describeAck(index: number | null | undefined): string {
+  return index === initialIndex ? 'was in the initial state' : `was acknowledged (operation ${index})`;
 }
 
 /** The initial elements of a set or queue. */
 export function initialElements(initial: unknown): readonly unknown[] {
   if (initial === undefined || initial === null) return [];
-  if (!Array.isArray(initial)) throw badInitial('a list');
+  if (!Array.isArray(initial)) throw badInitialError('a list');
   return initial;
 }
 
@@ -76,14 +78,14 @@ export function initialElements(initial: unknown): readonly unknown[] {
  * Returns the history index at which the run had recovered from its faults, or Infinity if no recovery was recorded. Only final reads come after this
  * index.
  */
-export function recoveryOf(history: readonly Operation[]): number {
+export function recoveryIndex(history: readonly Operation[]): number {
   const recovery = history.findLast(({ process, f }) => process === 'nemesis' && f === 'recovery');
   return recovery?.index ?? Number.POSITIVE_INFINITY;
 }
 
-export function malformed(operation: Operation, message: string): RefusedOperation {
-  const remedy = 'docs/checkers.md has the shapes of the operations that each checker judges.';
-  return new RefusedOperation(operation, message, remedy);
+export function malformedError(operation: Operation, message: string): RejectedOperationError {
+  const remedy = 'See docs/checkers.md for the operations that each checker accepts.';
+  return new RejectedOperationError(operation, message, remedy);
 }
 
 /** An arbitrary-precision integer or a floating-point number. Integer sums are exact. */
@@ -102,18 +104,18 @@ export function returnsSum({ invocation, completion }: Pair): boolean {
 }
 
 /** Adds two numbers exactly. A decimal sum is rounded to the precision of its operands, so 0.1 + 0.2 is 0.3. */
-export function plus(a: Numeric, b: Numeric): Numeric {
+export function addExact(a: Numeric, b: Numeric): Numeric {
   if (typeof a === 'number' && typeof b === 'number') {
     const sum = a + b;
     if (Number.isSafeInteger(sum)) return sum;
     if (!Number.isInteger(a) || !Number.isInteger(b))
-      return rounded(sum, Math.max(fractionDigits(a), fractionDigits(b)));
-  } else if (!isWhole(a) || !isWhole(b)) return Number(a) + Number(b);
+      return roundTo(sum, Math.max(fractionDigits(a), fractionDigits(b)));
+  } else if (!isInteger(a) || !isInteger(b)) return Number(a) + Number(b);
   const exact = BigInt(a) + BigInt(b);
   return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
 }
 
-function rounded(value: number, digits: number): number {
+function roundTo(value: number, digits: number): number {
   return Number.isFinite(value) && digits <= 100 ? Number(value.toFixed(digits)) : value;
 }
 
@@ -124,19 +126,17 @@ function fractionDigits(value: number): number {
   return Math.max(0, written - Number(exponent));
 }
 
-export function isWhole(value: Numeric): boolean {
+export function isInteger(value: Numeric): boolean {
   return typeof value === 'bigint' || Number.isInteger(value);
 }
 
 /** Returns the largest value, or 0 if the list is empty. */
-export function greatest(values: readonly Numeric[]): Numeric {
-  let greatest = values[0] ?? 0;
-  for (const value of values) if (value > greatest) greatest = value;
-  return greatest;
+export function maxOf(values: readonly Numeric[]): Numeric {
+  // biome-ignore lint/complexity/useMathMinMax: Math.max rejects bigints
+  return values.reduce((max, value) => (value > max ? value : max), values[0] ?? 0);
 }
 
-export function least(values: readonly Numeric[]): Numeric {
-  let least = values[0] ?? 0;
-  for (const value of values) if (value < least) least = value;
-  return least;
+export function minOf(values: readonly Numeric[]): Numeric {
+  // biome-ignore lint/complexity/useMathMinMax: Math.min rejects bigints
+  return values.reduce((min, value) => (value < min ? value : min), values[0] ?? 0);
 }

@@ -1,12 +1,12 @@
 import { UsageError } from '../../base/errors.ts';
-import { entryOf } from '../../base/multimap.ts';
-import { type Operation, type Pair, pairOperations, RefusedOperation } from '../../history/operation.ts';
+import { getOrCreate } from '../../base/multimap.ts';
+import { type Operation, type Pair, pairOperations, RejectedOperationError } from '../../history/operation.ts';
 import { checkCall } from '../vocabulary.ts';
 import {
-  BadOperation,
+  type BudgetCheck,
   type Call,
+  InvalidOpError,
   initialAt,
-  type Look,
   type Problem,
   type Semantics,
   type SequentialModel,
@@ -23,7 +23,7 @@ export interface ObjectCalls {
   readonly failed: readonly Pair[];
 }
 
-export interface Parts {
+export interface Partitions {
   readonly parts: readonly ObjectCalls[];
   /** The number of client operations, including those that the search ignores, such as reads that never returned. */
   readonly operations: number;
@@ -31,38 +31,38 @@ export interface Parts {
   readonly required: number;
 }
 
-const operationsBetweenLooks = 4096;
+const budgetCheckInterval = 4096;
 
 /**
  * Splits a history into one part per key. The parts can be checked independently because linearizability is a local property (Herlihy and Wing 1990).
- * Throws a `bad-history` UsageError if the model rejects an operation. The `look` callback runs every few thousand operations and may throw to abort.
+ * Throws a `bad-history` UsageError if the model rejects an operation. `checkBudget` runs every few thousand operations and may throw.
  */
-export function partsOf(
+export function partitionHistory(
   history: readonly Operation[],
   model: SequentialModel,
   semantics: Semantics,
-  look: Look = () => {},
-): Parts {
+  checkBudget: BudgetCheck = () => {},
+): Partitions {
   const pairs = pairOperations(history);
   const byKey = new Map<string | number | undefined, Group>();
   let operations = 0;
   let required = 0;
-  for (const pair of model.asMeant?.(pairs) ?? pairs) {
+  for (const pair of model.preprocess?.(pairs) ?? pairs) {
     const { process, key } = pair.invocation;
     if (process === 'nemesis') continue;
-    if (operations++ % operationsBetweenLooks === 0) look();
-    const group = entryOf(byKey, key, () => ({ pairs: [], calls: [], failed: [] }));
-    const action = actionOf(pair, model, semantics);
+    if (operations++ % budgetCheckInterval === 0) checkBudget();
+    const group = getOrCreate(byKey, key, () => ({ pairs: [], calls: [], failed: [] }));
+    const action = toAction(pair, model, semantics);
     if (action === null && pair.completion?.type === 'fail') group.failed.push(pair);
     if (action === null) continue;
-    const call = callOf(pair, action, model);
+    const call = toCall(pair, action, model);
     if (call.required) required++;
     group.pairs.push(pair);
     group.calls.push(call);
   }
-  const parts = [...byKey].flatMap(([key, all]) => {
-    const initial = initialOf(model, { ...semantics, initial: initialAt(semantics.initial, key) });
-    return partitioned(all, model).map(({ pairs, calls, failed }) => ({
+  const parts = [...byKey].flatMap(([key, keyGroup]) => {
+    const initial = initialState(model, { ...semantics, initial: initialAt(semantics.initial, key) });
+    return partitionGroup(keyGroup, model).map(({ pairs, calls, failed }) => ({
       key,
       pairs,
       failed,
@@ -80,43 +80,43 @@ interface Group {
 }
 
 /** Splits the calls on one key into groups that can be checked independently, if the model allows it. */
-function partitioned(all: Group, model: SequentialModel): readonly Group[] {
-  const nameOf = model.partition?.(all.pairs) ?? null;
-  if (nameOf === null || all.pairs.length === 0) return [all];
+function partitionGroup(keyGroup: Group, model: SequentialModel): readonly Group[] {
+  const partitionKey = model.partition?.(keyGroup.pairs) ?? null;
+  if (partitionKey === null || keyGroup.pairs.length === 0) return [keyGroup];
   const byName = new Map<string, Group>();
-  for (const [place, pair] of all.pairs.entries()) {
-    const name = nameOf(pair);
-    const group = entryOf(byName, name, () => ({ pairs: [], calls: [], failed: all.failed }));
+  for (const [index, pair] of keyGroup.pairs.entries()) {
+    const name = partitionKey(pair);
+    const group = getOrCreate(byName, name, () => ({ pairs: [], calls: [], failed: keyGroup.failed }));
     group.pairs.push(pair);
-    group.calls.push(all.calls[place] as Call);
+    group.calls.push(keyGroup.calls[index] as Call);
   }
   return [...byName.values()];
 }
 
-function callOf({ invocation, completion }: Pair, action: unknown, model: SequentialModel): Call {
+function toCall({ invocation, completion }: Pair, action: unknown, model: SequentialModel): Call {
   const returned = completion?.type === 'ok' || completion?.type === 'fail';
-  const ended = returned && model.tells?.(invocation, completion) !== false;
-  const completed = ended ? completion.index : Number.POSITIVE_INFINITY;
-  return { action, invoked: invocation.index, completed, required: ended };
+  const hasResult = returned && model.hasKnownResult?.(invocation, completion) !== false;
+  const completed = hasResult ? completion.index : Number.POSITIVE_INFINITY;
+  return { action, invoked: invocation.index, completed, required: hasResult };
 }
 
-function actionOf(pair: Pair, model: SequentialModel, semantics: Semantics): unknown {
+function toAction(pair: Pair, model: SequentialModel, semantics: Semantics): unknown {
   const { invocation } = pair;
   checkCall(pair, { name: model.name, functions: model.functions, needsInvocations: true });
   try {
     return model.action(pair, semantics);
-  } catch (thrown) {
-    if (!(thrown instanceof BadOperation)) throw thrown;
-    const remedy = `Correct the operation, or judge the history by another model than ${model.name}.`;
-    throw new RefusedOperation(invocation, thrown.message, remedy);
+  } catch (error) {
+    if (!(error instanceof InvalidOpError)) throw error;
+    const remedy = `Fix the operation, or use a model other than ${model.name}.`;
+    throw new RejectedOperationError(invocation, error.message, remedy);
   }
 }
 
-function initialOf(model: SequentialModel, semantics: Semantics): unknown {
+function initialState(model: SequentialModel, semantics: Semantics): unknown {
   try {
     return model.initial(semantics);
-  } catch (thrown) {
-    if (!(thrown instanceof BadOperation)) throw thrown;
-    throw new UsageError('bad-option', `${model.name}: ${thrown.message}`, { remedy: 'Give another --initial.' });
+  } catch (error) {
+    if (!(error instanceof InvalidOpError)) throw error;
+    throw new UsageError('bad-option', `${model.name}: ${error.message}`, { remedy: 'Fix the --initial value.' });
   }
 }

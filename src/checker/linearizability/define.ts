@@ -1,16 +1,16 @@
 import { UsageError } from '../../base/errors.ts';
 import type { Pair } from '../../history/operation.ts';
-import { type AnyModel, anyModel } from './check.ts';
+import { type AnyModel, toAnyModel } from './check.ts';
 import type { Semantics, SequentialModel } from './model.ts';
-import { cutInTheMiddle, textOf } from './values.ts';
+import { stringify, truncateMiddle } from './values.ts';
 
 /** An operation that took effect, or that may have taken effect. */
-export interface Done {
+export interface ModelOperation {
   readonly f: string;
   /** The value with which the operation was invoked. */
-  readonly asked: unknown;
+  readonly input: unknown;
   /** The returned value. Undefined if the operation never returned, in which case any result is possible. */
-  readonly found: unknown;
+  readonly output: unknown;
 }
 
 /** A user-defined model of an object: its initial state and the effect of each operation. */
@@ -22,9 +22,9 @@ export interface ModelDefinition<State> {
   readonly reads?: readonly string[];
   readonly initial: State;
   /** Returns the next state, or undefined if the operation cannot have this result in `state`. Must not modify `state`. */
-  step(state: State, done: Done): State | undefined;
+  step(state: State, operation: ModelOperation): State | undefined;
   /** Returns the name of the partition of the state that an operation accesses. Each partition is checked separately. */
-  partition?(f: string, asked: unknown): string;
+  partition?(f: string, input: unknown): string;
   /** Returns a string that uniquely identifies a state. Defaults to the state's JSON with sorted keys. */
   stateKey?(state: State): string;
   describeState?(state: State): string;
@@ -35,55 +35,48 @@ export interface ModelDefinition<State> {
  * a `bad-model` UsageError.
  */
 export function defineModel<State>(definition: ModelDefinition<State>): AnyModel {
-  const { name, summary = 'a model of your own', functions, reads = [], initial, partition } = definition;
+  const { name, summary = 'a user-defined model', functions, reads = [], initial, partition } = definition;
   if (!Array.isArray(functions) || typeof definition.step !== 'function') {
-    throw badModel(name, 'functions or step is missing', 'Give the names of its operations, with the effect of each.');
+    throw modelError(name, 'functions or step is missing', 'Define both functions and step.');
   }
-  const stateKey = definition.stateKey ?? textOf;
-  const unknown = reads.find((f) => !functions.includes(f));
-  if (unknown !== undefined) {
-    throw badModel(name, `reads names ${JSON.stringify(unknown)}, which functions does not`, 'Name it in both.');
+  const stateKey = definition.stateKey ?? stringify;
+  const unknownRead = reads.find((f) => !functions.includes(f));
+  if (unknownRead !== undefined) {
+    throw modelError(name, `${JSON.stringify(unknownRead)} is in reads but not in functions`, 'Add it to functions.');
   }
   const step = checkedStep(definition, stateKey, new Set(reads));
-  const model: SequentialModel<State, Done> = {
+  const model: SequentialModel<State, ModelOperation> = {
     name,
     summary,
     functions,
-    initial: ({ initial: given }: Semantics) => (given === undefined ? initial : (given as State)),
+    initial: ({ initial: override }: Semantics) => (override === undefined ? initial : (override as State)),
     action: ({ invocation, completion }: Pair) => {
       if (completion?.type === 'fail') return null;
-      const found = completion?.type === 'ok' ? (completion.value ?? null) : undefined;
-      if (found === undefined && reads.includes(invocation.f)) return null;
-      return { f: invocation.f, asked: invocation.value, found };
+      const output = completion?.type === 'ok' ? (completion.value ?? null) : undefined;
+      if (output === undefined && reads.includes(invocation.f)) return null;
+      return { f: invocation.f, input: invocation.value, output };
     },
-    step: (state, done) => {
-      const next = step(state, done);
+    step: (state, operation) => {
+      const next = step(state, operation);
       return next === undefined ? [] : [next];
     },
-    ...(partition === undefined
-      ? {}
-      : {
-          partition:
-            () =>
-            ({ invocation }: Pair) =>
-              partition(invocation.f, invocation.value),
-        }),
+    partition: () => (partition ? ({ invocation }) => partition(invocation.f, invocation.value) : null),
     stateKey,
-    actionKey: ({ f, asked, found }) => `${f} ${textOf(asked)} ${found === undefined ? '' : textOf(found)}`,
+    actionKey: ({ f, input, output }) => `${f} ${stringify(input)} ${output === undefined ? '' : stringify(output)}`,
     effect: ({ f }) => (reads.includes(f) ? 'observe' : 'update'),
-    pending: (done) => (reads.includes(done.f) ? null : { ...done, found: undefined }),
-    describeState: definition.describeState ?? ((state) => cutInTheMiddle(textOf(state))),
-    describe: (done) => {
-      const { f, found } = done;
-      const outcome = found === undefined ? 'did something unknown' : `returned ${cutInTheMiddle(textOf(found))}`;
-      return { name: f, outcome, brief: briefOf(done) };
+    withoutResult: (operation) => (reads.includes(operation.f) ? null : { ...operation, output: undefined }),
+    describeState: definition.describeState ?? ((state) => truncateMiddle(stringify(state))),
+    describe: (operation) => {
+      const { f, output } = operation;
+      const outcome = output === undefined ? 'had an unknown result' : `returned ${truncateMiddle(stringify(output))}`;
+      return { name: f, outcome, brief: summarize(operation) };
     },
   };
-  return anyModel(model);
+  return toAnyModel(model);
 }
 
-function briefOf({ f, asked }: Done): string {
-  return asked === null || asked === undefined ? f : `${f} of ${cutInTheMiddle(textOf(asked))}`;
+function summarize({ f, input }: ModelOperation): string {
+  return input === null || input === undefined ? f : `${f} of ${truncateMiddle(stringify(input))}`;
 }
 
 /**
@@ -94,38 +87,39 @@ function checkedStep<State>(
   { name, step }: ModelDefinition<State>,
   stateKey: (state: State) => string,
   reads: ReadonlySet<string>,
-): (state: State, done: Done) => State | undefined {
-  return (state, done) => {
-    const bad = (what: string, remedy: string): UsageError => badModel(name, `step ${what} (${briefOf(done)})`, remedy);
+): (state: State, operation: ModelOperation) => State | undefined {
+  return (state, operation) => {
+    const stepError = (problem: string, remedy: string): UsageError =>
+      modelError(name, `step ${problem} (${summarize(operation)})`, remedy);
     const before = stateKey(state);
-    const ask = (): State | undefined => {
+    const runStep = (): State | undefined => {
       try {
-        return step(state, done);
-      } catch (thrown) {
-        throw bad(
-          `threw ${thrown} in the state ${cutInTheMiddle(before)}`,
-          'Return undefined if an operation cannot have found that result; `found` is undefined if it never returned.',
+        return step(state, operation);
+      } catch (error) {
+        throw stepError(
+          `threw ${error} in state ${truncateMiddle(before)}`,
+          'Return undefined to reject an operation; `output` is undefined if the operation never returned.',
         );
       }
     };
-    const [next, again] = [ask(), ask()];
-    if (stateKey(state) !== before) throw bad('changed the state that it was given', 'Return another state instead.');
-    if (isAwaited(next)) throw bad('returned what must be awaited', 'Return the state itself.');
+    const [next, repeated] = [runStep(), runStep()];
+    if (stateKey(state) !== before) throw stepError('mutated its state argument', 'Return a new state instead.');
+    if (isThenable(next)) throw stepError('returned a promise', 'Make step synchronous.');
     const after = next === undefined ? undefined : stateKey(next);
-    if (after !== (again === undefined ? undefined : stateKey(again))) {
-      throw bad('returned two different states for the same', 'Let it depend on its arguments only.');
+    if (after !== (repeated === undefined ? undefined : stateKey(repeated))) {
+      throw stepError('is not deterministic', 'Make it depend only on its arguments.');
     }
-    if (after !== undefined && after !== before && reads.has(done.f)) {
-      throw bad('returned another state for one of reads', 'Name in reads only what changes nothing.');
+    if (after !== undefined && after !== before && reads.has(operation.f)) {
+      throw stepError('changed the state in a read', 'List only read-only operations in reads.');
     }
     return next;
   };
 }
 
-function isAwaited(value: unknown): boolean {
+function isThenable(value: unknown): boolean {
   return typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function';
 }
 
-function badModel(name: string, what: string, remedy: string): UsageError {
-  return new UsageError('bad-model', `the model ${name}: ${what}`, { remedy });
+function modelError(name: string, problem: string, remedy: string): UsageError {
+  return new UsageError('bad-model', `model ${name}: ${problem}`, { remedy });
 }

@@ -20,24 +20,24 @@ export interface SequentialModel<State = unknown, Action = unknown> {
    * Preprocesses operations that can only be interpreted in the context of the whole history. For example, a refused lock acquire proves nothing if
    * it overlaps another acquire. Returns all operations, rewritten or not.
    */
-  asMeant?(pairs: readonly Pair[]): readonly Pair[];
-  /** Returns the state before the first operation. Throws a BadOperation if the initial value is invalid for this object. */
+  preprocess?(pairs: readonly Pair[]): readonly Pair[];
+  /** Returns the state before the first operation. Throws a InvalidOpError if the initial value is invalid for this object. */
   initial(semantics: Semantics): State;
   /**
    * Converts an operation and its result to an action. Returns null if the operation carries no information, because it failed or is a read that
-   * never returned. Only `ok` and `fail` completions count as results. Throws a BadOperation if the model does not accept the operation.
+   * never returned. Only `ok` and `fail` completions count as results. Throws a InvalidOpError if the model does not accept the operation.
    */
   action(pair: Pair, semantics: Semantics): Action | null;
   /**
    * Whether an operation's completion shows what the operation did. For example, a dequeue that completed without a value does not. Such an operation
    * is treated as if it never returned.
    */
-  tells?(invocation: Operation, completion: Operation): boolean;
+  hasKnownResult?(invocation: Operation, completion: Operation): boolean;
   /**
    * Whether an operation belongs to this model. Used to distinguish models that share operation names. By default, any operation with a known name is
    * accepted.
    */
-  suits?(operation: Operation): boolean;
+  accepts?(operation: Operation): boolean;
   /**
    * Returns a function that maps each operation to the name of the state partition it accesses, so that partitions can be checked separately. Returns
    * null if the operations may affect each other.
@@ -51,33 +51,33 @@ export interface SequentialModel<State = unknown, Action = unknown> {
   actionKey(action: Action): string;
   effect(action: Action): ActionEffect;
   /** Returns the same action with an unknown result, for an operation that never returned. Returns null if such an action would have no effect. */
-  pending(action: Action): Action | null;
+  withoutResult(action: Action): Action | null;
   /**
    * Returns the only state in which an action is legal (`from`) and the resulting state (`to`). `from` is null if the action is legal in any state,
    * and `to` is null if the action changes nothing. A model may define this method only if all of its actions can be described this way.
    */
-  ends?(action: Action): { readonly from: State | null; readonly to: State | null };
+  transition?(action: Action): { readonly from: State | null; readonly to: State | null };
   /**
    * Whether `action` could still be legal at some later point, if the object is now in `state` and is not overwritten in between. For example, an
    * append-only string that is now "ab" can later be read as "abc", but never as "b". Must return true when in doubt.
    */
-  precedes?(state: State, action: Action): boolean;
+  canReach?(state: State, action: Action): boolean;
   /**
    * Replaces a problem's actions with simpler ones, without affecting whether the calls are linearizable. Returns null if nothing can be simplified.
    */
-  reduce?(calls: readonly Call<Action>[], initial: State): Reduced<State, Action> | null;
+  reduce?(calls: readonly Call<Action>[], initial: State): Reduction<State, Action> | null;
   /**
    * Tries to decide a problem with a fast, model-specific algorithm. Returns null if the algorithm does not apply. The caller verifies the result, so
-   * a wrong result cannot cause a wrong verdict. The algorithm must call `look` periodically; `look` throws when time runs out.
+   * a wrong result cannot cause a wrong verdict. The algorithm must call `checkBudget` periodically; `checkBudget` throws when time runs out.
    */
-  decide?(problem: Problem<State, Action>, look?: Look): Decision<Action> | null;
+  decide?(problem: Problem<State, Action>, checkBudget: BudgetCheck): Decision<Action> | null;
   /**
    * A wildcard that stands for an unknown state. Any action that is legal in some state is legal in this one. If a set of calls has no legal order
    * even from this state, it has none whatever came before it.
    */
-  readonly anything?: State;
+  readonly anyState?: State;
   describeState(state: State): string;
-  describe(action: Action): Description;
+  describe(action: Action): ActionText;
 }
 
 /**
@@ -89,7 +89,7 @@ export interface SequentialModel<State = unknown, Action = unknown> {
  */
 export type ActionEffect = 'observe' | 'update' | 'blind' | 'overwrite';
 
-export type Look = () => void;
+export type BudgetCheck = () => void;
 
 /** Conventions that vary depending on where a history came from. */
 export interface Semantics {
@@ -133,7 +133,7 @@ export interface Problem<State = unknown, Action = unknown> {
   readonly calls: readonly Call<Action>[];
 }
 
-export interface Reduced<State = unknown, Action = unknown> {
+export interface Reduction<State = unknown, Action = unknown> {
   readonly initial: State;
   /** Each call's simplified action, or null if the call is irrelevant. */
   readonly actions: readonly (Action | null)[];
@@ -143,22 +143,22 @@ export interface Reduced<State = unknown, Action = unknown> {
  * A call that is part of a contradiction. It may be a weakened copy of the original call, one that is easier to satisfy. If even the weakened calls
  * have no legal order, neither do the originals.
  */
-export interface Item<Action = unknown> {
+export interface CallRef<Action = unknown> {
   /** The number of the original call in its problem. */
-  readonly number: number;
+  readonly id: number;
   readonly call: Call<Action>;
 }
 
 /**
- * The result of a model's fast algorithm. It is either a legal order of the calls, given as call numbers, or a small set of calls that has no legal
+ * The result of a model's fast path. It is either a legal order of the calls, given as call numbers, or a small set of calls that has no legal
  * order. Such a set proves that the whole problem is not linearizable.
  */
 export type Decision<Action = unknown> =
   | { readonly kind: 'linearizable'; readonly order: ArrayLike<number> }
-  | { readonly kind: 'contradiction'; readonly items: readonly Item<Action>[] };
+  | { readonly kind: 'contradiction'; readonly items: readonly CallRef<Action>[] };
 
 /** A human-readable description of an action: its name (`read`), its outcome (`returned 1`), and a short form that combines both (`read of 1`). */
-export interface Description {
+export interface ActionText {
   readonly name: string;
   readonly outcome: string;
   readonly brief: string;
@@ -168,11 +168,21 @@ export interface Description {
  * Thrown when the model does not accept an operation. The message only says what is wrong; the code that catches the error adds which operation it
  * was.
  */
-export class BadOperation extends Error {
-  override readonly name = 'BadOperation';
+export class InvalidOpError extends Error {
+  override readonly name = 'InvalidOpError';
 }
 
-/** A register operation and its result. Values are strings produced by `textOf`. */
+export function requireArray(value: unknown, label: string): readonly unknown[] {
+  if (Array.isArray(value)) return value;
+  throw new InvalidOpError(`${label} must be a list`);
+}
+
+export function parseCas({ value }: Operation): readonly [from: unknown, to: unknown] {
+  if (Array.isArray(value) && value.length === 2) return [value[0], value[1]];
+  throw new InvalidOpError('the value of a cas must be [from, to]');
+}
+
+/** A register operation and its result. Values are strings produced by `stringify`. */
 export type RegisterAction =
   | { readonly f: 'read'; readonly value: string }
   | { readonly f: 'write'; readonly value: string }
@@ -207,12 +217,12 @@ export type LogAction =
   | { readonly f: 'read'; readonly values: readonly string[]; readonly text: string; readonly total: number };
 
 /** Creates the action for a log read. `values` may be a subset of the `total` values that the read returned. */
-export function logReadOf(values: readonly string[], total: number): LogAction & { readonly f: 'read' } {
-  return { f: 'read', values, text: textOfList(values), total };
+export function createLogRead(values: readonly string[], total: number): LogAction & { readonly f: 'read' } {
+  return { f: 'read', values, text: joinValues(values), total };
 }
 
 /** Joins the values into one string, prefixing each with a comma. This is unambiguous because string values are quoted. */
-function textOfList(values: readonly string[]): string {
+function joinValues(values: readonly string[]): string {
   return values.length === 0 ? '' : `,${values.join(',')}`;
 }
 
@@ -220,7 +230,7 @@ function textOfList(values: readonly string[]): string {
  * Whether a write completed with the result `false` although it was not writing `false`. Some clients report a refusal this way, so it is unclear
  * whether the write took effect.
  */
-export function isDoubtful(invocation: Operation, completion: Operation): boolean {
+export function isAmbiguousWrite(invocation: Operation, completion: Operation): boolean {
   return completion.value === false && invocation.value !== false;
 }
 
@@ -228,16 +238,16 @@ export function isDoubtful(invocation: Operation, completion: Operation): boolea
  * Whether an operation completed with `ok` but its result shows that it did nothing. Some clients signal this by returning `false` or, as Redis does,
  * 0.
  */
-export function wasRefused({ invocation, completion }: Pair): boolean {
+export function wasRejected({ invocation, completion }: Pair): boolean {
   if (completion?.type !== 'ok' || completion.value === invocation.value) return false;
   return completion.value === false || completion.value === 0;
 }
 
 /** Returns `cas` if the cas may have changed the value, `differs` if it found a different value, and null if its result carries no information. */
-export function effectOfCas(pair: Pair, { failedCas }: Semantics): 'cas' | 'differs' | null {
+export function classifyCas(pair: Pair, { failedCas }: Semantics): 'cas' | 'differs' | null {
   const { completion } = pair;
-  if (wasRefused(pair)) return 'differs';
+  if (wasRejected(pair)) return 'differs';
   if (completion?.type !== 'fail') return 'cas';
-  const hasDiffered = (completion.error?.code ?? 'cas-mismatch') === 'cas-mismatch';
-  return hasDiffered && failedCas === 'value-differed' ? 'differs' : null;
+  const isMismatch = (completion.error?.code ?? 'cas-mismatch') === 'cas-mismatch';
+  return isMismatch && failedCas === 'value-differed' ? 'differs' : null;
 }

@@ -1,27 +1,27 @@
-import { type Budget, untilDeadline, withinBudget } from '../budget.ts';
+import { type Budget, withDeadline, withinBudget } from '../budget.ts';
 import type { Call, Problem } from './model.ts';
 
 /** One step of an order: the index of the call that took effect, and the resulting state. */
 export interface OrderStep {
-  readonly place: number;
+  readonly index: number;
   readonly state: unknown;
 }
 
 /** An order of some of the calls that cannot be extended, because the model allows none of the calls that would have to come next. */
-export interface PartialOrder {
+export interface LegalPrefix {
   readonly steps: readonly OrderStep[];
   /** The indices of the required calls that real-time order allows to come next, but that are illegal in the last state. */
-  readonly stuck: readonly number[];
+  readonly blocked: readonly number[];
 }
 
 /** The maximum number of calls for which orders are enumerated. An explanation with more calls would be unreadable. */
-const mostCalls = 100;
-const mostConfigurations = 5000;
+const maxCalls = 100;
+const maxConfigurations = 5000;
 
 /** A point in the search for orders: the state after some calls have taken effect. */
 interface Configuration {
   /** The indices of the calls that can still take effect. */
-  readonly left: readonly number[];
+  readonly remaining: readonly number[];
   readonly state: unknown;
   readonly path: Path | null;
   /** `length` is the number of calls that have taken effect. `required` is how many of those were required. */
@@ -30,28 +30,28 @@ interface Configuration {
 }
 
 interface Path extends OrderStep {
-  readonly before: Path | null;
+  readonly previous: Path | null;
 }
 
 /**
  * Returns the legal orders that include as many required calls as possible. Only one order is kept per final state and set of blocked calls. Orders
  * with the fewest optional calls come first. Returns null if there are too many calls or the budget runs out.
  */
-export function longestOrders(problem: Problem, budget: Budget): readonly PartialOrder[] | null {
+export function longestOrders(problem: Problem, budget: Budget): readonly LegalPrefix[] | null {
   const { calls, model } = problem;
   let longest: Configuration[] = [];
-  const isComplete = explore(problem, [...calls.keys()], budget, (here) => {
-    const most = longest[0]?.required ?? 0;
-    if (here.required > most) longest = [];
-    if (here.required >= most) longest.push(here);
+  const isComplete = explore(problem, [...calls.keys()], budget, (config) => {
+    const maxRequired = longest[0]?.required ?? 0;
+    if (config.required > maxRequired) longest = [];
+    if (config.required >= maxRequired) longest.push(config);
   });
   if (!isComplete) return null;
-  const orders = new Map<string, PartialOrder>();
-  for (const { left, state, path } of longest.sort((a, b) => a.length - b.length)) {
-    const firstEnd = firstEndOf(calls, left);
-    const stuck = left.filter((place) => calls[place]?.required && (calls[place]?.invoked ?? 0) < firstEnd);
-    const key = `${stuck.join(' ')} ${model.stateKey(state)}`;
-    if (!orders.has(key)) orders.set(key, { steps: stepsOf(path), stuck });
+  const orders = new Map<string, LegalPrefix>();
+  for (const { remaining, state, path } of longest.sort((a, b) => a.length - b.length)) {
+    const firstEnd = earliestCompletion(calls, remaining);
+    const blocked = remaining.filter((index) => calls[index]?.required && (calls[index]?.invoked ?? 0) < firstEnd);
+    const key = `${blocked.join(' ')} ${model.stateKey(state)}`;
+    if (!orders.has(key)) orders.set(key, { steps: pathToSteps(path), blocked });
   }
   return [...orders.values()];
 }
@@ -62,13 +62,13 @@ export function longestOrders(problem: Problem, budget: Budget): readonly Partia
  */
 export function statesDuring(problem: Problem, unplaced: number, budget: Budget): readonly unknown[] | null {
   const { calls, model } = problem;
-  const found = new Map<string, unknown>();
+  const states = new Map<string, unknown>();
   const others = [...calls.keys()].filter((other) => other !== unplaced);
   const invoked = calls[unplaced]?.invoked ?? 0;
-  const isComplete = explore(problem, others, budget, ({ left, state }) => {
-    if (firstEndOf(calls, left) > invoked) found.set(model.stateKey(state), state);
+  const isComplete = explore(problem, others, budget, ({ remaining, state }) => {
+    if (earliestCompletion(calls, remaining) > invoked) states.set(model.stateKey(state), state);
   });
-  return isComplete ? [...found.values()] : null;
+  return isComplete ? [...states.values()] : null;
 }
 
 /**
@@ -76,32 +76,34 @@ export function statesDuring(problem: Problem, unplaced: number, budget: Budget)
  */
 function explore(
   { model, initial, calls }: Problem,
-  places: readonly number[],
+  indices: readonly number[],
   budget: Budget,
-  visit: (here: Configuration) => void,
+  visit: (config: Configuration) => void,
 ): boolean {
-  if (places.length > mostCalls) return false;
-  const step = untilDeadline(budget, (state: unknown, action: unknown) => model.step(state, action));
+  if (indices.length > maxCalls) return false;
+  const step = withDeadline(budget, (state: unknown, action: unknown) => model.step(state, action));
   const seen = new Set<string>();
-  const ahead: Configuration[] = [{ left: places, state: initial, path: null, length: 0, required: 0 }];
+  const stack: Configuration[] = [{ remaining: indices, state: initial, path: null, length: 0, required: 0 }];
   const exploreAll = (): boolean => {
-    for (let here = ahead.pop(); here !== undefined; here = ahead.pop()) {
-      const key = `${String.fromCharCode(...here.left)} ${model.stateKey(here.state)}`;
+    for (let config = stack.pop(); config !== undefined; config = stack.pop()) {
+      const key = `${String.fromCharCode(...config.remaining)} ${model.stateKey(config.state)}`;
       if (seen.has(key)) continue;
       seen.add(key);
-      if (seen.size > mostConfigurations) return false;
-      visit(here);
-      const firstEnd = firstEndOf(calls, here.left);
-      for (const place of here.left) {
-        const { action, invoked, required } = calls[place] as Call;
+      if (seen.size > maxConfigurations) return false;
+      visit(config);
+      const firstEnd = earliestCompletion(calls, config.remaining);
+      for (const index of config.remaining) {
+        const { action, invoked, required } = calls[index] as Call;
         if (firstEnd < invoked) continue;
-        const following = step(here.state, action);
-        if (following.length === 0) continue;
+        const nextStates = step(config.state, action);
+        if (nextStates.length === 0) continue;
         // The calls that can still take effect. An optional call that completed before the chosen call began has missed its chance, so it is dropped.
-        const left = here.left.filter((other) => other !== place && (calls[other] as Call).completed > invoked);
-        const counts = { length: here.length + 1, required: here.required + (required ? 1 : 0) };
-        for (const state of following)
-          ahead.push({ left, state, path: { place, state, before: here.path }, ...counts });
+        const remaining = config.remaining.filter(
+          (other) => other !== index && (calls[other] as Call).completed > invoked,
+        );
+        const counts = { length: config.length + 1, required: config.required + (required ? 1 : 0) };
+        for (const state of nextStates)
+          stack.push({ remaining, state, path: { index, state, previous: config.path }, ...counts });
       }
     }
     return true;
@@ -109,17 +111,17 @@ function explore(
   return withinBudget(exploreAll, () => false);
 }
 
-function stepsOf(last: Path | null): OrderStep[] {
+function pathToSteps(last: Path | null): OrderStep[] {
   const steps: OrderStep[] = [];
-  for (let path = last; path !== null; path = path.before) steps.push({ place: path.place, state: path.state });
+  for (let path = last; path !== null; path = path.previous) steps.push({ index: path.index, state: path.state });
   return steps.reverse();
 }
 
 /** Returns the earliest completion time among the required calls. */
-function firstEndOf(calls: readonly Call[], places: readonly number[]): number {
+function earliestCompletion(calls: readonly Call[], indices: readonly number[]): number {
   let first = Number.POSITIVE_INFINITY;
-  for (const place of places) {
-    const { required, completed } = calls[place] as Call;
+  for (const index of indices) {
+    const { required, completed } = calls[index] as Call;
     if (required && completed < first) first = completed;
   }
   return first;

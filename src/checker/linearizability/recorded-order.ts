@@ -28,17 +28,17 @@ interface RecordedState {
  * process or node. If one such call completed before another began, the returned problem requires them to take effect in that order. Returns null if
  * the history makes no allowance for skew, because no constraints were lost.
  */
-export function inRecordedOrder({ pairs, problem: { model, initial, calls } }: ObjectCalls): Problem | null {
+export function withRecordedOrder({ pairs, problem: { model, initial, calls } }: ObjectCalls): Problem | null {
   if (pairs[0]?.invocation.recorded === undefined) return null;
-  const recorded = calls.map((call, at) => {
-    const { invocation, completion } = pairs[at] as Pair;
-    const { place: begin = 0, process, node } = invocation.recorded ?? {};
-    const end = Number.isFinite(call.completed) ? completion?.recorded?.place : undefined;
+  const recorded = calls.map((call, i) => {
+    const { invocation, completion } = pairs[i] as Pair;
+    const { position: begin = 0, process, node } = invocation.recorded ?? {};
+    const end = Number.isFinite(call.completed) ? completion?.recorded?.position : undefined;
     const clocks = [`process ${process}`, ...(node === undefined ? [] : [`node ${node}`])];
     return { ...call, action: { action: call.action, begin, end: end ?? Number.POSITIVE_INFINITY, clocks } };
   });
   return {
-    model: keepingOrder(model) as SequentialModel,
+    model: enforceRecordedOrder(model) as SequentialModel,
     initial: { state: initial, latest: new Map() },
     calls: recorded,
   };
@@ -48,23 +48,25 @@ export function inRecordedOrder({ pairs, problem: { model, initial, calls } }: O
  * Wraps a model so that it also enforces the order in which each process and node recorded its own calls. If one of them recorded that call A
  * completed before call B began, the wrapper rejects A once B has taken effect.
  */
-function keepingOrder(model: SequentialModel): SequentialModel<RecordedState, RecordedAction> {
+function enforceRecordedOrder(model: SequentialModel): SequentialModel<RecordedState, RecordedAction> {
   const { name, summary, functions } = model;
   return {
-    ...{ name, summary, functions },
+    name,
+    summary,
+    functions,
     initial: (semantics) => ({ state: model.initial(semantics), latest: new Map() }),
     action: () => null,
     step: ({ state, latest }, { action, begin, end, clocks }) => {
       if (clocks.some((clock) => end < (latest.get(clock) ?? 0))) return [];
       const next = new Map(latest);
       for (const clock of clocks) next.set(clock, Math.max(begin, latest.get(clock) ?? 0));
-      return model.step(state, action).map((following) => ({ state: following, latest: next }));
+      return model.step(state, action).map((nextState) => ({ state: nextState, latest: next }));
     },
     stateKey: ({ state, latest }) => `${JSON.stringify([...latest].sort())} ${model.stateKey(state)}`,
     actionKey: ({ action, begin }) => `${begin} ${model.actionKey(action)}`,
     effect: () => 'update',
-    pending: (recorded) => {
-      const action = model.pending(recorded.action);
+    withoutResult: (recorded) => {
+      const action = model.withoutResult(recorded.action);
       return action === null ? null : { ...recorded, action };
     },
     describeState: ({ state }) => model.describeState(state),

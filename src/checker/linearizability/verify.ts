@@ -1,4 +1,4 @@
-import { type Budget, untilDeadline } from '../budget.ts';
+import { type Budget, withDeadline } from '../budget.ts';
 import type { Problem } from './model.ts';
 
 /**
@@ -6,26 +6,26 @@ import type { Problem } from './model.ts';
  * must take effect between its invocation and its completion, and the model must allow the order. Returns the first violation, or null if there is
  * none. Throws BudgetExceeded when time runs out.
  */
-export function linearizationFault(
+export function verifyLinearization(
   { model, initial, calls }: Problem,
   order: ArrayLike<number>,
   budget: Pick<Budget, 'deadlineReached'> = { deadlineReached: () => false },
 ): string | null {
-  const step = untilDeadline(budget, (state: unknown, action: unknown) => model.step(state, action));
+  const step = withDeadline(budget, (state: unknown, action: unknown) => model.step(state, action));
   const seen = new Uint8Array(calls.length);
   let states: readonly unknown[] = [initial];
   let latestInvocation = Number.NEGATIVE_INFINITY;
-  for (let place = 0; place < order.length; place++) {
-    const number = order[place] as number;
-    const call = calls[number];
-    if (call === undefined) return `there is no call ${number}`;
-    if (seen[number] === 1) return `call ${number} takes effect twice`;
-    seen[number] = 1;
-    if (call.completed < latestInvocation) return `call ${number} had completed before one in front of it was invoked`;
+  for (let index = 0; index < order.length; index++) {
+    const id = order[index] as number;
+    const call = calls[id];
+    if (call === undefined) return `there is no call ${id}`;
+    if (seen[id] === 1) return `call ${id} takes effect twice`;
+    seen[id] = 1;
+    if (call.completed < latestInvocation) return `call ${id} completed before a preceding call was invoked`;
     latestInvocation = Math.max(latestInvocation, call.invoked);
     states = states.length === 1 ? step(states[0], call.action) : states.flatMap((state) => step(state, call.action));
-    if (states.length === 0) return `call ${number} cannot happen where it stands`;
+    if (states.length === 0) return `call ${id} is illegal at its position in the order`;
   }
-  const missing = calls.findIndex((call, number) => call.required && seen[number] === 0);
+  const missing = calls.findIndex((call, id) => call.required && seen[id] === 0);
   return missing < 0 ? null : `call ${missing} took effect, but is not in the order`;
 }

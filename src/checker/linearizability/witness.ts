@@ -1,21 +1,21 @@
 import { present } from '../../base/assert.ts';
-import { smallest } from '../../base/binary-search.ts';
+import { binarySearch } from '../../base/binary-search.ts';
 import type { Budget } from '../budget.ts';
 import { decide } from './decide.ts';
-import type { Call, Item, Problem, SequentialModel } from './model.ts';
-import { longestOrders, type OrderStep, type PartialOrder, statesDuring } from './orders.ts';
+import type { Call, CallRef, Problem, SequentialModel } from './model.ts';
+import { type LegalPrefix, longestOrders, type OrderStep, statesDuring } from './orders.ts';
 import type { LinearizationResult } from './search/search.ts';
-import { oneAfterAll, prefixUpTo, problemUpTo, problemWith, shrunk, windowFrom } from './weaken.ts';
+import { isolateLastCall, prefixUpTo, problemUpTo, shrinkWitness, toProblem, windowFrom } from './weaken.ts';
 
 /** A small set of calls that no order explains, regardless of the other calls in the history. */
 export interface Witness {
   /**
    * The linearizability problem that contains only the witness's calls. If they contradict each other whatever happened before them, the initial
-   * state is `model.anything`, a wildcard that matches any state.
+   * state is `model.anyState`, a wildcard that matches any state.
    */
   readonly problem: Problem;
   /** Maps each call in `problem` to its number in the original problem. */
-  readonly numbers: readonly number[];
+  readonly ids: readonly number[];
   /**
    * The index in `problem` of the call that cannot be explained. The calls that completed earlier have a valid order, but adding this call makes that
    * impossible.
@@ -29,31 +29,31 @@ export interface Witness {
    * Whether the unexplained call is legal in some state that the object can be in during that call. If so, the call is not wrong by itself, but
    * applying it makes another call impossible. Also true if those states are unknown.
    */
-  readonly hasPlace: boolean;
+  readonly isLegalAlone: boolean;
   /** The longest valid orders of the calls, or null if they are unknown or too numerous. */
-  readonly orders: readonly PartialOrder[] | null;
+  readonly orders: readonly LegalPrefix[] | null;
   /** Whether the budget ran out before the contradiction was fully minimized. */
-  readonly isCutShort: boolean;
+  readonly isTruncated: boolean;
 }
 
 /**
  * Work limits for a single search while a counterexample is being minimized. Searches for the first unexplained call get the higher limit. The unit
  * is a few hundred search steps (the interval at which a search checks its budget).
  */
-const looksPerPrefix = 2000;
-const looksPerTry = 40;
+const prefixWorkLimit = 2000;
+const attemptWorkLimit = 40;
 /**
  * The combined work limit for all searches that minimize one counterexample. The unit is a few hundred search steps (the interval at which a search
  * checks its budget).
  */
-const mostLooks = 3000;
+const totalWorkLimit = 3000;
 /**
  * A second combined limit on the searches that minimize a counterexample. This one accounts for problem size, because more calls mean larger states
  * and slower steps. A search over n calls is charged about n units when it starts, and again every few hundred steps.
  */
-const mostWork = 4_000_000;
-const workPerTry = 100;
-const mostPerLook = 1000;
+const maxCost = 4_000_000;
+const costPerAttempt = 100;
+const maxCostPerCheck = 1000;
 
 /**
  * Reduces a non-linearizable history to a few calls that a person can read. First drops everything after the first completion that cannot be
@@ -61,189 +61,187 @@ const mostPerLook = 1000;
  * the history is not linearizable. If `contradiction` is given, the reduction starts from its calls only.
  */
 export function findWitness(problem: Problem, { explained, contradiction }: Refutation, budget: Budget): Witness {
-  const trial = new Trial(budget);
-  const found = contradiction && earliest(problem, contradiction, trial);
-  if (found === undefined || found === null) {
-    const all = problem.calls.map((call, number) => ({ number, call }));
-    return smallestOf(problem, all, explained, trial);
+  const searcher = new BoundedSearch(budget);
+  const earliestFound = contradiction && findEarliest(problem, contradiction, searcher);
+  if (earliestFound === undefined || earliestFound === null) {
+    const all = problem.calls.map((call, id) => ({ id, call }));
+    return minimize(problem, all, explained, searcher);
   }
-  const { items, isFirst } = found;
-  const witness = smallestOf(problem, items, 0, trial);
+  const { items, isFirst } = earliestFound;
+  const witness = minimize(problem, items, 0, searcher);
   // This witness was built from only a few of the history's calls, and the omitted calls could have produced other states. Its list of possible
   // states is therefore discarded, unless the witness assumes nothing about the starting state.
   const { initial } = witness.problem;
-  const known = initial === problem.model.anything ? {} : { states: null, hasPlace: true };
+  const overrides = initial === problem.model.anyState ? {} : { states: null, isLegalAlone: true };
   const end = witness.problem.calls[witness.unplaced]?.completed ?? 0;
   const before = isFirst ? problem.calls.filter(({ completed }) => completed < end).length : 0;
-  return { ...witness, explained: before, ...known };
+  return { ...witness, explained: before, ...overrides };
 }
 
-export type Refutation = Pick<
-  LinearizationResult & { readonly kind: 'not-linearizable' },
-  'explained' | 'contradiction'
->;
+export type Refutation = Omit<Extract<LinearizationResult, { kind: 'not-linearizable' }>, 'kind'>;
 
 /**
  * Looks for an earlier contradiction than the given one, by repeatedly checking the history up to just before the current contradiction's last
  * completion. Returns the earliest one found. `isFirst` is true if the history before it is known to be linearizable. Returns null if an earlier part
  * of the history is not linearizable but the check does not say which calls are responsible.
  */
-function earliest(
+function findEarliest(
   problem: Problem,
-  contradiction: readonly Item[],
-  trial: Trial,
-): { readonly items: readonly Item[]; readonly isFirst: boolean } | null {
+  contradiction: readonly CallRef[],
+  searcher: BoundedSearch,
+): { readonly items: readonly CallRef[]; readonly isFirst: boolean } | null {
   let items = contradiction;
   for (;;) {
-    const { calls } = problemWith(problem.model, problem.initial, items);
-    const last = calls.reduce(
-      (latest, { completed }) => (completed < Number.POSITIVE_INFINITY ? Math.max(latest, completed) : latest),
-      0,
-    );
+    const ends = items.map(({ call }) => call.completed).filter(Number.isFinite);
+    const last = ends.reduce((latest, end) => Math.max(latest, end), 0);
     const prefix = prefixUpTo(problem, last - 1);
-    const result = trial.of(problemWith(problem.model, problem.initial, prefix), looksPerTry);
+    const result = searcher.run(toProblem(problem.model, problem.initial, prefix), attemptWorkLimit);
     if (result.kind !== 'not-linearizable') return { items, isFirst: result.kind === 'linearizable' };
     if (result.contradiction === undefined) return null;
-    items = result.contradiction.map(({ number, call }) => ({ number: numberIn(prefix, number), call }));
+    items = result.contradiction.map(({ id, call }) => ({ id: idAt(prefix, id), call }));
   }
 }
 
-function numberIn(items: readonly Item[], place: number): number {
-  return present(items[place], 'a call by its number').number;
+function idAt(items: readonly CallRef[], index: number): number {
+  return present(items[index], 'the call with this ID').id;
 }
 
-function smallestOf(
+function minimize(
   { model, initial: first }: Problem,
-  all: readonly Item[],
+  all: readonly CallRef[],
   explained: number,
-  trial: Trial,
+  searcher: BoundedSearch,
 ): Witness {
   const ends = all.map(({ call }) => call.completed).filter(Number.isFinite);
   ends.sort((a, b) => a - b);
   const timeOf = (end: number): number => present(ends[end], 'a completion');
-  let known = explained;
-  const lastEnd = smallestNear(explained, ends.length - 1, (end) => {
-    const result = trial.of(problemWith(model, first, problemUpTo(model, all, timeOf(end))), looksPerPrefix).kind;
-    if (result === 'linearizable') known = Math.max(known, end + 1);
+  let validPrefix = explained;
+  const lastEnd = gallopingSearch(explained, ends.length - 1, (end) => {
+    const result = searcher.run(toProblem(model, first, problemUpTo(model, all, timeOf(end))), prefixWorkLimit).kind;
+    if (result === 'linearizable') validPrefix = Math.max(validPrefix, end + 1);
     return result === 'not-linearizable';
   });
-  const isContradiction = (items: readonly Item[], initial: unknown): boolean =>
-    trial.of(problemWith(model, initial, items), looksPerTry).kind === 'not-linearizable';
+  const isContradiction = (items: readonly CallRef[], initial: unknown): boolean =>
+    searcher.run(toProblem(model, initial, items), attemptWorkLimit).kind === 'not-linearizable';
   const prefix = problemUpTo(model, all, timeOf(lastEnd));
-  const window = trial.isOver ? null : windowOf(model, prefix, timeOf(lastEnd), isContradiction);
+  const window = searcher.isExhausted ? null : findWindow(model, prefix, timeOf(lastEnd), isContradiction);
   const initial = window === null ? first : window.initial;
-  const items = shrunk(model, window?.items ?? prefix, initial, {
-    isContradiction: (fewer) => isContradiction(fewer, initial),
-    isOver: () => trial.isOver,
+  const items = shrinkWitness(model, window?.items ?? prefix, initial, {
+    isContradiction: (smaller) => isContradiction(smaller, initial),
+    isExhausted: () => searcher.isExhausted,
   });
-  const small = problemWith(model, initial, items);
+  const small = toProblem(model, initial, items);
   const unplaced = items.findIndex(({ call }) => call.completed === timeOf(lastEnd));
-  const numbers = items.map(({ number }) => number);
-  const told = { problem: small, numbers, unplaced, explained: known };
-  const isCutShort = trial.isOver;
-  const places = placesOf(small, unplaced, trial.budget);
-  return { ...told, ...places, orders: places.orders ?? orderOfOthers(small, unplaced, trial), isCutShort };
+  const ids = items.map(({ id }) => id);
+  const witness = { problem: small, ids, unplaced, explained: validPrefix };
+  const isTruncated = searcher.isExhausted;
+  const context = exploreOrders(small, unplaced, searcher.budget);
+  return { ...witness, ...context, orders: context.orders ?? orderOfOthers(small, unplaced, searcher), isTruncated };
 }
 
-function placesOf(problem: Problem, unplaced: number, budget: Budget): Pick<Witness, 'states' | 'hasPlace' | 'orders'> {
+function exploreOrders(
+  problem: Problem,
+  unplaced: number,
+  budget: Budget,
+): Pick<Witness, 'states' | 'isLegalAlone' | 'orders'> {
   const { model, calls } = problem;
-  const { action } = present(calls[unplaced], 'the call that cannot be placed') as Call;
+  const { action } = present(calls[unplaced], 'the call that cannot be linearized') as Call;
   const orders = longestOrders(problem, budget);
   const states = statesDuring(problem, unplaced, budget);
   const allows = (state: unknown): boolean => budget.deadlineReached() || model.step(state, action).length > 0;
-  return { orders, states, hasPlace: states?.some(allows) ?? true };
+  return { orders, states, isLegalAlone: states?.some(allows) ?? true };
 }
 
 /** Finds one valid order of all calls except `unplaced`, or returns null. Used when there are too many calls to enumerate all orders. */
-function orderOfOthers(problem: Problem, unplaced: number, trial: Trial): readonly PartialOrder[] | null {
+function orderOfOthers(problem: Problem, unplaced: number, searcher: BoundedSearch): readonly LegalPrefix[] | null {
   const { model, initial, calls } = problem;
-  const others = calls.flatMap((call, number) => (number === unplaced ? [] : [{ number, call }]));
-  const result = trial.of(problemWith(model, initial, others), looksPerPrefix);
+  const others = calls.flatMap((call, id) => (id === unplaced ? [] : [{ id, call }]));
+  const result = searcher.run(toProblem(model, initial, others), prefixWorkLimit);
   if (result.kind !== 'linearizable') return null;
   const steps: OrderStep[] = [];
   let state = initial;
-  for (const place of Array.from(result.order, (number) => numberIn(others, number))) {
-    const [next, ...more] = trial.isOver ? [] : model.step(state, (calls[place] as Call).action);
+  for (const index of Array.from(result.order, (id) => idAt(others, id))) {
+    const [next, ...more] = searcher.isExhausted ? [] : model.step(state, (calls[index] as Call).action);
     if (next === undefined || more.length > 0) return null;
     state = next;
-    steps.push({ place, state });
+    steps.push({ index, state });
   }
-  return [{ steps, stuck: [unplaced] }];
+  return [{ steps, blocked: [unplaced] }];
 }
 
 /** Finds a short suffix of the calls that no order explains, regardless of the starting state. */
-function windowOf(
+function findWindow(
   model: SequentialModel,
-  prefix: readonly Item[],
+  prefix: readonly CallRef[],
   end: number,
-  isContradiction: (items: readonly Item[], initial: unknown) => boolean,
-): { readonly items: readonly Item[]; readonly initial: unknown } | null {
-  const { anything } = model;
-  if (anything === undefined) return null;
-  const fromAnything = (items: readonly Item[]): boolean => isContradiction(items, anything);
+  isContradiction: (items: readonly CallRef[], initial: unknown) => boolean,
+): { readonly items: readonly CallRef[]; readonly initial: unknown } | null {
+  const { anyState } = model;
+  if (anyState === undefined) return null;
+  const alwaysFails = (items: readonly CallRef[]): boolean => isContradiction(items, anyState);
   // A contradiction is easier to understand if no call overlaps the last one, so first try making all overlapping calls optional.
   const items =
-    latestWindow(oneAfterAll(model, prefix, end), model, fromAnything) ?? latestWindow(prefix, model, fromAnything);
-  return items && { items, initial: anything };
+    latestWindow(isolateLastCall(model, prefix, end), model, alwaysFails) ?? latestWindow(prefix, model, alwaysFails);
+  return items && { items, initial: anyState };
 }
 
 /**
  * Runs short searches for a smaller contradiction under a shared budget. Once the budget is exhausted, the smallest contradiction found so far is
  * good enough.
  */
-class Trial {
+class BoundedSearch {
   readonly budget: Budget;
-  #work = mostWork;
-  #looks = mostLooks;
+  #costLeft = maxCost;
+  #workLeft = totalWorkLimit;
 
   constructor(budget: Budget) {
     this.budget = budget;
   }
 
   /** Whether the shared search budget is exhausted. */
-  get isOver(): boolean {
-    return this.#work < 0 || this.#looks < 0 || this.budget.deadlineReached();
+  get isExhausted(): boolean {
+    return this.#costLeft < 0 || this.#workLeft < 0 || this.budget.deadlineReached();
   }
 
-  of(problem: Problem, looks: number): LinearizationResult {
-    this.#work -= problem.calls.length + workPerTry;
-    if (this.isOver) return { kind: 'gave-up', reason: 'time', explained: 0 };
-    let left = looks;
-    const workDone = (): boolean => {
-      this.#looks--;
-      this.#work -= Math.min(problem.calls.length, mostPerLook);
-      return --left < 0 || this.isOver;
+  run(problem: Problem, workLimit: number): LinearizationResult {
+    this.#costLeft -= problem.calls.length + costPerAttempt;
+    if (this.isExhausted) return { kind: 'gave-up', reason: 'time', explained: 0 };
+    let remaining = workLimit;
+    const workLimitReached = (): boolean => {
+      this.#workLeft--;
+      this.#costLeft -= Math.min(problem.calls.length, maxCostPerCheck);
+      return --remaining < 0 || this.isExhausted;
     };
-    return decide(problem, { ...this.budget, workDone });
+    return decide(problem, { ...this.budget, workLimitReached });
   }
 }
 
 /**
- * Finds the smallest number from `low` to `high` for which `has` returns true, trying numbers near `low` first. `has` must be monotonic: once it is
- * true, it stays true for all larger numbers.
+ * Finds the smallest number from `low` to `high` for which `predicate` returns true, trying numbers near `low` first. `predicate` must be monotonic:
+ * once it is true, it stays true for all larger numbers.
  */
-function smallestNear(low: number, high: number, has: (number: number) => boolean): number {
+function gallopingSearch(low: number, high: number, predicate: (id: number) => boolean): number {
   let [from, to] = [low, high];
   for (let step = 1; from + step <= to; step *= 2) {
-    if (has(from + step - 1)) to = from + step - 1;
+    if (predicate(from + step - 1)) to = from + step - 1;
     else from += step;
   }
-  return smallest(from, to, has);
+  return binarySearch(from, to, predicate);
 }
 
 /** Finds a short suffix of the calls that no order explains, regardless of the starting state. Returns null if none is found. */
 function latestWindow(
-  prefix: readonly Item[],
+  prefix: readonly CallRef[],
   model: SequentialModel,
-  isContradiction: (items: readonly Item[]) => boolean,
-): readonly Item[] | null {
-  const last = (count: number): readonly Item[] => {
+  isContradiction: (items: readonly CallRef[]) => boolean,
+): readonly CallRef[] | null {
+  const last = (count: number): readonly CallRef[] => {
     const start = present(prefix[prefix.length - count], 'the first call of a window').call.invoked;
     return windowFrom(model, prefix, start);
   };
   for (let count = 1; ; count = Math.min(2 * count, prefix.length)) {
     if (isContradiction(last(count))) {
-      return last(smallestNear(Math.floor(count / 2) + 1, count, (fewer) => isContradiction(last(fewer))));
+      return last(gallopingSearch(Math.floor(count / 2) + 1, count, (smaller) => isContradiction(last(smaller))));
     }
     if (count === prefix.length) return null;
   }

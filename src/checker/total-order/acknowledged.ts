@@ -1,15 +1,15 @@
-import { smallest } from '../../base/binary-search.ts';
+import { binarySearch } from '../../base/binary-search.ts';
 import { addToList } from '../../base/multimap.ts';
-import { citing, enumeration, type Findings } from '../verdict.ts';
+import { type AnomalyCollector, formatList, sortedIndices } from '../verdict.ts';
 import type { Log } from './log.ts';
 import type { Ack, Observations, Read } from './observations.ts';
 import { PositionTable } from './position-table.ts';
 
 /** The acknowledged messages that could not be checked for loss: their number, and the nodes concerned. */
-export interface Acknowledged {
+export interface DurabilityResult {
   /** The number of messages that could not be confirmed as delivered on every node. */
-  readonly unjudged: number;
-  readonly unjudgedNodes: readonly string[];
+  readonly unchecked: number;
+  readonly uncheckedNodes: readonly string[];
   /** One of the messages that could not be checked. Null if there are none. */
   readonly example: Ack | null;
   /** Number of times that a node received a message only as part of a snapshot. */
@@ -25,48 +25,48 @@ interface Loss {
 }
 
 /** Checks durability: every node delivers every acknowledged message (`lost`), at the acknowledged position (`wrong-ack`). */
-export function judgeAcknowledged(observations: Observations, log: Log, findings: Findings): Acknowledged {
+export function checkAcksDelivered(observations: Observations, log: Log, findings: AnomalyCollector): DurabilityResult {
   const { acks } = observations;
   const losses = new Map<Ack, Loss[]>();
-  const unjudged = new Set<Ack>();
-  const unjudgedNodes: string[] = [];
+  const unchecked = new Set<Ack>();
+  const uncheckedNodes: string[] = [];
   let restored = 0;
   const members = readsOfMembers(observations);
-  if (members.size === 0) for (const ack of acks) unjudged.add(ack);
-  for (const [node, numbers] of members) {
-    const state = new FinalState(node, observations, numbers);
+  if (members.size === 0) for (const ack of acks) unchecked.add(ack);
+  for (const [node, readIndices] of members) {
+    const state = new FinalState(node, observations, readIndices);
     let gaps = false;
     for (const ack of acks) {
-      const verdict = state.judge(ack);
+      const verdict = state.classify(ack);
       if (verdict === 'delivered') continue;
       // The message's position is covered by a snapshot that the node received, and reads cannot see inside snapshots. Assume that the snapshot
       // contains the message, provided that some node was seen to deliver it.
-      if (verdict === 'restored' && log.sightingOf(ack.id) !== null) {
+      if (verdict === 'restored' && log.firstDelivery(ack.id) !== null) {
         restored++;
         continue;
       }
       if (verdict === 'unknown' || verdict === 'restored') {
         gaps = true;
-        unjudged.add(ack);
+        unchecked.add(ack);
       } else {
         addToList(losses, ack, verdict);
       }
     }
-    if (gaps) unjudgedNodes.push(node);
+    if (gaps) uncheckedNodes.push(node);
   }
   for (const [ack, found] of losses) findings.add('lost', () => lost(observations, log, ack, found));
-  judgePositions(observations, log, findings);
-  const example = acks.find((ack) => unjudged.has(ack)) ?? null;
-  return { unjudged: unjudged.size, unjudgedNodes, example, restored };
+  checkAckPositions(observations, log, findings);
+  const example = acks.find((ack) => unchecked.has(ack)) ?? null;
+  return { unchecked: unchecked.size, uncheckedNodes, example, restored };
 }
 
 /** Maps each node to the indices of its reads, sorted by boot and then by time. Nodes that left the cluster are omitted. */
 function readsOfMembers({ nodes, reads, departed }: Observations): Map<string, number[]> {
   const members = new Map<string, number[]>();
   for (const node of nodes) if (!departed.has(node)) members.set(node, []);
-  reads.forEach(({ node }, number) => void members.get(node)?.push(number));
-  for (const numbers of members.values())
-    numbers.sort((a, b) => (reads[a] as Read).boot - (reads[b] as Read).boot || a - b);
+  reads.forEach(({ node }, index) => void members.get(node)?.push(index));
+  for (const readIndices of members.values())
+    readIndices.sort((a, b) => (reads[a] as Read).boot - (reads[b] as Read).boot || a - b);
   return members;
 }
 
@@ -80,45 +80,45 @@ class FinalState {
   readonly #observations: Observations;
   readonly #finals: FinalReads;
   /** Maps each position to the index of the last read that contains it. */
-  readonly #shownBy: PositionTable;
-  readonly #numbers: readonly number[];
-  readonly #reach: number;
+  readonly #readByPosition: PositionTable;
+  readonly #readIndices: readonly number[];
+  readonly #maxPosition: number;
   /** The highest position that the node received in a snapshot during its last boot, or 0 if there was no snapshot. */
   readonly #restored: number;
   #delivered: Uint8Array | null = null;
 
-  /** `numbers` holds the indices of the node's reads, sorted by boot and then by time. */
-  constructor(node: string, observations: Observations, numbers: readonly number[]) {
+  /** `readIndices` holds the indices of the node's reads, sorted by boot and then by time. */
+  constructor(node: string, observations: Observations, readIndices: readonly number[]) {
     const { reads, messages } = observations;
     this.#node = node;
     this.#observations = observations;
-    this.#numbers = numbers;
-    const lastBoot = reads[numbers.at(-1) ?? -1]?.boot;
-    const last = numbers.map((number) => reads[number] as Read).filter((read) => read.boot === lastBoot);
+    this.#readIndices = readIndices;
+    const lastBoot = reads[readIndices.at(-1) ?? -1]?.boot;
+    const last = readIndices.map((index) => reads[index] as Read).filter((read) => read.boot === lastBoot);
     this.#finals = new FinalReads(last.filter((read) => read.final));
     this.#restored = last.reduce((restored, read) => Math.max(restored, read.restored), 0);
-    this.#reach = last.reduce(
-      (reach, read) => (read.ids.length > 0 ? Math.max(reach, read.end) : reach),
+    this.#maxPosition = last.reduce(
+      (max, read) => (read.ids.length > 0 ? Math.max(max, read.end) : max),
       this.#restored,
     );
-    this.#shownBy = new PositionTable(messages.length);
-    for (const number of numbers) {
-      const { from, end } = reads[number] as Read;
-      this.#shownBy.fill(from, Math.min(end, this.#reach), number);
+    this.#readByPosition = new PositionTable(messages.length);
+    for (const index of readIndices) {
+      const { from, end } = reads[index] as Read;
+      this.#readByPosition.fill(from, Math.min(end, this.#maxPosition), index);
     }
   }
 
-  judge({ id, position, completed }: Ack): 'delivered' | 'restored' | 'unknown' | Loss {
+  classify({ id, position, completed }: Ack): 'delivered' | 'restored' | 'unknown' | Loss {
     const { reads, messages } = this.#observations;
-    const shown = reads[this.#shownBy.get(position)];
+    const coveringRead = reads[this.#readByPosition.get(position)];
     if (position > this.#restored) {
-      const last = this.#finals.endingBefore(position, Math.max(completed, shown?.completed ?? 0));
+      const last = this.#finals.endingBefore(position, Math.max(completed, coveringRead?.completed ?? 0));
       if (last !== null) return { node: this.#node, read: last, instead: null };
     }
-    if (shown === undefined) return position <= this.#restored ? 'restored' : 'unknown';
-    const shownId = shown.ids[position - shown.from] as number;
-    if (shownId === id || this.#hasAnywhere(id)) return 'delivered';
-    return { node: this.#node, read: shown, instead: messages[shownId] as string };
+    if (coveringRead === undefined) return position <= this.#restored ? 'restored' : 'unknown';
+    const deliveredId = coveringRead.ids[position - coveringRead.from] as number;
+    if (deliveredId === id || this.#hasAnywhere(id)) return 'delivered';
+    return { node: this.#node, read: coveringRead, instead: messages[deliveredId] as string };
   }
 
   /** Whether the node delivered the message at any position. */
@@ -130,10 +130,10 @@ class FinalState {
   #deliveredIds(): Uint8Array {
     const { reads, messages } = this.#observations;
     const delivered = new Uint8Array(messages.length);
-    for (const number of this.#numbers) {
-      const { ids, from } = reads[number] as Read;
-      ids.forEach((id, at) => {
-        if (this.#shownBy.get(from + at) === number) delivered[id] = 1;
+    for (const index of this.#readIndices) {
+      const { ids, from } = reads[index] as Read;
+      ids.forEach((id, offset) => {
+        if (this.#readByPosition.get(from + offset) === index) delivered[id] = 1;
       });
     }
     return delivered;
@@ -161,11 +161,11 @@ class FinalReads {
   }
 
   /**
-   * Returns a final read that began after the history index `moment` but whose last message lies before log position `position`. Returns null if
+   * Returns a final read that began after the history index `afterIndex` but whose last message lies before log position `position`. Returns null if
    * there is none.
    */
-  endingBefore(position: number, moment: number): Read | null {
-    const first = smallest(0, this.#reads.length, (at) => (this.#reads[at] as Read).invoked > moment);
+  endingBefore(position: number, afterIndex: number): Read | null {
+    const first = binarySearch(0, this.#reads.length, (offset) => (this.#reads[offset] as Read).invoked > afterIndex);
     const shortest = this.#shortest[first];
     return shortest !== undefined && shortest.end < position ? shortest : null;
   }
@@ -173,69 +173,73 @@ class FinalReads {
 
 function lost({ reads }: Observations, log: Log, ack: Ack, losses: readonly Loss[]) {
   const { message, position } = ack;
-  const sighting = log.sightingOf(ack.id);
-  const seen = sighting === null ? null : (reads[sighting.read] as Read);
-  const losers = enumeration(losses.map((loss) => loss.node));
-  const acknowledged = `Message ${JSON.stringify(message)} was acknowledged${by(ack)} at position ${position} (operation ${ack.completed})`;
-  const fate =
-    seen === null || sighting === null
+  const delivery = log.firstDelivery(ack.id);
+  const seen = delivery === null ? null : (reads[delivery.read] as Read);
+  const nodeList = formatList(losses.map((loss) => loss.node));
+  const acknowledged = `Message ${JSON.stringify(message)} was acknowledged${formatAckNode(ack)} at position ${position} (operation ${ack.completed})`;
+  const outcome =
+    seen === null || delivery === null
       ? 'but no node was seen to deliver it'
-      : `but ${losers} ${losses.length === 1 ? 'does' : 'do'} not have it in the end, though ${seen.node} delivered it at position ${sighting.position} (operation ${seen.completed})`;
+      : `but ${nodeList} ${losses.length === 1 ? 'does' : 'do'} not have it in the end, though ${seen.node} delivered it at position ${delivery.position} (operation ${seen.completed})`;
   return {
-    sentence: `${acknowledged}, ${fate}: ${inWords(losses, position)}.`,
-    operations: citing(ack.completed, ...losses.map((loss) => loss.read.completed), ...(seen ? [seen.completed] : [])),
+    sentence: `${acknowledged}, ${outcome}: ${describeLosses(losses, position)}.`,
+    operations: sortedIndices(
+      ack.completed,
+      ...losses.map((loss) => loss.read.completed),
+      ...(seen ? [seen.completed] : []),
+    ),
     nodes: losses.map((loss) => loss.node),
     details: { message, position },
   };
 }
 
 /** Describes which nodes lost a message. Nodes that delivered the same message in its place are grouped together. */
-function inWords(losses: readonly Loss[], position: number): string {
-  const nodesByFate = new Map<string, string[]>();
+function describeLosses(losses: readonly Loss[], position: number): string {
+  const nodesByOutcome = new Map<string, string[]>();
   for (const { node, read, instead } of losses) {
-    const fate =
+    const outcome =
       instead === null
-        ? `was read for the last time and had nothing beyond position ${read.end}`
+        ? `had nothing in its final read beyond position ${read.end}`
         : `delivered ${JSON.stringify(instead)} at position ${position}`;
-    addToList(nodesByFate, fate, node);
+    addToList(nodesByOutcome, outcome, node);
   }
-  return [...nodesByFate].map(([fate, nodes]) => `${enumeration(nodes)} ${fate}`).join('; ');
+  return [...nodesByOutcome].map(([outcome, nodes]) => `${formatList(nodes)} ${outcome}`).join('; ');
 }
 
-function by({ node }: Ack): string {
+function formatAckNode({ node }: Ack): string {
   return node === null ? '' : ` by ${node}`;
 }
 
 /** Checks that each acknowledgement names the right message, and that its position is unique and matches where the message was delivered. */
-function judgePositions(observations: Observations, log: Log, findings: Findings): void {
-  const { acks, mistaken, reads, messages } = observations;
-  for (const { broadcast, acknowledged } of mistaken) {
+function checkAckPositions(observations: Observations, log: Log, findings: AnomalyCollector): void {
+  const { acks, mismatchedAcks, reads, messages } = observations;
+  for (const { broadcast, acknowledged } of mismatchedAcks) {
     const { message, invoked, completed } = broadcast;
     findings.add('wrong-ack', () => ({
       sentence: `The broadcast of ${JSON.stringify(message)} was acknowledged as that of ${JSON.stringify(acknowledged)} (operation ${completed}).`,
-      operations: citing(invoked, completed ?? invoked),
+      operations: sortedIndices(invoked, completed ?? invoked),
       details: { message, acknowledged },
     }));
   }
   const ackAt = new PositionTable(messages.length);
   const positions = new Float64Array(messages.length);
-  acks.forEach((ack, number) => {
+  acks.forEach((ack, index) => {
     positions[ack.id] = ack.position;
     const other = ackAt.get(ack.position);
-    if (other < 0) ackAt.set(ack.position, number);
-    else if (!log.isContested(ack.position)) findings.add('split-brain', () => sharedPosition(acks[other] as Ack, ack));
+    if (other < 0) ackAt.set(ack.position, index);
+    else if (!log.hasConflict(ack.position)) findings.add('split-brain', () => sharedPosition(acks[other] as Ack, ack));
   });
   const confirmed = confirmedBy(reads, positions);
   for (const ack of acks) {
     if (confirmed[ack.id] === 1) continue;
-    const sighting = log.sightingOf(ack.id);
-    if (sighting === null) continue;
-    const read = reads[sighting.read] as Read;
+    const delivery = log.firstDelivery(ack.id);
+    if (delivery === null) continue;
+    const read = reads[delivery.read] as Read;
     findings.add('wrong-ack', () => ({
-      sentence: `Message ${JSON.stringify(ack.message)} was acknowledged${by(ack)} at position ${ack.position} (operation ${ack.completed}), but ${read.node} delivered it at position ${sighting.position} (operation ${read.completed}).`,
-      operations: citing(ack.completed, read.completed),
+      sentence: `Message ${JSON.stringify(ack.message)} was acknowledged${formatAckNode(ack)} at position ${ack.position} (operation ${ack.completed}), but ${read.node} delivered it at position ${delivery.position} (operation ${read.completed}).`,
+      operations: sortedIndices(ack.completed, read.completed),
       nodes: [read.node],
-      details: { message: ack.message, position: ack.position, delivered: sighting.position },
+      details: { message: ack.message, position: ack.position, delivered: delivery.position },
     }));
   }
 }
@@ -244,19 +248,20 @@ function judgePositions(observations: Observations, log: Log, findings: Findings
 function confirmedBy(reads: readonly Read[], positions: Float64Array): Uint8Array {
   const confirmed = new Uint8Array(positions.length);
   for (const { ids, from } of reads) {
-    for (let at = 0; at < ids.length; at++) {
-      const id = ids[at] as number;
-      if (positions[id] === from + at) confirmed[id] = 1;
+    for (let offset = 0; offset < ids.length; offset++) {
+      const id = ids[offset] as number;
+      if (positions[id] === from + offset) confirmed[id] = 1;
     }
   }
   return confirmed;
 }
 
 function sharedPosition(first: Ack, second: Ack) {
-  const says = (ack: Ack): string => `${JSON.stringify(ack.message)}${by(ack)} (operation ${ack.completed})`;
+  const describe = (ack: Ack): string =>
+    `${JSON.stringify(ack.message)}${formatAckNode(ack)} (operation ${ack.completed})`;
   return {
-    sentence: `Two messages were acknowledged at position ${first.position}: ${says(first)} and ${says(second)}.`,
-    operations: citing(first.completed, second.completed),
+    sentence: `Two messages were acknowledged at position ${first.position}: ${describe(first)} and ${describe(second)}.`,
+    operations: sortedIndices(first.completed, second.completed),
     nodes: [...new Set([first.node, second.node].filter((node) => node !== null))],
     details: { position: first.position, messages: [first.message, second.message] },
   };

@@ -2,7 +2,7 @@ import { UsageError } from '../../base/errors.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { BroadcastValue, DeliveriesValue, Operation } from '../../history/operation.ts';
 import { checkCall, type Vocabulary } from '../vocabulary.ts';
-import { MessageNumbers } from './message-numbers.ts';
+import { MessageIds } from './message-ids.ts';
 import { PositionTable } from './position-table.ts';
 
 export const totalOrderVocabulary: Vocabulary = {
@@ -24,7 +24,7 @@ export interface Observations {
   /** The acknowledged broadcasts, sorted by completion. */
   readonly completedAcks: readonly Ack[];
   /** Broadcasts that received an acknowledgement for a different message. */
-  readonly mistaken: readonly Mistaken[];
+  readonly mismatchedAcks: readonly MismatchedAck[];
   /** The successful `deliveries` reads, sorted by completion. */
   readonly reads: readonly Read[];
   /** All nodes that were read from or that responded, sorted by name. */
@@ -52,7 +52,7 @@ export interface Ack extends Broadcast {
   readonly completed: number;
 }
 
-interface Mistaken {
+interface MismatchedAck {
   readonly broadcast: Broadcast;
   /** The message that was acknowledged instead. */
   readonly acknowledged: string;
@@ -64,7 +64,7 @@ export interface Read {
   readonly node: string;
   readonly boot: number;
   /** The first position that the client asked for. Null if unknown. */
-  readonly asked: number | null;
+  readonly requestedFrom: number | null;
   readonly from: number;
   /** The position of the last message returned, or `from - 1` if the read returned none. */
   readonly end: number;
@@ -80,7 +80,7 @@ export interface Read {
 
 export function observe(history: Iterable<Operation>): Observations {
   const observer = new Observer();
-  for (const operation of history) observer.take(operation);
+  for (const operation of history) observer.add(operation);
   return observer.end();
 }
 
@@ -90,27 +90,27 @@ export function observe(history: Iterable<Operation>): Observations {
  */
 interface Client {
   call: Operation | null;
-  broadcast: Open<Broadcast> | null;
+  broadcast: Mutable<Broadcast> | null;
 }
 
-type Open<T> = { -readonly [Field in keyof T]: T[Field] };
+type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 
 /** Builds `Observations` from a history, one operation at a time. Allocates only one object per broadcast, because there may be millions of them. */
 class Observer {
   readonly #clients = new Map<Operation['process'], Client>();
-  readonly #numbers = new MessageNumbers();
-  readonly #broadcasts: Open<Broadcast>[] = [];
+  readonly #ids = new MessageIds();
+  readonly #broadcasts: Mutable<Broadcast>[] = [];
   readonly #completedAcks: Ack[] = [];
-  readonly #mistaken: Mistaken[] = [];
+  readonly #mismatchedAcks: MismatchedAck[] = [];
   readonly #reads: { readonly invocation: Operation; readonly completion: Operation }[] = [];
   readonly #nodes = new Set<string>();
   readonly #joined = new Set<string>();
   readonly #departed = new Set<string>();
 
-  take(operation: Operation): void {
+  add(operation: Operation): void {
     const { process, type } = operation;
     if (process === 'nemesis') {
-      this.#takeMembership(operation);
+      this.#trackMembership(operation);
       return;
     }
     const client = this.#clients.get(process);
@@ -122,7 +122,7 @@ class Observer {
   }
 
   end(): Observations {
-    const { messages } = this.#numbers;
+    const { messages } = this.#ids;
     const acks = this.#broadcasts.filter(isAck);
     const expected = new PositionTable(messages.length);
     for (const { position, id } of acks) expected.set(position, id);
@@ -130,7 +130,7 @@ class Observer {
     // higher ID marks a message that was delivered but never broadcast.
     const reads = this.#reads
       .sort((a, b) => a.invocation.index - b.invocation.index)
-      .map(({ invocation, completion }) => readOf(invocation, completion, this.#numbers, expected))
+      .map(({ invocation, completion }) => toRead(invocation, completion, this.#ids, expected))
       .sort((a, b) => a.completed - b.completed);
     for (const { node } of reads) this.#nodes.add(node);
     return {
@@ -138,8 +138,8 @@ class Observer {
       broadcasts: this.#broadcasts,
       acks,
       completedAcks: this.#completedAcks,
-      mistaken: this.#mistaken.sort((a, b) => a.broadcast.id - b.broadcast.id),
-      reads: withRestores(reads, this.#joined),
+      mismatchedAcks: this.#mismatchedAcks.sort((a, b) => a.broadcast.id - b.broadcast.id),
+      reads: inferSnapshots(reads, this.#joined),
       nodes: [...this.#nodes].sort(),
       departed: this.#departed,
     };
@@ -160,7 +160,7 @@ class Observer {
     if (f === 'deliveries' || f === 'open-session') return;
     if (typeof message !== 'string') throw malformed(invocation, 'the value of a broadcast must be a string');
     const id = this.#broadcasts.length;
-    if (!this.#numbers.add(message)) {
+    if (!this.#ids.add(message)) {
       throw malformed(invocation, `message ${JSON.stringify(message)} is broadcast twice`);
     }
     const outcome = 'info' as Broadcast['outcome'];
@@ -173,7 +173,7 @@ class Observer {
     invocation: Operation,
     completion: Operation,
     type: Broadcast['outcome'],
-    broadcast: Open<Broadcast> | null,
+    broadcast: Mutable<Broadcast> | null,
   ): void {
     if (broadcast === null) {
       if (type === 'ok' && invocation.f === 'deliveries') this.#reads.push({ invocation, completion });
@@ -184,7 +184,7 @@ class Observer {
     if (type !== 'ok') return;
     const { message, position } = broadcastValue(completion);
     if (message !== broadcast.message) {
-      this.#mistaken.push({ broadcast, acknowledged: message });
+      this.#mismatchedAcks.push({ broadcast, acknowledged: message });
       return;
     }
     broadcast.position = position;
@@ -193,9 +193,9 @@ class Observer {
   }
 
   /** Tracks which nodes join and leave the cluster, based on the `join` and `leave` nemesis operations. */
-  #takeMembership({ f, value }: Operation): void {
+  #trackMembership({ f, value }: Operation): void {
     if (f !== 'join' && f !== 'leave') return;
-    for (const node of nodesIn(value)) {
+    for (const node of parseNodeNames(value)) {
       if (f === 'leave') this.#departed.add(node);
       else this.#departed.delete(node);
       if (f === 'join') this.#joined.add(node);
@@ -212,21 +212,22 @@ function isAck(broadcast: Broadcast): broadcast is Ack {
  * messages from position 1, it may then answer from position 50. The skipped positions are treated as a snapshot rather than a gap, unless the node
  * delivered one of them during the same boot.
  */
-function withRestores(reads: readonly Read[], joined: ReadonlySet<string>): Read[] {
+function inferSnapshots(reads: readonly Read[], joined: ReadonlySet<string>): Read[] {
   const bootOf = ({ node, boot }: Read): string => `${boot} ${node}`;
-  const beginnings = new Map<string, number>();
+  const firstPositions = new Map<string, number>();
   for (const read of reads) {
     if (read.ids.length === 0) continue;
-    beginnings.set(bootOf(read), Math.min(read.from, beginnings.get(bootOf(read)) ?? read.from));
+    firstPositions.set(bootOf(read), Math.min(read.from, firstPositions.get(bootOf(read)) ?? read.from));
   }
   return reads.map((read) => {
-    const { asked, from, boot, node, restored } = read;
-    const isBeginning = asked !== null && from > asked && (beginnings.get(bootOf(read)) ?? from) >= from;
-    return isBeginning && (boot > 1 || joined.has(node)) ? { ...read, restored: Math.max(restored, from - 1) } : read;
+    const { requestedFrom, from, boot, node, restored } = read;
+    const skipsPrefix =
+      requestedFrom !== null && from > requestedFrom && (firstPositions.get(bootOf(read)) ?? from) >= from;
+    return skipsPrefix && (boot > 1 || joined.has(node)) ? { ...read, restored: Math.max(restored, from - 1) } : read;
   });
 }
 
-function nodesIn(value: unknown): readonly string[] {
+function parseNodeNames(value: unknown): readonly string[] {
   const { node, nodes } = recordOf(value);
   return [value, node, nodes].flat().filter((name) => typeof name === 'string');
 }
@@ -237,7 +238,7 @@ export function broadcastOf({ broadcasts }: Observations, id: number): Broadcast
 }
 
 /** Converts a `deliveries` response to a `Read`. `expected` holds the message previously acknowledged or read at each position. */
-function readOf(invocation: Operation, completion: Operation, numbers: MessageNumbers, expected: PositionTable): Read {
+function toRead(invocation: Operation, completion: Operation, messageIds: MessageIds, expected: PositionTable): Read {
   const { node, boot, from, messages, snapshot = 0 } = deliveriesValue(completion);
   const request = recordOf(invocation.value);
   return {
@@ -245,10 +246,10 @@ function readOf(invocation: Operation, completion: Operation, numbers: MessageNu
     completed: completion.index,
     node,
     boot,
-    asked: isPosition(request['from']) ? request['from'] : null,
+    requestedFrom: isPosition(request['from']) ? request['from'] : null,
     from,
     end: from + messages.length - 1,
-    ids: numbers.ofDelivered(messages, from, expected),
+    ids: messageIds.toIds(messages, from, expected),
     final: request['final'] === true,
     restored: snapshot,
   };
@@ -259,7 +260,7 @@ function broadcastValue(completion: Operation): BroadcastValue {
   if (typeof message === 'string' && isPosition(position)) return { message, position };
   throw malformed(
     completion,
-    'the value of an acknowledgement must be {"message","position"}, with positions from 1 on',
+    'the value of an acknowledgement must be {"message","position"}, with positions starting at 1',
   );
 }
 
@@ -272,7 +273,7 @@ function deliveriesValue(completion: Operation): DeliveriesValue {
   }
   throw malformed(
     completion,
-    'the value of a read of deliveries must be {"node","boot","from","messages"}, perhaps with "snapshot"',
+    'the value of a read of deliveries must be {"node","boot","from","messages"}, optionally with "snapshot"',
   );
 }
 
@@ -282,6 +283,6 @@ function isPosition(value: unknown): value is number {
 
 function malformed({ index }: Operation, message: string): UsageError {
   return new UsageError('bad-history', `operation ${index}: ${message}`, {
-    remedy: 'The workload broadcast sends unique strings; see the shapes of its operations in the manual.',
+    remedy: 'The broadcast workload sends unique strings. See docs/checkers.md for its operations.',
   });
 }

@@ -1,4 +1,4 @@
-import { citing, type Findings } from '../verdict.ts';
+import { type AnomalyCollector, sortedIndices } from '../verdict.ts';
 import { isPremature, type Log } from './log.ts';
 import type { Observations, Read } from './observations.ts';
 
@@ -21,7 +21,7 @@ export class Claims {
   length = 0;
   readonly #observations: Observations;
   /** The time of each claim, in ascending order. */
-  readonly #moments: Float64Array;
+  readonly #completions: Float64Array;
   readonly #positions: Float64Array;
   /** The source of each claim. With n acknowledgements, a value `i` below n means acknowledgement `i`, and any other value means read `i - n`. */
   readonly #sources: Int32Array;
@@ -29,10 +29,10 @@ export class Claims {
   constructor(observations: Observations, log: Log) {
     const { completedAcks: acks, reads } = observations;
     this.#observations = observations;
-    const most = acks.length + reads.length;
-    this.#sources = new Int32Array(most);
-    this.#positions = new Float64Array(most);
-    this.#moments = new Float64Array(most);
+    const capacity = acks.length + reads.length;
+    this.#sources = new Int32Array(capacity);
+    this.#positions = new Float64Array(capacity);
+    this.#completions = new Float64Array(capacity);
     let next = 0;
     for (let ack = 0; ack <= acks.length; ack++) {
       const { completed, position } = acks[ack] ?? { completed: Number.POSITIVE_INFINITY, position: 0 };
@@ -44,25 +44,25 @@ export class Claims {
   }
 
   /** Adds a claim, unless its position is 0, which means "no position". */
-  #add(source: number, moment: number, position: number): void {
+  #add(source: number, completed: number, position: number): void {
     if (position === 0) return;
     this.#sources[this.length] = source;
-    this.#moments[this.length] = moment;
+    this.#completions[this.length] = completed;
     this.#positions[this.length] = position;
     this.length++;
   }
 
-  completed(at: number): number {
-    return at < this.length ? (this.#moments[at] as number) : Number.POSITIVE_INFINITY;
+  completed(index: number): number {
+    return index < this.length ? (this.#completions[index] as number) : Number.POSITIVE_INFINITY;
   }
 
-  position(at: number): number {
-    return this.#positions[at] as number;
+  position(index: number): number {
+    return this.#positions[index] as number;
   }
 
-  claim(at: number): Claim {
+  claim(index: number): Claim {
     const { completedAcks: acks, reads, messages } = this.#observations;
-    const [source, position] = [this.#sources[at] as number, this.position(at)];
+    const [source, position] = [this.#sources[index] as number, this.position(index)];
     const ack = acks[source];
     if (ack !== undefined) return { ...ack, deliveredBy: null };
     const { completed, ids, from, node } = reads[source - acks.length] as Read;
@@ -72,7 +72,7 @@ export class Claims {
 
 /** Returns the highest position in a read on which all nodes agree, or 0 if there is none. */
 function lastAgreed({ from, end }: Read, log: Log): number {
-  for (let position = end; position >= from; position--) if (!log.isContested(position)) return position;
+  for (let position = end; position >= from; position--) if (!log.hasConflict(position)) return position;
   return 0;
 }
 
@@ -81,15 +81,20 @@ function lastAgreed({ from, end }: Read, log: Log): number {
  * position than B. Positions are taken from acknowledgements and from deliveries, except where nodes delivered different messages at the same
  * position.
  */
-export function judgeRealtime(observations: Observations, log: Log, claims: Claims, findings: Findings): void {
-  const places = new LowestPlaces(observations, log);
+export function checkRealtimeOrder(
+  observations: Observations,
+  log: Log,
+  claims: Claims,
+  findings: AnomalyCollector,
+): void {
+  const positions = new LowestPositions(observations, log);
   let highest = -1;
   let passed = 0;
   for (const { id, message, invoked } of observations.broadcasts) {
     for (; claims.completed(passed) < invoked; passed++) {
       if (highest < 0 || claims.position(passed) > claims.position(highest)) highest = passed;
     }
-    if (highest < 0 || !(places.position(id) <= claims.position(highest))) continue;
+    if (highest < 0 || !(positions.position(id) <= claims.position(highest))) continue;
     // Skip a message that was delivered before it was broadcast, because it has already been reported as a phantom.
     if (isPremature(observations, log, id)) continue;
     const before = claims.claim(highest);
@@ -97,17 +102,17 @@ export function judgeRealtime(observations: Observations, log: Log, claims: Clai
       before.deliveredBy === null
         ? `${JSON.stringify(before.message)} had been acknowledged at position ${before.position} (operation ${before.completed})`
         : `${before.deliveredBy} had delivered ${JSON.stringify(before.message)} at position ${before.position} (operation ${before.completed})`;
-    const [position, operation] = [places.position(id), places.operation(id)];
+    const [position, operation] = [positions.position(id), positions.operation(id)];
     findings.add('realtime', () => ({
-      sentence: `Message ${JSON.stringify(message)} was broadcast (operation ${invoked}) after ${earlier}, and yet it stands at position ${position} (operation ${operation}).`,
-      operations: citing(before.completed, invoked, operation),
+      sentence: `Message ${JSON.stringify(message)} was broadcast (operation ${invoked}) after ${earlier}, but it is at position ${position} (operation ${operation}).`,
+      operations: sortedIndices(before.completed, invoked, operation),
       details: { message, position, before: before.message },
     }));
   }
 }
 
 /** Each message's lowest known position, and the operation that proves it. */
-class LowestPlaces {
+class LowestPositions {
   readonly #positions: Float64Array;
   readonly #operations: Float64Array;
 
@@ -117,7 +122,7 @@ class LowestPlaces {
     for (const { id, position, completed } of acks) this.#set(id, position, completed);
     log.positions.forEach((position, entry) => {
       const id = log.ids[entry] as number;
-      if (position >= this.position(id) || log.isContested(position)) return;
+      if (position >= this.position(id) || log.hasConflict(position)) return;
       this.#set(id, position, (reads[log.reads[entry] as number] as Read).completed);
     });
   }
@@ -142,27 +147,27 @@ class LowestPlaces {
  * position 10 after only 8 broadcasts, some earlier position must be empty or hold an unknown message, even if no read shows it. Skipped if another
  * check has found an anomaly, because that anomaly may be the cause.
  */
-export function judgeDensity(observations: Observations, claims: Claims, findings: Findings): void {
+export function checkDensity(observations: Observations, claims: Claims, findings: AnomalyCollector): void {
   if (findings.total > 0) return;
   const { broadcasts } = observations;
-  let begun = 0;
-  for (let at = 0; at < claims.length; at++) {
-    while ((broadcasts[begun]?.invoked ?? Number.POSITIVE_INFINITY) < claims.completed(at)) begun++;
-    if (claims.position(at) <= begun) continue;
-    const claim = claims.claim(at);
-    const count = begun;
+  let invokedCount = 0;
+  for (let index = 0; index < claims.length; index++) {
+    while ((broadcasts[invokedCount]?.invoked ?? Number.POSITIVE_INFINITY) < claims.completed(index)) invokedCount++;
+    if (claims.position(index) <= invokedCount) continue;
+    const claim = claims.claim(index);
+    const count = invokedCount;
     findings.add('gap', () => ({
-      sentence: `${inWords(claim)}, when only ${count} messages had been broadcast: some position before it holds none of them.`,
-      operations: citing(claim.completed),
+      sentence: `${describeClaim(claim)}, when only ${count} messages had been broadcast: some position before it holds none of them.`,
+      operations: sortedIndices(claim.completed),
       ...(claim.deliveredBy === null ? {} : { nodes: [claim.deliveredBy] }),
       details: { message: claim.message, position: claim.position, broadcast: count },
     }));
   }
 }
 
-function inWords({ message, position, completed, deliveredBy }: Claim): string {
-  const where = `at position ${position} (operation ${completed})`;
+function describeClaim({ message, position, completed, deliveredBy }: Claim): string {
+  const location = `at position ${position} (operation ${completed})`;
   return deliveredBy === null
-    ? `Message ${JSON.stringify(message)} was acknowledged ${where}`
-    : `${deliveredBy} delivered ${JSON.stringify(message)} ${where}`;
+    ? `Message ${JSON.stringify(message)} was acknowledged ${location}`
+    : `${deliveredBy} delivered ${JSON.stringify(message)} ${location}`;
 }

@@ -1,5 +1,5 @@
-import { addToList, entryOf } from '../../base/multimap.ts';
-import { citing, type Findings } from '../verdict.ts';
+import { addToList, getOrCreate } from '../../base/multimap.ts';
+import { type AnomalyCollector, sortedIndices } from '../verdict.ts';
 import type { Log } from './log.ts';
 import type { Observations, Read } from './observations.ts';
 
@@ -14,41 +14,41 @@ interface View {
  * Checks the sequence of messages that each node delivered between restarts. Reports a sequence that skips positions (`gap`), repeats a message
  * (`duplicated`), or orders two messages differently from another sequence (`reordered`).
  */
-export function judgeViews(observations: Observations, log: Log, findings: Findings): void {
-  for (const read of observations.reads) judgeAnswer(read, findings);
-  const views = viewsOf(observations);
-  judgeDuplicates(observations, log, new Set(views.values()), findings);
+export function checkViews(observations: Observations, log: Log, findings: AnomalyCollector): void {
+  for (const read of observations.reads) checkResponseGap(read, findings);
+  const views = groupViews(observations);
+  checkDuplicates(observations, log, new Set(views.values()), findings);
   // If the reads agree on the message at every position, all nodes delivered in the same order, so there is nothing to compare.
-  if (log.contestedCount === 0) return;
+  if (log.conflictCount === 0) return;
   const [here, there] = [new FirstDeliveries(observations), new FirstDeliveries(observations)];
-  for (const [rival, others] of rivalsOf(observations, log, views)) {
-    there.show(rival);
+  for (const [conflictingView, others] of pairConflictingViews(observations, log, views)) {
+    there.load(conflictingView);
     for (const view of others) {
-      here.show(view);
-      judgeOrder(observations, view, rival, here, there, findings);
+      here.load(view);
+      checkOrder(observations, view, conflictingView, here, there, findings);
     }
   }
 }
 
-function judgeAnswer(read: Read, findings: Findings): void {
-  const { asked, from, node } = read;
-  if (asked === null || from <= asked || read.ids.length === 0 || from - 1 <= read.restored) return;
+function checkResponseGap(read: Read, findings: AnomalyCollector): void {
+  const { requestedFrom, from, node } = read;
+  if (requestedFrom === null || from <= requestedFrom || read.ids.length === 0 || from - 1 <= read.restored) return;
   findings.add('gap', () => ({
-    sentence: `${node} was asked what it delivered from position ${asked} on, and its answer begins with position ${from} (operation ${read.completed}).`,
-    operations: citing(read.invoked, read.completed),
+    sentence: `${node} was queried for deliveries from position ${requestedFrom}, but its response starts at position ${from} (operation ${read.completed}).`,
+    operations: sortedIndices(read.invoked, read.completed),
     nodes: [node],
-    details: { position: asked, from },
+    details: { position: requestedFrom, from },
   }));
 }
 
 /** Groups the reads by node and boot. */
-function viewsOf({ reads }: Observations): Map<Read, View> {
+function groupViews({ reads }: Observations): Map<Read, View> {
   const views = new Map<string, View>();
   const viewOf = new Map<Read, View>();
   for (const read of reads) {
     const { node, boot } = read;
     const name = `${boot} ${node}`;
-    const view = entryOf(views, name, () => ({ node, boot, reads: [] }));
+    const view = getOrCreate(views, name, () => ({ node, boot, reads: [] }));
     view.reads.push(read);
     viewOf.set(read, view);
   }
@@ -60,7 +60,12 @@ function viewsOf({ reads }: Observations): Map<Read, View> {
  * in the log pieced together from all nodes' reads. The second case ignores positions at which nodes delivered different messages, because those are
  * reported as a split brain.
  */
-function judgeDuplicates(observations: Observations, log: Log, views: ReadonlySet<View>, findings: Findings): void {
+function checkDuplicates(
+  observations: Observations,
+  log: Log,
+  views: ReadonlySet<View>,
+  findings: AnomalyCollector,
+): void {
   const found = new Set<number>();
   const report = (id: number, first: Delivery, second: Delivery): void => {
     if (found.has(id)) return;
@@ -78,17 +83,17 @@ function duplicatesInViews({ messages }: Observations, views: ReadonlySet<View>,
   const positionOf = new Float64Array(messages.length);
   /** For each message, the index of the read that returned it, within the current boot's reads. */
   const readOf = new Int32Array(messages.length);
-  let number = 0;
+  let viewId = 0;
   for (const { reads } of views) {
-    number++;
-    reads.forEach((read, place) => {
+    viewId++;
+    reads.forEach((read, readIndex) => {
       const { ids, from } = read;
-      for (let at = 0; at < ids.length; at++) {
-        const [id, position] = [ids[at] as number, from + at];
-        if (lastView[id] !== number) {
-          lastView[id] = number;
+      for (let offset = 0; offset < ids.length; offset++) {
+        const [id, position] = [ids[offset] as number, from + offset];
+        if (lastView[id] !== viewId) {
+          lastView[id] = viewId;
           positionOf[id] = position;
-          readOf[id] = place;
+          readOf[id] = readIndex;
         } else if (positionOf[id] !== position) {
           const first = { position: positionOf[id] as number, read: reads[readOf[id] as number] as Read };
           report(id, first, { position, read });
@@ -101,7 +106,7 @@ function duplicatesInViews({ messages }: Observations, views: ReadonlySet<View>,
 function duplicatesInLog({ messages, reads }: Observations, log: Log, report: Report): void {
   const entryOf = new Int32Array(messages.length).fill(-1);
   log.positions.forEach((position, entry) => {
-    if (log.isContested(position)) return;
+    if (log.hasConflict(position)) return;
     const id = log.ids[entry] as number;
     const other = entryOf[id] as number;
     if (other < 0) entryOf[id] = entry;
@@ -121,11 +126,11 @@ function deliveryOf(reads: readonly Read[], log: Log, entry: number): Delivery {
 
 function duplicate(message: string, first: Delivery, second: Delivery) {
   const [low, high] = first.position < second.position ? [first, second] : [second, first];
-  const at = ({ position, read }: Delivery): string =>
+  const describe = ({ position, read }: Delivery): string =>
     `position ${position} by ${read.node} (operation ${read.completed})`;
   return {
-    sentence: `Message ${JSON.stringify(message)} was delivered twice: at ${at(low)} and at ${at(high)}.`,
-    operations: citing(low.read.completed, high.read.completed),
+    sentence: `Message ${JSON.stringify(message)} was delivered twice: at ${describe(low)} and at ${describe(high)}.`,
+    operations: sortedIndices(low.read.completed, high.read.completed),
     nodes: [...new Set([low.read.node, high.read.node])],
     details: { message, positions: [low.position, high.position] },
   };
@@ -133,20 +138,20 @@ function duplicate(message: string, first: Delivery, second: Delivery) {
 
 /**
  * Chooses which pairs of views to compare for reordered messages. A view is what one node delivered between restarts. Comparing all pairs would be
- * quadratic, so each view is compared with at most one other, its rival. The rival is the view that was first seen with a different message at the
- * position where this view first diverges. That one comparison is enough to explain the divergence. Returns a map from each rival to the views to
+ * quadratic, so each view is compared with at most one other: the view that was first seen with a different message at the
+ * position where this view first diverges. That one comparison is enough to explain the divergence. Returns a map from each such view to the views to
  * compare with it.
  */
-function rivalsOf({ reads }: Observations, log: Log, viewOf: ReadonlyMap<Read, View>): Map<View, View[]> {
-  const rivals = new Map<View, View[]>();
+function pairConflictingViews({ reads }: Observations, log: Log, viewOf: ReadonlyMap<Read, View>): Map<View, View[]> {
+  const viewsByConflict = new Map<View, View[]>();
   for (const view of new Set(viewOf.values())) {
     const entry = firstDifference(view, log);
     if (entry === null) continue;
-    const rival = viewOf.get(reads[log.reads[entry] as number] as Read) as View;
-    if (rival === view) continue;
-    addToList(rivals, rival, view);
+    const conflictingView = viewOf.get(reads[log.reads[entry] as number] as Read) as View;
+    if (conflictingView === view) continue;
+    addToList(viewsByConflict, conflictingView, view);
   }
-  return rivals;
+  return viewsByConflict;
 }
 
 /**
@@ -155,9 +160,9 @@ function rivalsOf({ reads }: Observations, log: Log, viewOf: ReadonlyMap<Read, V
  */
 function firstDifference(view: View, log: Log): number | null {
   for (const read of view.reads) {
-    for (let at = 0; at < read.ids.length; at++) {
-      const entry = log.entryAt(read.from + at);
-      if (log.ids[entry] !== read.ids[at]) return entry;
+    for (let offset = 0; offset < read.ids.length; offset++) {
+      const entry = log.entryAt(read.from + offset);
+      if (log.ids[entry] !== read.ids[offset]) return entry;
     }
   }
   return null;
@@ -178,13 +183,13 @@ class FirstDeliveries {
     this.#reads = new Array<Read | undefined>(messages.length).fill(undefined);
   }
 
-  show({ reads }: View): void {
+  load({ reads }: View): void {
     for (const id of this.ids) this.#positions[id] = 0;
     this.ids = [];
     for (const read of reads) {
-      read.ids.forEach((id, at) => {
+      read.ids.forEach((id, offset) => {
         if (this.#positions[id] !== 0) return;
-        this.#positions[id] = read.from + at;
+        this.#positions[id] = read.from + offset;
         this.#reads[id] = read;
         this.ids.push(id);
       });
@@ -202,24 +207,24 @@ class FirstDeliveries {
 }
 
 /** A message that appears in both delivery sequences being compared, with its position in each. */
-interface Shared {
+interface SharedMessage {
   readonly message: string;
   readonly here: Delivery;
   readonly there: Delivery;
 }
 
 /** Finds pairs of messages that two views delivered in different orders. */
-function judgeOrder(
+function checkOrder(
   { messages }: Observations,
   view: View,
-  rival: View,
+  conflictingView: View,
   here: FirstDeliveries,
   there: FirstDeliveries,
-  findings: Findings,
+  findings: AnomalyCollector,
 ): void {
   const shared = here.ids.filter((id) => there.position(id) !== 0);
   shared.sort((a, b) => here.position(a) - here.position(b));
-  const sharedOf = (id: number): Shared => ({
+  const sharedOf = (id: number): SharedMessage => ({
     message: messages[id] as string,
     here: here.delivery(id),
     there: there.delivery(id),
@@ -230,19 +235,21 @@ function judgeOrder(
       last = next;
     } else if (here.position(last) < here.position(next)) {
       const former = last;
-      findings.add('reordered', () => reordered(view, rival, sharedOf(former), sharedOf(next)));
+      findings.add('reordered', () => reordered(view, conflictingView, sharedOf(former), sharedOf(next)));
     }
   }
 }
 
-function reordered(view: View, rival: View, former: Shared, next: Shared) {
+function reordered(view: View, conflictingView: View, former: SharedMessage, next: SharedMessage) {
   const [x, y] = [JSON.stringify(former.message), JSON.stringify(next.message)];
-  const here = `${nameOf(view, rival)} delivered ${x} at position ${former.here.position} and then ${y} at ${next.here.position}`;
-  const there = `${nameOf(rival, view)} delivered ${y} at ${next.there.position} and then ${x} at ${former.there.position}`;
+  const here = `${viewName(view, conflictingView)} delivered ${x} at position ${former.here.position} and then ${y} at ${next.here.position}`;
+  const there = `${viewName(conflictingView, view)} delivered ${y} at ${next.there.position} and then ${x} at ${former.there.position}`;
   return {
     sentence: `${here}, but ${there}.`,
-    operations: citing(...[former, next].flatMap((each) => [each.here.read.completed, each.there.read.completed])),
-    nodes: [...new Set([view.node, rival.node])],
+    operations: sortedIndices(
+      ...[former, next].flatMap((shared) => [shared.here.read.completed, shared.there.read.completed]),
+    ),
+    nodes: [...new Set([view.node, conflictingView.node])],
     details: { message: next.message, overtaken: former.message },
   };
 }
@@ -251,6 +258,6 @@ function reordered(view: View, rival: View, former: Shared, next: Shared) {
  * Returns the name to use for a node when two delivery sequences are compared in a message. If both come from the same node, adds the boot number to
  * tell them apart, as in `n1 (boot 2)`.
  */
-function nameOf(view: View, other: View): string {
+function viewName(view: View, other: View): string {
   return view.node === other.node ? `${view.node} (boot ${view.boot})` : view.node;
 }

@@ -4,7 +4,7 @@ import { type CheckOptions, checkOptions } from '../../api/check-options.ts';
 import type { ProgressEvent } from '../../api/progress.ts';
 import { exitStatus } from '../../api/status.ts';
 import { Interrupt } from '../../base/interrupt.ts';
-import { enumeration } from '../../checker/verdict.ts';
+import { formatList } from '../../checker/verdict.ts';
 import { addOptions, type Exit, type WithJson } from '../options.ts';
 import { Terminal } from '../terminal.ts';
 
@@ -34,7 +34,7 @@ export function configure(command: Command, exit: Exit): void {
 
 function printCheck(
   terminal: Terminal,
-  { status, valid, summary, anomalies, checkers, neverHit = [] }: CheckResult,
+  { status, valid, summary, anomalies, checkers, warnings: neverHit = [] }: CheckResult,
 ): void {
   const verdict = valid === 'unknown' ? 'of unknown validity' : 'valid';
   if (status !== exitStatus.failure) terminal.printVerdict(valid, summary);
@@ -50,5 +50,5 @@ const maxLines = 8;
 
 function describeLines(lines: readonly number[]): string {
   const more = lines.length > maxLines ? [`${lines.length - maxLines} more`] : [];
-  return `${lines.length === 1 ? 'line' : 'lines'} ${enumeration([...lines.slice(0, maxLines).map(String), ...more])}`;
+  return `${lines.length === 1 ? 'line' : 'lines'} ${formatList([...lines.slice(0, maxLines).map(String), ...more])}`;
 }

@@ -3,7 +3,7 @@ import { exitStatus } from '../../api/status.ts';
 import { asChaosError } from '../../base/errors.ts';
 import { listType, parseOption } from '../../base/options.ts';
 import { cleanDocker } from '../../cluster/docker/cleanup/clean.ts';
-import { type Check, dockerDoctor } from '../../cluster/docker/doctor.ts';
+import { type DoctorCheck, dockerDoctor } from '../../cluster/docker/doctor.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import { resolveSpec } from '../../controller/spec/resolve.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
@@ -16,7 +16,7 @@ export function configure(command: Command, exit: (status: number) => void): voi
     const terminal = new Terminal();
     const checks = [
       await trySimulation(),
-      ...(await dockerDoctor({ system: (await loadSystem()).definition, say: (line) => terminal.say(line) })),
+      ...(await dockerDoctor({ system: (await loadSystem()).definition, log: (line) => terminal.say(line) })),
     ];
     if (given.json) terminal.printJson({ checks });
     else {
@@ -33,7 +33,11 @@ export function configure(command: Command, exit: (status: number) => void): voi
     .option('--all', 'also remove those of runs that are still alive')
     .action(async ({ engines = '', all = false, json }: WithJson<{ engines?: string; all?: boolean }>) => {
       const terminal = new Terminal();
-      const { removed, kept, silent } = await cleanDocker({
+      const {
+        removed,
+        kept,
+        engineErrors: silent,
+      } = await cleanDocker({
         all,
         engines: parseOption('--engines', listType, engines),
       });
@@ -49,7 +53,7 @@ export function configure(command: Command, exit: (status: number) => void): voi
 }
 
 /** Tests the simulator with a short run that injects every kind of fault. Requires nothing but Node.js. */
-async function trySimulation(): Promise<Check> {
+async function trySimulation(): Promise<DoctorCheck> {
   const name = 'simulation';
   const nemeses = nemesisKinds.map((kind) => nemesisSpec(kind.name, { every: 2, for: 1 }));
   const options = resolveSpec({ backend: 'sim', system: await loadSystem(), nemeses, timeLimitMs: 5000 }, 1);

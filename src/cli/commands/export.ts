@@ -4,8 +4,8 @@ import { type Command, Option } from 'commander';
 import { isFolder } from '../../api/check-options.ts';
 import { exitStatus } from '../../api/status.ts';
 import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
+import { escapeControlLines } from '../../base/escape.ts';
 import { writeOutput } from '../../base/real/folder-files.ts';
-import { visibleLines } from '../../base/shown-text.ts';
 import { readRunHistory } from '../../controller/run-folder.ts';
 import { ednLines, isIndependent } from '../../history/formats/edn-writer.ts';
 import { type HistoryFormat, historyFormats } from '../../history/formats/format.ts';
@@ -80,5 +80,5 @@ function* pieces(lines: Iterable<string>): Generator<string> {
  * escapes.
  */
 function* shownPieces(lines: Iterable<string>): Generator<string> {
-  for (const piece of pieces(lines)) yield visibleLines(piece);
+  for (const piece of pieces(lines)) yield escapeControlLines(piece);
 }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { parseDurationMs } from '../../base/duration.ts';
-import { shellWord } from '../../base/shown-text.ts';
+import { shellQuote } from '../../base/escape.ts';
 import { serveExplorer } from '../../model/explorer/server.ts';
 import { addModelOptions, type ModelArguments, resolveModel } from '../model-options.ts';
 import { integerOption, memoryBytes } from '../option-values.ts';
@@ -46,7 +46,7 @@ function commandOf(explore: Command): string {
   const given = explore.options.filter((option) => explore.getOptionValueSource(option.attributeName()) === 'cli');
   const words = given.map((option) => {
     const value: unknown = explore.getOptionValue(option.attributeName());
-    return typeof value === 'boolean' ? option.long : `${option.long} ${shellWord(String(value))}`;
+    return typeof value === 'boolean' ? option.long : `${option.long} ${shellQuote(String(value))}`;
   });
   return ['raft-chaos model explore', ...words].join(' ');
 }

@@ -12,7 +12,7 @@ import { type BisectResult, bisect } from '../../controller/night/bisect.ts';
 import { readFindings } from '../../controller/night/night-folder.ts';
 import { readOriginal } from '../../controller/replay.ts';
 import { optionsOfSpec } from '../../controller/spec/command.ts';
-import { reportFailures } from '../../report/night/issues.ts';
+import { reportFailures } from '../../report/nightly/issues.ts';
 import { callAndPrint } from '../call.ts';
 import { integerOption } from '../option-values.ts';
 import { addOptions, type Exit, type WithJson } from '../options.ts';

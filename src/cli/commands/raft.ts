@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { backUp, contentWords, recoverCluster } from '../../raft/recovery.ts';
+import { backUp, describeRecovery, recoverCluster } from '../../raft/recovery.ts';
 import { addOptions, type WithJson } from '../options.ts';
 import { Terminal } from '../terminal.ts';
 
@@ -18,7 +18,7 @@ export function configure(command: Command): void {
       const content = await backUp({ from, path });
       const terminal = new Terminal();
       if (json) terminal.printJson(content);
-      else terminal.print(`${path} has ${contentWords(content)}`);
+      else terminal.print(`${path} has ${describeRecovery(content)}`);
     });
   addOptions(command.command('recover'), {})
     .description('start a new cluster from a backup, or from a node of a lost cluster')
@@ -31,7 +31,7 @@ export function configure(command: Command): void {
       const content = await recoverCluster({ from, path, ...first });
       const terminal = new Terminal();
       if (json) return terminal.printJson(content);
-      terminal.print(`${path} has ${contentWords(content)}`);
+      terminal.print(`${path} has ${describeRecovery(content)}`);
       terminal.print(
         `Start ${first.self} on it with only itself in \`peers\`. Then add the others with \`changeMembership\`.`,
       );

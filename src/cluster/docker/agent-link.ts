@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import { Duplex, PassThrough } from 'node:stream';
 import type Docker from 'dockerode';
 import { ChaosError } from '../../base/errors.ts';
-import { patientTimeout } from '../../base/real/patience.ts';
+import { loadScaledTimeout } from '../../base/real/load-scaling.ts';
 import type { AgentCalls, AgentOperation, AgentReply } from './agent/protocol.ts';
 
 /**
@@ -14,7 +14,7 @@ export interface AgentLink {
    * Sends a request. Requests are delivered in call order. Rejects with the agent's own error, with `agent-lost` if the connection to the agent or
    * the engine is lost, or with `agent-timeout`.
    */
-  request<Op extends AgentOperation>(op: Op, params: AgentCalls[Op]['params']): Promise<AgentCalls[Op]['answer']>;
+  request<Op extends AgentOperation>(op: Op, params: AgentCalls[Op]['params']): Promise<AgentCalls[Op]['result']>;
   /**
    * Starts a relay in the agent's container to forward connections to the node. Resolves to the relay's standard streams. Closing them stops the
    * relay.
@@ -34,51 +34,54 @@ export async function attachAgent(docker: Docker, containerId: string, node: str
   const container = docker.getContainer(containerId);
   const stream = await container.attach({ stream: true, hijack: true, stdin: true, stdout: true, stderr: true });
   const replies = new PassThrough();
-  const complaints = new PassThrough();
-  docker.modem.demuxStream(stream, replies, complaints);
+  const stderr = new PassThrough();
+  docker.modem.demuxStream(stream, replies, stderr);
 
-  const waiting = new Map<number, { settle: (reply: AgentReply) => void; fail: (error: ChaosError) => void }>();
+  const pendingRequests = new Map<number, { settle: (reply: AgentReply) => void; fail: (error: ChaosError) => void }>();
   let lastId = 0;
-  let lost: ChaosError | null = null;
-  let complaint = '';
-  complaints.setEncoding('utf8').on('data', (text: string) => {
-    complaint = (complaint + text).slice(-1000);
+  let lostError: ChaosError | null = null;
+  let stderrTail = '';
+  stderr.setEncoding('utf8').on('data', (text: string) => {
+    stderrTail = (stderrTail + text).slice(-1000);
   });
   createInterface({ input: replies }).on('line', (line) => {
     const reply = JSON.parse(line) as AgentReply;
-    waiting.get(reply.id)?.settle(reply);
+    pendingRequests.get(reply.id)?.settle(reply);
   });
-  const lose = (reason: string) => {
-    lost ??= new ChaosError('agent-lost', `the agent of ${node} is gone: ${complaint.trim() || reason}`);
-    for (const { fail } of waiting.values()) fail(lost);
+  const markLost = (reason: string) => {
+    lostError ??= new ChaosError(
+      'agent-lost',
+      `disconnected from the agent of ${node}: ${stderrTail.trim() || reason}`,
+    );
+    for (const { fail } of pendingRequests.values()) fail(lostError);
   };
-  stream.on('error', (error: Error) => lose(error.message));
-  stream.on('end', () => lose('its output ended'));
-  stream.on('close', () => lose('its connection closed'));
+  stream.on('error', (error: Error) => markLost(error.message));
+  stream.on('end', () => markLost('stdout closed'));
+  stream.on('close', () => markLost('connection closed'));
 
   return {
     request: (op, params) =>
       new Promise((resolve, reject) => {
-        if (lost !== null) return reject(lost);
+        if (lostError !== null) return reject(lostError);
         const id = ++lastId;
-        const cancelTimeout = patientTimeout(replyTimeoutMs, () => {
-          fail(new ChaosError('agent-timeout', `the agent of ${node} did not answer ${op} in time`));
+        const cancelTimeout = loadScaledTimeout(replyTimeoutMs, () => {
+          fail(new ChaosError('agent-timeout', `request ${op} to the agent of ${node} timed out`));
         });
-        const done = () => {
+        const cleanUp = () => {
           cancelTimeout();
-          waiting.delete(id);
+          pendingRequests.delete(id);
         };
         const fail = (error: ChaosError) => {
-          done();
+          cleanUp();
           reject(error);
         };
         const settle = (reply: AgentReply) => {
-          done();
+          cleanUp();
           // The cast is safe because the controller and the agent share the `AgentCalls` type.
-          if (reply.ok) resolve(reply.answer as AgentCalls[typeof op]['answer']);
-          else reject(errorOf(reply, node));
+          if (reply.ok) resolve(reply.result as AgentCalls[typeof op]['result']);
+          else reject(toError(reply, node));
         };
-        waiting.set(id, { settle, fail });
+        pendingRequests.set(id, { settle, fail });
         stream.write(`${JSON.stringify({ id, op, ...params })}\n`);
       }),
     relay: async () => {
@@ -88,21 +91,21 @@ export async function attachAgent(docker: Docker, containerId: string, node: str
         AttachStdout: true,
         AttachStderr: true,
       });
-      const carrier = await exec.start({ hijack: true, stdin: true });
+      const transport = await exec.start({ hijack: true, stdin: true });
       const output = new PassThrough();
-      docker.modem.demuxStream(carrier, output, new PassThrough().resume());
-      carrier.on('close', () => output.destroy());
-      const both = Duplex.from({ writable: carrier, readable: output });
-      return both.on('close', () => carrier.destroy());
+      docker.modem.demuxStream(transport, output, new PassThrough().resume());
+      transport.on('close', () => output.destroy());
+      const duplex = Duplex.from({ writable: transport, readable: output });
+      return duplex.on('close', () => transport.destroy());
     },
     close: async () => {
-      lost ??= new ChaosError('agent-lost', `the agent of ${node}: the connection was closed`);
+      lostError ??= new ChaosError('agent-lost', `the connection to the agent of ${node} is closed`);
       stream.end();
     },
   };
 }
 
-function errorOf(reply: AgentReply & { ok: false }, node: string): ChaosError {
+function toError(reply: AgentReply & { ok: false }, node: string): ChaosError {
   const options = reply.remedy === null ? {} : { remedy: reply.remedy };
   return new ChaosError(reply.code, `the agent of ${node}: ${reply.message}`, options);
 }

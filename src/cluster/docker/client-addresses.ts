@@ -5,18 +5,18 @@ import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
-import { entryOf } from '../../base/multimap.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
 import type { Address } from '../../base/ports/network.ts';
 import { realClock } from '../../base/real/clock.ts';
-import { patientDeadline } from '../../base/real/patience.ts';
+import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 import type { ClientAddressKind } from '../cluster.ts';
-import { join } from './agent/join.ts';
-import { probePort, probeText } from './agent/protocol.ts';
+import { pipeBothWays } from './agent/pipe.ts';
+import { probePayload, probePort } from './agent/protocol.ts';
 import type { AgentLink } from './agent-link.ts';
 
 /** A node that clients connect to. Its address may change. */
-export interface ReachedNode {
+export interface ClientTarget {
   readonly node: string;
   readonly address: string;
   readonly link: AgentLink;
@@ -24,58 +24,59 @@ export interface ReachedNode {
 
 export interface ClientAddresses {
   readonly kind: Exclude<ClientAddressKind, 'auto'>;
-  of(node: string): Address;
+  addressOf(node: string): Address;
   reach(node: string, port: number): Promise<Address>;
   close(): void;
 }
 
 /** Decides how clients reach the nodes. `portOf` returns the port that a node's program listens on. */
 export async function clientAddresses(
-  asked: ClientAddressKind,
-  nodes: readonly ReachedNode[],
+  requestedKind: ClientAddressKind,
+  nodes: readonly ClientTarget[],
   portOf: (node: string) => number,
 ): Promise<ClientAddresses> {
   const isDirect =
-    asked === 'container' || (asked === 'auto' && (await Promise.all(nodes.map(isReachable))).every((heard) => heard));
-  const named = (name: string) =>
+    requestedKind === 'container' ||
+    (requestedKind === 'auto' && (await Promise.all(nodes.map(isReachable))).every((wasReceived) => wasReceived));
+  const nodeByName = (name: string) =>
     present(
       nodes.find(({ node }) => node === name),
       `${name} is a node of this cluster`,
     );
   if (isDirect) {
-    const of = (node: string, at = portOf(node)): Address => ({ host: named(node).address, port: at });
-    return { kind: 'container', of, reach: async (node, at) => of(node, at), close: () => undefined };
+    const addressOf = (node: string, port = portOf(node)): Address => ({ host: nodeByName(node).address, port });
+    return { kind: 'container', addressOf, reach: async (node, port) => addressOf(node, port), close: () => undefined };
   }
-  const forwarders = new Map(nodes.map((node) => [node.node, new Forwarder(node)]));
-  const forwarder = (node: string) => present(forwarders.get(named(node).node), 'each node has one');
-  const declared = new Map(
+  const forwarders = new Map(nodes.map((node) => [node.node, new PortForwarder(node)]));
+  const forwarder = (node: string) => present(forwarders.get(nodeByName(node).node), 'every node has a port forwarder');
+  const clientPortAddresses = new Map(
     await Promise.all(nodes.map(async ({ node }) => [node, await forwarder(node).listenFor(portOf(node))] as const)),
   );
   return {
     kind: 'loopback',
-    of: (node) => present(declared.get(node), `${node} is a node of this cluster`),
-    reach: (node, at) => forwarder(node).listenFor(at),
+    addressOf: (node) => present(clientPortAddresses.get(node), `${node} is a node of this cluster`),
+    reach: (node, port) => forwarder(node).listenFor(port),
     close: () => {
-      for (const each of forwarders.values()) each.close();
+      for (const portForwarder of forwarders.values()) portForwarder.close();
     },
   };
 }
 
-const reachWithinMs = 1000;
-const askEveryMs = 20;
+const probeTimeoutMs = 1000;
+const probeIntervalMs = 20;
 
 /** Whether packets from this machine reach the node. The node's agent must confirm receipt, because another machine may have the same address. */
-async function isReachable({ address, link }: ReachedNode): Promise<boolean> {
+async function isReachable({ address, link }: ClientTarget): Promise<boolean> {
   // Agents record probes by round number. Pick one far above those that the agents use among themselves, so that their probes are not mistaken for
   // this one.
   const round = randomInt(2 ** 32, 2 ** 47);
   const socket = createSocket('udp4').on('error', () => undefined);
   try {
-    const heard = await pollUntil(realClock(), askEveryMs, patientDeadline(reachWithinMs), async () => {
-      socket.send(probeText(round), probePort, address, () => undefined);
-      return (await link.request('heard', { round })).length > 0 ? true : null;
+    const wasReceived = await pollUntil(realClock(), probeIntervalMs, loadScaledDeadline(probeTimeoutMs), async () => {
+      socket.send(probePayload(round), probePort, address, () => undefined);
+      return (await link.request('probeSenders', { round })).length > 0 ? true : null;
     });
-    return heard === true;
+    return wasReceived === true;
   } finally {
     socket.close();
   }
@@ -85,21 +86,21 @@ async function isReachable({ address, link }: ReachedNode): Promise<boolean> {
  * Forwards connections from a local port to a node. It accepts every connection, and resets it if the node then refuses. A client therefore sees
  * "connection refused" only if its request was certainly not delivered.
  */
-class Forwarder {
-  readonly #node: ReachedNode;
+class PortForwarder {
+  readonly #node: ClientTarget;
   readonly #servers = new Map<number, Promise<Server>>();
   #session: Promise<ClientHttp2Session> | null = null;
   #isClosed = false;
 
-  constructor(node: ReachedNode) {
+  constructor(node: ClientTarget) {
     this.#node = node;
   }
 
   /** Opens a local port that forwards to `port` on the node. */
   async listenFor(port: number): Promise<Address> {
-    const listening = entryOf(this.#servers, port, () => this.#listen(port));
-    const { address, port: own } = (await listening).address() as AddressInfo;
-    return { host: address, port: own };
+    const listening = getOrCreate(this.#servers, port, () => this.#listen(port));
+    const { address, port: localPort } = (await listening).address() as AddressInfo;
+    return { host: address, port: localPort };
   }
 
   close(): void {
@@ -119,9 +120,9 @@ class Forwarder {
   }
 
   async #forward(socket: Socket, port: number): Promise<void> {
-    this.#session ??= this.#begin();
+    this.#session ??= this.#startRelay();
     const session = await this.#session;
-    join(
+    pipeBothWays(
       socket,
       session.request(
         {
@@ -137,15 +138,15 @@ class Forwarder {
    * Starts the relay, a process in the agent's container that carries all forwarded connections over one HTTP/2 session. If the relay exits, the next
    * connection starts a new one.
    */
-  async #begin(): Promise<ClientHttp2Session> {
+  async #startRelay(): Promise<ClientHttp2Session> {
     try {
       if (this.#isClosed) throw new ChaosError('stopped', 'the cluster has been stopped');
-      const carrier = await this.#node.link.relay();
-      const session = connect('http://pod', { createConnection: () => carrier });
+      const transport = await this.#node.link.relay();
+      const session = connect('http://pod', { createConnection: () => transport });
       session.on('error', () => undefined);
       session.on('close', () => {
         this.#session = null;
-        carrier.destroy();
+        transport.destroy();
       });
       if (this.#isClosed) session.destroy();
       return session;

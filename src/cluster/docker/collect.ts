@@ -4,8 +4,8 @@ import type Docker from 'dockerode';
 import { present } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
 import { lastLines } from '../last-lines.ts';
-import { engineMessage, engineStatus } from './engine.ts';
-import { onDisk, untar } from './images/untar.ts';
+import { engineMessage, nullIfNotFound } from './engine.ts';
+import { untar, withWriteError } from './images/untar.ts';
 
 /** The node's data directory inside its container. */
 export const dataDirectory = '/data';
@@ -25,15 +25,15 @@ export async function collectNode(
   { keep, sinceS }: { readonly keep: RegExp | null; readonly sinceS: number },
 ): Promise<void> {
   try {
-    await onDisk(directory, mkdir(directory, { recursive: true }));
-    const printed = await Promise.all(containers.map((each) => output(each, { since: sinceS })));
+    await withWriteError(directory, mkdir(directory, { recursive: true }));
+    const logs = await Promise.all(containers.map((container) => readLogs(container, { since: sinceS })));
     const streams = {
-      'stdout.log': printed.flatMap(({ stdout }) => stdout),
-      'stderr.log': printed.flatMap(({ stderr }) => stderr),
+      'stdout.log': logs.flatMap(({ stdout }) => stdout),
+      'stderr.log': logs.flatMap(({ stderr }) => stderr),
     };
-    for (const [name, pieces] of Object.entries(streams)) {
+    for (const [name, chunks] of Object.entries(streams)) {
       const path = join(directory, name);
-      await onDisk(path, writeFile(path, pieces));
+      await withWriteError(path, writeFile(path, chunks));
     }
     if (keep === null) return;
     // After an upgrade, the last container has the current data.
@@ -47,11 +47,11 @@ export async function collectNode(
     // size.
     if (keep.source === '^$') return;
     await extract(container, dataDirectory, (path) => {
-      const inside = normalize(path).replace(/^data\//, '');
-      if (inside === traceName || inside.startsWith('..') || inside.startsWith('/')) return null;
+      const relativePath = normalize(path).replace(/^data\//, '');
+      if (relativePath === traceName || relativePath.startsWith('..') || relativePath.startsWith('/')) return null;
       // Use `search` rather than `test`, which resumes from the previous match if the regex has the `g` flag.
-      if (inside.search(keep) < 0) return null;
-      return join(directory, 'data', inside);
+      if (relativePath.search(keep) < 0) return null;
+      return join(directory, 'data', relativePath);
     });
   } catch (thrown) {
     throw asChaosError(
@@ -62,71 +62,61 @@ export async function collectNode(
 }
 
 export async function hasDataDirectory(container: Docker.Container): Promise<boolean> {
-  try {
-    const answer: NodeJS.ReadableStream = await container.infoArchive({ path: dataDirectory });
-    // The response is empty, but it must be consumed or it will keep this process alive.
-    answer.resume();
-    return true;
-  } catch (thrown) {
-    if (engineStatus(thrown) === 404) return false;
-    throw thrown;
-  }
+  const response: NodeJS.ReadableStream | null = await nullIfNotFound(container.infoArchive({ path: dataDirectory }));
+  // The response is empty, but it must be consumed or it will keep this process alive.
+  response?.resume();
+  return response !== null;
 }
 
 /** Returns a tar archive of the container's data directory, or null if there is no such directory. */
-export async function dataArchiveOf(container: Docker.Container): Promise<NodeJS.ReadableStream | null> {
-  try {
-    return await container.getArchive({ path: dataDirectory });
-  } catch (thrown) {
-    if (engineStatus(thrown) === 404) return null;
-    throw thrown;
-  }
+export async function getDataArchive(container: Docker.Container): Promise<NodeJS.ReadableStream | null> {
+  return nullIfNotFound(container.getArchive({ path: dataDirectory }));
 }
 
 /**
  * Returns the last informative lines of a container's output, plus a note if it was OOM-killed. For a restarted container, only output since the
- * restart is included. If one of its last 5,000 lines since then matches `about`, returns the last such line instead, up to 80 characters after the match.
+ * restart is included. If one of its last 5,000 lines since then matches `pattern`, returns the last such line instead, up to 80 characters after the match.
  */
-export async function lastWords(container: Docker.Container, about?: RegExp): Promise<string> {
+export async function lastOutput(container: Docker.Container, pattern?: RegExp): Promise<string> {
   const { State } = await container.inspect();
-  if (about !== undefined) {
-    // The engine notes the start only after the program has begun to run.
-    const { stdout, stderr } = await output(container, { tail: 5000, since: Date.parse(State.StartedAt) / 1000 - 1 });
+  if (pattern !== undefined) {
+    // Subtract a second, because the engine records the start time only after the program is already running.
+    const { stdout, stderr } = await readLogs(container, { tail: 5000, since: Date.parse(State.StartedAt) / 1000 - 1 });
     const lines = Buffer.concat([...stdout, ...stderr])
       .toString('utf8')
       .split('\n');
-    const found = about.exec(lines.findLast((line) => about.test(line)) ?? '');
-    if (found !== null) return found.input.slice(0, found.index + found[0].length + 80);
+    const match = pattern.exec(lines.findLast((line) => pattern.test(line)) ?? '');
+    if (match !== null) return match.input.slice(0, match.index + match[0].length + 80);
   }
-  const endedBefore = Date.parse(State.FinishedAt) / 1000;
-  const { stdout, stderr } = await output(container, {
+  const previousExitS = Date.parse(State.FinishedAt) / 1000;
+  const { stdout, stderr } = await readLogs(container, {
     tail: 100,
-    ...(State.Running && endedBefore > 0 ? { since: endedBefore } : {}),
+    ...(State.Running && previousExitS > 0 ? { since: previousExitS } : {}),
   });
-  const printed = lastLines(Buffer.concat([...stdout, ...stderr]).toString('utf8'));
-  return State.OOMKilled && !State.Running ? `${printed}\n(ended by the kernel: out of memory)`.trim() : printed;
+  const logs = lastLines(Buffer.concat([...stdout, ...stderr]).toString('utf8'));
+  return State.OOMKilled && !State.Running ? `${logs}\n(killed by the kernel: out of memory)`.trim() : logs;
 }
 
 /**
  * Reports whether the container was OOM-killed, and if so, whether it hit its own memory limit or the machine ran out. Null if it was not OOM-killed.
  */
-export async function lackedMemory(container: Docker.Container): Promise<'memory-limit' | 'machine-memory' | null> {
+export async function oomCause(container: Docker.Container): Promise<'memory-limit' | 'machine-memory' | null> {
   const { State, HostConfig } = await container.inspect();
   if (!State.OOMKilled) return null;
   return (HostConfig.Memory ?? 0) > 0 ? 'memory-limit' : 'machine-memory';
 }
 
-async function output(container: Docker.Container, options: { tail?: number; since?: number } = {}): Promise<Output> {
+async function readLogs(container: Docker.Container, options: { tail?: number; since?: number } = {}): Promise<Output> {
   const log = await container.logs({ stdout: true, stderr: true, follow: false, ...options });
-  const found: Output = { stdout: [], stderr: [] };
+  const streams: Output = { stdout: [], stderr: [] };
   // The engine returns the log as a series of frames. Each frame consists of a stream byte (1 for stdout, 2 for stderr), three unused bytes, a
   // four-byte length, and the text.
-  for (let at = 0; at + 8 <= log.length; ) {
-    const end = at + 8 + log.readUInt32BE(at + 4);
-    (log[at] === 2 ? found.stderr : found.stdout).push(log.subarray(at + 8, end));
-    at = end;
+  for (let offset = 0; offset + 8 <= log.length; ) {
+    const end = offset + 8 + log.readUInt32BE(offset + 4);
+    (log[offset] === 2 ? streams.stderr : streams.stdout).push(log.subarray(offset + 8, end));
+    offset = end;
   }
-  return found;
+  return streams;
 }
 
 interface Output {
@@ -138,12 +128,8 @@ interface Output {
 async function extract(
   container: Docker.Container,
   path: string,
-  place: (path: string) => string | null,
+  destinationOf: (path: string) => string | null,
 ): Promise<void> {
-  try {
-    const archive = await container.getArchive({ path });
-    await untar(archive as unknown as AsyncIterable<Buffer>, place);
-  } catch (thrown) {
-    if (engineStatus(thrown) !== 404) throw thrown;
-  }
+  const archive = await nullIfNotFound(container.getArchive({ path }));
+  if (archive !== null) await untar(archive as unknown as AsyncIterable<Buffer>, destinationOf);
 }

@@ -3,22 +3,22 @@ import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type Docker from 'dockerode';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
-import { combined } from '../../base/ports/conditions.ts';
-import { patientDeadline } from '../../base/real/patience.ts';
-import { noLinkFaults, trueClocks } from './agent/protocol.ts';
+import { combineConditions } from '../../base/ports/conditions.ts';
+import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
+import { noLinkFaults, unshiftedClocks } from './agent/protocol.ts';
 import type { AgentLink } from './agent-link.ts';
 import { removeCluster } from './cleanup/removal.ts';
-import { clientAddresses, type ReachedNode } from './client-addresses.ts';
-import { lastWords } from './collect.ts';
+import { type ClientTarget, clientAddresses } from './client-addresses.ts';
+import { lastOutput } from './collect.ts';
+import { startAgent, startNodeContainer } from './create-pods.ts';
 import type { DockerOptions } from './docker-cluster.ts';
 import { clusterLabels, connectEngine } from './engine.ts';
 import { podImages } from './images/images.ts';
-import type { Intercepted } from './launcher.ts';
-import { startAgent, startNodeContainer } from './make-pods.ts';
+import type { InterceptedSyscalls } from './launcher.ts';
 import { createNetwork } from './network.ts';
 
 /** A prerequisite for Docker runs, and whether this machine meets it. */
-export interface Check {
+export interface DoctorCheck {
   readonly name: string;
   readonly ok: boolean;
   /** The version or setting found, or the reason for the failure. */
@@ -32,12 +32,12 @@ export interface Check {
  * container. Cleans up afterwards. Checks that depend on a failed check are skipped. Never rejects. Takes up to 30 seconds if images have to be
  * built.
  */
-export async function dockerDoctor(options: DockerOptions): Promise<readonly Check[]> {
-  const checks: Check[] = [];
+export async function dockerDoctor(options: DockerOptions): Promise<readonly DoctorCheck[]> {
+  const checks: DoctorCheck[] = [];
   const environment = options.environment ?? process.env;
   const clusterId = randomUUID();
   const labels = clusterLabels(`doctor-${clusterId.slice(0, 8)}`, clusterId);
-  const name = (what: string) => `raft-chaos-doctor-${clusterId.slice(0, 8)}-${what}`;
+  const name = (suffix: string) => `raft-chaos-doctor-${clusterId.slice(0, 8)}-${suffix}`;
 
   /** Runs one check and records the result. Resolves to null if the check fails. */
   const check = async <T>(checkName: string, run: () => Promise<readonly [T, string]>): Promise<T | null> => {
@@ -60,8 +60,8 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Che
   const { docker } = engine;
 
   const images = await check('images', async () => {
-    const { say, system } = options;
-    const found = await podImages(docker, { system, environment, say });
+    const { log, system } = options;
+    const found = await podImages(docker, { system, environment, log });
     return [found, `${found.node?.reference} and ${found.agent.reference}, built on ${found.base.reference}`];
   });
 
@@ -70,8 +70,14 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Che
   try {
     const network = await check('internal network', async () => {
       const subnet = environment['RAFT_CHAOS_SUBNET'] || null;
-      const made = await createNetwork(docker, { name: name('network'), labels, nodeCount: 1, engineCount: 1, subnet });
-      return [made, made.subnet];
+      const created = await createNetwork(docker, {
+        name: name('network'),
+        labels,
+        nodeCount: 1,
+        engineCount: 1,
+        subnet,
+      });
+      return [created, created.subnet];
     });
     const address = network?.addresses[0];
     if (images !== null && network !== null && address !== undefined) {
@@ -90,156 +96,154 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Che
         return [agent.link, `Node.js ${state.nodeVersion}, ${state.nft}`];
       });
       if (link !== null) {
-        await check('partitions (nft)', () => tryCut(link as AgentLink, address));
-        await check('slow links (NFQUEUE)', () => tryDelay(link as AgentLink, address));
-        const startNode = (what: string, intercepted: Intercepted, command: readonly string[]) =>
+        await check('partitions (nft)', () => checkPartition(link as AgentLink, address));
+        await check('slow links (NFQUEUE)', () => checkDelay(link as AgentLink, address));
+        const startNode = (suffix: string, intercepted: InterceptedSyscalls, command: readonly string[]) =>
           startNodeContainer(engine, {
-            ...{
-              node: 'doctor',
-              containerName: name(what),
-              labels,
-              agentId,
-              environment: {},
-              files: {},
-              intercepted,
-              command,
-            },
+            node: 'doctor',
+            containerName: name(suffix),
+            labels,
+            agentId,
+            environment: {},
+            files: {},
+            intercepted,
+            command,
             settings: { create: { Image: images.agent.reference, Entrypoint: [] }, host: {}, archives: [] },
           });
         await check('clocks (vDSO)', async () => {
           await link?.request('disk', { impairments: [] });
-          const program = ['perl', '-MTime::HiRes=clock_nanosleep', '-e', waitAfterJump()];
+          const program = ['perl', '-MTime::HiRes=clock_nanosleep', '-e', waitAfterJumpScript()];
           const container = await startNode('clocks', { disks: false, clocks: true }, program);
-          return tryClock(link as AgentLink, container).finally(() => container.remove({ force: true }));
+          return checkClockJump(link as AgentLink, container).finally(() => container.remove({ force: true }));
         });
         await check('disks and power (seccomp)', async () => {
           await link?.request('disk', { impairments: [] });
-          await startNode('disks', { disks: true, clocks: false }, ['perl', '-MIO::Handle', '-e', twoWrites]);
-          return tryPower(link as AgentLink);
+          await startNode('disks', { disks: true, clocks: false }, ['perl', '-MIO::Handle', '-e', twoWritesScript]);
+          return checkPowerCut(link as AgentLink);
         });
-        await check('way of clients to containers', () =>
-          tryClients({ node: 'doctor', address, link: link as AgentLink }),
+        await check('client access to containers', () =>
+          checkClientAccess({ node: 'doctor', address, link: link as AgentLink }),
         );
       }
     }
   } finally {
     await link?.close();
-    await check('cleaning up', async () => [null, `${(await removeCluster(docker, clusterId)).length} things removed`]);
+    await check('cleaning up', async () => [
+      null,
+      `${(await removeCluster(docker, clusterId)).length} objects removed`,
+    ]);
   }
   return checks;
 }
 
 /** Blocks the agent's packets to itself, sends some, and checks that the kernel counts them as dropped. */
-async function tryCut(link: AgentLink, address: string): Promise<readonly [true, string]> {
+async function checkPartition(link: AgentLink, address: string): Promise<readonly [true, string]> {
   await link.request('links', { ...noLinkFaults, outbound: [address] });
   await link.request('probe', { round: 1, peers: [address], waitMs: 100 });
   const { outbound } = await link.request('dropped', {});
   const packets = outbound[address] ?? 0;
   if (packets === 0) {
-    throw new ChaosError('no-packet-filter', 'nft took the rules, but the kernel dropped nothing', {
-      remedy: 'the kernel needs nf_tables with sets that count by element (Linux 5.7 or later)',
+    throw new ChaosError('no-packet-filter', 'nft accepted the rules, but the kernel dropped no packets', {
+      remedy: 'the kernel needs nf_tables with per-element set counters (Linux 5.7 or later)',
     });
   }
-  return [true, `${packets} packets dropped as asked`];
+  return [true, `${packets} packets dropped as expected`];
 }
 
-const triedDelayMs = 20;
+const testDelayMs = 20;
 
 /** Delays the agent's packets to itself, and checks that they arrive late. */
-async function tryDelay(link: AgentLink, address: string): Promise<readonly [true, string]> {
-  const delay = { kind: 'constant', ns: triedDelayMs * 1e6 } as const;
-  await link.request('links', { ...noLinkFaults, degraded: { [address]: combined([{ delay }]) } });
+async function checkDelay(link: AgentLink, address: string): Promise<readonly [true, string]> {
+  const delay = { kind: 'constant', ns: testDelayMs * 1e6 } as const;
+  await link.request('links', { ...noLinkFaults, degraded: { [address]: combineConditions([{ delay }]) } });
   const { medianMs } = await link.request('echo', { address, count: 10, messageBytes: 64 });
   await link.request('links', noLinkFaults);
-  if (medianMs === null || medianMs < triedDelayMs) {
-    throw new ChaosError(
-      'no-slow-links',
-      `messages that should be late by ${triedDelayMs} ms came within ${medianMs} ms`,
-    );
+  if (medianMs === null || medianMs < testDelayMs) {
+    throw new ChaosError('no-slow-links', `expected a packet delay of ${testDelayMs} ms, but measured ${medianMs} ms`);
   }
-  return [true, `a delay of ${triedDelayMs} ms was measured`];
+  return [true, `a delay of ${testDelayMs} ms was measured`];
 }
 
-const triedJumpMs = 3_600_000;
+const testJumpMs = 3_600_000;
 
-const waitedWithinMs = 10_000;
+const wakeupMs = 10_000;
 
-/** A program that waits until its clock has jumped, and then until a point in time that is at most a second away. */
-function waitAfterJump(): string {
-  const jumpedS = Math.round((Date.now() + triedJumpMs / 2) / 1000);
+/** A program that waits until its clock has jumped, and then sleeps with an absolute timeout at most a second away. */
+function waitAfterJumpScript(): string {
+  const jumpedS = Math.round((Date.now() + testJumpMs / 2) / 1000);
   return `$| = 1; select undef, undef, undef, 0.01 until time > ${jumpedS}; clock_nanosleep(0, (time + 1) * 1e9, 1); print "waited\\n"; sleep`;
 }
 
-/** Shifts the node's wall clock, and checks that its program sees the change and can still wait until a point in time. */
-async function tryClock(link: AgentLink, container: Docker.Container): Promise<readonly [true, string]> {
-  await link.request('clocks', { since: trueClocks, change: { jumpMs: triedJumpMs } });
+/** Shifts the node's wall clock, and checks that its program sees the change and that absolute timeouts still expire. */
+async function checkClockJump(link: AgentLink, container: Docker.Container): Promise<readonly [true, string]> {
+  await link.request('clocks', { since: unshiftedClocks, change: { jumpMs: testJumpMs } });
   const time = await link.request('time', {});
   const aheadMs = (time?.wallMs ?? 0) - Date.now();
-  if (Math.abs(aheadMs - triedJumpMs) > triedJumpMs / 10) {
-    throw new ChaosError('no-clock-faults', `a clock that should be ahead by an hour is ahead by ${aheadMs / 1000} s`);
+  if (Math.abs(aheadMs - testJumpMs) > testJumpMs / 10) {
+    throw new ChaosError(
+      'no-clock-faults',
+      `expected the clock to be an hour ahead, but it is ${aheadMs / 1000} s ahead`,
+    );
   }
-  for (const deadline = patientDeadline(waitedWithinMs); (await lastWords(container)) !== 'waited'; await sleep(50)) {
-    if (!deadline.isOver()) continue;
-    throw new ChaosError('no-clock-faults', 'after a jump of the clock, a wait until a point in time did not end', {
-      remedy: 'The engine must let the agent use ptrace. Otherwise leave out the nemesis clock.',
+  for (const deadline = loadScaledDeadline(wakeupMs); (await lastOutput(container)) !== 'waited'; await sleep(50)) {
+    if (!deadline.isExpired()) continue;
+    throw new ChaosError('no-clock-faults', 'a wait with an absolute timeout hung after a clock jump', {
+      remedy: 'The Docker engine must allow the agent to use ptrace. Otherwise run without the clock nemesis.',
     });
   }
-  return [true, 'a jump by an hour was measured, and a wait after it ended in time'];
+  return [true, 'a one-hour clock jump was measured, and an absolute timeout expired on time'];
 }
 
-const writtenWithinMs = 10_000;
+const writeTimeoutMs = 10_000;
 /** A program that makes three disk calls: two writes, and a sync of the first write. */
-const twoWrites = `
+const twoWritesScript = `
 for (1, 2) {
   open my $file, '>', "/data/$_";
   syswrite $file, 'text';
   $file->sync if $_ == 1;
 }
 sleep`;
-const triedCalls = 3;
+const expectedDiskCalls = 3;
 
 /** Cuts power to a program that has written twice and synced once, and checks that one write is lost. */
-async function tryPower(link: AgentLink): Promise<readonly [true, string]> {
-  const deadline = patientDeadline(writtenWithinMs);
-  while ((await link.request('diskReport', {})).counters.operations < triedCalls && !deadline.isOver()) await sleep(20);
+async function checkPowerCut(link: AgentLink): Promise<readonly [true, string]> {
+  const deadline = loadScaledDeadline(writeTimeoutMs);
+  while ((await link.request('diskReport', {})).counters.operations < expectedDiskCalls && !deadline.isExpired())
+    await sleep(20);
   await link.request('signal', { signal: 'SIGKILL' });
   await link.request('power', { state: 'off' });
   await link.request('power', { state: 'on' });
   const { counters } = await link.request('diskReport', {});
-  if (counters.operations === triedCalls && counters.lostWrites === 1) {
-    return [true, 'a power cut took one write of two, which was not synced'];
+  if (counters.operations === expectedDiskCalls && counters.lostWrites === 1) {
+    return [true, 'a power cut discarded the unsynced write and kept the synced one'];
   }
   throw new ChaosError(
     'no-disk-faults',
-    `of ${triedCalls} calls to a disk ${counters.operations} were seen, and ${counters.lostWrites} writes were lost in place of 1`,
-    { remedy: 'Leave out the nemeses disk and power, or simulate the cluster.' },
+    `expected ${expectedDiskCalls} disk calls and 1 lost write, but saw ${counters.operations} and ${counters.lostWrites}`,
+    { remedy: 'Run without the disk and power nemeses, or use --backend sim.' },
   );
 }
 
-const resetWithinMs = 10_000;
+const resetTimeoutMs = 10_000;
 
 /**
  * Checks that clients can reach a container. If they have to use port forwarding, connects to a port on which nothing listens in the container. The
  * forwarder passes the container's refusal on as a reset, so a reset counts as success and a timeout as failure.
  */
-async function tryClients(node: ReachedNode): Promise<readonly [true, string]> {
+async function checkClientAccess(node: ClientTarget): Promise<readonly [true, string]> {
   const addresses = await clientAddresses('auto', [node], () => 1);
   try {
     if (addresses.kind === 'container') return [true, `at the containers' own addresses, such as ${node.address}`];
-    const socket = connect({ ...addresses.of(node.node), timeout: resetWithinMs });
+    const socket = connect({ ...addresses.addressOf(node.node), timeout: resetTimeoutMs });
     const event = await new Promise((resolve) => {
-      for (const each of ['error', 'timeout']) socket.once(each, () => resolve(each));
+      for (const eventName of ['error', 'timeout']) socket.once(eventName, () => resolve(eventName));
     });
     socket.destroy();
     if (event === 'error')
-      return [true, `by forwarded ports of ${addresses.of(node.node).host}, since ${node.address} is out of reach`];
-    throw new ChaosError(
-      'container-unreachable',
-      'containers cannot be reached at their addresses or through a forwarded port',
-      {
-        remedy: 'See whether `docker exec` works with this engine.',
-      },
-    );
+      return [true, `via ports on ${addresses.addressOf(node.node).host} (${node.address} is unreachable)`];
+    throw new ChaosError('container-unreachable', 'containers are unreachable, directly and through a forwarded port', {
+      remedy: 'Check that `docker exec` works with this engine.',
+    });
   } finally {
     addresses.close();
   }

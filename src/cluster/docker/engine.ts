@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import type Docker from 'dockerode';
 import { ChaosError } from '../../base/errors.ts';
-import { patientTimeout } from '../../base/real/patience.ts';
+import { loadScaledTimeout } from '../../base/real/load-scaling.ts';
 import { parseStat } from './agent/process-stat.ts';
 
 export interface Engine {
@@ -15,20 +15,20 @@ export interface Engine {
   /** The engine's address, in DOCKER_HOST format. */
   readonly address: string;
   /** The setting that selects the parent cgroup for the run's containers. Empty to use the engine's default. */
-  readonly share: { readonly CgroupParent?: string };
+  readonly cgroup: { readonly CgroupParent?: string };
 }
 
 /** The engines that the nodes are spread across. The cluster's network is created on the first one. */
 export type Engines = readonly [Engine, ...Engine[]];
 
 /** The engine that runs the node with this index. */
-export function engineOf(engines: Engines, place: number): Engine {
-  return engines[place % engines.length] ?? engines[0];
+export function engineForNode(engines: Engines, index: number): Engine {
+  return engines[index % engines.length] ?? engines[0];
 }
 
 /**
  * Connects to the engines at these addresses, or to the default engine if none are given. Rejects with the same errors as `connectEngine`. Also
- * rejects with `unsuitable-engine` if there are several engines and they do not form a Docker Swarm managed by the first.
+ * rejects with `unsupported-engine` if there are several engines and they do not form a Docker Swarm managed by the first.
  */
 export async function connectEngines([first, ...others]: readonly string[]): Promise<Engines> {
   const engines = await Promise.all([
@@ -56,78 +56,79 @@ interface EngineInfo {
  * CPU share of one ordinary process. To give each container its own share, they are placed directly under the root cgroup instead. Rootless engines
  * keep their default.
  */
-function ownShare({ CgroupDriver, SecurityOptions }: EngineInfo): Engine['share'] {
+function chooseCgroup({ CgroupDriver, SecurityOptions }: EngineInfo): Engine['cgroup'] {
   const isRootless = SecurityOptions?.some((option) => option.includes('rootless')) === true;
   return CgroupDriver === 'cgroupfs' && !isRootless ? { CgroupParent: '/' } : {};
 }
 
 async function requireSwarm(engines: Engines): Promise<void> {
   const [first] = engines;
-  const answer = <T>({ address }: Engine, answering: Promise<T>): Promise<T> =>
-    withinMs(answerMs, answering).catch((cause: unknown) => {
-      throw noEngine(address, cause);
+  const awaitEngine = <T>({ address }: Engine, response: Promise<T>): Promise<T> =>
+    withEngineTimeout(engineTimeoutMs, response).catch((cause: unknown) => {
+      throw connectionError(address, cause);
     });
-  const infos: EngineInfo[] = await Promise.all(engines.map((engine) => answer(engine, engine.docker.info())));
-  const unsuitable = (found: string, remedy: string) => new ChaosError('unsuitable-engine', found, { remedy });
+  const infos: EngineInfo[] = await Promise.all(engines.map((engine) => awaitEngine(engine, engine.docker.info())));
+  const unsupportedError = (message: string, remedy: string) =>
+    new ChaosError('unsupported-engine', message, { remedy });
   const addresses = new Map<string, string>();
-  for (const [place, { ID, Name, Swarm }] of infos.entries()) {
-    const { address } = engineOf(engines, place);
+  for (const [index, { ID, Name, Swarm }] of infos.entries()) {
+    const { address } = engineForNode(engines, index);
     const identity = JSON.stringify([ID, Name, Swarm?.NodeID]);
-    const same = addresses.get(identity);
-    if (same !== undefined)
-      throw unsuitable(`${same} and ${address} are the same Docker engine`, 'Name each engine once.');
+    const duplicate = addresses.get(identity);
+    if (duplicate !== undefined)
+      throw unsupportedError(`${duplicate} and ${address} are the same Docker engine`, 'List each engine only once.');
     addresses.set(identity, address);
   }
   if (infos[0]?.Swarm?.ControlAvailable !== true) {
-    throw unsuitable(
-      `the Docker engine at ${first.address} manages no Docker Swarm`,
-      'Name a manager first, or make the engine one with `docker swarm init`.',
+    throw unsupportedError(
+      `the Docker engine at ${first.address} is not a Docker Swarm manager`,
+      'List a manager first, or run `docker swarm init` on this engine.',
     );
   }
-  const members: readonly { readonly ID: string }[] = await answer(first, first.docker.listNodes());
-  const stranger = infos.findIndex(({ Swarm }) => members.every(({ ID }) => ID !== Swarm?.NodeID));
-  if (stranger < 0) return;
-  throw unsuitable(
-    `the Docker engine at ${engineOf(engines, stranger).address} is not in the Docker Swarm of ${first.address}`,
-    'Run there what `docker swarm join-token worker` prints on the first machine.',
+  const members: readonly { readonly ID: string }[] = await awaitEngine(first, first.docker.listNodes());
+  const nonMemberIndex = infos.findIndex(({ Swarm }) => members.every(({ ID }) => ID !== Swarm?.NodeID));
+  if (nonMemberIndex < 0) return;
+  throw unsupportedError(
+    `the Docker engine at ${engineForNode(engines, nonMemberIndex).address} is not in the Docker Swarm of ${first.address}`,
+    'Run `docker swarm join-token worker` on the manager, then run the printed command on this engine.',
   );
 }
 
 /**
  * Connects to the engine at `address` and waits for it to respond. The address defaults to DOCKER_HOST or one of the standard sockets. Rejects with
- * `no-engine`, or with `unsuitable-engine` if the engine does not run Linux containers.
+ * `no-engine`, or with `unsupported-engine` if the engine does not run Linux containers.
  */
 export async function connectEngine(address = engineAddress()): Promise<Engine> {
   try {
     const { default: Dockerode } = await import('dockerode');
-    const docker = atAddress(address, () => new Dockerode());
-    const [version, info] = await withinMs(answerMs, Promise.all([docker.version(), docker.info()]));
+    const docker = withDockerHost(address, () => new Dockerode());
+    const [version, info] = await withEngineTimeout(engineTimeoutMs, Promise.all([docker.version(), docker.info()]));
     if (version.Os !== 'linux') {
-      throw new ChaosError('unsuitable-engine', `the Docker engine at ${address} runs ${version.Os} containers`, {
+      throw new ChaosError('unsupported-engine', `the Docker engine at ${address} runs ${version.Os} containers`, {
         remedy: 'switch the engine to Linux containers',
       });
     }
     const { Version, ApiVersion, KernelVersion } = version;
-    const share = ownShare(info as EngineInfo);
-    return { docker, version: Version, apiVersion: ApiVersion, kernel: KernelVersion ?? 'unknown', address, share };
+    const cgroup = chooseCgroup(info as EngineInfo);
+    return { docker, version: Version, apiVersion: ApiVersion, kernel: KernelVersion ?? 'unknown', address, cgroup };
   } catch (thrown) {
     if (thrown instanceof ChaosError) throw thrown;
-    throw noEngine(address, thrown);
+    throw connectionError(address, thrown);
   }
 }
 
 /**
- * Calls `make` to create a dockerode client, with DOCKER_HOST temporarily set to `address`. dockerode can parse any engine address, including
+ * Calls `createClient` to create a dockerode client, with DOCKER_HOST temporarily set to `address`. dockerode can parse any engine address, including
  * `ssh://`, but only when it reads the address from that variable.
  */
-function atAddress<Client>(address: string, make: () => Client): Client {
-  const { DOCKER_HOST: former } = process.env;
+function withDockerHost<Client>(address: string, createClient: () => Client): Client {
+  const { DOCKER_HOST: previous } = process.env;
   process.env['DOCKER_HOST'] = address;
   try {
-    return make();
+    return createClient();
   } finally {
-    if (former === undefined) delete process.env['DOCKER_HOST'];
-    else process.env['DOCKER_HOST'] = former;
+    if (previous === undefined) delete process.env['DOCKER_HOST'];
+    else process.env['DOCKER_HOST'] = previous;
   }
 }
 
@@ -143,19 +144,24 @@ export function engineStatus(thrown: unknown): number | null {
   return typeof status === 'number' ? status : null;
 }
 
+/** Resolves to null instead of rejecting if the engine responds with status 404. */
+export function nullIfNotFound<T>(request: Promise<T>): Promise<T | null> {
+  return request.catch((thrown: unknown) => (engineStatus(thrown) === 404 ? null : Promise.reject(thrown)));
+}
+
 /**
  * Waits for the engine to finish a pull, import or build. The engine reports failures in its progress stream, not in the HTTP status. On failure,
  * rejects with the reported error and the last lines of output.
  */
-export function workDone(docker: Docker, report: NodeJS.ReadableStream): Promise<void> {
+export function followProgress(docker: Docker, progress: NodeJS.ReadableStream): Promise<void> {
   return new Promise((resolve, reject) => {
-    docker.modem.followProgress(report, (failure, lines: readonly { error?: string; stream?: string }[]) => {
+    docker.modem.followProgress(progress, (failure, lines: readonly { error?: string; stream?: string }[]) => {
       const error = failure?.message ?? lines.find((line) => line.error !== undefined)?.error;
       if (error === undefined) return resolve();
-      const printed = stripVTControlCharacters(lines.map((line) => line.stream ?? '').join(''));
+      const output = stripVTControlCharacters(lines.map((line) => line.stream ?? '').join(''));
       // A build stops at the step that fails, so keep only the last step's output. Keep several lines of it, because in a shell pipeline the real
       // error may be followed by output from later programs.
-      const [lastStep = ''] = printed.split(/^Step \d+\/\d+ : /m).slice(-1);
+      const [lastStep = ''] = output.split(/^Step \d+\/\d+ : /m).slice(-1);
       const tail = lastStep.trim().split(/\s*\n/).slice(-8).join('; ');
       reject(new Error(tail === '' ? error : `${error} (${tail})`));
     });
@@ -167,49 +173,48 @@ export function prepareTestcontainers(): void {
   process.env['TESTCONTAINERS_HOST_OVERRIDE'] ??= 'localhost';
 }
 
-const answerMs = 5_000;
+const engineTimeoutMs = 5_000;
 
 /** Finds the engine's address. Also stores it in DOCKER_HOST, so that dockerode and testcontainers use the same engine. */
 function engineAddress(): string {
-  const asked = process.env['DOCKER_HOST'];
-  if (asked !== undefined && asked !== '') return asked;
+  const configured = process.env['DOCKER_HOST'];
+  if (configured !== undefined && configured !== '') return configured;
   const runtimeDirectory = process.env['XDG_RUNTIME_DIR'];
   const sockets = [
     '/var/run/docker.sock',
     ...(runtimeDirectory === undefined ? [] : [join(runtimeDirectory, 'docker.sock')]),
     join(homedir(), '.docker', 'run', 'docker.sock'),
   ];
-  const found = sockets.find((socket) => existsSync(socket));
-  const address = `unix://${found ?? sockets[0]}`;
-  if (found !== undefined) process.env['DOCKER_HOST'] = address;
+  const socketPath = sockets.find((socket) => existsSync(socket));
+  const address = `unix://${socketPath ?? sockets[0]}`;
+  if (socketPath !== undefined) process.env['DOCKER_HOST'] = address;
   return address;
 }
 
-function noEngine(address: string, cause: unknown): ChaosError {
+function connectionError(address: string, cause: unknown): ChaosError {
   const code = (cause as { code?: unknown } | null)?.code;
   if (code === 'EACCES') {
-    return new ChaosError('no-engine', `this user may not speak to the Docker engine at ${address}`, {
+    return new ChaosError('no-engine', `permission denied for the Docker engine at ${address}`, {
       remedy: 'run as root, or join the group that owns the socket (usermod -aG docker USER, then log in again)',
       cause,
     });
   }
-  return new ChaosError('no-engine', `no Docker engine answers at ${address}: ${engineMessage(cause)}`, {
+  return new ChaosError('no-engine', `cannot connect to the Docker engine at ${address}: ${engineMessage(cause)}`, {
     remedy:
-      'start one: on Debian or Ubuntu `apt-get install docker.io mmdebstrap`, then `systemctl start docker` or, without ' +
-      'systemd, `dockerd &`; elsewhere see docs.docker.com/engine/install; DOCKER_HOST names an engine at another ' +
-      'address',
+      'start Docker: on Debian or Ubuntu `apt-get install docker.io mmdebstrap`, then `systemctl start docker` or, without ' +
+      'systemd, `dockerd &`; elsewhere see docs.docker.com/engine/install; set DOCKER_HOST for another address',
     cause,
   });
 }
 
 /** Rejects if the promise does not settle within the limit. */
-export async function withinMs<T>(limitMs: number, promise: Promise<T>): Promise<T> {
+export async function withEngineTimeout<T>(timeoutMs: number, promise: Promise<T>): Promise<T> {
   let cancelTimeout = (): void => undefined;
-  const late = new Promise<never>((_, reject) => {
-    cancelTimeout = patientTimeout(limitMs, () => reject(new Error('it does not answer in time')));
+  const timeout = new Promise<never>((_, reject) => {
+    cancelTimeout = loadScaledTimeout(timeoutMs, () => reject(new Error('request to the Docker engine timed out')));
   });
   try {
-    return await Promise.race([promise, late]);
+    return await Promise.race([promise, timeout]);
   } finally {
     cancelTimeout();
   }
@@ -227,8 +232,8 @@ export const labelNames = {
   created: 'raft-chaos.created',
   owner: 'raft-chaos.owner',
   /** The ID of the container that an agent is attached to. Set only if the harness did not create that container. */
-  guestOf: 'raft-chaos.guest-of',
-  /** Marks a docker-compose service that runs under the launcher. The value identifies the versions of the launcher and of its keeper. */
+  attachedTo: 'raft-chaos.attached-to',
+  /** Marks a docker-compose service that runs under the launcher. The value identifies the versions of the launcher and of its sidecar. */
   launcher: 'raft-chaos.launcher',
 } as const;
 
@@ -256,10 +261,10 @@ interface Owner {
 /** Whether the process that created a cluster is still running. Returns `unknown` if it is on another host or in another container. */
 export function ownerState(label: string | undefined): 'alive' | 'dead' | 'unknown' {
   const owner = parseOwner(label);
-  const me = thisProcess();
+  const current = thisProcess();
   if (owner === null || owner.boot === '') return 'unknown';
-  if (owner.boot !== me.boot || owner.pidNamespace !== me.pidNamespace) return 'unknown';
-  return startTicksOf(owner.pid) === owner.startedTicks ? 'alive' : 'dead';
+  if (owner.boot !== current.boot || owner.pidNamespace !== current.pidNamespace) return 'unknown';
+  return readStartTicks(owner.pid) === owner.startedTicks ? 'alive' : 'dead';
 }
 
 /** Returns a human-readable description of the owner, such as `process 4711 on build-7`. */
@@ -280,21 +285,21 @@ function thisProcess(): Owner {
   return {
     host: hostname(),
     pid: process.pid,
-    boot: systemFact(() => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()),
-    pidNamespace: systemFact(() => readlinkSync('/proc/self/ns/pid')),
-    startedTicks: startTicksOf(process.pid),
+    boot: tryRead(() => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()),
+    pidNamespace: tryRead(() => readlinkSync('/proc/self/ns/pid')),
+    startedTicks: readStartTicks(process.pid),
   };
 }
 
 /** Returns a process's start time in clock ticks since boot, or an empty string if the process does not exist or is a zombie. */
-function startTicksOf(pid: number): string {
-  return systemFact(() => {
+function readStartTicks(pid: number): string {
+  return tryRead(() => {
     const stat = parseStat(readFileSync(`/proc/${pid}/stat`, 'utf8'));
     return stat === null || stat.state === 'Z' || stat.state === 'X' ? '' : stat.startedTicks;
   });
 }
 
-function systemFact(read: () => string): string {
+function tryRead(read: () => string): string {
   try {
     return read();
   } catch {

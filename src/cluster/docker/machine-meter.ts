@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { latenessMeter } from '../../base/real/lateness.ts';
+import { startLagMonitor } from '../../base/real/lag-monitor.ts';
 import type { MachineLoadValue } from '../../checker/health/machine.ts';
 import type { MachineMeter } from '../cluster.ts';
 import type { AgentLink } from './agent-link.ts';
@@ -9,36 +9,39 @@ type Pressure = NonNullable<MachineLoadValue['pressurePercent']>;
 /** Measures machine load using data from this process, the agents and the kernel. The measurements are independent of the program under test. */
 export class AgentMeter implements MachineMeter {
   readonly #links: ReadonlyMap<string, AgentLink>;
-  readonly #lateness = latenessMeter();
-  #before = pressureNow();
+  readonly #lateness = startLagMonitor();
+  #previousPressure = readPressure();
 
   constructor(links: ReadonlyMap<string, AgentLink>) {
     this.#links = links;
   }
 
   async measure(): Promise<MachineLoadValue> {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       [...this.#links].map(async ([node, link]) => {
         // Skip agents that do not respond. Their loss is reported elsewhere.
         const load = await link.request('load', {}).catch(() => null);
         return load === null ? [] : [{ node, ...load }];
       }),
     );
-    const loads = answers.flat();
-    const now = pressureNow();
-    const pressurePercent = pressureBetween(this.#before, now);
-    this.#before = now;
-    const figures = (of: (load: (typeof loads)[number]) => number | null): Record<string, number> =>
+    const loads = responses.flat();
+    const now = readPressure();
+    const pressurePercent = pressureBetween(this.#previousPressure, now);
+    this.#previousPressure = now;
+    const valuesByNode = (select: (load: (typeof loads)[number]) => number | null): Record<string, number> =>
       Object.fromEntries(
         loads.flatMap((load) => {
-          const figure = of(load);
-          return figure === null ? [] : [[load.node, Math.round(figure)]];
+          const value = select(load);
+          return value === null ? [] : [[load.node, Math.round(value)]];
         }),
       );
     return {
-      timersLateMs: { controller: Math.round(this.#lateness.takeWorstMs()), ...figures((load) => load.timersLateMs) },
-      processorWaitMs: figures((load) => load.processorWaitMs),
-      diskWriteMs: figures((load) => load.diskWriteMs),
+      timersLateMs: {
+        controller: Math.round(this.#lateness.takeMaxLagMs()),
+        ...valuesByNode((load) => load.timersLateMs),
+      },
+      processorWaitMs: valuesByNode((load) => load.processorWaitMs),
+      diskWriteMs: valuesByNode((load) => load.diskWriteMs),
       pressurePercent,
     };
   }
@@ -55,7 +58,7 @@ interface PressureTotals {
 }
 
 /** Reads the kernel's pressure counters from `/proc/pressure`. Returns null if they are unavailable, as on kernels before Linux 4.20. */
-function pressureNow(): PressureTotals | null {
+function readPressure(): PressureTotals | null {
   const waitedMs = (resource: keyof Pressure): number => {
     const total = /^some .*total=(\d+)/.exec(readFileSync(`/proc/pressure/${resource}`, 'utf8'))?.[1];
     return Number(total) / 1000;
@@ -71,8 +74,8 @@ function pressureNow(): PressureTotals | null {
 function pressureBetween(before: PressureTotals | null, now: PressureTotals | null): Pressure | null {
   if (before === null || now === null) return null;
   const percent = (resource: keyof Pressure): number => {
-    const share = (now.waitedMs[resource] - before.waitedMs[resource]) / (now.atMs - before.atMs);
-    return Math.round(Math.min(1, share) * 100);
+    const fraction = (now.waitedMs[resource] - before.waitedMs[resource]) / (now.atMs - before.atMs);
+    return Math.round(Math.min(1, fraction) * 100);
   };
   return { cpu: percent('cpu'), io: percent('io'), memory: percent('memory') };
 }

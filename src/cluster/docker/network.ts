@@ -23,21 +23,21 @@ interface NetworkOptions {
 
 /**
  * Creates the cluster's network. The harness picks the subnet itself, because an engine's default address pools hold only about thirty networks.
- * Rejects with `bad-subnet` (a UsageError), `address-range-taken`, or `no-network` if the engine refuses for any other reason.
+ * Rejects with `bad-subnet` (a UsageError), `subnet-in-use`, or `no-network` if the engine refuses for any other reason.
  */
 export async function createNetwork(docker: Docker, options: NetworkOptions): Promise<ClusterNetwork> {
   if (options.subnet !== null) {
     const subnet = readSubnet(options.subnet, options);
     const network = await tryCreate(docker, options, subnet);
-    if (network === null) throw await rangeTaken(docker, subnet);
+    if (network === null) throw await subnetInUseError(docker, subnet);
     return network;
   }
   for (const subnet of candidates(subnetSizeFor(addressCount(options)))) {
     const network = await tryCreate(docker, options, subnet);
     if (network !== null) return network;
   }
-  throw new ChaosError('address-range-taken', `every subnet of ${formatSubnet(searchRange)} is taken`, {
-    remedy: 'remove what dead runs left with `raft-chaos doctor clean`, or name a free range in RAFT_CHAOS_SUBNET',
+  throw new ChaosError('subnet-in-use', `every subnet of ${formatSubnet(searchRange)} is in use`, {
+    remedy: 'remove leftover networks with `raft-chaos doctor clean`, or set RAFT_CHAOS_SUBNET to a free range',
   });
 }
 
@@ -69,11 +69,11 @@ async function tryCreate(docker: Docker, options: NetworkOptions, subnet: Subnet
     return { id, subnet: formatSubnet(subnet), addresses };
   } catch (thrown) {
     if (/overlap/i.test(engineMessage(thrown))) return null;
-    throw new ChaosError('no-network', `the engine made no network ${formatSubnet(subnet)}: ${engineMessage(thrown)}`, {
+    throw new ChaosError('no-network', `failed to create network ${formatSubnet(subnet)}: ${engineMessage(thrown)}`, {
       remedy:
         options.engineCount === 1
           ? 'check this engine with `raft-chaos doctor`'
-          : 'let the engines of --engines form a Docker Swarm, and name one of its managers first',
+          : 'the engines in --engines must form a Docker Swarm, with a manager listed first',
       cause: thrown,
     });
   }
@@ -88,38 +88,38 @@ function readSubnet(text: string, options: NetworkOptions): Subnet {
   const subnet = parseSubnet(text);
   if (subnet === null) {
     throw new UsageError('bad-subnet', `RAFT_CHAOS_SUBNET: ${text} is not an IPv4 range`, {
-      remedy: 'write the first address of the range and its prefix, e.g. 10.9.0.0/28',
+      remedy: 'use CIDR notation with the network address, e.g. 10.9.0.0/28',
     });
   }
-  if (roomIn(subnet) < addressCount(options)) {
-    const needed = formatSubnet({ first: 0, size: subnetSizeFor(addressCount(options)) }).replace(/^.*\//, '/');
-    throw new UsageError('bad-subnet', `RAFT_CHAOS_SUBNET: ${text} has no room for ${options.nodeCount} nodes`, {
-      remedy: `give it a prefix of ${needed} or shorter`,
+  if (usableAddresses(subnet) < addressCount(options)) {
+    const requiredPrefix = formatSubnet({ first: 0, size: subnetSizeFor(addressCount(options)) }).replace(/^.*\//, '/');
+    throw new UsageError('bad-subnet', `RAFT_CHAOS_SUBNET: ${text} is too small for ${options.nodeCount} nodes`, {
+      remedy: `use a prefix of ${requiredPrefix} or shorter`,
     });
   }
   return subnet;
 }
 
-async function rangeTaken(docker: Docker, subnet: Subnet): Promise<ChaosError> {
+async function subnetInUseError(docker: Docker, subnet: Subnet): Promise<ChaosError> {
   const networks = await docker.listNetworks();
-  const holder = networks.find((network) =>
+  const conflict = networks.find((network) =>
     (network.IPAM?.Config ?? []).some((config) => {
-      const taken = parseSubnet(config.Subnet ?? '');
-      return taken !== null && overlaps(taken, subnet);
+      const usedRange = parseSubnet(config.Subnet ?? '');
+      return usedRange !== null && overlaps(usedRange, subnet);
     }),
   );
-  const by =
-    holder === undefined ? `interface ${hostInterfaceIn(subnet) ?? 'unknown'}` : `Docker network ${holder.Name}`;
-  return new ChaosError('address-range-taken', `RAFT_CHAOS_SUBNET: ${formatSubnet(subnet)} is taken by ${by}`, {
-    remedy: 'name another range, or unset RAFT_CHAOS_SUBNET to have a free one looked for',
+  const owner =
+    conflict === undefined ? `interface ${hostInterfaceIn(subnet) ?? 'unknown'}` : `Docker network ${conflict.Name}`;
+  return new ChaosError('subnet-in-use', `RAFT_CHAOS_SUBNET: ${formatSubnet(subnet)} is in use by ${owner}`, {
+    remedy: 'choose another range, or unset RAFT_CHAOS_SUBNET to pick a free one automatically',
   });
 }
 
 function hostInterfaceIn(subnet: Subnet): string | null {
   for (const [name, addresses] of Object.entries(networkInterfaces())) {
     for (const address of addresses ?? []) {
-      const taken = address.cidr === null || address.family !== 'IPv4' ? null : subnetOfAddress(address.cidr);
-      if (taken !== null && overlaps(taken, subnet)) return name;
+      const usedRange = address.cidr === null || address.family !== 'IPv4' ? null : subnetOfAddress(address.cidr);
+      if (usedRange !== null && overlaps(usedRange, subnet)) return name;
     }
   }
   return null;
@@ -132,15 +132,15 @@ export interface Subnet {
 }
 
 /** The number of reserved addresses in a subnet: the network address, the gateway (the host) and the broadcast address. */
-const addressesTaken = 3;
+const reservedAddresses = 3;
 
 /** The size of the smallest subnet with room for `nodeCount` nodes, at least 16 (a /28). */
 export function subnetSizeFor(nodeCount: number): number {
-  return Math.max(16, 2 ** Math.ceil(Math.log2(nodeCount + addressesTaken)));
+  return Math.max(16, 2 ** Math.ceil(Math.log2(nodeCount + reservedAddresses)));
 }
 
-function roomIn(subnet: Subnet): number {
-  return subnet.size - addressesTaken;
+function usableAddresses(subnet: Subnet): number {
+  return subnet.size - reservedAddresses;
 }
 
 /** Parses a range in CIDR notation. Returns null if it is malformed or has host bits set. */

@@ -1,13 +1,13 @@
 import type Docker from 'dockerode';
-import { present, unreachable } from '../../base/assert.ts';
+import { present } from '../../base/assert.ts';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { type NodeObservation, type PauseMethod, terminationGraceMs } from '../cluster.ts';
-import { serialQueue } from './agent/in-order.ts';
-import type { NodeSignal, Sighting } from './agent/protocol.ts';
+import { serialQueue } from './agent/promises.ts';
+import type { NodeInspection, NodeSignal } from './agent/protocol.ts';
 import type { AgentLink } from './agent-link.ts';
 import { engineMessage } from './engine.ts';
-import { insist } from './insist.ts';
-import type { NodeLife } from './node-watch.ts';
+import type { Lifecycle } from './node-watch.ts';
+import { retryUntil } from './retry.ts';
 
 /** Pauses, kills and starts a node's process. Operations run in call order. */
 export class NodeProcess {
@@ -15,47 +15,41 @@ export class NodeProcess {
   readonly #control: ProcessControl;
   /** The node's containers, oldest first. Each upgrade adds one. */
   readonly #containers: Docker.Container[];
-  readonly #life: NodeLife;
-  readonly #inOrder = serialQueue();
+  readonly #lifecycle: Lifecycle;
+  readonly #enqueue = serialQueue();
   /** How the process is currently paused: by the freezer, SIGSTOP, or both. */
   readonly #paused = new Set<PauseMethod>();
-  #isWantedDead = false;
+  #shouldStayDown = false;
   #isPowerOff = false;
 
   constructor(options: NodeProcessOptions) {
     this.#node = options.node;
     this.#control = options.control;
     this.#containers = [options.container];
-    this.#life = options.life;
+    this.#lifecycle = options.lifecycle;
   }
 
-  pause(how: PauseMethod): Promise<void> {
-    return this.#inOrder(async () => {
-      if (!this.#life.alive) return;
+  pause(method: PauseMethod): Promise<void> {
+    return this.#enqueue(async () => {
+      if (!this.#lifecycle.alive) return;
       // Record the pause first, so that `resume` also undoes a pause that failed halfway.
-      this.#paused.add(how);
-      switch (how) {
-        case 'freezer':
-          return this.#freeze();
-        case 'signal':
-          return void (await this.#control.signal('SIGSTOP'));
-        default:
-          return unreachable(how);
-      }
+      this.#paused.add(method);
+      if (method === 'freezer') await this.#freeze();
+      else await this.#control.signal('SIGSTOP');
     });
   }
 
   resume(): Promise<void> {
-    return this.#inOrder(() => this.#resume());
+    return this.#enqueue(() => this.#resume());
   }
 
   kill(): Promise<void> {
-    return this.#inOrder(() => this.#kill());
+    return this.#enqueue(() => this.#kill());
   }
 
   /** Simulates a power cut: kills the node and undoes its unsynced writes. All of its traffic is dropped until it restarts. */
   cutPower(): Promise<void> {
-    return this.#inOrder(async () => {
+    return this.#enqueue(async () => {
       if (this.#isPowerOff) return;
       this.#isPowerOff = true;
       await this.#control.power('silent');
@@ -70,44 +64,44 @@ export class NodeProcess {
 
   /** Stops the node like `docker stop`: sends the image's stop signal, then SIGKILL if the node takes too long to exit. */
   terminate(): Promise<void> {
-    return this.#inOrder(async () => {
+    return this.#enqueue(async () => {
       // A paused process cannot handle the stop signal, so kill it instead.
       if (this.#paused.size > 0) return this.#kill();
-      this.#isWantedDead = true;
-      if (!this.#life.alive) return;
-      this.#life.isAskedToEnd = true;
-      await this.#engineMakes(
+      this.#shouldStayDown = true;
+      if (!this.#lifecycle.alive) return;
+      this.#lifecycle.exitRequested = true;
+      await this.#requestState(
         'stop',
         () => this.container.stop({ t: terminationGraceMs / 1000 }),
         ({ Running }) => !Running,
       );
-      await this.#life.until(({ alive }) => !alive, `${this.#node} has ended`);
+      await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
     });
   }
 
   restart(): Promise<void> {
-    return this.#inOrder(() => this.#restart());
+    return this.#enqueue(() => this.#restart());
   }
 
   /** Restarts the node as a supervisor would, unless a fault is keeping it down. */
-  revive(): Promise<void> {
-    return this.#inOrder(async () => {
-      if (!this.#isWantedDead) await this.#restart();
+  restartCrashed(): Promise<void> {
+    return this.#enqueue(async () => {
+      if (!this.#shouldStayDown) await this.#restart();
     });
   }
 
   /** Kills the node and replaces its container with one created and started by `start`. The old container is kept. */
-  replace(start: (former: Docker.Container) => Promise<Docker.Container>): Promise<Docker.Container> {
-    return this.#inOrder(async () => {
+  replace(start: (previous: Docker.Container) => Promise<Docker.Container>): Promise<Docker.Container> {
+    return this.#enqueue(async () => {
       await this.#kill();
-      await this.#life.exitClassified;
-      await this.#switchOn();
-      const { starts } = this.#life;
+      await this.#lifecycle.exitClassified;
+      await this.#powerOn();
+      const { startCount } = this.#lifecycle;
       const next = await start(this.container);
-      this.#isWantedDead = false;
+      this.#shouldStayDown = false;
       this.#containers.push(next);
       this.#paused.clear();
-      await this.#life.until((life) => life.starts > starts, `${this.#node} has started`);
+      await this.#lifecycle.waitUntil((lifecycle) => lifecycle.startCount > startCount, `${this.#node} has started`);
       return next;
     });
   }
@@ -116,9 +110,9 @@ export class NodeProcess {
    * Runs `work`, an agent request that needs all of the node's threads to be stopped. The agent normally stops them itself. It cannot do so in a
    * container that the harness did not create, so such a container is frozen through the engine until `work` finishes.
    */
-  whileHalted<T>(work: () => Promise<T>): Promise<T> {
-    return this.#inOrder(async () => {
-      if (!this.#control.needsFreezer || !this.#life.alive || this.#paused.size > 0) return work();
+  whileStopped<T>(work: () => Promise<T>): Promise<T> {
+    return this.#enqueue(async () => {
+      if (!this.#control.needsFreezer || !this.#lifecycle.alive || this.#paused.size > 0) return work();
       try {
         await this.#freeze();
         return await work();
@@ -139,39 +133,39 @@ export class NodeProcess {
 
   /** Resumes or restarts the node if necessary. */
   recover(): Promise<void> {
-    return this.#inOrder(async () => {
+    return this.#enqueue(async () => {
       await this.#resume();
       await this.#restart();
     });
   }
 
   observe(): Promise<NodeObservation> {
-    return this.#inOrder(async () => {
-      const { process, connection } = await this.#control.look();
-      const { starts, exitCode } = this.#life;
+    return this.#enqueue(async () => {
+      const { process, connection } = await this.#control.inspect();
+      const { startCount, exitCode } = this.#lifecycle;
       if (process === null) {
         const exit = exitCode === null ? 'no process' : `exited with ${exitCode}`;
         const detail = this.#isPowerOff ? 'power off' : exit;
-        return { state: 'dead', detail, pid: null, starts, connection };
+        return { state: 'dead', detail, pid: null, startCount, connection };
       }
       const { pid, paused, detail } = process;
-      return { state: paused ? 'paused' : 'running', detail, pid, starts, connection };
+      return { state: paused ? 'paused' : 'running', detail, pid, startCount, connection };
     });
   }
 
   async #kill(): Promise<void> {
-    this.#isWantedDead = true;
-    if (!this.#life.alive) return;
-    this.#life.kill = this.#control.signal('SIGKILL').then((met) => met > 0);
-    await this.#life.kill;
+    this.#shouldStayDown = true;
+    if (!this.#lifecycle.alive) return;
+    this.#lifecycle.kill = this.#control.signal('SIGKILL').then((signalledCount) => signalledCount > 0);
+    await this.#lifecycle.kill;
     // Under cgroup v1, a frozen process does not die until it is thawed, so thaw it now. With SIGKILL pending, it dies without running any more of
     // its code.
     if (this.#paused.has('freezer')) await this.#thaw();
-    await this.#life.until(({ alive }) => !alive, `${this.#node} has ended`);
+    await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
   }
 
   async #resume(): Promise<void> {
-    if (!this.#life.alive) return;
+    if (!this.#lifecycle.alive) return;
     // Thaw before sending SIGCONT. The agent waits until it sees the signal take effect, and it cannot see that in a frozen process.
     if (this.#paused.has('freezer')) await this.#thaw();
     if (this.#paused.has('signal')) await this.#control.signal('SIGCONT');
@@ -179,36 +173,36 @@ export class NodeProcess {
   }
 
   async #restart(): Promise<void> {
-    this.#isWantedDead = false;
-    if (this.#life.alive) {
-      if ((await this.#control.look()).process !== null) return;
+    this.#shouldStayDown = false;
+    if (this.#lifecycle.alive) {
+      if ((await this.#control.inspect()).process !== null) return;
       // The process is gone, but the engine has not reported its exit yet. Wait for that report before starting the container again.
-      await this.#life.until(({ alive }) => !alive, `${this.#node} has ended`);
+      await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
     }
-    await this.#life.exitClassified;
-    if (this.#life.removed) {
-      throw new ChaosError('container-removed', `somebody removed the container of ${this.#node} during the run`, {
-        remedy: 'Do not touch the containers of a run. Repeat the run.',
+    await this.#lifecycle.exitClassified;
+    if (this.#lifecycle.removed) {
+      throw new ChaosError('container-removed', `the container of ${this.#node} was removed during the run`, {
+        remedy: 'Run the test again, and do not modify its containers while it runs.',
       });
     }
-    const { starts } = this.#life;
-    await this.#switchOn();
+    const { startCount } = this.#lifecycle;
+    await this.#powerOn();
     this.#paused.clear();
-    await this.#engineMakes(
+    await this.#requestState(
       'start',
       () => this.container.start(),
       ({ Running }) => Running,
     );
-    await this.#life.until((life) => life.starts > starts, `${this.#node} has started`);
+    await this.#lifecycle.waitUntil((lifecycle) => lifecycle.startCount > startCount, `${this.#node} has started`);
   }
 
-  async #switchOn(): Promise<void> {
+  async #powerOn(): Promise<void> {
     if (this.#isPowerOff) await this.#control.power('on');
     this.#isPowerOff = false;
   }
 
   #freeze(): Promise<void> {
-    return this.#engineMakes(
+    return this.#requestState(
       'pause',
       () => this.container.pause(),
       ({ Paused, Running }) => Paused || !Running,
@@ -216,23 +210,23 @@ export class NodeProcess {
   }
 
   #thaw(): Promise<void> {
-    return this.#engineMakes(
+    return this.#requestState(
       'unpause',
       () => this.container.unpause(),
       ({ Paused }) => !Paused,
     );
   }
 
-  async #engineMakes(verb: string, ask: () => Promise<unknown>, holds: (state: EngineState) => boolean): Promise<void> {
+  async #requestState(
+    verb: string,
+    request: () => Promise<unknown>,
+    isDone: (state: EngineState) => boolean,
+  ): Promise<void> {
     try {
-      await insist(ask, async () => holds((await this.container.inspect()).State));
-    } catch (refusal) {
-      throw this.#refused(verb, refusal);
+      await retryUntil(request, async () => isDone((await this.container.inspect()).State));
+    } catch (error) {
+      throw asChaosError(error, `failed to ${verb} ${this.#node}: ${engineMessage(error)}`);
     }
-  }
-
-  #refused(verb: string, thrown: unknown): ChaosError {
-    return asChaosError(thrown, `the engine did not ${verb} ${this.#node}: ${engineMessage(thrown)}`);
   }
 }
 
@@ -253,16 +247,16 @@ export interface ProcessControl {
    */
   power(state: 'silent' | 'off' | 'on'): Promise<unknown>;
   /** Returns the state of the node's main process, and the result of a test connection to its client port. */
-  look(): Promise<Sighting>;
+  inspect(): Promise<NodeInspection>;
 }
 
 /** Controls a node through the agent in its pod. */
-export function controlOf(link: AgentLink, address: string, port: number): ProcessControl {
+export function agentControl(link: AgentLink, address: string, port: number): ProcessControl {
   return {
     needsFreezer: false,
     signal: (signal) => link.request('signal', { signal }),
     power: (state) => link.request('power', { state }),
-    look: () => link.request('observe', { address, port, waitMs: connectionWaitMs }),
+    inspect: () => link.request('observe', { address, port, waitMs: connectTimeoutMs }),
   };
 }
 
@@ -271,7 +265,7 @@ export interface NodeProcessOptions {
   readonly control: ProcessControl;
   /** The node's own container, not its agent's. */
   readonly container: Docker.Container;
-  readonly life: NodeLife;
+  readonly lifecycle: Lifecycle;
 }
 
 type EngineState = Pick<Docker.ContainerInspectInfo['State'], 'Paused' | 'Running'>;
@@ -280,4 +274,4 @@ type EngineState = Pick<Docker.ContainerInspectInfo['State'], 'Paused' | 'Runnin
  * The timeout for a test connection to the node's client port, in milliseconds. Connections within a pod complete immediately unless the listen
  * backlog is full.
  */
-export const connectionWaitMs = 500;
+export const connectTimeoutMs = 500;

@@ -3,14 +3,14 @@ import type { Readable } from 'node:stream';
 import type Docker from 'dockerode';
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
-import { patientTimeout } from '../../base/real/patience.ts';
+import { loadScaledTimeout } from '../../base/real/load-scaling.ts';
 
 /**
  * The state of a node's process, according to the engine's events. No events are missed, because the subscription to them begins before the container
  * starts.
  */
-export class NodeLife {
-  starts = 0;
+export class Lifecycle {
+  startCount = 0;
   alive = false;
   /** The most recent exit code. */
   exitCode: number | null = null;
@@ -21,46 +21,46 @@ export class NodeLife {
   readonly signals = new Map<number, number>();
   removed = false;
   /** Whether the node exited on its own and will not be restarted. */
-  isLeftDead = false;
+  isPermanentlyDown = false;
   /** Whether the harness has asked the process to exit. If so, any exit code is acceptable. */
-  isAskedToEnd = false;
+  exitRequested = false;
   /** The harness's SIGKILL request for the current process, or null if there is none. Resolves to whether the signal reached a process. */
   kill: Promise<boolean> | null = null;
   /** Resolves once the cause of the last exit is known. A restart must wait for it, because it resets the node's output and disk counters. */
   exitClassified: Promise<void> = Promise.resolve();
-  readonly #watch: Waiters;
+  readonly #waiters: Waiters;
 
-  constructor(watch: Waiters) {
-    this.#watch = watch;
+  constructor(waiters: Waiters) {
+    this.#waiters = waiters;
   }
 
   /** Records that the node was already running when the watch began. */
-  begun(): void {
-    this.starts = 1;
+  markRunning(): void {
+    this.startCount = 1;
     this.alive = true;
   }
 
   /**
-   * Waits until `reached` returns true, checking after each engine event. Rejects with `engine-silent` on timeout. Also rejects if the event
+   * Waits until `reached` returns true, checking after each engine event. Rejects with `engine-timeout` on timeout. Also rejects if the event
    * subscription is closed or lost.
    */
-  until(reached: (life: NodeLife) => boolean, what: string): Promise<void> {
-    return this.#watch.until(() => reached(this), what);
+  waitUntil(predicate: (lifecycle: Lifecycle) => boolean, description: string): Promise<void> {
+    return this.#waiters.waitUntil(() => predicate(this), description);
   }
 }
 
 export interface NodeExit {
   readonly node: string;
   readonly exitCode: number | null;
-  readonly isAskedToEnd: boolean;
+  readonly exitRequested: boolean;
   /** The harness's SIGKILL request for the process, or null if there was none. Resolves to whether the signal reached a process. */
-  readonly kill: NodeLife['kill'];
+  readonly kill: Lifecycle['kill'];
   /** Whether the process was terminated from outside the harness, for example with `docker kill` or `docker stop`. */
   readonly signalled: boolean;
 }
 
 export interface NodeWatch {
-  life(node: string): NodeLife;
+  lifecycle(node: string): Lifecycle;
   /** Stops watching. Pending waits reject with `stopped`. */
   close(): void;
 }
@@ -71,61 +71,63 @@ export interface WatchedNodes {
   readonly filters: Readonly<Record<string, readonly string[]>>;
   readonly nodeOf: (container: EngineActor) => string | undefined;
   /** Resolves once the cause of the exit is known. Never rejects. */
-  readonly ended: (exit: NodeExit) => Promise<void>;
-  readonly started: (node: string) => void;
+  readonly onExit: (exit: NodeExit) => Promise<void>;
+  readonly onStart: (node: string) => void;
 }
 
 /** Subscribes to the engines' events. Must be called before the first container is created. */
 export async function watchNodes(engines: readonly Docker[], watched: WatchedNodes): Promise<NodeWatch> {
   const waiters = new Waiters();
-  const lives = new Map(watched.nodes.map((node) => [node, new NodeLife(waiters)]));
+  const lifecycles = new Map(watched.nodes.map((node) => [node, new Lifecycle(waiters)]));
   const options: Docker.GetEventsOptions = {
     filters: { type: ['container'], event: ['start', 'kill', 'die', 'destroy'], ...watched.filters },
   };
-  const asked = await Promise.allSettled(engines.map((docker) => docker.getEvents(options)));
-  const streams = asked.flatMap((each) => (each.status === 'fulfilled' ? (each.value as Readable) : []));
-  for (const each of asked) {
-    if (each.status === 'fulfilled') continue;
+  const results = await Promise.allSettled(engines.map((docker) => docker.getEvents(options)));
+  const streams = results.flatMap((result) => (result.status === 'fulfilled' ? (result.value as Readable) : []));
+  for (const result of results) {
+    if (result.status === 'fulfilled') continue;
     for (const stream of streams) stream.destroy();
-    throw each.reason;
+    throw result.reason;
   }
-  const lose = (reason: string) =>
+  const markLost = (reason: string) =>
     waiters.end(new ChaosError('engine-lost', `the engine stopped reporting events: ${reason}`));
-  const report = (line: string): void => {
+  const handleEvent = (line: string): void => {
     const { Action, Actor, time } = JSON.parse(line) as EngineEvent;
     const node = watched.nodeOf(Actor) ?? '';
-    const life = lives.get(node);
-    if (life === undefined) return;
+    const lifecycle = lifecycles.get(node);
+    if (lifecycle === undefined) return;
     if (Action === 'start') {
-      life.starts++;
-      life.alive = true;
-      life.isLeftDead = false;
-      life.kill = null;
-      life.isAskedToEnd = false;
-      life.signals.clear();
-      watched.started(node);
+      lifecycle.startCount++;
+      lifecycle.alive = true;
+      lifecycle.isPermanentlyDown = false;
+      lifecycle.kill = null;
+      lifecycle.exitRequested = false;
+      lifecycle.signals.clear();
+      watched.onStart(node);
     } else if (Action === 'kill') {
-      if (life.kill === null && !life.isAskedToEnd) life.signals.set(Number(Actor.Attributes['signal']), time);
+      if (lifecycle.kill === null && !lifecycle.exitRequested)
+        lifecycle.signals.set(Number(Actor.Attributes['signal']), time);
     } else if (Action === 'destroy') {
-      life.removed = true;
+      lifecycle.removed = true;
     } else if (Action === 'die') {
-      life.alive = false;
-      life.exitCode = exitCodeOf(Actor.Attributes['exitCode']);
-      const signalled = [...life.signals].some(
-        ([signal, sentS]) => life.exitCode === 128 + signal || (endingSignals.includes(signal) && time - sentS <= endS),
+      lifecycle.alive = false;
+      lifecycle.exitCode = parseExitCode(Actor.Attributes['exitCode']);
+      const signalled = [...lifecycle.signals].some(
+        ([signal, sentS]) =>
+          lifecycle.exitCode === 128 + signal || (stopSignals.includes(signal) && time - sentS <= exitWindowS),
       );
-      const { exitCode, isAskedToEnd, kill } = life;
-      life.exitClassified = watched.ended({ node, exitCode, isAskedToEnd, kill, signalled });
+      const { exitCode, exitRequested, kill } = lifecycle;
+      lifecycle.exitClassified = watched.onExit({ node, exitCode, exitRequested, kill, signalled });
     }
-    waiters.look();
+    waiters.recheck();
   };
   for (const stream of streams) {
-    stream.on('error', (error: Error) => lose(error.message));
-    stream.on('close', () => lose('its connection closed'));
-    createInterface({ input: stream }).on('line', report);
+    stream.on('error', (error: Error) => markLost(error.message));
+    stream.on('close', () => markLost('connection closed'));
+    createInterface({ input: stream }).on('line', handleEvent);
   }
   return {
-    life: (node) => present(lives.get(node), `${node} is a node of this cluster`),
+    lifecycle: (node) => present(lifecycles.get(node), `${node} is a node of this cluster`),
     close: () => {
       waiters.end(new ChaosError('stopped', 'the cluster has been stopped'));
       for (const stream of streams) stream.destroy();
@@ -138,9 +140,9 @@ export async function watchNodes(engines: readonly Docker[], watched: WatchedNod
  * exit is attributed to that signal whatever the exit code, because a signal handler may choose its own code. An exit is attributed to any other
  * signal only if the exit code is 128 plus the signal number.
  */
-const endingSignals = [2, 3, 9, 15];
+const stopSignals = [2, 3, 9, 15];
 /** If a node exits within this many seconds of receiving SIGINT, SIGQUIT, SIGKILL or SIGTERM, the signal counts as the cause. */
-const endS = 30;
+const exitWindowS = 30;
 
 interface EngineEvent {
   readonly Action: string;
@@ -155,40 +157,40 @@ export interface EngineActor {
   readonly Attributes: Readonly<Record<string, string>>;
 }
 
-function exitCodeOf(text: string | undefined): number | null {
+function parseExitCode(text: string | undefined): number | null {
   return text === undefined || !/^-?\d+$/.test(text) ? null : Number(text);
 }
 
-const reportWithinMs = 20_000;
+const eventTimeoutMs = 20_000;
 
 /** Tracks callers that are waiting for an engine event. */
 class Waiters {
-  readonly #waiting = new Set<{ reached: () => boolean; settle: (error: ChaosError | null) => void }>();
-  #ended: ChaosError | null = null;
+  readonly #pending = new Set<{ predicate: () => boolean; settle: (error: ChaosError | null) => void }>();
+  #closeError: ChaosError | null = null;
 
-  until(reached: () => boolean, what: string): Promise<void> {
+  waitUntil(predicate: () => boolean, description: string): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (reached()) return resolve();
-      if (this.#ended !== null) return reject(this.#ended);
-      const late = new ChaosError('engine-silent', `the engine did not report in time that ${what}`);
-      const cancelTimeout = patientTimeout(reportWithinMs, () => waiter.settle(late));
+      if (predicate()) return resolve();
+      if (this.#closeError !== null) return reject(this.#closeError);
+      const timeout = new ChaosError('engine-timeout', `timed out waiting for Docker to report that ${description}`);
+      const cancelTimeout = loadScaledTimeout(eventTimeoutMs, () => waiter.settle(timeout));
       const settle = (error: ChaosError | null) => {
         cancelTimeout();
-        this.#waiting.delete(waiter);
+        this.#pending.delete(waiter);
         if (error === null) resolve();
         else reject(error);
       };
-      const waiter = { reached, settle };
-      this.#waiting.add(waiter);
+      const waiter = { predicate, settle };
+      this.#pending.add(waiter);
     });
   }
 
-  look(): void {
-    for (const waiter of [...this.#waiting]) if (waiter.reached()) waiter.settle(null);
+  recheck(): void {
+    for (const waiter of [...this.#pending]) if (waiter.predicate()) waiter.settle(null);
   }
 
   end(error: ChaosError): void {
-    this.#ended ??= error;
-    for (const waiter of [...this.#waiting]) waiter.settle(this.#ended);
+    this.#closeError ??= error;
+    for (const waiter of [...this.#pending]) waiter.settle(this.#closeError);
   }
 }

@@ -13,6 +13,6 @@ process.mainModule = main;
 // Make `require.main === module` true in the program. jiti constructs a `Module` for each file that it loads, so intercept the constructor and return
 // `main` for the program's own file.
 nodeModule.Module = new Proxy(nodeModule.Module, {
-  construct: (made, args) => (args[0] === program ? main : Reflect.construct(made, args)),
+  construct: (target, args) => (args[0] === program ? main : Reflect.construct(target, args)),
 });
 await createJiti(program).import(program);

@@ -16,7 +16,7 @@ export interface ContainerSettings {
  * namespace. Modules such as `RedisContainer` finalize their settings only in `start`. So this calls `start`, which also pulls the image, and aborts
  * it in the lifecycle callback `beforeContainerCreated`.
  *
- * testcontainers has no getters, so members in brackets are not public. The compiler checks their names, and `test/cluster/testcontainer.test.ts`
+ * testcontainers has no getters, so members in brackets are not public. The compiler checks their names, and `test/cluster/testcontainer.docker.test.ts`
  * checks their behavior.
  */
 export async function settingsOf(container: GenericContainer): Promise<ContainerSettings> {

@@ -2,12 +2,12 @@ import { present } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
 import { deadlineAfter, pollUntil, sleep } from '../../base/ports/clock.ts';
 import type { Address, RequestClient } from '../../base/ports/network.ts';
-import type { BrokenRule } from '../../checker/protocol.ts';
+import type { RuleViolation } from '../../checker/protocol.ts';
 import type { DirectoryContent } from '../../simulator/world/file-tree.ts';
 import type { ClusterPlan, SystemDefinition } from '../../system/definition.ts';
 import type { BackupObserver, DirectoryObserver } from '../../system/observer.ts';
 import { TestedNode } from '../../system/tested-node.ts';
-import type { Cluster, DirectoryFaults, OtherCluster } from '../cluster.ts';
+import type { Cluster, DataDirectoryFaults, SecondClusterSource } from '../cluster.ts';
 import type { SimNode } from './sim-node.ts';
 
 /** The parts of a simulated cluster that data directory faults depend on. */
@@ -18,7 +18,7 @@ export interface DirectoryPorts {
   /** Creates a machine that runs the named node as part of a second cluster. */
   readonly makeCopy: (machine: string, node: string, system: SystemDefinition, plan: ClusterPlan) => SimNode;
   readonly client: () => RequestClient;
-  readonly broken: (rule: BrokenRule) => void;
+  readonly broken: (rule: RuleViolation) => void;
 }
 
 type TestedCluster = ConstructorParameters<typeof TestedNode>[1];
@@ -42,7 +42,7 @@ const beginningMs = 5000;
 export function simDirectories(
   observer: DirectoryObserver,
   { cluster, nodes, makeCopy, client, broken }: DirectoryPorts,
-): DirectoryFaults & { undoAll(): Promise<void> } {
+): DataDirectoryFaults & { undoAll(): Promise<void> } {
   const { clock } = cluster;
   /**
    * The length of each node's output when its data was last replaced. Only output after that point is searched for a message that the peers refused
@@ -60,7 +60,8 @@ export function simDirectories(
   const isReplaceable = (name: string): boolean => {
     const all = [...nodes.values()];
     const isSound = all.every(
-      ({ flips, impairments, trueContent }) => flips.size + impairments.size === 0 && !trueContent,
+      ({ flippedBits: flips, impairments, originalContent: trueContent }) =>
+        flips.size + impairments.size === 0 && !trueContent,
     );
     return isSound && observer.isKnown(name, new Map(all.map((node) => [node.name, node.host.disk])));
   };
@@ -75,12 +76,12 @@ export function simDirectories(
       requestMs,
     );
     const status = await cluster.system.status?.(node, cluster.plan).catch(() => null);
-    return status?.members?.some(({ id, standing }) => id !== name && standing !== 'learner') === true;
+    return status?.members?.some(({ id, role }) => id !== name && role !== 'learner') === true;
   };
   const giveBack = async (node: SimNode): Promise<void> => {
     await cluster.kill(node.name);
-    if (node.trueContent !== null) node.host.disk.exchange(node.trueContent);
-    node.trueContent = null;
+    if (node.originalContent !== null) node.host.disk.swap(node.originalContent);
+    node.originalContent = null;
     await cluster.restart(node.name);
   };
   const undo = async (fault: string): Promise<void> => {
@@ -89,9 +90,9 @@ export function simDirectories(
     await end?.();
   };
 
-  const begin = async (fault: string, kind: OtherCluster, through: string) => {
+  const begin = async (fault: string, kind: SecondClusterSource, through: string) => {
     const backups = observer.backups(cluster.plan.options);
-    const isSound = [...nodes.values()].every(({ flips }) => flips.size === 0);
+    const isSound = [...nodes.values()].every(({ flippedBits: flips }) => flips.size === 0);
     if (!isSound || active.size > 0) return { isDone: false, sentence: 'the disks have other faults' };
     if (kind === 'copy') return await beginCopy(fault);
     if (backups === undefined) return { isDone: false, sentence: 'a backup does not have the state of this program' };
@@ -130,8 +131,8 @@ export function simDirectories(
       },
     };
     const restored = makeCopy(place, through, system, plan);
-    restored.host.disk.exchange(content);
-    active.set(fault, async () => restored.end('killed'));
+    restored.host.disk.swap(content);
+    active.set(fault, async () => restored.stop('killed'));
     await restored.start().catch(() => undefined);
     const other = new TestedNode(
       through,
@@ -156,11 +157,11 @@ export function simDirectories(
     const plan = { ...cluster.plan, nodes: cluster.nodes.map((name) => ({ name, host: placeOf(name) })) };
     const copies = cluster.nodes.map((name) => {
       const copy = makeCopy(placeOf(name), name, cluster.system, plan);
-      copy.host.disk.exchange(nodeOf(name).host.disk.copy());
+      copy.host.disk.swap(nodeOf(name).host.disk.copy());
       return copy;
     });
     active.set(fault, async () => {
-      for (const copy of copies) copy.end('killed');
+      for (const copy of copies) copy.stop('killed');
     });
     const access = accessTo(cluster, client, placeOf);
     const leader = async (): Promise<string | null> => {
@@ -176,7 +177,7 @@ export function simDirectories(
     // Start the copied cluster twice, to test a restart as well. The node addresses stored in the Raft logs may differ between the first start and
     // the second.
     for (const _ of [1, 2]) {
-      for (const copy of copies) copy.end('killed');
+      for (const copy of copies) copy.stop('killed');
       await Promise.all(copies.map((copy) => copy.start().catch(() => undefined)));
       seen = await pollUntil(clock, pollMs, deadlineAfter(clock, beginningMs), leader);
     }
@@ -209,15 +210,15 @@ export function simDirectories(
       active.set(fault, () => giveBack(node));
       await cluster.kill(name);
       printedBefore.set(name, node.log.length);
-      node.trueContent = node.host.disk.exchange(content);
+      node.originalContent = node.host.disk.swap(content);
       await cluster.restart(name);
       return {
         isDone: true,
         sentence: `${name} has ${by === 'empty' ? 'an empty disk' : 'an older copy of its disk'}`,
       };
     },
-    refusalOf: (name) => observer.refusal.exec(nodeOf(name).log.slice(printedBefore.get(name)))?.[0] ?? null,
-    begin,
+    rejectionReason: (name) => observer.refusal.exec(nodeOf(name).log.slice(printedBefore.get(name)))?.[0] ?? null,
+    startSecondCluster: begin,
     undo,
     undoAll: async () => {
       for (const fault of [...active.keys()]) await undo(fault);

@@ -1,14 +1,14 @@
 import { present } from '../../base/assert.ts';
 import { AbortedError, asChaosError, type Callback, ChaosError, failure, UsageError } from '../../base/errors.ts';
-import { type Clock, deadlineAfter, inTime, pollUntil } from '../../base/ports/clock.ts';
-import type { Delays } from '../../base/ports/conditions.ts';
+import { type Clock, deadlineAfter, pollUntil, withTimeout } from '../../base/ports/clock.ts';
+import type { DelayDistribution } from '../../base/ports/conditions.ts';
 import type { Address, ApiRequest, ApiResponse, RequestClient } from '../../base/ports/network.ts';
-import { type Random, type RenewableRandom, renewableRandom } from '../../base/random.ts';
-import { isUserCode, locationsIn } from '../../base/subprocess/call-stack.ts';
-import type { NodeConnection } from '../../checker/health/never-hit.ts';
-import type { BrokenRule } from '../../checker/protocol.ts';
+import { type Random, type ReseedableRandom, reseedableRandom } from '../../base/random.ts';
+import { isUserCode, parseStack } from '../../base/subprocess/call-stack.ts';
+import type { NodeConnection } from '../../checker/health/fault-coverage.ts';
+import type { RuleViolation } from '../../checker/protocol.ts';
 import type { TransmissionKind } from '../../simulator/world/connection.ts';
-import { drawDelayNs } from '../../simulator/world/delays.ts';
+import { sampleDelayNs } from '../../simulator/world/delays.ts';
 import type { VirtualLink } from '../../simulator/world/link.ts';
 import { type HostPorts, type MemoryWorld, memoryWorld } from '../../simulator/world/world.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
@@ -26,7 +26,7 @@ import type {
   AddressFaults,
   ClockFaults,
   Cluster,
-  ClusterFacts,
+  ClusterMetadata,
   ClusterOptions,
   Link,
   NetworkFaults,
@@ -38,12 +38,12 @@ import type {
 } from '../cluster.ts';
 import { terminationGraceMs } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
-import { awaitStarts, ExitAtStart } from '../startup.ts';
+import { awaitStarts, StartupExitError } from '../startup.ts';
 import { collectSimNode } from './collect.ts';
 import { simDirectories } from './directory-faults.ts';
-import { simDisks } from './disk-faults.ts';
+import { createDiskFaults } from './disk-faults.ts';
 import { LinkFaults } from './link-faults.ts';
-import { exchange, probe, probePort, tryConnect } from './prober.ts';
+import { probe, probePort, sendEchoProbes, tryConnect } from './prober.ts';
 import { type Observers, SimNode, type SimulatedProgram } from './sim-node.ts';
 
 const clientHost = 'clients';
@@ -68,17 +68,17 @@ export interface SimOptions extends ClusterOptions {
   /** The values of the system's own options. */
   readonly systemOptions?: Readonly<Record<string, string>>;
   /** The baseline latencies for messages between nodes, disk syncs and disk reads. */
-  readonly linkLatency: Delays;
-  readonly syncLatency: Delays;
-  readonly readLatency: Delays;
+  readonly linkLatency: DelayDistribution;
+  readonly syncLatency: DelayDistribution;
+  readonly readLatency: DelayDistribution;
   /** Whether the nodes write traces. */
   readonly traced: boolean;
   /** Whether the harness checks the protocol rules after every step that a node takes. */
   readonly watched: boolean;
   /** The scenario timeout, in simulated milliseconds. A scenario that exceeds it is rejected with `virtual-timeout`. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   /** The cluster's random number generator. Derived from the seed by default. */
-  readonly random?: RenewableRandom;
+  readonly random?: ReseedableRandom;
 }
 
 /**
@@ -99,7 +99,7 @@ export class SimCluster implements Cluster {
   readonly machine = null;
   readonly detach = null;
   readonly pauseMethods = ['freezer', 'signal'] as const;
-  readonly seesLeader;
+  readonly inspectLeader;
   readonly onStep;
   readonly #options: SimOptions;
   readonly #random: Random;
@@ -112,79 +112,86 @@ export class SimCluster implements Cluster {
   readonly #freeAddresses = [...spareAddresses];
   readonly #crashListeners: ((crash: NodeCrash) => void)[] = [];
   readonly #watch: ClusterWatch | null;
-  readonly #ruleListeners: ((broken: BrokenRule) => void)[] = [];
+  readonly #ruleListeners: ((violation: RuleViolation) => void)[] = [];
   #client: RequestClient | null = null;
   /** The client that sends status requests to the nodes. */
-  #observer: RequestClient | null = null;
-  readonly #reached = new Set<string>();
+  #statusClient: RequestClient | null = null;
+  readonly #reachedStates = new Set<string>();
   readonly #notTried = new Set<string>();
   #clientLog = '';
   #isStarted = false;
   #stopped = false;
 
   constructor(options: SimOptions) {
-    const { system, nodes, seed, random: drawn = renewableRandom(seed) } = options;
+    const { system, nodes, seed, random: baseRandom = reseedableRandom(seed) } = options;
     const { linkLatency, syncLatency, readLatency } = options;
     this.system = system;
     this.nodes = [...nodes, ...dependenciesOf(system).keys()];
     this.#addresses = new Map(this.nodes.map((name) => [name, name]));
     this.#options = options;
-    const random = drawn.byMoment(() => this.clock.nowNs());
+    const random = baseRandom.timeSeeded(() => this.clock.nowNs());
     this.#random = random;
     const decide = (link: VirtualLink, kind: TransmissionKind): number => {
       if (kind === 'acknowledge') return 0;
       const isObserver = link.from === observerHost || link.to === observerHost;
-      const ofMoment = (): Random => drawn.fork(`${link.from} ${link.to} ${Math.floor(this.clock.nowNs() / 5e6)}`);
-      return drawDelayNs(linkLatency, isObserver ? ofMoment() : link.random);
+      const slotRandom = (): Random =>
+        baseRandom.fork(`${link.from} ${link.to} ${Math.floor(this.clock.nowNs() / 5e6)}`);
+      return sampleDelayNs(linkLatency, isObserver ? slotRandom() : link.random);
     };
     this.#world = memoryWorld(random, { network: { decide }, disk: { syncLatency, readLatency } });
     this.clock = this.#world.clock;
-    this.#links = new LinkFaults(this.#world.network, () => this.#faultsChanged());
+    this.#links = new LinkFaults(this.#world.network, () => this.#onFaultsChanged());
     this.partitions = this.#partitionFaults();
     this.network = this.#networkFaults();
     this.power = {
       cut: async (name) => this.#node(name).cutPower(),
-      cutBefore: async (name, call, patienceMs, others = []) => {
-        const stoppedAt = await this.#cutBefore(this.#node(name), call, patienceMs);
+      cutBefore: async (name, call, timeoutMs, others = []) => {
+        const stoppedAt = await this.#cutBefore(this.#node(name), call, timeoutMs);
         for (const other of others) this.#node(other).cutPower();
         return stoppedAt;
       },
     };
-    this.disks = simDisks((name) => this.#node(name));
+    this.disks = createDiskFaults((name) => this.#node(name));
     this.clocks = {
       set: async (name, change) => this.#node(name).setClock(change),
       read: async (name) => this.#node(name).host.readClock(),
     };
     this.addresses = { move: (name) => this.#move(name) };
-    const judge = system.observer?.directories;
+    const directoryObserver = system.observer?.directories;
     this.directories =
-      judge === undefined
+      directoryObserver === undefined
         ? null
-        : simDirectories(judge, {
-            ...{ cluster: this, nodes: this.#nodes },
-            client: () => present(this.#observer, 'the cluster has started'),
-            makeCopy: (machine, node, copied, plan) => this.#makeCopy(machine, node, copied, plan),
-            broken: (rule) => this.#tell(this.#ruleListeners, rule),
+        : simDirectories(directoryObserver, {
+            cluster: this,
+            nodes: this.#nodes,
+            client: () => present(this.#statusClient, 'the cluster has not been started'),
+            makeCopy: (machine, node, copySystem, plan) => this.#createCopy(machine, node, copySystem, plan),
+            broken: (rule) => this.#notify(this.#ruleListeners, rule),
           });
     const watchCluster = options.watched ? system.observer?.watch : undefined;
     const stepListeners = new Set<(step: TakenStep) => void>();
-    const stepped = (step: TakenStep): void => {
+    const onStep = (step: TakenStep): void => {
       for (const listener of stepListeners) listener(step);
     };
-    const maxLatencyMs = { link: maxMsOf(linkLatency), disk: Math.max(maxMsOf(syncLatency), maxMsOf(readLatency)) };
+    const maxLatencyMs = {
+      link: maxDelayMs(linkLatency),
+      disk: Math.max(maxDelayMs(syncLatency), maxDelayMs(readLatency)),
+    };
     const watched = { nowMs: () => this.clock.nowNs() / 1e6, maxLatencyMs, options: options.systemOptions ?? {} };
-    const watch = watchCluster?.((broken) => this.#tell(this.#ruleListeners, broken), stepped, watched) ?? null;
+    const watch = watchCluster?.((violation) => this.#notify(this.#ruleListeners, violation), onStep, watched) ?? null;
     const listen = (listener: (step: TakenStep) => void) => {
       stepListeners.add(listener);
       return () => void stepListeners.delete(listener);
     };
     this.onStep = watch && listen;
     this.#watch = watch;
-    this.seesLeader =
+    this.inspectLeader =
       watch &&
       (() =>
         watch.leaderAmong(
-          this.nodes.filter((name) => this.#node(name).state === 'running' && this.#node(name).trueContent === null),
+          this.nodes.filter(
+            (name) => this.#node(name).state === 'running' && this.#node(name).originalContent === null,
+          ),
         ));
   }
 
@@ -193,41 +200,41 @@ export class SimCluster implements Cluster {
   }
 
   get plan(): ClusterPlan {
-    const planned = (name: string) => ({
+    const planNode = (name: string) => ({
       name,
       host: this.#hostOf(name),
       ...(this.system.program !== undefined && { address: this.#addressOf(name) }),
     });
     const { nodes, seed, systemOptions = {} } = this.#options;
-    const dependencies = this.nodes.slice(nodes.length).map(planned);
-    return { id: 'simulation', seed, nodes: nodes.map(planned), dependencies, options: systemOptions };
+    const dependencies = this.nodes.slice(nodes.length).map(planNode);
+    return { id: 'simulation', seed, nodes: nodes.map(planNode), dependencies, options: systemOptions };
   }
 
   drive<T>(scenario: Promise<T>): Promise<T> {
-    return this.#world.clock.drive(scenario, this.clock.nowNs() + this.#options.patienceMs * 1e6);
+    return this.#world.clock.drive(scenario, this.clock.nowNs() + this.#options.timeoutMs * 1e6);
   }
 
-  async start(late: readonly string[] = []): Promise<ClusterFacts> {
+  async start(deferredNodes: readonly string[] = []): Promise<ClusterMetadata> {
     const clients = this.#world.host(clientHost).start();
     this.#client = clients.requestClient;
-    this.#observer = this.#world.host(observerHost).start().requestClient;
+    this.#statusClient = this.#world.host(observerHost).start().requestClient;
     await this.#startClients(clients);
-    for (const name of this.nodes) this.#nodes.set(name, this.#makeNode(name));
-    const serving = this.#options.nodes;
-    await this.#started(this.nodes.slice(serving.length));
-    await this.#started(serving.filter((name) => !late.includes(name)));
+    for (const name of this.nodes) this.#nodes.set(name, this.#createNode(name));
+    const serverNodes = this.#options.nodes;
+    await this.#startNodes(this.nodes.slice(serverNodes.length));
+    await this.#startNodes(serverNodes.filter((name) => !deferredNodes.includes(name)));
     this.#isStarted = true;
-    this.#faultsChanged();
+    this.#onFaultsChanged();
     const { cluster: isReady, clusterTimeoutMs = defaultReadyTimeoutMs } = this.system.ready ?? {};
     if (isReady !== undefined) {
-      const tested = serving.map((name) => new TestedNode(name, this, clusterTimeoutMs));
-      await this.#poll('the cluster', clusterTimeoutMs, () => isReady(tested, this.plan));
+      const testedNode = serverNodes.map((name) => new TestedNode(name, this, clusterTimeoutMs));
+      await this.#poll('the cluster', clusterTimeoutMs, () => isReady(testedNode, this.plan));
     }
     const { version } = this.system;
     if (version === undefined) return { simulated: true };
-    const first = new TestedNode(present(serving[0], 'a node serves clients'), this, clusterTimeoutMs);
-    const systemVersion = await inTime(this.clock, clusterTimeoutMs, version(first, this.plan)).catch(
-      (thrown: Error) => `unknown: ${thrown.message}`,
+    const first = new TestedNode(present(serverNodes[0], 'the cluster has no nodes'), this, clusterTimeoutMs);
+    const systemVersion = await withTimeout(this.clock, clusterTimeoutMs, version(first, this.plan)).catch(
+      (error: Error) => `unknown: ${error.message}`,
     );
     return { simulated: true, systemVersion };
   }
@@ -241,30 +248,30 @@ export class SimCluster implements Cluster {
   }
 
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
-    const client = request.path === '/status' ? this.#observer : this.#client;
+    const client = request.path === '/status' ? this.#statusClient : this.#client;
     if (client !== null) client.call(this.clientAddress(node), request, timeoutMs, done);
     else this.clock.setTimer(0, () => done(failure(new ChaosError('connection-refused', `${node} is not started`))));
   }
 
   async healAll(): Promise<void> {
-    this.#mustRun();
+    this.#assertRunning();
     this.#links.healAll();
-    this.disks.mendAll();
+    this.disks.healAll();
     await this.directories?.undoAll();
     for (const node of this.#nodes.values()) {
-      node.setClock({ rate: 1, jumpMs: -node.host.wallAheadMs() });
+      node.setClock({ rate: 1, jumpMs: -node.host.wallSkewMs() });
       await this.resume(node.name);
       await this.restart(node.name);
     }
   }
 
   /** Pauses a node. All pause methods have the same effect in a simulation. */
-  async pause(name: string, _how: PauseMethod): Promise<void> {
+  async pause(name: string, _method: PauseMethod): Promise<void> {
     const node = this.#node(name);
     if (node.state !== 'running') return;
     node.host.pause();
     node.state = 'paused';
-    node.faultsChanged();
+    node.onFaultsChanged();
   }
 
   async resume(name: string): Promise<void> {
@@ -272,19 +279,19 @@ export class SimCluster implements Cluster {
     if (node.state !== 'paused') return;
     node.host.resume();
     node.state = 'running';
-    node.faultsChanged();
+    node.onFaultsChanged();
   }
 
   async kill(name: string): Promise<void> {
-    this.#node(name).end('killed');
+    this.#node(name).stop('killed');
   }
 
   terminate(name: string): Promise<void> {
     const node = this.#node(name);
     return this.clock.promise((resolve) => {
-      const late = this.clock.setTimer(terminationGraceMs, () => node.end('killed'));
+      const killTimer = this.clock.setTimer(terminationGraceMs, () => node.stop('killed'));
       node.terminate(() => {
-        late.cancel();
+        killTimer.cancel();
         resolve();
       });
     });
@@ -304,22 +311,23 @@ export class SimCluster implements Cluster {
   }
 
   async observe(name: string): Promise<NodeObservation> {
-    const { state, death, starts } = this.#node(name);
+    const { state, exitReason, startCount: starts } = this.#node(name);
     const observer = this.#world.network.host(observerHost);
     const { port } = this.clientAddress(name);
-    const tried = await tryConnect(this.clock, observer, this.#addressOf(name), port);
+    const probeResult = await tryConnect(this.clock, observer, this.#addressOf(name), port);
     // An ordinary Node.js program listens through `Sockets`, whose ports a connection of `Network` does not reach.
-    const connection = tried === 'refused' && this.#world.network.acceptsSockets(name, port) ? 'accepted' : tried;
+    const connection =
+      probeResult === 'refused' && this.#world.network.isListening(name, port) ? 'accepted' : probeResult;
     return {
       state,
-      detail: state === 'dead' ? death : state,
+      detail: state === 'dead' ? exitReason : state,
       pid: state === 'dead' ? null : starts,
-      starts,
+      startCount: starts,
       connection,
     };
   }
 
-  async lastWords(name: string): Promise<string> {
+  async lastOutput(name: string): Promise<string> {
     return lastLines(this.#node(name).log).split('\n').at(-1) ?? '';
   }
 
@@ -336,7 +344,7 @@ export class SimCluster implements Cluster {
     this.#crashListeners.push(listener);
   }
 
-  onBrokenRule(listener: (broken: BrokenRule) => void): void {
+  onRuleViolation(listener: (violation: RuleViolation) => void): void {
     this.#ruleListeners.push(listener);
   }
 
@@ -352,10 +360,10 @@ export class SimCluster implements Cluster {
     if (this.#stopped) return;
     for (const node of [...this.#nodes.values(), ...this.#copies]) node.discard();
     this.#stopped = true;
-    for (const client of [this.#client, this.#observer]) client?.close();
+    for (const client of [this.#client, this.#statusClient]) client?.close();
     if (this.#client !== null) this.#world.host(clientHost).crash();
     this.#client = null;
-    this.#observer = null;
+    this.#statusClient = null;
   }
 
   /**
@@ -364,16 +372,16 @@ export class SimCluster implements Cluster {
    */
   reachedStates(): readonly string[] {
     const watched = this.#watch?.reachedStates([...this.#nodes.values()].map(({ host }) => host.disk)) ?? [];
-    return [...watched, ...this.#reached];
+    return [...watched, ...this.#reachedStates];
   }
 
-  get notTried(): readonly string[] {
+  get skippedFaults(): readonly string[] {
     return [...this.#notTried];
   }
 
   /** Makes a node's process exit unexpectedly. Used in tests. */
   crash(name: string): void {
-    this.#node(name).endedBy(new Error('crashed'));
+    this.#node(name).exitWithError(new Error('crashed'));
   }
 
   /** Sets up the functions in a user's system definition to run in virtual time. */
@@ -381,13 +389,21 @@ export class SimCluster implements Cluster {
     const { simulateClients } = this.system;
     if (simulateClients === undefined) return;
     const getPlan = (): ClusterPlan => this.plan;
-    const fail = (error: Error): void => this.#fail(clientFailure(error, this.#clientLog));
+    const fail = (error: Error): void => this.#fail(toClientError(error, this.#clientLog));
     const machine: SimulatedMachine = {
-      ...{ node: clientHost, start: 1, random: this.#random, trace: null, watch: null, reached: null, exit: fail },
+      node: clientHost,
+      start: 1,
+      random: this.#random,
+      trace: null,
+      watch: null,
+      reached: null,
+      exit: fail,
       onTerminate: () => {},
       notTried: () => {},
       forRun: (make) => make(),
-      ...{ ...ports, server: ports.requestServer, client: ports.requestClient },
+      ...ports,
+      server: ports.requestServer,
+      client: ports.requestClient,
       get cluster() {
         return getPlan();
       },
@@ -397,59 +413,59 @@ export class SimCluster implements Cluster {
     };
     const { system, http } = await simulateClients(machine, this.clock);
     this.system = system;
-    if (http !== null) [this.#client, this.#observer] = [http, http];
+    if (http !== null) [this.#client, this.#statusClient] = [http, http];
   }
 
   /**
    * Starts these nodes and waits until they are ready. A node is ready once the system's `simulate` function has resolved for it and its `ready.node`
    * check has passed.
    */
-  async #started(names: readonly string[]): Promise<void> {
+  async #startNodes(names: readonly string[]): Promise<void> {
     const timeoutMsOf = (name: string) => programOf(this.system, name).ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
     // A `program` has a timeout of its own, whose error also names the ports that it listens on.
-    const starts = names.map((name) => started(this.#node(name), this.clock, timeoutMsOf(name) + readyPollMs));
+    const starts = names.map((name) => startNode(this.#node(name), this.clock, timeoutMsOf(name) + readyPollMs));
     await (names.some((name) => this.#options.nodes.includes(name)) ? awaitStarts(starts) : Promise.all(starts));
     await Promise.all(
       names.map(async (name) => {
         const isReady = programOf(this.system, name).ready?.node;
         // Only a user's definition has clients to simulate. The built-in node's check would repeat what `simulate` has shown.
         if (isReady === undefined || this.#options.system.simulateClients === undefined) return;
-        const tested = new TestedNode(name, this, timeoutMsOf(name));
-        await this.#poll(name, timeoutMsOf(name), () => isReady(tested, this.plan));
+        const testedNode = new TestedNode(name, this, timeoutMsOf(name));
+        await this.#poll(name, timeoutMsOf(name), () => isReady(testedNode, this.plan));
       }),
     );
   }
 
-  /** Retries `look`, a readiness check from the system definition, until it succeeds or times out. */
-  async #poll(what: string, timeoutMs: number, look: () => Promise<unknown>): Promise<void> {
-    let problem: unknown;
+  /** Retries `check`, a readiness check from the system definition, until it succeeds or times out. */
+  async #poll(subject: string, timeoutMs: number, check: () => Promise<unknown>): Promise<void> {
+    let lastError: unknown;
     const isReady = await pollUntil(this.clock, readyPollMs, deadlineAfter(this.clock, timeoutMs), () =>
-      inTime(this.clock, timeoutMs, look()).then(
+      withTimeout(this.clock, timeoutMs, check()).then(
         () => true,
-        (thrown: unknown) => {
-          problem = thrown;
+        (error: unknown) => {
+          lastError = error;
           return null;
         },
       ),
     );
     if (isReady !== null) return;
-    const { message } = asChaosError(problem, 'ready');
-    throw new ChaosError('cluster-not-ready', `${what} runs, but is not ready: ${message}`);
+    const { message } = asChaosError(lastError, 'ready');
+    throw new ChaosError('cluster-not-ready', `${subject} runs, but is not ready: ${message}`);
   }
 
   #partitionFaults(): PartitionFaults {
     return {
       cut: async (fault, links) => {
-        this.#mustRun();
+        this.#assertRunning();
         this.#links.cut(fault, links);
       },
       heal: async (fault) => {
-        this.#mustRun();
+        this.#assertRunning();
         this.#links.heal(fault);
       },
-      joins: () => true,
+      hasLink: () => true,
       dropped: async () => {
-        this.#mustRun();
+        this.#assertRunning();
         return this.#links.dropped();
       },
       probe: () => this.#probe(),
@@ -459,104 +475,107 @@ export class SimCluster implements Cluster {
   #networkFaults(): NetworkFaults {
     return {
       degrade: async (fault, links, condition) => {
-        this.#mustRun();
+        this.#assertRunning();
         this.#links.degrade(fault, links, condition);
       },
       restore: async (fault) => this.#links.restore(fault),
       traffic: async ({ from, to }) => this.#world.network.traffic(from, to),
       echo: ({ from, to }, count, messageBytes) =>
-        exchange(this.clock, this.#node(from).prober, this.#addressOf(to), { count, messageBytes }),
+        sendEchoProbes(this.clock, this.#node(from).prober, this.#addressOf(to), { count, messageBytes }),
     };
   }
 
   async #probe(): Promise<readonly Link[]> {
-    this.#mustRun();
+    this.#assertRunning();
     const links = this.nodes.flatMap((from) => this.nodes.filter((to) => to !== from).map((to) => ({ from, to })));
     const open = await Promise.all(
       links.map(({ from, to }) => probe(this.clock, this.#node(from).prober, this.#addressOf(to))),
     );
-    return links.filter((_, place) => open[place]);
+    return links.filter((_, index) => open[index]);
   }
 
-  #cutBefore(node: SimNode, call: number, patienceMs: number): Promise<string | null> {
+  #cutBefore(node: SimNode, call: number, timeoutMs: number): Promise<string | null> {
     return this.clock.promise((resolve) => {
       const end = (stoppedAt: string | null): void => {
-        late.cancel();
-        cancelStop();
+        timer.cancel();
+        cancelKill();
         node.cutPower();
         resolve(stoppedAt);
       };
-      const late = this.clock.setTimer(patienceMs, () => end(null));
-      const cancelStop = node.host.disk.stopAt(call, end);
+      const timer = this.clock.setTimer(timeoutMs, () => end(null));
+      const cancelKill = node.host.disk.killAtCall(call, end);
     });
   }
 
   async #move(name: string): Promise<void> {
-    // The others cannot tell a member that they have never met from an impostor, unless it has the address that they know.
+    // Peers can only authenticate a member that has never connected by its configured address, so a new member keeps it.
     const disks = new Map([...this.#nodes].map(([other, { host }]) => [other, host.disk]));
-    const isNew = this.#node(name).starts <= 1 && this.system.observer?.directories?.isKnown(name, disks) === false;
+    const isNew = this.#node(name).startCount <= 1 && this.system.observer?.directories?.isKnown(name, disks) === false;
     await this.kill(name);
     if (isNew) return await this.restart(name);
     this.#freeAddresses.push(this.#addressOf(name));
-    const address = present(this.#freeAddresses.shift(), 'there are more addresses than nodes');
+    const address = present(this.#freeAddresses.shift(), 'no spare address is left');
     this.#addresses.set(name, address);
-    this.#world.network.readdress(name, address);
+    this.#world.network.setAddress(name, address);
     await this.restart(name);
   }
 
-  #makeNode(name: string): SimNode {
+  #createNode(name: string): SimNode {
     const { system, traced, nodes } = this.#options;
-    return this.#makeMachine(
+    return this.#createMachine(
       name,
       {
-        ...{ node: name, system: programOf(system, name), plan: () => this.plan, random: this.#random },
+        node: name,
+        system: programOf(system, name),
+        plan: () => this.plan,
+        random: this.#random,
         ...(system.restart !== undefined && { supervisorClock: this.clock }),
       },
       {
         traceTime: traced ? () => this.clock.nowNs() : null,
         watch: nodes.includes(name) ? this.#watch : null,
-        reached: traced ? null : (state: string) => void this.#reached.add(state),
+        reached: traced ? null : (state: string) => void this.#reachedStates.add(state),
       },
     );
   }
 
-  #makeCopy(machine: string, node: string, system: SystemDefinition, plan: ClusterPlan): SimNode {
+  #createCopy(machine: string, node: string, system: SystemDefinition, plan: ClusterPlan): SimNode {
     const program = { node, system, plan: () => plan, random: this.#random };
-    const copy = this.#makeMachine(machine, program, { traceTime: null, watch: null, reached: null });
+    const copy = this.#createMachine(machine, program, { traceTime: null, watch: null, reached: null });
     this.#copies.push(copy);
     return copy;
   }
 
-  #makeMachine(
+  #createMachine(
     name: string,
     program: SimulatedProgram,
     observers: Pick<Observers, 'traceTime' | 'watch' | 'reached'>,
   ): SimNode {
-    const refused = (error: Error): void =>
+    const onUnsupported = (error: Error): void =>
       this.#fail(
         error instanceof UsageError || error instanceof AbortedError
           ? error
           : new UsageError('not-simulated', `${name} cannot be simulated: ${error.message}`, {
-              remedy: `docs/services.md says what can be simulated.${orBackend('docker', this.system)}`,
+              remedy: `See docs/services.md for what can be simulated.${orBackend('docker', this.system)}`,
             }),
       );
-    const notTried = (what: string): void => void this.#notTried.add(what);
-    const crashed = (crash: NodeCrash): void => this.#tell(this.#crashListeners, crash);
+    const notTried = (gap: string): void => void this.#notTried.add(gap);
+    const onCrash = (crash: NodeCrash): void => this.#notify(this.#crashListeners, crash);
     const { host, network } = this.#world;
-    const faultsChanged = (): void => this.#faultsChanged();
+    const onFaultsChanged = (): void => this.#onFaultsChanged();
     return new SimNode(
       program,
       host(name),
       network.host(name),
-      { ...observers, refused, notTried, faultsChanged },
-      crashed,
+      { ...observers, onUnsupported, notTried, onFaultsChanged },
+      onCrash,
     );
   }
 
-  #faultsChanged(): void {
+  #onFaultsChanged(): void {
     // Nodes that have yet to start for the first time have no fault.
-    const nodes = [...this.#nodes.values()].filter((node) => node.isFaulty && (node.starts > 0 || this.#isStarted));
-    this.#watch?.faultsChanged?.({ nodes: nodes.map(({ name }) => name), links: this.#links.faulty() });
+    const nodes = [...this.#nodes.values()].filter((node) => node.isFaulty && (node.startCount > 0 || this.#isStarted));
+    this.#watch?.faultsChanged?.({ nodes: nodes.map(({ name }) => name), links: this.#links.faultyLinks() });
   }
 
   /** Ends the simulation with an error. */
@@ -567,13 +586,13 @@ export class SimCluster implements Cluster {
   }
 
   /** Calls the listeners in a separate simulation event, so that an error in a listener is not attributed to the node. */
-  #tell<T>(listeners: readonly ((news: T) => void)[], news: T): void {
+  #notify<T>(listeners: readonly ((event: T) => void)[], event: T): void {
     this.#world.clock.schedule(0, () => {
-      for (const listener of listeners) listener(news);
+      for (const listener of listeners) listener(event);
     });
   }
 
-  #mustRun(): void {
+  #assertRunning(): void {
     if (this.#stopped) throw new ChaosError('stopped', 'the cluster has been stopped');
     if (this.#nodes.size === 0) throw new ChaosError('not-started', 'the cluster has not been started');
   }
@@ -584,34 +603,36 @@ export class SimCluster implements Cluster {
   }
 
   #addressOf(name: string): string {
-    return present(this.#addresses.get(name), () => `${name} is a node of this cluster`);
+    return present(this.#addresses.get(name), () => `unknown node ${name}`);
   }
 
   #node(name: string): SimNode {
-    this.#mustRun();
-    return present(this.#nodes.get(name), `${name} is a node of this cluster`);
+    this.#assertRunning();
+    return present(this.#nodes.get(name), `unknown node ${name}`);
   }
 }
 
-function maxMsOf(delays: Delays): number {
+function maxDelayMs(delays: DelayDistribution): number {
   return (delays.kind === 'constant' ? delays.ns : delays.maxNs) / 1e6;
 }
 
-async function started(node: SimNode, clock: Clock, timeoutMs: number): Promise<void> {
-  await inTime(clock, timeoutMs, node.start()).catch((error: unknown) => {
+async function startNode(node: SimNode, clock: Clock, timeoutMs: number): Promise<void> {
+  await withTimeout(clock, timeoutMs, node.start()).catch((error: unknown) => {
     if (error instanceof UsageError) throw error;
-    if (node.state === 'dead') throw new ExitAtStart(`${node.name} did not start: ${node.log}`);
+    if (node.state === 'dead') throw new StartupExitError(`${node.name} did not start: ${node.log}`);
     throw new ChaosError('node-not-up', `${node.name} did not start within ready.nodeTimeoutMs: ${node.log}`);
   });
 }
 
 /** Describes why the simulated process of the clients has ended: a call of `process.exit`, or an error that nothing caught. */
-function clientFailure(cause: Error, log: string): ChaosError {
-  const location = locationsIn(cause.stack ?? '').find(isUserCode);
-  const where = location === undefined ? '' : ` at ${location}`;
+function toClientError(cause: Error, log: string): ChaosError {
+  const location = parseStack(cause.stack ?? '').find(isUserCode);
+  const locationSuffix = location === undefined ? '' : ` at ${location}`;
   if (cause.message.endsWith('process.exit was called'))
-    return new AbortedError('exited', `a client called process.exit${where}`, { remedy: 'Throw an error instead.' });
-  return new UsageError('client-failed', `a client failed${where}: ${lastLines(log) || cause.message}`, {
+    return new AbortedError('exited', `a client called process.exit${locationSuffix}`, {
+      remedy: 'Throw an error instead.',
+    });
+  return new UsageError('client-failed', `a client failed${locationSuffix}: ${lastLines(log) || cause.message}`, {
     remedy: "Await each promise in the system's module, and listen for the `error` events of its drivers.",
     cause,
   });

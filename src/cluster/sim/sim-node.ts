@@ -10,7 +10,7 @@ import type { ClusterWatch, DamageObserver, FlippedBit } from '../../system/obse
 import type { NodeCrash, NodeObservation } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
-import { answerProbes } from './prober.ts';
+import { startProbeServer } from './prober.ts';
 
 /** A simulated node's program and its parameters. */
 export interface SimulatedProgram {
@@ -28,14 +28,14 @@ export interface Observers {
   readonly traceTime: (() => number) | null;
   readonly watch: ClusterWatch | null;
   readonly reached: ((state: string) => void) | null;
-  readonly notTried: (what: string) => void;
+  readonly notTried: (gap: string) => void;
   /** Called when `SimNode.isFaulty` may have changed. */
-  readonly faultsChanged: () => void;
+  readonly onFaultsChanged: () => void;
   /** Called if the program uses something that the simulator does not support. Ends the simulation. */
-  readonly refused: (error: Error) => void;
+  readonly onUnsupported: (error: Error) => void;
 }
 
-const unobserved = { traceTime: null, watch: null, reached: null };
+const noObservers = { traceTime: null, watch: null, reached: null };
 
 /** A simulated machine, along with the node program it runs and that program's output. */
 export class SimNode {
@@ -45,63 +45,63 @@ export class SimNode {
   readonly prober: Network;
   state: NodeObservation['state'] = 'dead';
   /** How the node's last process ended, for example `power off`. */
-  death = 'not started';
-  starts = 0;
+  exitReason = 'not started';
+  startCount = 0;
   log = '';
   trace = '';
   /** The active disk faults, and the bits on the disk that are currently flipped. */
   readonly impairments = new Set<string>();
-  readonly flips = new Set<FlippedBit>();
+  readonly flippedBits = new Set<FlippedBit>();
   /**
    * The disk's original content while a fault has swapped it for an empty disk or an old copy. Null otherwise. A process started on the swapped disk
    * is not really a cluster member, so it is neither traced nor checked against the protocol rules.
    */
-  trueContent: DirectoryContent | null = null;
-  readonly faultsChanged: () => void;
+  originalContent: DirectoryContent | null = null;
+  readonly onFaultsChanged: () => void;
   #clockRate = 1;
   #flippedAtStart: readonly FlippedBit[] = [];
   /** The clock of the node's process. Its timers are held while the process is paused. */
   #clock: Clock | null = null;
   /** The program's graceful shutdown handler, or null if it has none. */
-  #endInOrder: (() => Promise<unknown>) | null = null;
+  #shutdownHandler: (() => Promise<unknown>) | null = null;
   /** Callbacks to run when the process exits. Empty unless the program has been asked to terminate. */
-  #whenEnded: (() => void)[] = [];
-  /** The value that the program keeps for the whole run, or null if it has none. */
-  #kept: { readonly value: unknown; discard(): void } | null = null;
+  #exitListeners: (() => void)[] = [];
+  /** The resource that the program keeps for the whole run, or null if it has none. */
+  #runResource: { readonly value: unknown; discard(): void } | null = null;
   /** The supervisor's restart of the last process, if that has failed. Resolves once the program is responding again. */
-  #revival: Promise<void> | null = null;
+  #pendingRestart: Promise<void> | null = null;
   readonly #supervisor = new Supervisor();
   readonly #program: SimulatedProgram;
   readonly #observers: Observers;
-  readonly #crashed: (crash: NodeCrash) => void;
+  readonly #onCrash: (crash: NodeCrash) => void;
 
   constructor(
     program: SimulatedProgram,
     host: MemoryHost,
     prober: Network,
     observers: Observers,
-    crashed: (crash: NodeCrash) => void,
+    onCrash: (crash: NodeCrash) => void,
   ) {
     this.name = host.name;
     this.host = host;
     this.prober = prober;
     this.#program = program;
     this.#observers = observers;
-    this.#crashed = crashed;
-    this.faultsChanged = observers.faultsChanged;
-    answerProbes(this.name, prober);
+    this.#onCrash = onCrash;
+    this.onFaultsChanged = observers.onFaultsChanged;
+    startProbeServer(this.name, prober);
   }
 
   /** Whether a fault affects the node now. A jump of the wall clock does not count, because it changes no timer. */
   get isFaulty(): boolean {
-    const hasBadDisk = this.impairments.size + this.flips.size > 0 || this.trueContent !== null;
-    return this.state !== 'running' || this.#whenEnded.length > 0 || hasBadDisk || this.#clockRate !== 1;
+    const hasDiskFault = this.impairments.size + this.flippedBits.size > 0 || this.originalContent !== null;
+    return this.state !== 'running' || this.#exitListeners.length > 0 || hasDiskFault || this.#clockRate !== 1;
   }
 
   setClock(change: Parameters<MemoryHost['setClock']>[0]): void {
     this.host.setClock(change);
     this.#clockRate = change.rate ?? this.#clockRate;
-    this.faultsChanged();
+    this.onFaultsChanged();
   }
 
   get damage(): DamageObserver | undefined {
@@ -109,28 +109,28 @@ export class SimNode {
   }
 
   /**
-   * Starts the program and resolves once it is responding. If startup fails, reports the exit through `crashed`, and rejects unless a supervisor
+   * Starts the program and resolves once it is responding. If startup fails, reports the exit through `onCrash`, and rejects unless a supervisor
    * gets the program up.
    */
   async start(): Promise<void> {
     const { clock, disk, files, network, sockets, requestServer, requestClient, eventLoop } = this.host.start(
       (error) => {
         this.log += `uncaught ${error}\n`;
-        this.endedBy(error instanceof Error ? error : new Error(String(error)));
+        this.exitWithError(error instanceof Error ? error : new Error(String(error)));
       },
     );
-    if (this.death === 'power off') answerProbes(this.name, this.prober);
-    const start = ++this.starts;
+    if (this.exitReason === 'power off') startProbeServer(this.name, this.prober);
+    const start = ++this.startCount;
     this.#clock = clock;
-    this.#endInOrder = null;
-    this.#revival = null;
+    this.#shutdownHandler = null;
+    this.#pendingRestart = null;
     this.state = 'running';
-    this.#flippedAtStart = [...this.flips];
-    this.faultsChanged();
-    const failed = (error: Error): void => {
-      if (this.starts === start) this.endedBy(error);
+    this.#flippedAtStart = [...this.flippedBits];
+    this.onFaultsChanged();
+    const onError = (error: Error): void => {
+      if (this.startCount === start) this.exitWithError(error);
     };
-    const { traceTime, watch, reached } = this.trueContent === null ? this.#observers : unobserved;
+    const { traceTime, watch, reached } = this.originalContent === null ? this.#observers : noObservers;
     const { node, system, plan, random } = this.#program;
     const append = (lines: string): void => {
       this.trace += lines;
@@ -152,10 +152,10 @@ export class SimNode {
       eventLoop,
       reached,
       notTried: this.#observers.notTried,
-      forRun: <Kept>(make: () => Kept, discard: (kept: Kept) => void) => {
-        if (this.#kept !== null) return this.#kept.value as Kept;
-        const value = make();
-        this.#kept = { value, discard: () => discard(value) };
+      forRun: <Resource>(create: () => Resource, discard: (resource: Resource) => void) => {
+        if (this.#runResource !== null) return this.#runResource.value as Resource;
+        const value = create();
+        this.#runResource = { value, discard: () => discard(value) };
         return value;
       },
       log: (line: string) => {
@@ -163,41 +163,41 @@ export class SimNode {
       },
       trace: traceTime === null ? null : { nowNs: traceTime, append },
       watch: watch?.started(this.name, clock, this.host.disk) ?? null,
-      exit: failed,
-      onTerminate: (end) => {
-        this.#endInOrder = end;
+      exit: onError,
+      onTerminate: (handler) => {
+        this.#shutdownHandler = handler;
       },
     };
     try {
       await system.simulate?.(machine);
     } catch (error) {
       this.log += `cannot start: ${(error as Error).message}\n`;
-      failed(error as Error);
-      if (this.#revival === null) throw error;
-      await this.#revival;
+      onError(error as Error);
+      if (this.#pendingRestart === null) throw error;
+      await this.#pendingRestart;
     }
   }
 
   /** Stops the program. Does nothing if the node is dead. */
-  end(how: 'killed' | `exited with ${number}`): void {
+  stop(reason: 'killed' | `exited with ${number}`): void {
     if (this.state === 'dead') return;
     this.host.crash();
-    this.#isDead(how);
-    answerProbes(this.name, this.prober);
+    this.#markDead(reason);
+    startProbeServer(this.name, this.prober);
   }
 
-  /** Stops the program for good, at the end of the run. */
+  /** Stops the program permanently, at the end of the run. */
   discard(): void {
-    this.end('killed');
-    this.#revival = null;
-    this.#kept?.discard();
+    this.stop('killed');
+    this.#pendingRestart = null;
+    this.#runResource?.discard();
   }
 
-  #isDead(how: string): void {
+  #markDead(reason: string): void {
     this.state = 'dead';
-    this.death = how;
-    this.faultsChanged();
-    for (const tell of this.#whenEnded.splice(0)) tell();
+    this.exitReason = reason;
+    this.onFaultsChanged();
+    for (const listener of this.#exitListeners.splice(0)) listener();
   }
 
   /** Asks the program to terminate. Calls `done` once it has exited, for whatever reason. */
@@ -206,32 +206,32 @@ export class SimNode {
       done();
       return;
     }
-    this.#whenEnded.push(done);
-    this.faultsChanged();
-    const clock = present(this.#clock, 'a process runs');
-    const { starts } = this;
-    const ended = (error: Error | null): void => {
-      if (this.starts !== starts) return;
-      if (error === null) this.end('exited with 0');
-      else this.endedBy(error);
+    this.#exitListeners.push(done);
+    this.onFaultsChanged();
+    const clock = present(this.#clock, 'no process is running');
+    const { startCount } = this;
+    const onExit = (error: Error | null): void => {
+      if (this.startCount !== startCount) return;
+      if (error === null) this.stop('exited with 0');
+      else this.exitWithError(error);
     };
     clock.setTimer(0, () => {
-      clock.promise((resolve) => resolve(this.#endInOrder?.())).then(() => ended(null), ended);
+      clock.promise((resolve) => resolve(this.#shutdownHandler?.())).then(() => onExit(null), onExit);
     });
   }
 
   /** Powers the machine off until the next start. Does nothing if it is already off. */
   cutPower(): void {
-    if (this.death === 'power off' && this.state === 'dead') return;
+    if (this.exitReason === 'power off' && this.state === 'dead') return;
     this.host.powerLoss();
-    this.#isDead('power off');
+    this.#markDead('power off');
   }
 
   /**
    * Handles the program exiting with an error. Reports a crash, unless an injected disk fault caused the error. If such a fault caused it but has
    * already been healed, restarts the node, because nothing else would.
    */
-  endedBy(error: Error): void {
+  exitWithError(error: Error): void {
     if (this.state === 'dead') return;
     // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support. That is not a bug in the system under test, so end
     // the simulation with a usage error. The same goes for a simulated database that cannot be used on this machine.
@@ -240,42 +240,42 @@ export class SimNode {
       error instanceof AbortedError ||
       (error as { readonly code?: unknown }).code === 'ERR_NOT_SIMULATED'
     )
-      this.#observers.refused(error);
+      this.#observers.onUnsupported(error);
     // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash. For a node written for the simulator (with
     // `simulate`), an error is a crash even during shutdown, unless the node has given up waiting for a disk that a fault has slowed.
-    const gaveUp = this.damage?.isDiskTimeout?.(error) === true && this.host.disk.isWaitingForSlowCall();
-    const mayFail = this.#program.system.program !== undefined || gaveUp;
-    const wasAsked = this.#whenEnded.length > 0 && mayFail;
-    const explained = wasAsked || this.#diskExplains(error);
+    const isDiskTimeout = this.damage?.isDiskTimeout?.(error) === true && this.host.disk.isWaitingForSlowCall();
+    const mayFail = this.#program.system.program !== undefined || isDiskTimeout;
+    const isShuttingDown = this.#exitListeners.length > 0 && mayFail;
+    const isExpected = isShuttingDown || this.#isCausedByDiskFault(error);
     const { exitCode = 1 } = error as { readonly exitCode?: number };
-    this.end(`exited with ${exitCode}`);
-    if (!explained) {
-      const restart = this.#supervise(exitCode);
+    this.stop(`exited with ${exitCode}`);
+    if (!isExpected) {
+      const restart = this.#scheduleRestart(exitCode);
       const output = lastLines(this.log);
-      this.#crashed({ node: this.name, cause: 'itself', exitCode, output, ...(restart !== null && { restart }) });
-    } else if (!wasAsked && this.impairments.size === 0 && this.flips.size === 0) {
+      this.#onCrash({ node: this.name, cause: 'itself', exitCode, output, ...(restart !== null && { restart }) });
+    } else if (!isShuttingDown && this.impairments.size === 0 && this.flippedBits.size === 0) {
       this.start().catch(() => undefined);
     }
   }
 
   /** Schedules a restart if a supervisor would make one. Returns the number of consecutive restarts, or null if the node stays down. */
-  #supervise(exitCode: number): number | null {
+  #scheduleRestart(exitCode: number): number | null {
     const { supervisorClock: clock } = this.#program;
     if (clock === undefined || exitCode === 0) return null;
     const restart = this.#supervisor.nextRestart(this.name, clock.nowNs() / 1e6);
-    const revival: Promise<void> = sleep(clock, restartDelayMs(restart)).then(() =>
+    const pendingRestart: Promise<void> = sleep(clock, restartDelayMs(restart)).then(() =>
       // Meanwhile the node may have been started or discarded, or have lost its power.
-      this.#revival === revival && this.death !== 'power off' ? this.start() : undefined,
+      this.#pendingRestart === pendingRestart && this.exitReason !== 'power off' ? this.start() : undefined,
     );
-    revival.catch(() => undefined);
-    this.#revival = revival;
+    pendingRestart.catch(() => undefined);
+    this.#pendingRestart = pendingRestart;
     return restart;
   }
 
-  #diskExplains(error: Error): boolean {
+  #isCausedByDiskFault(error: Error): boolean {
     const { disk } = this.host;
-    const flips = [...this.flips];
-    const met = [...this.#flippedAtStart, ...flips];
-    return disk.imposed(error) || this.damage?.explains(error, met, flips, disk) === true;
+    const flippedBits = [...this.flippedBits];
+    const allFlips = [...this.#flippedAtStart, ...flippedBits];
+    return disk.isInjectedError(error) || this.damage?.explains(error, allFlips, flippedBits, disk) === true;
   }
 }

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
 import { asChaosError, UsageError, writeError } from '../../base/errors.ts';
-import { checkOutput, fileIn, replaceFile } from '../../base/real/folder-files.ts';
+import { checkOutput, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
 import { parseJson } from '../../history/formats/json.ts';
 import { knownFailureSchema, pastNightSchema } from '../record-shapes.ts';
 import { makeDirectories } from '../run-folder.ts';
@@ -27,7 +27,7 @@ export function checkMemory(nightsDirectory: string, ledger: string): void {
 
 /** Reads the results of earlier nights, oldest first. Corrupt lines are ignored. */
 export function readPast(nightsDirectory: string): readonly PastNight[] {
-  const path = fileIn(nightsDirectory, historyFile);
+  const path = resolveFile(nightsDirectory, historyFile);
   const lines = path === null ? [] : readFileSync(path, 'utf8').split('\n');
   return lines.map(parsed).filter((night): night is PastNight => v.is(pastNightSchema, night));
 }

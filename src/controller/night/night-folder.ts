@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { asChaosError, type Outcome, UsageError, writeError } from '../../base/errors.ts';
 import type { DirectoryLock } from '../../base/ports/disk.ts';
 import { lockDirectory } from '../../base/real/directory-lock.ts';
-import { allFilesIn, fileIn, replaceFile } from '../../base/real/folder-files.ts';
+import { listFilesRecursive, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
 import { makeDirectories } from '../run-folder.ts';
 import type { BatchRecord } from './outcome.ts';
 import type { PlannedTest, Shard } from './plan.ts';
@@ -100,7 +100,7 @@ export function readNight(folder: string): StoredNight {
   return {
     folder,
     plan: storedIn<StoredPlan>(folder, nightFiles.plan),
-    batches: lastOfEach(linesOf<BatchRecord>(fileIn(folder, nightFiles.batches))),
+    batches: lastOfEach(linesOf<BatchRecord>(resolveFile(folder, nightFiles.batches))),
   };
 }
 
@@ -115,7 +115,7 @@ export function readFindings(folder: string): Night {
 }
 
 function storedIn<T>(folder: string, name: string): T {
-  const path = fileIn(folder, name);
+  const path = resolveFile(folder, name);
   if (path !== null) return documentIn<T>(path, readFileSync(path, 'utf8'));
   throw new UsageError('no-night', `${folder} has no ${name}, so it is not the folder of a night`, {
     remedy: 'Name a folder that `raft-chaos nightly` has made, such as nights/20261218T230000Z.',
@@ -149,7 +149,7 @@ export function mergeNights(parts: readonly StoredNight[], folder: string): read
   return parts.flatMap(({ folder: from, plan, batches }) => {
     const place = `${nightFiles.runs}/shard-${plan.shard.number}`;
     writing(folder, () => {
-      for (const { path } of allFilesIn(join(from, nightFiles.runs))) {
+      for (const { path } of listFilesRecursive(join(from, nightFiles.runs))) {
         const copy = join(folder, place, path);
         mkdirSync(dirname(copy), { recursive: true });
         copyFileSync(join(from, nightFiles.runs, path), copy);

@@ -1,7 +1,7 @@
 import { present } from '../../base/assert.ts';
 import { quantile } from '../../base/quantile.ts';
 import { isProtocolRule } from '../../checker/protocol.ts';
-import { counted, enumeration, type Validity } from '../../checker/verdict.ts';
+import { formatList, pluralize, type Validity } from '../../checker/verdict.ts';
 import { rateInterval } from '../replay.ts';
 import type { BatchRecord } from './outcome.ts';
 import type { PlannedTest } from './plan.ts';
@@ -249,16 +249,16 @@ function summaryOf(
   const judged = tests.reduce((sum, { counts }) => sum + counts.valid + counts.invalid, 0);
   if (valid === true && judged === 1 && reason === undefined) return 'The only run kept its promises.';
   const unknown = tests.reduce((sum, { counts }) => sum + counts.disturbed, 0);
-  const others = unknown === 0 ? '' : ` ${counted(unknown, 'other run has', 'other runs have')} no verdict.`;
-  if (valid === true) return `All ${judged} runs of ${counted(tests.length, 'test')} kept their promises.${others}`;
+  const others = unknown === 0 ? '' : ` ${pluralize(unknown, 'other run has', 'other runs have')} no verdict.`;
+  if (valid === true) return `All ${judged} runs of ${pluralize(tests.length, 'test')} kept their promises.${others}`;
   if (tests.length === 0) return 'No run was made.';
   if (valid === 'unknown') {
-    return `${counted(unjudged, 'test')} could not be judged. ${reason?.sentence ?? ''}`.trim();
+    return `${pluralize(unjudged, 'test')} could not be judged. ${reason?.sentence ?? ''}`.trim();
   }
   const failures = groups.slice(0, 3).map(({ bug, kind, system, workload, rate }) => {
-    return `${bug ?? kind} in ${system} ${workload} (${rate.failed} of ${counted(rate.runs, 'run')})`;
+    return `${bug ?? kind} in ${system} ${workload} (${rate.failed} of ${pluralize(rate.runs, 'run')})`;
   });
-  return `${counted(groups.length, 'failure')}: ${enumeration(failures)}.`;
+  return `${pluralize(groups.length, 'failure')}: ${formatList(failures)}.`;
 }
 
 /** Lists everything that was planned but not done, so that an incomplete night is not mistaken for a complete one. */
@@ -266,9 +266,9 @@ function gaps(untried: readonly string[], { missingParts, wasStopped }: NightFac
   const isOne = missingParts.length === 1;
   return [
     ...(wasStopped ? ['The night was stopped before its end.'] : []),
-    ...(untried.length === 0 ? [] : [`${counted(untried.length, 'planned test')} had no run.`]),
+    ...(untried.length === 0 ? [] : [`${pluralize(untried.length, 'planned test')} had no run.`]),
     ...(isOne ? [`Part ${missingParts[0]} of the night is missing.`] : []),
-    ...(missingParts.length > 1 ? [`The parts ${enumeration(missingParts)} of the night are missing.`] : []),
+    ...(missingParts.length > 1 ? [`The parts ${formatList(missingParts)} of the night are missing.`] : []),
   ];
 }
 

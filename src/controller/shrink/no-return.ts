@@ -1,5 +1,5 @@
 import { type SeekableRandom, seekableRandom } from '../../base/random.ts';
-import { defaultPatienceMs } from '../../checker/health/progress.ts';
+import { defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { type ScriptedOperation, wholeEnding } from '../script.ts';
 import type { Renewal } from '../simulation.ts';
@@ -140,7 +140,7 @@ export function continuation(run: ScriptedRun, { atMs, future }: Renewal): Scrip
   const random = seekableRandom(run.seed).fork(`future ${future}`);
   const [fromNs, endNs] = [Math.ceil(atMs * 1e6), run.timeLimitMs * 1e6];
   const { timing } = run.system;
-  const moreMs = timing === null ? defaultPatienceMs : moreElectionTimeouts * timing.electionTimeoutMs[1];
+  const moreMs = timing === null ? defaultMaxOutageMs : moreElectionTimeouts * timing.electionTimeoutMs[1];
   const timeLimitMs = run.timeLimitMs + moreMs;
   const laterFault = (fault: PlannedFault): PlannedFault => {
     const startNs = random.integer(fromNs, endNs);
@@ -169,7 +169,7 @@ function load(run: ScriptedRun, random: SeekableRandom, fromNs: number, endNs: n
   for (let atNs = fromNs; atNs < endNs; atNs += random.integer(1, Math.ceil(2 * meanGapNs))) {
     const client = random.integer(0, Math.max(clientsPerNode * nodes.length, concurrency) - 1);
     const node = nodes[client % nodes.length] ?? '';
-    operations.push({ atNs, client, node, onlyReads: false, random: random.fork(`${atNs}`).place() });
+    operations.push({ atNs, client, node, onlyReads: false, random: random.fork(`${atNs}`).getState() });
   }
   return operations;
 }

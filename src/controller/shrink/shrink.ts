@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { present } from '../../base/assert.ts';
-import { entryOf } from '../../base/multimap.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import type { Ending } from '../script.ts';
 import { simulationCost } from '../simulation.ts';
 import { type PoolCode, SimulationPool } from '../simulation-pool.ts';
@@ -363,7 +363,7 @@ class Search {
       while (failing.length === 0 && next < tries.length && !this.#isOver()) {
         const place = next++;
         const { run: unseeded, seed } = present(tries[place], 'there are so many runs');
-        const name = `${entryOf(hashes, unseeded, () => hashOf(unseeded))} ${seed}`;
+        const name = `${getOrCreate(hashes, unseeded, () => hashOf(unseeded))} ${seed}`;
         if (this.#notFailing.has(name)) continue;
         const run = { ...unseeded, seed };
         const trial = await this.#try(run);

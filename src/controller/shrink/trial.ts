@@ -1,6 +1,6 @@
 import { firstOperations } from '../../checker/health/healthy-windows.ts';
-import { convergenceWait } from '../../checker/invariants/convergence.ts';
-import { type Anomaly, lastLineOf, type Results } from '../../checker/verdict.ts';
+import { convergenceOpName } from '../../checker/invariants/convergence.ts';
+import { type Anomaly, lastOutputLine, type Results } from '../../checker/verdict.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { planOf } from '../../nemesis/plan.ts';
@@ -58,7 +58,7 @@ export default async function tryRun(task: TrialTask, definitions: Definitions):
     { ...options, convergenceTimeoutMs, ...(isQuick ? { recoveryTimeoutMs: soonMs } : {}) },
     extras,
   );
-  const wait = operations.findLast(({ f }) => f === convergenceWait);
+  const wait = operations.findLast(({ f }) => f === convergenceOpName);
   const gaveUpEarly = wait !== undefined && wait.value !== 'converged' && convergenceTimeoutMsOf(options) > soonMs;
   const isFailing = results.anomalies.some((anomaly) => failureName(anomaly) === failure);
   // A system that was still catching up has no verdict yet.
@@ -80,7 +80,7 @@ export function failureOf({ anomalies }: Results): Anomaly | null {
 /** A name that identifies a failure's cause. It consists of the anomaly kind and, for a crash, the last line of output with numbers masked. */
 export function failureName({ kind, details }: Anomaly): string {
   if (kind !== 'node-crash') return kind;
-  return `${kind}: ${lastLineOf(String(details?.output ?? ''))?.replaceAll(/\w*\d\w*/g, '#')}`;
+  return `${kind}: ${lastOutputLine(String(details?.output ?? ''))?.replaceAll(/\w*\d\w*/g, '#')}`;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { workerData } from 'node:worker_threads';
-import { withLooks } from '../../checker/budget.ts';
-import { checkLinearizability, modelNamed } from '../../checker/linearizability/check.ts';
+import { withPollLimit } from '../../checker/budget.ts';
+import { checkLinearizability, getModel } from '../../checker/linearizability/check.ts';
 import { type CheckReply, type CheckTask, type CheckThreadData, places } from './messages.ts';
 
 /** The entry point of a checker thread, which judges histories one at a time. */
@@ -18,7 +18,7 @@ const budget = {
 };
 
 port.on('message', ({ number, looks, history }: CheckTask) => {
-  const result = checkLinearizability(history, modelNamed(model), { semantics, budget: withLooks(budget, looks) });
+  const result = checkLinearizability(history, getModel(model), { semantics, budget: withPollLimit(budget, looks) });
   port.postMessage({ number, result } satisfies CheckReply);
   Atomics.add(numbers, places.done, 1);
   Atomics.notify(numbers, places.done);

@@ -2,8 +2,8 @@ import { availableParallelism } from 'node:os';
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import { ChaosError } from '../../base/errors.ts';
 import { builtModule } from '../../base/real/built-module.ts';
-import { type Budget, withLooks } from '../../checker/budget.ts';
-import { checkLinearizability, type LinearizabilityOptions, modelNamed } from '../../checker/linearizability/check.ts';
+import { type Budget, withPollLimit } from '../../checker/budget.ts';
+import { checkLinearizability, getModel, type LinearizabilityOptions } from '../../checker/linearizability/check.ts';
 import type { Semantics } from '../../checker/linearizability/model.ts';
 import type { CheckerResult } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -27,7 +27,7 @@ export function inThreads(
   model: string,
   semantics: Semantics,
   budget: Budget,
-): NonNullable<LinearizabilityOptions['sideBySide']> {
+): NonNullable<LinearizabilityOptions['checkParallel']> {
   return (histories, looks) => {
     const count = Math.min(availableParallelism(), histories.length);
     const share = {
@@ -41,7 +41,7 @@ export function inThreads(
     return histories.map(
       (history, number) =>
         results[number] ??
-        checkLinearizability(history, modelNamed(model), { semantics, budget: withLooks(budget, looks) }),
+        checkLinearizability(history, getModel(model), { semantics, budget: withPollLimit(budget, looks) }),
     );
   };
 }

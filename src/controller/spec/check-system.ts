@@ -1,4 +1,4 @@
-import { didYouMean, nearestTo, UsageError } from '../../base/errors.ts';
+import { closestMatch, didYouMean, UsageError } from '../../base/errors.ts';
 import { seededRandom } from '../../base/random.ts';
 import { foundText, isRecord } from '../../base/value-checks.ts';
 import { createNemesis, hasTargets, kindNamed, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
@@ -81,7 +81,7 @@ function checkPromises(promised: unknown, known: readonly Workload[], clients: o
 
 /** Refuses a name that is nearly that of a known workload. Any other name may belong to a user-defined workload that this run does not load. */
 function refuseTypo(name: string, known: readonly string[]): void {
-  const nearest = known.includes(name) ? null : nearestTo(name, known);
+  const nearest = known.includes(name) ? null : closestMatch(name, known);
   if (nearest === null) return;
   throw bad(
     `there is no workload ${name}`,

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
-import { noSuchName } from '../../base/errors.ts';
+import { unknownNameError } from '../../base/errors.ts';
+import { shellQuote, shellSplit } from '../../base/escape.ts';
 import { argsOf, flagOf, formatOptions, optionNames, type ValuesOf } from '../../base/options.ts';
-import { shellWord, wordsOfCommand } from '../../base/shown-text.ts';
 import { type RunOptions, runOptions } from './run-options.ts';
 import type { RunSpec } from './run-spec.ts';
 
@@ -30,7 +30,7 @@ export function optionsOfSpec(spec: RunSpec): RunOptions {
 /** The command that repeats a run. If a test has defined some of the run's code inline, this is a call for that test. */
 export function commandOf(spec: RunSpec): string {
   if (hasInlineCode(spec)) return `runChaos(${inspect(optionsOfSpec(spec), { breakLength: Infinity, compact: true })})`;
-  return ['raft-chaos run', ...argsOf(runOptions, valuesOfSpec(spec)).map(shellWord)].join(' ');
+  return ['raft-chaos run', ...argsOf(runOptions, valuesOfSpec(spec)).map(shellQuote)].join(' ');
 }
 
 export function hasInlineCode({ system, workload, nemeses }: RunSpec): boolean {
@@ -39,13 +39,13 @@ export function hasInlineCode({ system, workload, nemeses }: RunSpec): boolean {
 
 /** The inverse of `commandOf`. Throws a UsageError for an unknown flag. */
 export function optionsOfCommand(command: string): RunOptions {
-  const args = wordsOfCommand(command).slice(2);
+  const args = shellSplit(command).slice(2);
   const names = optionNames(runOptions);
   const options: Record<string, string | string[]> = {};
   for (const [index, flag] of args.entries()) {
     if (index % 2 === 1) continue;
     const name = names.find((each) => flagOf(each) === flag);
-    if (name === undefined) throw noSuchName('bad-option', 'option', flag, names.map(flagOf));
+    if (name === undefined) throw unknownNameError('bad-option', 'option', flag, names.map(flagOf));
     const value = args[index + 1] ?? '';
     options[name] = name === 'option' ? [options[name] ?? [], value].flat() : value;
   }

@@ -1,8 +1,8 @@
 import { UsageError } from '../../base/errors.ts';
-import { shellWord } from '../../base/shown-text.ts';
+import { shellQuote } from '../../base/escape.ts';
 import type { UserNemeses } from '../../nemesis/nemesis.ts';
 import { raft } from '../../node/raft.ts';
-import { trafficObserver } from '../../simulator/tracing/traffic-story.ts';
+import { trafficObserver } from '../../simulator/tracing/traffic-explainer.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemObserver, TraceObserver } from '../../system/observer.ts';
 import type { Workload } from '../../workload/workload.ts';
@@ -32,7 +32,7 @@ export function systemOf(spec: RunSpec, { system: loaded }: Definitions): System
     remedy:
       module === null
         ? 'Omit --system.'
-        : `Name its module with --system, if you trust it. The run had --system ${shellWord(module)}.`,
+        : `Name its module with --system, if you trust it. The run had --system ${shellQuote(module)}.`,
   });
 }
 
@@ -41,7 +41,7 @@ export function workloadOf({ workload: { name, module } }: RunSpec, { workload }
   if (workload?.name === name) return workload;
   if (module === null) return workloadNamed(name);
   throw new UsageError('bad-option', `the run had a user-defined workload, ${name}`, {
-    remedy: `Name its module, if you trust it. The run had --workload ${shellWord(module)}.`,
+    remedy: `Name its module, if you trust it. The run had --workload ${shellQuote(module)}.`,
   });
 }
 

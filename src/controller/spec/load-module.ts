@@ -26,7 +26,7 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   }
   if (file.endsWith('.json')) return readJson(option, path);
   const { createJiti } = await import('jiti');
-  const { translationFolder } = await import('../../simulator/nodejs/translated-code.ts');
+  const { transpileCacheFolder: translationFolder } = await import('../../simulator/nodejs/transpile.ts');
   // The loader's default cache folder may be shared with other users on this machine. With a cache, the compiler need not even be loaded.
   const fsCache = translationFolder() ?? false;
   const loader = createJiti(file, { fsCache, virtualModules: Object.fromEntries(await ownModules()) });

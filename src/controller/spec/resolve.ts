@@ -1,8 +1,8 @@
-import { noSuchName, UsageError } from '../../base/errors.ts';
+import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
-import { hostsOf } from '../../cluster/cluster.ts';
+import { nodesByEngine } from '../../cluster/cluster.ts';
 import { createNemesis, kindNamed, parseNemesis } from '../../nemesis/spec.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
@@ -117,7 +117,7 @@ export function systemOverrides(request: RunRequest): { bug: BugPreset | undefin
   }
   if (request.bug !== undefined && bug === undefined) {
     const known = bugs.map((each) => each.name);
-    throw noSuchName('bad-option', '--bug', request.bug, known);
+    throw unknownNameError('bad-option', '--bug', request.bug, known);
   }
   if ((systemOptions['bug'] ?? name) !== name) throw givenTwice('--bug', name, systemOptions['bug']);
   return { bug, overrides: { ...bug?.options, ...systemOptions, ...(bug && { bug: bug.name }) } };
@@ -134,9 +134,9 @@ export function resolveSystemOptions(system: LoadedSystem, overrides: SystemOpti
       });
     }
     if (option === undefined)
-      throw noSuchName('bad-option', `--option of ${labelOf(system)}`, name, Object.keys(known));
+      throw unknownNameError('bad-option', `--option of ${labelOf(system)}`, name, Object.keys(known));
     if (option.values?.includes(value) === false)
-      throw noSuchName('bad-option', `--option ${name} with the value`, value, option.values);
+      throw unknownNameError('bad-option', `--option ${name} with the value`, value, option.values);
   }
   return Object.fromEntries(Object.entries(known).map(([name, option]) => [name, overrides[name] ?? option.default]));
 }
@@ -242,7 +242,7 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   if (new Set(engines).size < engines.length) throw bad(`--engines ${engines}: one is named twice`, 'Name each once.');
   const nodes = machinesOf(spec);
   const { userNemeses } = definitions;
-  const context = { random: seededRandom(spec.seed), nodes, hosts: hostsOf(nodes, engines), userNemeses };
+  const context = { random: seededRandom(spec.seed), nodes, hosts: nodesByEngine(nodes, engines), userNemeses };
   for (const nemesis of spec.nemeses) {
     // Creation validates the options. The faults of a script have fixed targets and times instead.
     if (spec.script === null) createNemesis(nemesis, context, spec.timeLimitMs);

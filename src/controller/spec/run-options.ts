@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { parseDurationRangeUs, type Range } from '../../base/duration.ts';
-import { noSuchName } from '../../base/errors.ts';
+import { unknownNameError } from '../../base/errors.ts';
 import {
   choiceType,
   durationRangeType,
@@ -129,7 +129,7 @@ const latencyType: OptionType<string | Readonly<Partial<Record<keyof Latencies, 
     const ranges = typeof input === 'string' ? parsePairs(flag, input.split(',')) : input;
     const entries = Object.entries(ranges).map(([name, range]) => {
       if (!Object.hasOwn(defaultLatencyUs, name))
-        throw noSuchName('bad-option', flag, name, Object.keys(defaultLatencyUs));
+        throw unknownNameError('bad-option', flag, name, Object.keys(defaultLatencyUs));
       return [name, parseDurationRangeUs(range, `${flag} ${name}`)];
     });
     return Object.fromEntries(entries);

@@ -94,7 +94,7 @@ export async function preparedSystem(
   };
   if (!canBeSimulated(complete)) return { module: name, definition: complete };
   const { simulatedSystem } = await import('../../simulator/nodejs/simulated-system.ts');
-  const module = file === null ? null : { file, ownModules: await ownModules() };
+  const module = file === null ? null : { file, harnessModules: await ownModules() };
   return { module: name, definition: simulatedSystem(complete, module) };
 }
 

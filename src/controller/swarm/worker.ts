@@ -1,5 +1,5 @@
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
-import { notTriedIn } from '../../checker/health/never-hit.ts';
+import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import { simulateRun } from '../simulation.ts';
@@ -52,7 +52,7 @@ export default async function runOfSwarm(
     summary,
     ...run,
     ...(withHistory ? { operations } : {}),
-    warnings: [...(hasRestarts(results) ? [restartsWarning] : []), ...notTriedIn(operations)],
+    warnings: [...(hasRestarts(results) ? [restartsWarning] : []), ...skippedFeatures(operations)],
     faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
     fairWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),
     anomalies: firstOfEachKind(results.anomalies),

@@ -1,10 +1,10 @@
-import { HistoryBuilder, type ReadHistory } from '../history-builder.ts';
+import { HistoryBuilder, type ParsedHistory } from '../history-builder.ts';
 import { parseJson } from './json.ts';
 
 /** Parses a table whose header row contains the field names. The separator may be a comma, a semicolon or a tab. */
 export class CsvParser {
   readonly history: HistoryBuilder;
-  #names: readonly string[] | null = null;
+  #header: readonly string[] | null = null;
   #separator = ',';
   #line = 0;
   /** The current row. A quoted cell may contain line breaks. */
@@ -23,28 +23,32 @@ export class CsvParser {
       this.#row += '\n';
       return;
     }
-    const place = { line: this.#line };
-    if (this.#names === null) this.#separator = /^[^,;\t]*([,;\t])/.exec(this.#row)?.[1] ?? ',';
-    const cells = cellsOf(this.#row, this.#separator);
+    const location = { line: this.#line };
+    if (this.#header === null) this.#separator = /^[^,;\t]*([,;\t])/.exec(this.#row)?.[1] ?? ',';
+    const cells = splitRow(this.#row, this.#separator);
     this.#row = '';
-    if (this.#names === null) {
-      this.#names = cells.map((name) => name.replace(/^\ufeff/, '').trim());
+    if (this.#header === null) {
+      this.#header = cells.map((name) => name.replace(/^\ufeff/, '').trim());
       return;
     }
-    if (cells.length !== this.#names.length) {
-      throw this.history.bad(`expected ${this.#names.length} cells, found ${cells.length}`, place);
+    if (cells.length !== this.#header.length) {
+      throw this.history.parseError(`expected ${this.#header.length} cells, found ${cells.length}`, location);
     }
-    this.history.take(Object.fromEntries(this.#names.map((name, at) => [name, valueIn(cells[at] ?? '')])), place);
+    this.history.add(
+      Object.fromEntries(this.#header.map((name, index) => [name, parseCell(cells[index] ?? '')])),
+      location,
+    );
   }
 
   /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
-  end(): ReadHistory {
-    if (this.#row !== '') throw this.history.bad('the file ends within a quoted cell', { line: this.#line });
+  end(): ParsedHistory {
+    if (this.#row !== '')
+      throw this.history.parseError('unterminated quoted cell at end of file', { line: this.#line });
     return this.history.end(null);
   }
 }
 
-function cellsOf(row: string, separator: string): string[] {
+function splitRow(row: string, separator: string): string[] {
   const cells = row.matchAll(new RegExp(`(?:"((?:[^"]|"")*)"|([^${separator}]*))(?:${separator}|$)`, 'gy'));
   const texts = Array.from(cells, ([, quoted, plain = '']) => quoted?.replaceAll('""', '"') ?? plain);
   // The pattern also matches an empty string after the last cell. That match is a cell only if the row ends with a separator.
@@ -55,7 +59,7 @@ function cellsOf(row: string, separator: string): string[] {
  * Converts a cell to a value. An empty cell becomes null. JSON arrays and objects are parsed. Numbers are parsed only in their canonical form: `7`
  * and `1.5` become numbers, but `007` and `1.50` remain strings.
  */
-function valueIn(cell: string): unknown {
+function parseCell(cell: string): unknown {
   const text = cell.trim();
   if (/^(?:|null|nil|none|\\N)$/i.test(text)) return null;
   if (/^(?:true|false)$/i.test(text)) return text.toLowerCase() === 'true';
@@ -69,4 +73,4 @@ function valueIn(cell: string): unknown {
 
 const remedy =
   'The first row names the fields, such as process,f,key,value,result,start,end, and each row after it is a call; ' +
-  'correct it, or name another format with --format.';
+  'fix it, or select another format with --format.';

@@ -1,6 +1,6 @@
-import { HistoryBuilder, type ReadHistory } from '../history-builder.ts';
+import { HistoryBuilder, type ParsedHistory } from '../history-builder.ts';
 import { EdnReader } from './edn.ts';
-import { EdnError, type EdnPlace } from './edn-values.ts';
+import { EdnError, type EdnLocation } from './edn-values.ts';
 
 /**
  * Parses a Jepsen history: a vector or list of operations, or a sequence of top-level operations. Each operation is a map or record whose field names
@@ -14,9 +14,9 @@ export class EdnHistoryParser {
   constructor(file: string, language: 'edn' | 'json' = 'edn') {
     this.history = new HistoryBuilder(
       file,
-      `Each operation must be ${examples[language]}; correct it, or name another format with --format.`,
+      `Each operation must be ${examples[language]}; fix it, or select another format with --format.`,
     );
-    this.#reader = new EdnReader((form, place) => this.history.take(form, place), 'elements', language);
+    this.#reader = new EdnReader((form, location) => this.history.add(form, location), 'elements', language);
   }
 
   /** Parses the next chunk of text. Chunk boundaries may fall anywhere. */
@@ -24,23 +24,23 @@ export class EdnHistoryParser {
     try {
       this.#reader.push(text);
     } catch (thrown) {
-      throw this.#located(thrown);
+      throw this.#withLocation(thrown);
     }
   }
 
   /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last chunk. */
-  end(): ReadHistory {
-    let torn: EdnPlace | null;
+  end(): ParsedHistory {
+    let truncatedAt: EdnLocation | null;
     try {
-      torn = this.#reader.end();
+      truncatedAt = this.#reader.end();
     } catch (thrown) {
-      throw this.#located(thrown);
+      throw this.#withLocation(thrown);
     }
-    return this.history.end(torn);
+    return this.history.end(truncatedAt);
   }
 
-  #located(thrown: unknown): unknown {
-    return thrown instanceof EdnError ? this.history.bad(thrown.message, thrown.place) : thrown;
+  #withLocation(thrown: unknown): unknown {
+    return thrown instanceof EdnError ? this.history.parseError(thrown.message, thrown.location) : thrown;
   }
 }
 

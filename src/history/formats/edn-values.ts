@@ -1,4 +1,4 @@
-import { withoutBigints } from './json.ts';
+import { bigintReplacer } from './json.ts';
 
 /**
  * An EDN value represented as a plain JavaScript value. Keywords and symbols become strings without the colon. Lists and sets become arrays, and maps
@@ -14,7 +14,7 @@ export type EdnValue =
   | { readonly [key: string]: EdnValue };
 
 /** A location in the source text. Lines and columns are one-based. */
-export interface EdnPlace {
+export interface EdnLocation {
   readonly line: number;
   readonly column: number;
 }
@@ -22,11 +22,11 @@ export interface EdnPlace {
 /** A syntax error and its location. */
 export class EdnError extends Error {
   override readonly name = 'EdnError';
-  readonly place: EdnPlace;
+  readonly location: EdnLocation;
 
-  constructor(message: string, place: EdnPlace) {
+  constructor(message: string, location: EdnLocation) {
     super(message);
-    this.place = place;
+    this.location = location;
   }
 }
 
@@ -40,7 +40,7 @@ const characters: Readonly<Record<string, string>> = {
 };
 
 /** The character denoted by an EDN character literal such as `\newline`. `name` excludes the backslash. */
-export function characterOf(name: string): string {
+export function parseCharacter(name: string): string {
   const code = /^u([0-9a-fA-F]{4})$/.exec(name)?.[1];
   return code === undefined ? (characters[name] ?? name) : String.fromCharCode(Number.parseInt(code, 16));
 }
@@ -52,47 +52,47 @@ export const symbolicNumbers: Readonly<Record<string, number>> = {
   '#NaN': Number.NaN,
 };
 
-const words: ReadonlyMap<string, EdnValue> = new Map<string, EdnValue>([
+const literals: ReadonlyMap<string, EdnValue> = new Map<string, EdnValue>([
   ['nil', null],
   ['true', true],
   ['false', false],
 ]);
 
 /** The value of a token that is neither a string nor a character. */
-export function valueOfToken(token: string, place: EdnPlace): EdnValue {
+export function parseToken(token: string, location: EdnLocation): EdnValue {
   const code = token.charCodeAt(0);
   const isDigit = code >= zero && code <= nine;
   if (isDigit && /^\d{1,15}$/.test(token)) return Number(token);
-  if (isDigit || /^[+-]\d/.test(token)) return numberOf(token, place);
+  if (isDigit || /^[+-]\d/.test(token)) return parseNumber(token, location);
   const name = code === colon ? token.slice(token.startsWith('::') ? 2 : 1) : token;
-  if (name === '') throw new EdnError(`expected a name after ${token}`, place);
-  const word = code === colon ? undefined : words.get(token);
-  return word === undefined ? ownName(name) : word;
+  if (name === '') throw new EdnError(`expected a name after ${token}`, location);
+  const literal = code === colon ? undefined : literals.get(token);
+  return literal === undefined ? intern(name) : literal;
 }
 
 /** The value of a bare JSON token, which must be a number, `true`, `false` or `null`. */
-export function valueInJson(token: string, place: EdnPlace): EdnValue {
-  const value = token === 'null' ? null : valueOfToken(token, place);
-  if (typeof value === 'string') throw new EdnError(`not JSON: ${token.slice(0, 40)}`, place);
+export function parseJsonToken(token: string, location: EdnLocation): EdnValue {
+  const value = token === 'null' ? null : parseToken(token, location);
+  if (typeof value === 'string') throw new EdnError(`not JSON: ${token.slice(0, 40)}`, location);
   return value;
 }
 
 const [zero, nine, colon] = [0x30, 0x39, 0x3a];
 
 /** Interns a name. This saves memory, because a file repeats a few names many times. */
-function ownName(name: string): string {
-  const known = names.get(name);
-  if (known !== undefined) return known;
-  const own = ownText(name);
-  if (names.size < mostNames) names.set(own, own);
-  return own;
+function intern(name: string): string {
+  const interned = internedNames.get(name);
+  if (interned !== undefined) return interned;
+  const copy = copyString(name);
+  if (internedNames.size < maxInternedNames) internedNames.set(copy, copy);
+  return copy;
 }
 
-const names = new Map<string, string>();
-const mostNames = 10_000;
+const internedNames = new Map<string, string>();
+const maxInternedNames = 10_000;
 
 /** Copies a string so that it does not retain the file chunk it was sliced from. */
-export function ownText(text: string): string {
+export function copyString(text: string): string {
   // A short slice needs no copy, because JavaScript engines store it separately from the original string.
   return text.length <= 12 ? text : decoder.decode(encoder.encode(text));
 }
@@ -105,11 +105,11 @@ export function taggedValue(tag: string, form: EdnValue): EdnValue {
   if (!/(?:^|\.)(?:Tuple|MapEntry)$/.test(tag) || typeof form !== 'object' || form === null) return form;
   if (Array.isArray(form)) return form;
   const { key, k, value, val, v } = form as { readonly [key: string]: EdnValue };
-  const [name, held] = [key ?? k, value ?? val ?? v];
-  return name === undefined ? form : [name, held ?? null];
+  const [name, entryValue] = [key ?? k, value ?? val ?? v];
+  return name === undefined ? form : [name, entryValue ?? null];
 }
 
-function numberOf(token: string, place: EdnPlace): EdnValue {
+function parseNumber(token: string, location: EdnLocation): EdnValue {
   if (/^[+-]?(\d+|0[xX][0-9a-fA-F]+)N?$/.test(token)) {
     const digits = token.replace(/N$/, '');
     const isShort = digits.length < 16 && !/x/i.test(digits);
@@ -119,37 +119,37 @@ function numberOf(token: string, place: EdnPlace): EdnValue {
   }
   if (/^[+-]?\d+(\.\d*)?([eE][+-]?\d+)?M?$/.test(token)) return Number(token.replace('M', ''));
   if (/^[+-]?\d+\/\d+$/.test(token)) return token;
-  throw new EdnError(`not a number: ${token.slice(0, 40)}`, place);
+  throw new EdnError(`not a number: ${token.slice(0, 40)}`, location);
 }
 
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b: '\b', f: '\f' };
 
 /** Unescapes a string literal. `raw` excludes the quotes. */
-export function unescaped(raw: string): string {
-  if (!raw.includes('\\')) return raw.length <= 12 ? ownName(raw) : ownText(raw);
+export function unescapeString(raw: string): string {
+  if (!raw.includes('\\')) return raw.length <= 12 ? intern(raw) : copyString(raw);
   return raw.replace(/\\(?:u([0-9a-fA-F]{4})|([\s\S]))/g, (_, code: string | undefined, character: string) =>
     code === undefined ? (escapes[character] ?? character) : String.fromCharCode(Number.parseInt(code, 16)),
   );
 }
 
 /** Builds a map from alternating keys and values. */
-export function mapOf(items: readonly EdnValue[], place: EdnPlace): EdnValue {
-  if (items.length % 2 === 1) throw new EdnError('a map needs a value for each key, and the last has none', place);
+export function buildMap(items: readonly EdnValue[], location: EdnLocation): EdnValue {
+  if (items.length % 2 === 1) throw new EdnError('the last key of a map has no value', location);
   const map: Record<string, EdnValue> = {};
-  for (let at = 0; at < items.length; at += 2) {
-    const key = keyText(items[at] ?? null);
+  for (let index = 0; index < items.length; index += 2) {
+    const key = formatMapKey(items[index] ?? null);
     if (map[key] !== undefined && Object.hasOwn(map, key))
-      throw new EdnError(`the key ${key.slice(0, 40)} stands twice in a map`, place);
+      throw new EdnError(`duplicate map key ${key.slice(0, 40)}`, location);
     // Plain assignment to `__proto__` would change the map's prototype.
-    if (key === '__proto__') Object.defineProperty(map, key, { ...ownProperty, value: items[at + 1] ?? null });
-    else map[key] = items[at + 1] ?? null;
+    if (key === '__proto__') Object.defineProperty(map, key, { ...ownProperty, value: items[index + 1] ?? null });
+    else map[key] = items[index + 1] ?? null;
   }
   return map;
 }
 
 const ownProperty = { enumerable: true, writable: true, configurable: true };
 
-function keyText(key: EdnValue): string {
+function formatMapKey(key: EdnValue): string {
   if (typeof key === 'string') return key;
-  return typeof key === 'object' && key !== null ? JSON.stringify(key, withoutBigints) : String(key);
+  return typeof key === 'object' && key !== null ? JSON.stringify(key, bigintReplacer) : String(key);
 }

@@ -13,8 +13,8 @@ export function* ednLines(operations: Iterable<Operation>, isKeyed: boolean): Ge
  * values only if all operations have them.
  */
 export function isIndependent(operations: readonly Operation[]): boolean {
-  const ofClients = operations.filter(({ process }) => process !== 'nemesis');
-  return ofClients.length > 0 && ofClients.every(({ key }) => key !== undefined);
+  const clientOps = operations.filter(({ process }) => process !== 'nemesis');
+  return clientOps.length > 0 && clientOps.every(({ key }) => key !== undefined);
 }
 
 function formatEdnOperation(operation: Operation, isKeyed: boolean): string {
@@ -25,12 +25,12 @@ function formatEdnOperation(operation: Operation, isKeyed: boolean): string {
     ...(time === undefined ? [] : [`:time ${time}`]),
     `:type :${type}`,
     `:process ${process === 'nemesis' ? ':nemesis' : process}`,
-    `:f ${nameOf(f)}`,
+    `:f ${formatKeyword(f)}`,
     ...(key === undefined || isPair ? [] : [`:key ${formatEdn(key)}`]),
     ...(isPair ? [`:value [${formatEdn(key)} ${formatEdn(value)}]`] : []),
     ...(value === undefined || isPair
       ? []
-      : [`:value ${isTransaction(value) ? formatAccesses(value) : formatEdn(value)}`]),
+      : [`:value ${isTransaction(value) ? formatMicroOps(value) : formatEdn(value)}`]),
     ...(error === undefined ? [] : [`:error ${formatError(error)}`]),
     ...(node === undefined ? [] : [`:node ${formatEdn(node)}`]),
     ...(version === undefined ? [] : [`:version ${formatEdn(version)}`]),
@@ -46,7 +46,7 @@ export function formatEdn(value: unknown): string {
   if (typeof value === 'number' && !Number.isFinite(value)) return symbols.get(value) ?? '##NaN';
   if (Array.isArray(value)) return `[${value.map(formatEdn).join(' ')}]`;
   if (typeof value !== 'object') return String(value);
-  const entries = Object.entries(value).map(([key, field]) => `${keyOf(key)} ${formatEdn(field)}`);
+  const entries = Object.entries(value).map(([key, field]) => `${formatMapKey(key)} ${formatEdn(field)}`);
   return `{${entries.join(', ')}}`;
 }
 
@@ -55,33 +55,33 @@ const symbols: ReadonlyMap<number, string> = new Map([
   [Number.NEGATIVE_INFINITY, '##-Inf'],
 ]);
 
-type Access = readonly [name: string, ...rest: readonly unknown[]];
+type MicroOp = readonly [name: string, ...rest: readonly unknown[]];
 
 /** The names of the read and write operations within a transaction. Elle expects them as keywords. */
-const accessNames: ReadonlySet<unknown> = new Set(['r', 'w', 'append']);
+const microOpNames: ReadonlySet<unknown> = new Set(['r', 'w', 'append']);
 
-function isTransaction(value: unknown): value is readonly Access[] {
+function isTransaction(value: unknown): value is readonly MicroOp[] {
   return (
     Array.isArray(value) &&
     value.length > 0 &&
-    value.every((access) => Array.isArray(access) && accessNames.has(access[0]))
+    value.every((microOp) => Array.isArray(microOp) && microOpNames.has(microOp[0]))
   );
 }
 
-function formatAccesses(accesses: readonly Access[]): string {
-  return `[${accesses.map(([name, ...rest]) => `[:${name}${rest.map((part) => ` ${formatEdn(part)}`).join('')}]`).join(' ')}]`;
+function formatMicroOps(microOps: readonly MicroOp[]): string {
+  return `[${microOps.map(([name, ...rest]) => `[:${name}${rest.map((part) => ` ${formatEdn(part)}`).join('')}]`).join(' ')}]`;
 }
 
 function formatError({ code, message }: NonNullable<Operation['error']>): string {
-  return code === message ? nameOf(code) : `[${nameOf(code)} ${JSON.stringify(message)}]`;
+  return code === message ? formatKeyword(code) : `[${formatKeyword(code)} ${JSON.stringify(message)}]`;
 }
 
 /** Formats a name as a keyword if possible, otherwise as a string. */
-function nameOf(name: string): string {
+function formatKeyword(name: string): string {
   return /^[A-Za-z*!_?<>=][\w*+!?.<>=-]*$/.test(name) ? `:${name}` : JSON.stringify(name);
 }
 
 /** Formats a map key. JSON keys are always strings, so numeric keys, such as bank account numbers, are converted back to numbers. */
-function keyOf(key: string): string {
-  return /^(0|-?[1-9]\d*)$/.test(key) ? key : nameOf(key);
+function formatMapKey(key: string): string {
+  return /^(0|-?[1-9]\d*)$/.test(key) ? key : formatKeyword(key);
 }

@@ -1,17 +1,17 @@
 import {
-  characterOf,
+  buildMap,
+  copyString,
   EdnError,
-  type EdnPlace,
+  type EdnLocation,
   type EdnValue,
-  mapOf,
-  ownText,
+  parseCharacter,
+  parseJsonToken,
+  parseToken,
   symbolicNumbers,
   taggedValue,
-  unescaped,
-  valueInJson,
-  valueOfToken,
+  unescapeString,
 } from './edn-values.ts';
-import { deepestNesting } from './json.ts';
+import { maxNestingDepth } from './json.ts';
 
 /** Parses a string that contains exactly one form. Throws an EdnError on invalid input. */
 export function parseEdn(text: string): EdnValue {
@@ -19,7 +19,7 @@ export function parseEdn(text: string): EdnValue {
   const reader = new EdnReader((form) => forms.push(form), 'whole forms');
   reader.push(text);
   const open = reader.end();
-  if (open !== null) throw new EdnError('the text ends within a form', open);
+  if (open !== null) throw new EdnError('unexpected end of input', open);
   const [form] = forms;
   if (forms.length !== 1 || form === undefined) {
     throw new EdnError(`expected one form, found ${forms.length}`, { line: 1, column: 1 });
@@ -33,21 +33,21 @@ type Frame = {
    * kinds are a top-level list or vector whose elements are emitted one at a time instead of being collected.
    */
   readonly kind: 'list' | 'vector' | 'map' | 'set' | 'spread list' | 'spread vector' | 'skip' | 'tag';
-  readonly place: EdnPlace;
+  readonly location: EdnLocation;
   readonly items: EdnValue[];
   /** The tag name. Set only when `kind` is `tag`. */
   readonly tag?: string;
 };
 
-const closings: Readonly<Record<string, readonly Frame['kind'][]>> = {
+const kindsByCloser: Readonly<Record<string, readonly Frame['kind'][]>> = {
   ')': ['list', 'spread list'],
   ']': ['vector', 'spread vector'],
   '}': ['map', 'set'],
 };
 
 /** The maximum length of a string, in characters. Without this limit, an unterminated string would swallow the rest of the file. */
-const longestString = 1 << 24;
-const longestToken = 1 << 12;
+const maxStringLength = 1 << 24;
+const maxTokenLength = 1 << 12;
 
 /**
  * Parses EDN incrementally and emits each complete form. In `elements` mode, the elements of a top-level vector or list are emitted one at a time, so
@@ -56,12 +56,12 @@ const longestToken = 1 << 12;
  * Also parses JSON, which has different separator rules and fewer value types.
  */
 export class EdnReader {
-  readonly #emit: (form: EdnValue, place: EdnPlace) => void;
-  readonly #spreads: boolean;
+  readonly #emit: (form: EdnValue, location: EdnLocation) => void;
+  readonly #emitsElements: boolean;
   readonly #isJson: boolean;
   readonly #stack: Frame[] = [];
   #text = '';
-  #at = 0;
+  #offset = 0;
   #line = 1;
   /** The offset in `#text` at which the current line starts. Negative if the line started in an earlier chunk. */
   #lineStart = 0;
@@ -69,77 +69,77 @@ export class EdnReader {
   #previous: 'opening' | 'value' | 'separator' = 'opening';
 
   constructor(
-    emit: (form: EdnValue, place: EdnPlace) => void,
-    what: 'elements' | 'whole forms',
+    emit: (form: EdnValue, location: EdnLocation) => void,
+    mode: 'elements' | 'whole forms',
     language: 'edn' | 'json' = 'edn',
   ) {
     this.#emit = emit;
-    this.#spreads = what === 'elements';
+    this.#emitsElements = mode === 'elements';
     this.#isJson = language === 'json';
   }
 
   /** Parses the next chunk of text. Chunk boundaries may fall anywhere. Throws an EdnError on invalid input. */
   push(text: string): void {
-    this.#lineStart -= this.#at;
-    this.#text = this.#text.slice(this.#at) + text;
-    this.#at = 0;
+    this.#lineStart -= this.#offset;
+    this.#text = this.#text.slice(this.#offset) + text;
+    this.#offset = 0;
     while (this.#readNext(false));
   }
 
   /** Returns the location of an unfinished form, or null if there is none. Call this after the last chunk. */
-  end(): EdnPlace | null {
+  end(): EdnLocation | null {
     while (this.#readNext(true));
-    if (this.#at < this.#text.length) return this.#place();
-    return this.#stack.findLast(({ kind }) => !kind.startsWith('spread'))?.place ?? this.#stack[0]?.place ?? null;
+    if (this.#offset < this.#text.length) return this.#location();
+    return this.#stack.findLast(({ kind }) => !kind.startsWith('spread'))?.location ?? this.#stack[0]?.location ?? null;
   }
 
   /** Parses the next token. Returns false if the text does not contain a complete token. */
   #readNext(isLast: boolean): boolean {
-    this.#skipBlanks();
-    const character = this.#text[this.#at];
+    this.#skipWhitespace();
+    const character = this.#text[this.#offset];
     if (character === undefined) return false;
-    const place = this.#place();
-    if (this.#isJson && this.#readSeparator(character, place)) return true;
+    const location = this.#location();
+    if (this.#isJson && this.#readSeparator(character, location)) return true;
     switch (character) {
       case '"':
-        return this.#readString(place, false);
+        return this.#readString(location, false);
       case '[':
       case '{':
-        this.#at++;
-        this.#open(character === '[' ? 'vector' : 'map', place);
+        this.#offset++;
+        this.#open(character === '[' ? 'vector' : 'map', location);
         return true;
       case ']':
       case '}':
-        this.#at++;
-        this.#close(character, place);
+        this.#offset++;
+        this.#close(character, location);
         return true;
       default:
-        return this.#isJson ? this.#readToken(place, isLast) : this.#readOnlyInEdn(character, place, isLast);
+        return this.#isJson ? this.#readToken(location, isLast) : this.#readEdnSyntax(character, location, isLast);
     }
   }
 
-  #readOnlyInEdn(character: string, place: EdnPlace, isLast: boolean): boolean {
+  #readEdnSyntax(character: string, location: EdnLocation, isLast: boolean): boolean {
     switch (character) {
       case ';':
         return this.#skipComment(isLast);
       case '(':
-        this.#at++;
-        this.#open('list', place);
+        this.#offset++;
+        this.#open('list', location);
         return true;
       case ')':
-        this.#at++;
-        this.#close(character, place);
+        this.#offset++;
+        this.#close(character, location);
         return true;
       case '^':
-        this.#at++;
-        this.#push({ kind: 'skip', place, items: [] });
+        this.#offset++;
+        this.#push({ kind: 'skip', location, items: [] });
         return true;
       case '\\':
-        return this.#readCharacter(place, isLast);
+        return this.#readCharacter(location, isLast);
       case '#':
-        return this.#readDispatch(place, isLast);
+        return this.#readDispatch(location, isLast);
       default:
-        return this.#readToken(place, isLast);
+        return this.#readToken(location, isLast);
     }
   }
 
@@ -147,171 +147,176 @@ export class EdnReader {
    * Consumes a JSON comma or colon. Returns false if there is none. A missing or extra separator is an error. Ignoring commas, as EDN does, would
    * read `[1,,2]` as `[1,2]`, although the writer may have meant `[1,null,2]`.
    */
-  #readSeparator(character: string, place: EdnPlace): boolean {
+  #readSeparator(character: string, location: EdnLocation): boolean {
     const isSeparator = character === ',' || character === ':';
     const isClosing = character === ']' || character === '}';
     const frame = this.#stack.at(-1);
     if (frame !== undefined && this.#previous === 'value') {
       const separator = frame.kind === 'map' && frame.items.length % 2 === 1 ? ':' : ',';
       if (character !== separator && !isClosing)
-        throw new EdnError(`expected "${separator}", found ${character}`, place);
+        throw new EdnError(`expected "${separator}", found ${character}`, location);
     } else if (isSeparator || (isClosing && this.#previous === 'separator')) {
-      throw new EdnError(`expected a value, found ${character}`, place);
+      throw new EdnError(`expected a value, found ${character}`, location);
     }
     if (!isSeparator) return false;
-    this.#at++;
+    this.#offset++;
     this.#previous = 'separator';
     return true;
   }
 
-  #place(): EdnPlace {
-    return { line: this.#line, column: this.#at - this.#lineStart + 1 };
+  #location(): EdnLocation {
+    return { line: this.#line, column: this.#offset - this.#lineStart + 1 };
   }
 
-  #skipBlanks(): void {
-    for (; this.#at < this.#text.length; this.#at++) {
-      const code = this.#text.charCodeAt(this.#at);
-      if (code === newline) this.#countLine(this.#at);
+  #skipWhitespace(): void {
+    for (; this.#offset < this.#text.length; this.#offset++) {
+      const code = this.#text.charCodeAt(this.#offset);
+      if (code === newline) this.#countLine(this.#offset);
       else if (code > space && (code !== comma || this.#isJson) && code !== byteOrderMark) return;
     }
   }
 
-  #countLine(at: number): void {
+  #countLine(offset: number): void {
     this.#line++;
-    this.#lineStart = at + 1;
+    this.#lineStart = offset + 1;
   }
 
   #skipComment(isLast: boolean): boolean {
-    const end = this.#text.indexOf('\n', this.#at);
+    const end = this.#text.indexOf('\n', this.#offset);
     if (end < 0 && !isLast) return false;
-    this.#at = end < 0 ? this.#text.length : end;
+    this.#offset = end < 0 ? this.#text.length : end;
     return true;
   }
 
-  #readString(place: EdnPlace, isPattern: boolean): boolean {
-    const start = this.#at + (isPattern ? 2 : 1);
+  #readString(location: EdnLocation, isPattern: boolean): boolean {
+    const start = this.#offset + (isPattern ? 2 : 1);
     const end = this.#stringEnd(start);
-    if (end > start + longestString || (end < 0 && this.#text.length > start + longestString)) {
-      throw new EdnError(
-        `a string of more than ${longestString} characters, whose closing quote may be missing`,
-        place,
-      );
+    if (end > start + maxStringLength || (end < 0 && this.#text.length > start + maxStringLength)) {
+      throw new EdnError(`string exceeds ${maxStringLength} characters; its closing quote may be missing`, location);
     }
     if (end < 0) return false;
-    for (let at = this.#text.indexOf('\n', start); at >= 0 && at < end; at = this.#text.indexOf('\n', at + 1)) {
-      this.#countLine(at);
+    for (
+      let offset = this.#text.indexOf('\n', start);
+      offset >= 0 && offset < end;
+      offset = this.#text.indexOf('\n', offset + 1)
+    ) {
+      this.#countLine(offset);
     }
     const raw = this.#text.slice(start, end);
-    this.#at = end + 1;
-    this.#deliver(isPattern ? ownText(raw) : unescaped(raw), place);
+    this.#offset = end + 1;
+    this.#deliver(isPattern ? copyString(raw) : unescapeString(raw), location);
     return true;
   }
 
   /** The offset of the closing quote, or -1 if it is not in the buffered text. */
   #stringEnd(start: number): number {
-    for (let at = start; at < this.#text.length; at++) {
-      const code = this.#text.charCodeAt(at);
-      if (code === quote) return at;
-      if (code === backslash) at++;
+    for (let offset = start; offset < this.#text.length; offset++) {
+      const code = this.#text.charCodeAt(offset);
+      if (code === quote) return offset;
+      if (code === backslash) offset++;
     }
     return -1;
   }
 
-  #readCharacter(place: EdnPlace, isLast: boolean): boolean {
+  #readCharacter(location: EdnLocation, isLast: boolean): boolean {
     // The character after the backslash is part of the token even if it is normally a delimiter, as in `\(`.
-    const end = this.#tokenEnd(this.#at + 2);
+    const end = this.#tokenEnd(this.#offset + 2);
     if (end >= this.#text.length && !isLast) return false;
-    const name = this.#text.slice(this.#at + 1, end);
-    this.#at = end;
-    this.#deliver(characterOf(name), place);
+    const name = this.#text.slice(this.#offset + 1, end);
+    this.#offset = end;
+    this.#deliver(parseCharacter(name), location);
     return true;
   }
 
-  #readDispatch(place: EdnPlace, isLast: boolean): boolean {
-    const next = this.#text[this.#at + 1];
+  #readDispatch(location: EdnLocation, isLast: boolean): boolean {
+    const next = this.#text[this.#offset + 1];
     if (next === undefined) {
-      if (isLast) throw new EdnError('expected a form after #', place);
+      if (isLast) throw new EdnError('expected a form after #', location);
       return false;
     }
     switch (next) {
       case '{':
-        this.#at += 2;
-        this.#open('set', place);
+        this.#offset += 2;
+        this.#open('set', location);
         return true;
       case '_':
-        this.#at += 2;
-        this.#push({ kind: 'skip', place, items: [] });
+        this.#offset += 2;
+        this.#push({ kind: 'skip', location, items: [] });
         return true;
       case '"':
-        return this.#readString(place, true);
+        return this.#readString(location, true);
       default:
-        return this.#readTag(place, isLast);
+        return this.#readTag(location, isLast);
     }
   }
 
-  #readTag(place: EdnPlace, isLast: boolean): boolean {
-    const end = this.#tokenEnd(this.#at + 1);
+  #readTag(location: EdnLocation, isLast: boolean): boolean {
+    const end = this.#tokenEnd(this.#offset + 1);
     if (end >= this.#text.length && !isLast) return false;
-    const tag = this.#text.slice(this.#at + 1, end);
-    if (tag === '') throw new EdnError(`expected a tag after #, found ${this.#text[end] ?? 'the end'}`, place);
-    this.#at = end;
+    const tag = this.#text.slice(this.#offset + 1, end);
+    if (tag === '') throw new EdnError(`expected a tag after #, found ${this.#text[end] ?? 'the end'}`, location);
+    this.#offset = end;
     const special = symbolicNumbers[tag];
-    if (special === undefined) this.#push({ kind: 'tag', place, items: [], tag });
-    else this.#deliver(special, place);
+    if (special === undefined) this.#push({ kind: 'tag', location, items: [], tag });
+    else this.#deliver(special, location);
     return true;
   }
 
-  #readToken(place: EdnPlace, isLast: boolean): boolean {
-    const end = this.#tokenEnd(this.#at + 1);
+  #readToken(location: EdnLocation, isLast: boolean): boolean {
+    const end = this.#tokenEnd(this.#offset + 1);
     if (end >= this.#text.length && !isLast) return false;
-    const token = this.#text.slice(this.#at, end);
-    this.#at = end;
-    this.#deliver(this.#isJson ? valueInJson(token, place) : valueOfToken(token, place), place);
+    const token = this.#text.slice(this.#offset, end);
+    this.#offset = end;
+    this.#deliver(this.#isJson ? parseJsonToken(token, location) : parseToken(token, location), location);
     return true;
   }
 
   #tokenEnd(from: number): number {
     let end = from;
     while (end < this.#text.length && !isTerminator(this.#text.charCodeAt(end))) end++;
-    if (end - from > longestToken) {
-      throw new EdnError(`expected a value, found a word of more than ${longestToken} characters`, this.#place());
+    if (end - from > maxTokenLength) {
+      throw new EdnError(`expected a value, found a token of more than ${maxTokenLength} characters`, this.#location());
     }
     return end;
   }
 
-  #open(kind: 'list' | 'vector' | 'map' | 'set', place: EdnPlace): void {
+  #open(kind: 'list' | 'vector' | 'map' | 'set', location: EdnLocation): void {
     this.#previous = 'opening';
     const isOutermost = this.#stack.every((frame) => frame.kind === 'tag');
-    if (!(this.#spreads && isOutermost && (kind === 'list' || kind === 'vector'))) {
-      this.#push({ kind, place, items: [] });
+    if (!(this.#emitsElements && isOutermost && (kind === 'list' || kind === 'vector'))) {
+      this.#push({ kind, location, items: [] });
       return;
     }
     this.#stack.length = 0;
-    this.#stack.push({ kind: `spread ${kind}`, place, items: [] });
+    this.#stack.push({ kind: `spread ${kind}`, location, items: [] });
   }
 
   #push(frame: Frame): void {
-    if (this.#stack.length > deepestNesting) throw new EdnError(`nested more than ${deepestNesting} deep`, frame.place);
+    if (this.#stack.length > maxNestingDepth)
+      throw new EdnError(`nested more than ${maxNestingDepth} deep`, frame.location);
     this.#stack.push(frame);
   }
 
-  #close(character: string, place: EdnPlace): void {
+  #close(character: string, location: EdnLocation): void {
     const frame = this.#stack.pop();
-    if (frame === undefined) throw new EdnError(`a ${character} that nothing opened`, place);
-    if (!closings[character]?.includes(frame.kind)) {
-      const what = frame.kind === 'skip' || frame.kind === 'tag' ? 'a form' : `the end of the ${frame.kind}`;
-      const { line, column } = frame.place;
-      throw new EdnError(`expected ${what} that begins at line ${line}, column ${column}, found ${character}`, place);
+    if (frame === undefined) throw new EdnError(`unmatched ${character}`, location);
+    if (!kindsByCloser[character]?.includes(frame.kind)) {
+      const mode = frame.kind === 'skip' || frame.kind === 'tag' ? 'a form' : `the end of the ${frame.kind}`;
+      const { line, column } = frame.location;
+      throw new EdnError(
+        `expected ${mode} that begins at line ${line}, column ${column}, found ${character}`,
+        location,
+      );
     }
     if (frame.kind === 'spread list' || frame.kind === 'spread vector') return;
-    this.#deliver(frame.kind === 'map' ? mapOf(frame.items, frame.place) : frame.items, frame.place);
+    this.#deliver(frame.kind === 'map' ? buildMap(frame.items, frame.location) : frame.items, frame.location);
   }
 
   /** Adds a complete form to its enclosing collection, or emits it if it is at the top level. */
-  #deliver(value: EdnValue, place: EdnPlace): void {
+  #deliver(value: EdnValue, location: EdnLocation): void {
     this.#previous = 'value';
     let form = value;
-    let start = place;
+    let start = location;
     for (;;) {
       const frame = this.#stack.at(-1);
       if (frame === undefined || frame.kind === 'spread list' || frame.kind === 'spread vector') {
@@ -325,7 +330,7 @@ export class EdnReader {
       this.#stack.pop();
       if (frame.kind === 'skip') return;
       form = taggedValue(frame.tag ?? '', form);
-      start = frame.place;
+      start = frame.location;
     }
   }
 }

@@ -15,13 +15,13 @@ export type HistoryFormat = (typeof historyFormats)[number];
 /**
  * Detects a file's format from its first bytes and its name. Unrecognized files are treated as `jsonl`, so that the JSONL parser reports the error.
  */
-export function formatOf(beginning: string, path: string): HistoryFormat {
-  const log = /^.*\bjepsen\.\S+?( -|:) \S+\s+:(?:invoke|ok|fail|info)\s/m.exec(beginning);
+export function detectFormat(head: string, path: string): HistoryFormat {
+  const log = /^.*\bjepsen\.\S+?( -|:) \S+\s+:(?:invoke|ok|fail|info)\s/m.exec(head);
   if (log !== null) return log[1] === ':' ? 'txt' : 'porcupine';
-  if (/^\s*(?:\d+|:\S+)\s+:(?:invoke|ok|fail|info)\s/.test(beginning)) return 'txt';
-  const text = beginning.replace(/^(?:[\s,\ufeff]|;.*(?:\n|$))+/, '');
+  if (/^\s*(?:\d+|:\S+)\s+:(?:invoke|ok|fail|info)\s/.test(head)) return 'txt';
+  const text = head.replace(/^(?:[\s,\ufeff]|;.*(?:\n|$))+/, '');
   if (/^(?:"?[A-Za-z][\w .-]*"?[,;\t]){2,}"?[A-Za-z][\w .-]*"?\r?$/.test(text.split('\n', 1)[0] ?? '')) return 'csv';
-  if (/^\[?\s*\{\s*(?:"(?:[^"\\]|\\.)*"\s*:|\})/.test(text)) return isOneALine(text) ? 'jsonl' : 'json';
+  if (/^\[?\s*\{\s*(?:"(?:[^"\\]|\\.)*"\s*:|\})/.test(text)) return isJsonLines(text) ? 'jsonl' : 'json';
   // Python prints dicts with single quotes, which is not valid JSON. Choose `jsonl` anyway, because that parser's error message explains the mistake.
   if (/^\[?\s*\{\s*'/.test(text)) return 'jsonl';
   // A file that ends inside its first field name is probably a truncated history written by this package.
@@ -33,11 +33,11 @@ export function formatOf(beginning: string, path: string): HistoryFormat {
 }
 
 /** Whether a Porcupine test file is in EDN. Porcupine's other test files consist of Jepsen log lines. */
-export function isEdn(beginning: string): boolean {
-  return /^\s*[[({#]/.test(beginning);
+export function isEdn(head: string): boolean {
+  return /^\s*[[({#]/.test(head);
 }
 
-function isOneALine(text: string): boolean {
+function isJsonLines(text: string): boolean {
   const [line = '', ...more] = text.split('\n', 2);
   return !text.startsWith('[') && (more.length === 0 || line.trimEnd().endsWith('}'));
 }

@@ -1,4 +1,4 @@
-import { HistoryBuilder, type ReadHistory } from '../history-builder.ts';
+import { HistoryBuilder, type ParsedHistory } from '../history-builder.ts';
 import { parseEdn } from './edn.ts';
 import { EdnError, type EdnValue } from './edn-values.ts';
 
@@ -12,7 +12,7 @@ export class JepsenLinesParser {
   readonly history: HistoryBuilder;
   #count = 0;
   #line = 0;
-  #passedOver = 0;
+  #skippedLines = 0;
 
   constructor(file: string) {
     this.#file = file;
@@ -23,53 +23,55 @@ export class JepsenLinesParser {
   line(text: string): void {
     this.#line++;
     if (text.trim() === '') return;
-    const [, fromLog, said = text] = /^(.*?\bjepsen\.util(?: -|:) )(.*)$/.exec(text) ?? [];
-    const parts = /^(\S+)\s+:(\S+)\s+:(\S+)\s+([^\t]*[^\t\s])(?:\s*\t\s*(.*?))?\s*$/.exec(said);
+    const [, logPrefix, content = text] = /^(.*?\bjepsen\.util(?: -|:) )(.*)$/.exec(text) ?? [];
+    const parts = /^(\S+)\s+:(\S+)\s+:(\S+)\s+([^\t]*[^\t\s])(?:\s*\t\s*(.*?))?\s*$/.exec(content);
     if (parts === null) {
-      if (fromLog !== undefined || /^(?:\d+|:nemesis)\t/.test(said)) {
-        throw this.history.bad('expected process, :type, :f and value, with tabs between them', { line: this.#line });
+      if (logPrefix !== undefined || /^(?:\d+|:nemesis)\t/.test(content)) {
+        throw this.history.parseError('expected process, :type, :f and value, with tabs between them', {
+          line: this.#line,
+        });
       }
-      this.#passedOver++;
+      this.#skippedLines++;
       return;
     }
     const [, process = '', type = '', f = '', value = '', error] = parts;
     this.#count++;
-    this.history.take(
-      { process: this.#valueOf(process), type, f, ...this.#outcomeOf(process, type, value, error) },
+    this.history.add(
+      { process: this.#parseValue(process), type, f, ...this.#parseOutcome(process, type, value, error) },
       { line: this.#line },
     );
   }
 
   /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
-  end(): ReadHistory {
-    if (this.#count === 0) throw this.history.bad('no line of the file is an operation', { line: this.#line });
+  end(): ParsedHistory {
+    if (this.#count === 0) throw this.history.parseError('the file contains no operations', { line: this.#line });
     const { operations, warnings } = this.history.end(null);
-    if (this.#passedOver === 0) return { operations, warnings };
-    const warning = `${this.#file}: ${this.#passedOver} lines are no operations and were passed over`;
+    if (this.#skippedLines === 0) return { operations, warnings };
+    const warning = `${this.#file}: skipped ${this.#skippedLines} lines that are not operations`;
     return { operations, warnings: [...warnings, warning] };
   }
 
-  #outcomeOf(process: string, type: string, value: string, error: string | undefined): Record<string, unknown> {
+  #parseOutcome(process: string, type: string, value: string, error: string | undefined): Record<string, unknown> {
     // A nemesis operation's value is free text, so do not parse it.
     if (process === ':nemesis') return { value };
     const isError = error === undefined && (type === 'fail' || type === 'info') && value.startsWith(':');
     if (isError) return { error: value.slice(1) };
-    return { value: this.#valueOf(value), ...(error === undefined ? {} : { error: errorIn(error) }) };
+    return { value: this.#parseValue(value), ...(error === undefined ? {} : { error: parseError(error) }) };
   }
 
-  #valueOf(text: string): EdnValue {
+  #parseValue(text: string): EdnValue {
     try {
       return parseEdn(text);
     } catch (thrown) {
       if (!(thrown instanceof EdnError)) throw thrown;
-      const found = `expected a value, found ${text.slice(0, 60)}: ${thrown.message}`;
-      throw this.history.bad(found, { line: this.#line });
+      const message = `expected a value, found ${text.slice(0, 60)}: ${thrown.message}`;
+      throw this.history.parseError(message, { line: this.#line });
     }
   }
 }
 
 /** Parses a completion's error. Jepsen prints error strings without quotes, so anything that is not valid EDN is returned unchanged. */
-function errorIn(text: string): EdnValue {
+function parseError(text: string): EdnValue {
   try {
     return parseEdn(text);
   } catch {
@@ -78,4 +80,4 @@ function errorIn(text: string): EdnValue {
 }
 
 const remedy =
-  'Each line must be like "0\t:invoke\t:read\tnil", perhaps after "INFO  jepsen.util - "; correct it, or name another format with --format.';
+  'Each line must be like "0\t:invoke\t:read\tnil", perhaps after "INFO  jepsen.util - "; fix it, or select another format with --format.';

@@ -1,6 +1,6 @@
 import type { UsageError } from '../../base/errors.ts';
-import { HistoryBuilder, type ReadHistory } from '../history-builder.ts';
-import { parseJson, TooDeep } from './json.ts';
+import { HistoryBuilder, type ParsedHistory } from '../history-builder.ts';
+import { NestingDepthError, parseJson } from './json.ts';
 
 /**
  * Parses one JSON object per line, as in `history.jsonl`. Blank lines are skipped. An incomplete last line is dropped with a warning.
@@ -11,7 +11,7 @@ export class JsonlParser {
   readonly history: HistoryBuilder;
   #line = 0;
   /** The parse error for a line that may be truncated. It is thrown if another line follows, because only the last line may be truncated. */
-  #torn: UsageError | null = null;
+  #truncationError: UsageError | null = null;
 
   constructor(file: string) {
     this.#file = file;
@@ -22,16 +22,16 @@ export class JsonlParser {
   line(text: string): void {
     this.#line++;
     if (text.trim() === '') return;
-    if (this.#torn !== null) throw this.#torn;
+    if (this.#truncationError !== null) throw this.#truncationError;
     const parsed = this.#parse(text);
-    if (parsed !== undefined) this.history.take(parsed, { line: this.#line });
+    if (parsed !== undefined) this.history.add(parsed, { line: this.#line });
   }
 
   /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
-  end(): ReadHistory {
+  end(): ParsedHistory {
     const { operations, warnings } = this.history.end(null);
-    if (this.#torn === null) return { operations, warnings };
-    const warning = `${this.#file}, line ${this.#line}: the last line was not written to its end and is left out`;
+    if (this.#truncationError === null) return { operations, warnings };
+    const warning = `${this.#file}, line ${this.#line}: ignored the truncated last line`;
     return { operations, warnings: [...warnings, warning] };
   }
 
@@ -41,23 +41,24 @@ export class JsonlParser {
       return parseJson(text);
     } catch (thrown) {
       const line = this.#line;
-      if (thrown instanceof TooDeep) throw this.history.bad(thrown.message, { line, column: thrown.column });
+      if (thrown instanceof NestingDepthError)
+        throw this.history.parseError(thrown.message, { line, column: thrown.column });
       const { message } = thrown as SyntaxError;
       const position = / at position (\d+)/.exec(message)?.[1];
-      const place = position === undefined ? { line } : { line, column: Number(position) + 1 };
+      const location = position === undefined ? { line } : { line, column: Number(position) + 1 };
       if (/^\s*\{\s*'/.test(text))
-        throw this.history.bad('not JSON, but an object as Python prints it', place, ofPython);
-      const error = this.history.bad(`not JSON: ${message}`, place);
+        throw this.history.parseError('expected JSON, found a Python dict', location, pythonRemedy);
+      const error = this.history.parseError(`not JSON: ${message}`, location);
       // After a crash, the last line may be truncated or filled with NUL bytes. Anything else is an error.
       if (!/^\s*(?:\{\s*(?:"|$)|\0)/.test(text)) throw error;
-      this.#torn = error;
+      this.#truncationError = error;
       return undefined;
     }
   }
 }
 
-const ofPython = 'Write json.dumps(operation) in place of the operation itself.';
+const pythonRemedy = 'Serialize each operation with json.dumps(operation).';
 
 const remedy =
   'Each line is one JSON object, such as {"process":"client-1","f":"put","key":"x","value":3,"start":1.25,"end":1.5}. ' +
-  'docs/history-format.md has all of it; --format names another format.';
+  'See docs/history-format.md; --format selects another format.';

@@ -4,44 +4,44 @@ import type { DiagramStep, Model, Property } from '../model.ts';
 import type { StateView } from '../state-view.ts';
 import type { ActorSystem, SystemView } from './actor.ts';
 import { type ComponentMemory, ComponentStore } from './component-store.ts';
-import { type ModelNetwork, networkOf } from './network.ts';
-import { place, StateHash, type SystemState } from './state-hash.ts';
+import { SystemFormatter } from './formatter.ts';
+import { createModelNetwork, type ModelNetwork } from './network.ts';
+import { StateHasher, type SystemState, stateLayout } from './state-hash.ts';
 import { Permutations } from './symmetry.ts';
 import { type ActorAction, type ActorOutcome, ActorTransitions, type Envelope } from './transitions.ts';
-import { SystemWords } from './words.ts';
 
-export class ActorModel<Local, Message, Input, Past> implements Model<SystemState, ActorAction> {
+export class ActorModel<Local, Message, Input, History> implements Model<SystemState, ActorAction> {
   readonly name: string;
   readonly properties: readonly Property<SystemState>[];
   readonly lifelines: readonly string[];
-  readonly #system: ActorSystem<Local, Message, Input, Past>;
+  readonly #system: ActorSystem<Local, Message, Input, History>;
   readonly #store: ComponentStore;
-  readonly #transitions: ActorTransitions<Local, Message, Input, Past>;
+  readonly #transitions: ActorTransitions<Local, Message, Input, History>;
   readonly #network: ModelNetwork;
   /** The index of the first message in a state array. */
-  readonly #start: number;
-  readonly #hash: StateHash<Local, Message, Input, Past>;
-  readonly #words: SystemWords<Local, Message, Input, Past>;
-  #viewed: SystemState | null = null;
-  #view: SystemView<Local, Past> | null = null;
+  readonly #messagesStart: number;
+  readonly #hash: StateHasher<Local, Message, Input, History>;
+  readonly #formatter: SystemFormatter<Local, Message, Input, History>;
+  #cachedState: SystemState | null = null;
+  #cachedView: SystemView<Local, History> | null = null;
 
   /**
    * States refer to actor states, messages and histories by ID. To share these IDs with another model of the same system, such as one on another
    * thread, pass that model's `memory`.
    */
-  constructor(system: ActorSystem<Local, Message, Input, Past>, memory?: ComponentMemory) {
-    assert(system.inputs.length <= 30, 'each input has a bit');
+  constructor(system: ActorSystem<Local, Message, Input, History>, memory?: ComponentMemory) {
+    assert(system.inputs.length <= 30, 'a model has at most 30 inputs');
     this.#system = system;
     this.name = system.name;
     this.lifelines = system.names;
     this.#store = memory === undefined ? ComponentStore.empty() : new ComponentStore(memory);
     this.#transitions = new ActorTransitions(system, this.#store);
-    this.#network = networkOf(system.network, (envelope) => this.#channelOf(envelope));
-    this.#start = place.nodes + system.names.length;
+    this.#network = createModelNetwork(system.network, (envelope) => this.#channelOf(envelope));
+    this.#messagesStart = stateLayout.nodes + system.names.length;
     const channelOf = system.network === 'ordered' ? (envelope: number) => this.#channelOf(envelope) : null;
     const permutations = system.symmetry === null ? null : new Permutations(system, system.symmetry, this.#store);
-    this.#hash = new StateHash(this.#store, permutations, this.#start, channelOf);
-    this.#words = new SystemWords(system, this.#transitions);
+    this.#hash = new StateHasher(this.#store, permutations, this.#messagesStart, channelOf);
+    this.#formatter = new SystemFormatter(system, this.#transitions);
     this.properties = system.properties.map(({ name, expectation, holds }) => ({
       name,
       expectation,
@@ -55,7 +55,7 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
 
   initialStates(): SystemState[] {
     const { names, history } = this.#system;
-    const words = [0, 0, this.#store.idOf({ past: history.initial }), ...names.map(() => 0)];
+    const words = [0, 0, this.#store.idOf({ history: history.initial }), ...names.map(() => 0)];
     for (const id of names.keys()) this.#apply(words, id, this.#transitions.start(id));
     return [words];
   }
@@ -63,68 +63,69 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
   actions(state: SystemState): ActorAction[] {
     const { lossy, maxCrashes, names, inputs } = this.#system;
     const actions: ActorAction[] = [];
-    for (let at = this.#start; at < state.length; at++) {
-      if (!this.#network.mayLeave(state, this.#start, at)) continue;
-      const envelope = state[at] as number;
+    for (let index = this.#messagesStart; index < state.length; index++) {
+      if (!this.#network.isDeliverable(state, this.#messagesStart, index)) continue;
+      const envelope = state[index] as number;
       const { to } = this.envelope(envelope);
-      if (this.#transitions.prospects(this.#nodeOf(state, to)).up) actions.push({ kind: 'deliver', envelope });
+      if (this.#transitions.enabledEvents(this.#nodeOf(state, to)).up) actions.push({ kind: 'deliver', envelope });
       if (lossy) actions.push({ kind: 'drop', envelope });
     }
-    const mayCrash = (state[place.crashes] as number) < maxCrashes;
+    const canCrash = (state[stateLayout.crashes] as number) < maxCrashes;
     for (let node = 0; node < names.length; node++) {
-      const { up, events, crashes } = this.#transitions.prospects(this.#nodeOf(state, node));
+      const { up, events, crashes } = this.#transitions.enabledEvents(this.#nodeOf(state, node));
       for (const event of events) actions.push(event);
-      if (mayCrash) for (const crash of crashes) actions.push(crash);
-      for (let which = 0; up && which < inputs.length; which++) {
-        if (this.#mayBeGiven(state, node, which)) actions.push({ kind: 'input', node, which, words: '' });
+      if (canCrash) for (const crash of crashes) actions.push(crash);
+      for (let index = 0; up && index < inputs.length; index++) {
+        if (this.#canReceiveInput(state, node, index)) actions.push({ kind: 'input', node, index, description: '' });
       }
     }
     return actions;
   }
 
   next(state: SystemState, action: ActorAction): SystemState | null {
-    if (action.kind === 'deliver') return this.#delivered(state, action.envelope);
+    if (action.kind === 'deliver') return this.#deliver(state, action.envelope);
     const words = state.slice();
     if (action.kind === 'drop') {
-      this.#network.lose(words, this.#start, action.envelope);
+      this.#network.drop(words, this.#messagesStart, action.envelope);
       return words;
     }
-    const { kind, node, which } = action;
-    const outcome = this.#transitions.happen(this.#nodeOf(state, node), kind, which);
+    const { kind, node, index } = action;
+    const outcome = this.#transitions.applyEvent(this.#nodeOf(state, node), kind, index);
     if (outcome === null) return null;
-    if (kind === 'crash') words[place.crashes] = (words[place.crashes] as number) + 1;
-    if (kind === 'input') words[place.inputs] = (words[place.inputs] as number) | (1 << which);
+    if (kind === 'crash') words[stateLayout.crashes] = (words[stateLayout.crashes] as number) + 1;
+    if (kind === 'input') words[stateLayout.inputs] = (words[stateLayout.inputs] as number) | (1 << index);
     this.#apply(words, node, outcome);
     return words;
   }
 
-  #delivered(state: SystemState, envelope: number): SystemState | null {
+  #deliver(state: SystemState, envelope: number): SystemState | null {
     const { to } = this.envelope(envelope);
     const outcome = this.#transitions.deliver(this.#nodeOf(state, to), envelope);
     // An ordered network removes a message even if it has no effect. Otherwise it would block the next message in its channel.
     if (outcome === null && this.#system.network !== 'ordered') return null;
     const words = state.slice();
-    this.#network.deliver(words, this.#start, envelope);
+    this.#network.deliver(words, this.#messagesStart, envelope);
     if (outcome !== null) this.#apply(words, to, outcome);
     return words;
   }
 
   /** Applies an actor's outcome to `words`, the encoded next state. */
   #apply(words: number[], id: number, { node, sent, observed }: ActorOutcome): void {
-    words[place.nodes + id] = node;
-    for (const envelope of sent) this.#network.send(words, this.#start, envelope);
-    if (observed !== 0) words[place.past] = this.#transitions.observe(words[place.past] as number, id, observed);
+    words[stateLayout.nodes + id] = node;
+    for (const envelope of sent) this.#network.send(words, this.#messagesStart, envelope);
+    if (observed !== 0)
+      words[stateLayout.history] = this.#transitions.observe(words[stateLayout.history] as number, id, observed);
   }
 
   /**
    * Whether actor `id` may receive an external input now. The input must not have been delivered yet, and must be addressed to this actor or to any
    * actor. If its `after` field names another input, that one must already have been delivered.
    */
-  #mayBeGiven(state: SystemState, id: number, input: number): boolean {
+  #canReceiveInput(state: SystemState, id: number, input: number): boolean {
     const { to, after } = present(this.#system.inputs[input], 'the input is known');
-    const given = state[place.inputs] as number;
-    if ((given & (1 << input)) !== 0 || (to !== 'any' && to !== id)) return false;
-    return after === null || (given & (1 << after)) !== 0;
+    const deliveredInputs = state[stateLayout.inputs] as number;
+    if ((deliveredInputs & (1 << input)) !== 0 || (to !== 'any' && to !== id)) return false;
+    return after === null || (deliveredInputs & (1 << after)) !== 0;
   }
 
   withinBoundary(state: SystemState): boolean {
@@ -132,7 +133,7 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
   }
 
   fingerprint(state: SystemState, into: Fingerprint): void {
-    this.#hash.of(state, into);
+    this.#hash.compute(state, into);
   }
 
   pack(state: SystemState): readonly number[] {
@@ -144,13 +145,13 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
   }
 
   /** Returns the view of a state that is passed to properties. */
-  view(state: SystemState): SystemView<Local, Past> {
-    if (state === this.#viewed && this.#view !== null) return this.#view;
-    const nodes = this.#system.names.map((_, id) => this.#transitions.node(state[place.nodes + id] as number));
-    const { past } = this.#store.value(state[place.past] as number) as { past: Past };
-    this.#viewed = state;
-    this.#view = { nodes, past };
-    return this.#view;
+  view(state: SystemState): SystemView<Local, History> {
+    if (state === this.#cachedState && this.#cachedView !== null) return this.#cachedView;
+    const nodes = this.#system.names.map((_, id) => this.#transitions.node(state[stateLayout.nodes + id] as number));
+    const { history } = this.#store.value(state[stateLayout.history] as number) as { history: History };
+    this.#cachedState = state;
+    this.#cachedView = { nodes, history };
+    return this.#cachedView;
   }
 
   /** Returns the message with the given ID. */
@@ -159,21 +160,21 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
   }
 
   describeAction(action: ActorAction): string {
-    return this.#words.action(action);
+    return this.#formatter.action(action);
   }
 
   describeState(state: SystemState): string[] {
-    return this.#words.state(this.view(state), this.#envelopesOf(state));
+    return this.#formatter.state(this.view(state), this.#envelopesOf(state));
   }
 
   viewState(state: SystemState): StateView | null {
-    return this.#words.view(this.view(state), this.#envelopesOf(state));
+    return this.#formatter.view(this.view(state), this.#envelopesOf(state));
   }
 
   diagramStep(state: SystemState, action: ActorAction): DiagramStep {
     const after = this.next(state, action);
-    assert(after !== null, 'an action of a path changes something');
-    return this.#words.step(this.view(state), this.view(after), action, this.#sentBy(state, action));
+    assert(after !== null, 'every action on a path changes the state');
+    return this.#formatter.step(this.view(state), this.view(after), action, this.#sentBy(state, action));
   }
 
   #sentBy(state: SystemState, action: ActorAction): readonly number[] {
@@ -182,16 +183,16 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
       const { to } = this.#transitions.envelope(action.envelope);
       return this.#transitions.deliver(this.#nodeOf(state, to), action.envelope)?.sent ?? [];
     }
-    const { kind, node, which } = action;
-    return this.#transitions.happen(this.#nodeOf(state, node), kind, which)?.sent ?? [];
+    const { kind, node, index } = action;
+    return this.#transitions.applyEvent(this.#nodeOf(state, node), kind, index)?.sent ?? [];
   }
 
   #envelopesOf(state: SystemState): Envelope<Message>[] {
-    return state.slice(this.#start).map((envelope) => this.#transitions.envelope(envelope));
+    return state.slice(this.#messagesStart).map((envelope) => this.#transitions.envelope(envelope));
   }
 
   #nodeOf(state: SystemState, id: number): number {
-    return state[place.nodes + id] as number;
+    return state[stateLayout.nodes + id] as number;
   }
 
   #channelOf(envelope: number): number {

@@ -21,9 +21,9 @@ export interface Actor<Local, Message, Input> {
   choices?(id: number, local: Local): readonly string[];
   choose?(id: number, local: Local, choice: number): Reaction<Local, Message>;
   /** Returns the possible states after a crash, each with a description. By default, a crash leaves the state unchanged. */
-  crash?(id: number, local: Local): readonly { readonly words: string; readonly left: Local }[];
+  crash?(id: number, local: Local): readonly { readonly description: string; readonly state: Local }[];
   /** Restarts the actor from its post-crash state. */
-  recover?(id: number, left: Local): Reaction<Local, Message>;
+  recover?(id: number, crashed: Local): Reaction<Local, Message>;
 }
 
 export interface Reaction<Local, Message> {
@@ -40,9 +40,9 @@ export type Command<Message> =
   | { readonly type: 'observe'; readonly observation: unknown };
 
 /** The facts that properties need to know about the past. The history is part of every state, so each additional fact enlarges the state space. */
-export interface History<Past> {
-  readonly initial: Past;
-  observe(past: Past, id: number, observation: unknown): Past;
+export interface HistoryRecorder<History> {
+  readonly initial: History;
+  observe(history: History, id: number, observation: unknown): History;
 }
 
 /**
@@ -52,7 +52,7 @@ export interface History<Past> {
 export const networks = ['unordered-nonduplicating', 'unordered-duplicating', 'ordered'] as const;
 export type NetworkKind = (typeof networks)[number];
 
-export interface ActorSystem<Local, Message, Input, Past> {
+export interface ActorSystem<Local, Message, Input, History> {
   readonly name: string;
   /** One name per actor. */
   readonly names: readonly string[];
@@ -73,27 +73,27 @@ export interface ActorSystem<Local, Message, Input, Past> {
   readonly maxCrashes: number;
   /** Whether crashed actors may restart. */
   readonly recovers: boolean;
-  readonly history: History<Past>;
-  readonly properties: readonly ActorProperty<Local, Past>[];
-  withinBoundary?(system: SystemView<Local, Past>): boolean;
+  readonly history: HistoryRecorder<History>;
+  readonly properties: readonly ActorProperty<Local, History>[];
+  withinBoundary?(system: SystemView<Local, History>): boolean;
   /**
    * Defines how to rename the actors in a state. If set, the search visits only one of the states that differ by a permutation of the actors. If
    * null, it visits them all. See symmetry.ts for when this reduction is sound.
    */
-  readonly symmetry: ActorSymmetry<Local, Message, Input, Past> | null;
-  readonly words: ActorWords<Local, Message, Input, Past>;
+  readonly symmetry: ActorSymmetry<Local, Message, Input, History> | null;
+  readonly formatter: ActorFormatter<Local, Message, Input, History>;
 }
 
-export interface ActorProperty<Local, Past> {
+export interface ActorProperty<Local, History> {
   readonly name: string;
   readonly expectation: Expectation;
-  holds(system: SystemView<Local, Past>): boolean;
+  holds(system: SystemView<Local, History>): boolean;
 }
 
 /** A state of the whole system, as properties see it. */
-export interface SystemView<Local, Past> {
+export interface SystemView<Local, History> {
   readonly nodes: readonly ActorView<Local>[];
-  readonly past: Past;
+  readonly history: History;
 }
 
 export interface ActorView<Local> {
@@ -105,19 +105,19 @@ export interface ActorView<Local> {
 }
 
 /** Renames actor `i` to `permutation[i]` wherever a value refers to that actor. */
-export interface ActorSymmetry<Local, Message, Input, Past> {
+export interface ActorSymmetry<Local, Message, Input, History> {
   local(local: Local, permutation: readonly number[]): Local;
   message(message: Message, permutation: readonly number[]): Message;
   input(input: Input, permutation: readonly number[]): Input;
-  past(past: Past, permutation: readonly number[]): Past;
+  history(history: History, permutation: readonly number[]): History;
 }
 
-export interface ActorWords<Local, Message, Input, Past> {
+export interface ActorFormatter<Local, Message, Input, History> {
   local(local: Local): readonly string[];
   message(message: Message): string;
   input(input: Input): string;
   timer(timer: string): string;
-  past(past: Past): readonly string[];
+  history(history: History): readonly string[];
   /** Returns the card that shows an actor's state in the explorer. If this method is omitted, the explorer shows the lines returned by `local`. */
   card?(node: ActorView<Local>): Omit<NodeCard, 'name' | 'timers'>;
   /** Returns diagram notes that describe how an actor's state changed. */

@@ -3,7 +3,7 @@ import { ChaosError } from '../../base/errors.ts';
 import { PairTable } from '../../base/pair-table.ts';
 import { newFingerprint } from '../fingerprint.ts';
 import { hashPlain } from '../plain-hash.ts';
-import { plainBytes, plainOfBytes } from '../plain-values.ts';
+import { decodePlain, encodePlain } from '../plain-values.ts';
 
 /**
  * Stores the parts that make up states: local states, in-flight messages and histories. Each part is stored once under a one-based ID, and a state is
@@ -25,12 +25,12 @@ export class ComponentStore {
   readonly #bytes: Uint8Array;
   readonly #hash = newFingerprint();
   #values: unknown[] = [];
-  #kept = 0;
+  #cachedCount = 0;
   /**
    * A thread-local map from content hash to part ID, which is faster than the index in shared memory. When the store is first shared with another
    * thread or reaches 10,000 parts, the parts move to shared memory and this becomes null.
    */
-  #own: PairTable | null = null;
+  #localIndex: PairTable | null = null;
 
   constructor(memory: ComponentMemory) {
     this.#memory = memory;
@@ -44,10 +44,10 @@ export class ComponentStore {
     const store = new ComponentStore({
       control: new SharedArrayBuffer(4 * 3),
       index: new SharedArrayBuffer(4 * indexSlots),
-      records: new SharedArrayBuffer(4 * recordWords * (mostParts + 1)),
-      bytes: new SharedArrayBuffer(mostBytes),
+      records: new SharedArrayBuffer(4 * recordWords * (maxParts + 1)),
+      bytes: new SharedArrayBuffer(maxBytes),
     });
-    store.#own = new PairTable();
+    store.#localIndex = new PairTable();
     return store;
   }
 
@@ -66,15 +66,15 @@ export class ComponentStore {
     hashPlain(value, this.#hash);
     const high = this.#hash[0] as number;
     const low = this.#hash[1] as number;
-    const known = this.#find(high, low);
-    if (known !== 0) return known;
-    if (this.size >= mostUnpublished) this.#publish();
-    const bytes = this.#own === null ? plainBytes(value) : null;
+    const existingId = this.#find(high, low);
+    if (existingId !== 0) return existingId;
+    if (this.size >= maxUnpublishedParts) this.#publish();
+    const bytes = this.#localIndex === null ? encodePlain(value) : null;
     this.#lock();
     try {
       // Another thread may have added the same part before this thread acquired the lock.
       const id = this.#find(high, low) || this.#add(bytes, high, low);
-      this.#keep(id, value);
+      this.#cache(id, value);
       return id;
     } finally {
       this.#unlock();
@@ -83,14 +83,14 @@ export class ComponentStore {
 
   /** Returns the part with the given ID. Callers must not modify it. */
   value(id: number): unknown {
-    const known = this.#values[id];
-    if (known !== undefined) return known;
-    const at = recordWords * id;
-    const offset = this.#records[at + record.offset] as number;
-    const length = this.#records[at + record.length] as number;
+    const cached = this.#values[id];
+    if (cached !== undefined) return cached;
+    const recordStart = recordWords * id;
+    const offset = this.#records[recordStart + record.offset] as number;
+    const length = this.#records[recordStart + record.length] as number;
     // Copy the bytes, because text decoders reject shared memory.
-    const value = plainOfBytes(this.#bytes.slice(offset, offset + length));
-    this.#keep(id, value);
+    const value = decodePlain(this.#bytes.slice(offset, offset + length));
+    this.#cache(id, value);
     return value;
   }
 
@@ -104,7 +104,7 @@ export class ComponentStore {
   }
 
   #find(high: number, low: number): number {
-    if (this.#own !== null) return this.#own.get(high, low);
+    if (this.#localIndex !== null) return this.#localIndex.get(high, low);
     for (let slot = low & (indexSlots - 1); ; slot = (slot + 1) & (indexSlots - 1)) {
       const id = Atomics.load(this.#index, slot);
       if (id === 0) return 0;
@@ -114,10 +114,10 @@ export class ComponentStore {
 
   #add(bytes: Uint8Array | null, high: number, low: number): number {
     const id = this.size + 1;
-    if (id > mostParts) throw tooManyParts();
+    if (id > maxParts) throw tooLargeError();
     this.#records[recordWords * id + record.high] = high;
     this.#records[recordWords * id + record.low] = low;
-    if (bytes === null) this.#own?.add(high, low, id);
+    if (bytes === null) this.#localIndex?.add(high, low, id);
     else this.#write(id, bytes);
     Atomics.store(this.#control, control.count, id);
     return id;
@@ -125,7 +125,7 @@ export class ComponentStore {
 
   #write(id: number, bytes: Uint8Array): void {
     const offset = this.#control[control.used] as number;
-    if (offset + bytes.length > mostBytes) throw tooManyParts();
+    if (offset + bytes.length > maxBytes) throw tooLargeError();
     this.#bytes.set(bytes, offset);
     this.#control[control.used] = offset + bytes.length;
     this.#records[recordWords * id + record.offset] = offset;
@@ -137,15 +137,15 @@ export class ComponentStore {
   }
 
   #publish(): void {
-    if (this.#own === null) return;
-    this.#own = null;
-    for (let id = 1; id <= this.size; id++) this.#write(id, plainBytes(this.#values[id]));
+    if (this.#localIndex === null) return;
+    this.#localIndex = null;
+    for (let id = 1; id <= this.size; id++) this.#write(id, encodePlain(this.#values[id]));
   }
 
-  #keep(id: number, value: unknown): void {
-    if (++this.#kept > mostKept) {
+  #cache(id: number, value: unknown): void {
+    if (++this.#cachedCount > maxCachedParts) {
       this.#values = [];
-      this.#kept = 1;
+      this.#cachedCount = 1;
     }
     this.#values[id] = value;
   }
@@ -169,23 +169,23 @@ export interface ComponentMemory {
   readonly bytes: SharedArrayBuffer;
 }
 
-const mostParts = 2 ** 22;
+const maxParts = 2 ** 22;
 const indexSlots = 2 ** 23;
-const mostBytes = 2 ** 30;
+const maxBytes = 2 ** 30;
 /** The maximum number of decoded parts that a thread caches. Past this limit, the thread clears its cache and decodes parts again on demand. */
-const mostKept = 300_000;
+const maxCachedParts = 300_000;
 /**
  * The maximum number of parts that a store keeps private to one thread. It is small enough that moving them all to shared memory takes less than a
  * second.
  */
-const mostUnpublished = 10_000;
+const maxUnpublishedParts = 10_000;
 
 const control = { lock: 0, count: 1, used: 2 } as const;
 const record = { offset: 0, length: 1, high: 2, low: 3 } as const;
 const recordWords = 4;
 
-function tooManyParts(): ChaosError {
-  return new ChaosError('model-too-large', `the model has more than ${mostParts} local states and messages`, {
-    remedy: 'Choose a smaller scope: fewer terms, broadcasts, crashes, or less depth.',
+function tooLargeError(): ChaosError {
+  return new ChaosError('model-too-large', `the model has more than ${maxParts} local states and messages`, {
+    remedy: 'Choose a smaller scope: fewer terms, broadcasts or crashes, or a lower depth.',
   });
 }

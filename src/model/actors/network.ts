@@ -6,78 +6,78 @@ import type { NetworkKind } from './actor.ts';
  */
 export interface ModelNetwork {
   /**
-   * Puts a message on the network. `words` is the array that encodes a state, and its message IDs begin at index `start`. Like `deliver` and `lose`,
+   * Puts a message on the network. `words` is the array that encodes a state, and its message IDs begin at index `start`. Like `deliver` and `drop`,
    * this modifies the array in place.
    */
   send(words: number[], start: number, envelope: number): void;
   deliver(words: number[], start: number, envelope: number): void;
-  lose(words: number[], start: number, envelope: number): void;
+  drop(words: number[], start: number, envelope: number): void;
   /**
-   * Whether the message at index `at` may be delivered or lost next. On an ordered network, it must be the oldest in its channel. On an unordered
+   * Whether the message at index `index` may be delivered or lost next. On an ordered network, it must be the oldest in its channel. On an unordered
    * network, only the first of several identical messages qualifies, because the others would lead to the same state.
    */
-  mayLeave(words: readonly number[], start: number, at: number): boolean;
+  isDeliverable(words: readonly number[], start: number, index: number): boolean;
 }
 
 /** Creates a network of the given kind. `channelOf` returns a message's channel number. */
-export function networkOf(kind: NetworkKind, channelOf: (envelope: number) => number): ModelNetwork {
+export function createModelNetwork(kind: NetworkKind, channelOf: (envelope: number) => number): ModelNetwork {
   switch (kind) {
     case 'unordered-nonduplicating':
-      return { send: insertSorted, deliver: remove, lose: remove, mayLeave: isFirstOfEqual };
+      return { send: insertSorted, deliver: remove, drop: remove, isDeliverable: isFirstDuplicate };
     case 'unordered-duplicating':
-      return { send: insertOnce, deliver: () => undefined, lose: remove, mayLeave: isFirstOfEqual };
+      return { send: insertIfAbsent, deliver: () => undefined, drop: remove, isDeliverable: isFirstDuplicate };
     case 'ordered':
       return {
-        send: (words, start, envelope) => insertBehindChannel(words, start, envelope, channelOf),
+        send: (words, start, envelope) => appendToChannel(words, start, envelope, channelOf),
         deliver: remove,
-        lose: remove,
-        mayLeave: (words, start, at) =>
-          at === start || channelOf(words[at] as number) !== channelOf(words[at - 1] as number),
+        drop: remove,
+        isDeliverable: (words, start, index) =>
+          index === start || channelOf(words[index] as number) !== channelOf(words[index - 1] as number),
       };
   }
 }
 
 function insertSorted(words: number[], start: number, envelope: number): void {
-  let at = words.length;
+  let index = words.length;
   words.push(envelope);
-  while (at > start && (words[at - 1] as number) > envelope) {
-    words[at] = words[at - 1] as number;
-    at--;
+  while (index > start && (words[index - 1] as number) > envelope) {
+    words[index] = words[index - 1] as number;
+    index--;
   }
-  words[at] = envelope;
+  words[index] = envelope;
 }
 
 /**
  * Puts a message on a duplicating network unless an identical message is already in flight. One copy is enough, because the network may deliver it
  * any number of times.
  */
-function insertOnce(words: number[], start: number, envelope: number): void {
+function insertIfAbsent(words: number[], start: number, envelope: number): void {
   if (words.indexOf(envelope, start) < 0) insertSorted(words, start, envelope);
 }
 
-function insertBehindChannel(
+function appendToChannel(
   words: number[],
   start: number,
   envelope: number,
   channelOf: (envelope: number) => number,
 ): void {
   const channel = channelOf(envelope);
-  let at = words.length;
+  let index = words.length;
   words.push(envelope);
-  while (at > start && channelOf(words[at - 1] as number) > channel) {
-    words[at] = words[at - 1] as number;
-    at--;
+  while (index > start && channelOf(words[index - 1] as number) > channel) {
+    words[index] = words[index - 1] as number;
+    index--;
   }
-  words[at] = envelope;
+  words[index] = envelope;
 }
 
 function remove(words: number[], start: number, envelope: number): void {
-  let at = start;
-  while (words[at] !== envelope) at++;
-  for (; at < words.length - 1; at++) words[at] = words[at + 1] as number;
+  let index = start;
+  while (words[index] !== envelope) index++;
+  for (; index < words.length - 1; index++) words[index] = words[index + 1] as number;
   words.pop();
 }
 
-function isFirstOfEqual(words: readonly number[], start: number, at: number): boolean {
-  return at === start || words[at] !== words[at - 1];
+function isFirstDuplicate(words: readonly number[], start: number, index: number): boolean {
+  return index === start || words[index] !== words[index - 1];
 }

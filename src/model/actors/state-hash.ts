@@ -1,5 +1,5 @@
 import { mixBits } from '../../base/mix-bits.ts';
-import { type Fingerprint, finish } from '../fingerprint.ts';
+import { type Fingerprint, finalizeHash } from '../fingerprint.ts';
 import type { ComponentStore } from './component-store.ts';
 import type { Permutations } from './symmetry.ts';
 
@@ -8,15 +8,15 @@ import type { Permutations } from './symmetry.ts';
  * a bitmask of the external inputs delivered so far. The remaining elements are IDs of values in the component store (component-store.ts).
  */
 export type SystemState = readonly number[];
-export const place = { crashes: 0, inputs: 1, past: 2, nodes: 3 } as const;
+export const stateLayout = { crashes: 0, inputs: 1, history: 2, nodes: 3 } as const;
 
 /**
  * Computes a state's fingerprint from the content hashes of its parts, so fingerprints are stable across runs. The hashes are summed, so message
  * order does not matter. With symmetry reduction, the fingerprint is the minimum over all permutations of the actors.
  */
-export class StateHash<Local, Message, Input, Past> {
+export class StateHasher<Local, Message, Input, History> {
   readonly #store: ComponentStore;
-  readonly #permutations: Permutations<Local, Message, Input, Past> | null;
+  readonly #permutations: Permutations<Local, Message, Input, History> | null;
   readonly #start: number;
   readonly #channelOf: ((envelope: number) => number) | null;
   /** The high and low halves of the hash sum for each permutation of the actors. */
@@ -25,7 +25,7 @@ export class StateHash<Local, Message, Input, Past> {
   /** `start` is the index of the first message in a state. `channelOf` returns a message's channel, and is null for unordered networks. */
   constructor(
     store: ComponentStore,
-    permutations: Permutations<Local, Message, Input, Past> | null,
+    permutations: Permutations<Local, Message, Input, History> | null,
     start: number,
     channelOf: ((envelope: number) => number) | null,
   ) {
@@ -36,46 +36,51 @@ export class StateHash<Local, Message, Input, Past> {
     this.#sums = new Int32Array(2 * (permutations?.count ?? 1));
   }
 
-  of(state: SystemState, into: Fingerprint): void {
-    if (this.#permutations === null) this.#plain(state, into);
-    else this.#least(state, this.#permutations, into);
+  compute(state: SystemState, into: Fingerprint): void {
+    if (this.#permutations === null) this.#hashPlain(state, into);
+    else this.#hashSymmetric(state, this.#permutations, into);
   }
 
-  #plain(state: SystemState, into: Fingerprint): void {
+  #hashPlain(state: SystemState, into: Fingerprint): void {
     const store = this.#store;
     const isOrdered = this.#channelOf !== null;
-    let high = mixBits((state[place.crashes] as number) + 1);
-    let low = mixBits(state[place.inputs] as number);
-    for (let at = place.past; at < state.length; at++) {
-      const part = state[at] as number;
-      const queued = isOrdered ? this.#queued(state, at) : 0;
-      high = (high + moved(store.high(part), queued)) | 0;
-      low = (low + moved(store.low(part), queued)) | 0;
+    let high = mixBits((state[stateLayout.crashes] as number) + 1);
+    let low = mixBits(state[stateLayout.inputs] as number);
+    for (let index = stateLayout.history; index < state.length; index++) {
+      const part = state[index] as number;
+      const queuePosition = isOrdered ? this.#queuePosition(state, index) : 0;
+      high = (high + mixQueuePosition(store.high(part), queuePosition)) | 0;
+      low = (low + mixQueuePosition(store.low(part), queuePosition)) | 0;
     }
-    finish(high, low, into);
+    finalizeHash(high, low, into);
   }
 
-  #least(state: SystemState, permutations: Permutations<Local, Message, Input, Past>, into: Fingerprint): void {
+  #hashSymmetric(
+    state: SystemState,
+    permutations: Permutations<Local, Message, Input, History>,
+    into: Fingerprint,
+  ): void {
     const sums = this.#sums;
-    const crashes = mixBits((state[place.crashes] as number) + 1);
-    const inputs = permutations.inputs(state[place.inputs] as number);
-    for (let at = 0; at < sums.length; at += 2) {
-      sums[at] = crashes;
-      sums[at + 1] = mixBits(inputs[at >> 1] as number);
+    const crashes = mixBits((state[stateLayout.crashes] as number) + 1);
+    const inputs = permutations.inputs(state[stateLayout.inputs] as number);
+    for (let index = 0; index < sums.length; index += 2) {
+      sums[index] = crashes;
+      sums[index + 1] = mixBits(inputs[index >> 1] as number);
     }
-    for (let at = place.past; at < state.length; at++) {
-      const from = permutations.hashesOf(state[at] as number);
+    for (let index = stateLayout.history; index < state.length; index++) {
+      const offset = permutations.hashesOf(state[index] as number);
       const { hashes } = permutations;
-      const queued = this.#queued(state, at);
-      for (let i = 0; i < sums.length; i++) sums[i] = (sums[i] as number) + moved(hashes[from + i] as number, queued);
+      const queuePosition = this.#queuePosition(state, index);
+      for (let i = 0; i < sums.length; i++)
+        sums[i] = (sums[i] as number) + mixQueuePosition(hashes[offset + i] as number, queuePosition);
     }
     let high = 0;
     let low = 0;
-    for (let at = 0; at < sums.length; at += 2) {
-      finish(sums[at] as number, sums[at + 1] as number, into);
+    for (let index = 0; index < sums.length; index += 2) {
+      finalizeHash(sums[index] as number, sums[index + 1] as number, into);
       const nextHigh = into[0] as number;
       const nextLow = into[1] as number;
-      if (at > 0 && (nextHigh > high || (nextHigh === high && nextLow >= low))) continue;
+      if (index > 0 && (nextHigh > high || (nextHigh === high && nextLow >= low))) continue;
       high = nextHigh;
       low = nextLow;
     }
@@ -87,17 +92,17 @@ export class StateHash<Local, Message, Input, Past> {
    * Returns the number of messages ahead of this one in its channel. Mixing this count into the fingerprint makes it sensitive to message order
    * within a channel.
    */
-  #queued(state: SystemState, at: number): number {
+  #queuePosition(state: SystemState, index: number): number {
     const channelOf = this.#channelOf;
-    if (channelOf === null || at <= this.#start) return 0;
-    const channel = channelOf(state[at] as number);
-    let before = 0;
-    for (let i = at - 1; i >= this.#start && channelOf(state[i] as number) === channel; i--) before++;
-    return before;
+    if (channelOf === null || index <= this.#start) return 0;
+    const channel = channelOf(state[index] as number);
+    let aheadCount = 0;
+    for (let i = index - 1; i >= this.#start && channelOf(state[i] as number) === channel; i--) aheadCount++;
+    return aheadCount;
   }
 }
 
-/** Combines a message's hash with `queued`, the number of messages ahead of it in its channel. */
-function moved(hash: number, queued: number): number {
-  return queued === 0 ? hash : mixBits(hash + Math.imul(queued, 0x9e3779b1));
+/** Combines a message's hash with `queuePosition`, the number of messages ahead of it in its channel. */
+function mixQueuePosition(hash: number, queuePosition: number): number {
+  return queuePosition === 0 ? hash : mixBits(hash + Math.imul(queuePosition, 0x9e3779b1));
 }

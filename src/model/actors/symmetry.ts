@@ -17,26 +17,26 @@ import type { Envelope } from './transitions.ts';
  * The reduction is sound if the actors behave identically, `ActorSymmetry` renames every reference to an actor, and no property refers to a specific
  * actor. The tests compare reduced searches with unreduced ones.
  */
-export class Permutations<Local, Message, Input, Past> {
+export class Permutations<Local, Message, Input, History> {
   readonly #store: ComponentStore;
-  readonly #symmetry: ActorSymmetry<Local, Message, Input, Past>;
+  readonly #symmetry: ActorSymmetry<Local, Message, Input, History>;
   readonly #permutations: readonly (readonly number[])[];
-  readonly #inputPlaces: readonly (readonly number[])[];
+  readonly #inputMappings: readonly (readonly number[])[];
   readonly #inputs = new Map<number, readonly number[]>();
   #hashes: Int32Array;
-  #isKnown = new Uint8Array(partsAtFirst);
+  #isHashed = new Uint8Array(initialCapacity);
   readonly #hash = newFingerprint();
 
   constructor(
-    system: ActorSystem<Local, Message, Input, Past>,
-    symmetry: ActorSymmetry<Local, Message, Input, Past>,
+    system: ActorSystem<Local, Message, Input, History>,
+    symmetry: ActorSymmetry<Local, Message, Input, History>,
     store: ComponentStore,
   ) {
     this.#store = store;
     this.#symmetry = symmetry;
     this.#permutations = permutationsOf(system.names.map((_, id) => id));
-    this.#inputPlaces = this.#permutations.map((permutation) => inputPlaces(system, symmetry, permutation));
-    this.#hashes = new Int32Array(2 * this.count * partsAtFirst);
+    this.#inputMappings = this.#permutations.map((permutation) => permuteInputs(system, symmetry, permutation));
+    this.#hashes = new Int32Array(2 * this.count * initialCapacity);
   }
 
   /** The number of permutations. Permutation 0 is the identity. */
@@ -48,14 +48,14 @@ export class Permutations<Local, Message, Input, Past> {
    * Returns the bitmask of delivered inputs as it would be under each permutation of the actors. For example, swapping actors 0 and 1 turns "actor
    * 0's input was delivered" into "actor 1's input was delivered".
    */
-  inputs(given: number): readonly number[] {
-    const known = this.#inputs.get(given);
-    if (known !== undefined) return known;
-    const renamed = this.#inputPlaces.map((places) =>
-      places.reduce((bits, target, from) => ((given & (1 << from)) === 0 ? bits : bits | (1 << target)), 0),
+  inputs(delivered: number): readonly number[] {
+    const cached = this.#inputs.get(delivered);
+    if (cached !== undefined) return cached;
+    const permuted = this.#inputMappings.map((mapping) =>
+      mapping.reduce((bits, target, from) => ((delivered & (1 << from)) === 0 ? bits : bits | (1 << target)), 0),
     );
-    this.#inputs.set(given, renamed);
-    return renamed;
+    this.#inputs.set(delivered, permuted);
+    return permuted;
   }
 
   /**
@@ -63,9 +63,9 @@ export class Permutations<Local, Message, Input, Past> {
    * Each 64-bit hash occupies two consecutive elements.
    */
   hashesOf(part: number): number {
-    const at = 2 * this.count * part;
-    if (this.#isKnown[part] !== 1) this.#renameAll(part, at);
-    return at;
+    const offset = 2 * this.count * part;
+    if (this.#isHashed[part] !== 1) this.#hashAllPermutations(part, offset);
+    return offset;
   }
 
   /** The hashes of all parts under all permutations. `hashesOf` may reallocate this array, so read it again after each call. */
@@ -73,28 +73,28 @@ export class Permutations<Local, Message, Input, Past> {
     return this.#hashes;
   }
 
-  #renameAll(part: number, at: number): void {
-    while (part >= this.#isKnown.length) this.#grow();
-    for (const [place, permutation] of this.#permutations.entries()) {
-      hashPlain(this.#renamed(this.#store.value(part), permutation), this.#hash);
-      this.#hashes.set(this.#hash, at + 2 * place);
+  #hashAllPermutations(part: number, offset: number): void {
+    while (part >= this.#isHashed.length) this.#grow();
+    for (const [index, permutation] of this.#permutations.entries()) {
+      hashPlain(this.#permute(this.#store.value(part), permutation), this.#hash);
+      this.#hashes.set(this.#hash, offset + 2 * index);
     }
-    this.#isKnown[part] = 1;
+    this.#isHashed[part] = 1;
   }
 
   #grow(): void {
     const hashes = new Int32Array(2 * this.#hashes.length);
-    const isKnown = new Uint8Array(2 * this.#isKnown.length);
+    const isHashed = new Uint8Array(2 * this.#isHashed.length);
     hashes.set(this.#hashes);
-    isKnown.set(this.#isKnown);
+    isHashed.set(this.#isHashed);
     this.#hashes = hashes;
-    this.#isKnown = isKnown;
+    this.#isHashed = isHashed;
   }
 
   /** Renames the actors in one part of a state. The part's fields determine whether it is a message, a history or an actor state. */
-  #renamed(part: unknown, permutation: readonly number[]): unknown {
+  #permute(part: unknown, permutation: readonly number[]): unknown {
     const symmetry = this.#symmetry;
-    const value = part as Envelope<Message> | { readonly past: Past } | ActorView<Local>;
+    const value = part as Envelope<Message> | { readonly history: History } | ActorView<Local>;
     if ('message' in value) {
       return {
         from: permutation[value.from],
@@ -102,29 +102,29 @@ export class Permutations<Local, Message, Input, Past> {
         message: symmetry.message(value.message, permutation),
       };
     }
-    if ('past' in value) return { past: symmetry.past(value.past, permutation) };
+    if ('history' in value) return { history: symmetry.history(value.history, permutation) };
     return { ...value, id: permutation[value.id], local: symmetry.local(value.local, permutation) };
   }
 }
 
-const partsAtFirst = 4096;
+const initialCapacity = 4096;
 
 /**
  * Maps each input's index to the index of its counterpart under a permutation of the actors. For example, if actors 0 and 1 are swapped, an input for
  * actor 0 maps to the equivalent input for actor 1. An input addressed to any actor maps to itself. Among identical inputs, the nth maps to the nth
  * counterpart, so the mapping is one-to-one.
  */
-function inputPlaces<Local, Message, Input, Past>(
-  { inputs }: ActorSystem<Local, Message, Input, Past>,
-  symmetry: ActorSymmetry<Local, Message, Input, Past>,
+function permuteInputs<Local, Message, Input, History>(
+  { inputs }: ActorSystem<Local, Message, Input, History>,
+  symmetry: ActorSymmetry<Local, Message, Input, History>,
   permutation: readonly number[],
 ): number[] {
   const names = inputs.map(({ to, input }) => JSON.stringify([to, input]));
-  return inputs.map(({ to, input }, place) => {
-    if (to === 'any') return place;
-    const renamed = JSON.stringify([permutation[to], symmetry.input(input, permutation)]);
-    const equalBefore = names.slice(0, place).filter((name) => name === names[place]).length;
-    return names.flatMap((name, other) => (name === renamed ? [other] : []))[equalBefore] ?? -1;
+  return inputs.map(({ to, input }, index) => {
+    if (to === 'any') return index;
+    const permuted = JSON.stringify([permutation[to], symmetry.input(input, permutation)]);
+    const occurrence = names.slice(0, index).filter((name) => name === names[index]).length;
+    return names.flatMap((name, other) => (name === permuted ? [other] : []))[occurrence] ?? -1;
   });
 }
 

@@ -22,7 +22,7 @@ export interface ActorOutcome {
 }
 
 /** The events enabled by an actor's local state. */
-export interface Prospects {
+export interface EnabledEvents {
   readonly up: boolean;
   /** The actor's enabled timeouts, choices and restarts. */
   readonly events: readonly ActorEvent[];
@@ -35,7 +35,7 @@ const eventKinds = ['timeout', 'crash', 'input', 'choice', 'recover'] as const;
 type EventKind = (typeof eventKinds)[number];
 
 /**
- * A model action: either the network delivers or drops the message with ID `envelope`, or an event occurs at an actor. `words` is the actor's own
+ * A model action: either the network delivers or drops the message with ID `envelope`, or an event occurs at an actor. `description` is the actor's own
  * description of the event.
  */
 export type ActorAction =
@@ -46,23 +46,23 @@ export type ActorAction =
 export interface ActorEvent {
   readonly kind: EventKind;
   readonly node: number;
-  readonly which: number;
-  readonly words: string;
+  readonly index: number;
+  readonly description: string;
 }
 
 /**
  * Calls the actors and memoizes the result for each combination of actor state and event. Most system states are combinations of known actor states,
  * so most lookups hit the cache.
  */
-export class ActorTransitions<Local, Message, Input, Past> {
-  readonly #system: ActorSystem<Local, Message, Input, Past>;
+export class ActorTransitions<Local, Message, Input, History> {
+  readonly #system: ActorSystem<Local, Message, Input, History>;
   readonly #store: ComponentStore;
-  #known = new PairTable();
+  #cache = new PairTable();
   #outcomes: (ActorOutcome | null)[] = [null];
-  #prospects: (Prospects | undefined)[] = [];
-  #pasts = new PairTable();
+  #enabled: (EnabledEvents | undefined)[] = [];
+  #histories = new PairTable();
 
-  constructor(system: ActorSystem<Local, Message, Input, Past>, store: ComponentStore) {
+  constructor(system: ActorSystem<Local, Message, Input, History>, store: ComponentStore) {
     this.#system = system;
     this.#store = store;
   }
@@ -73,56 +73,65 @@ export class ActorTransitions<Local, Message, Input, Past> {
 
   /** The effect of a message on its receiver. Null if the message changes nothing. */
   deliver(node: number, envelope: number): ActorOutcome | null {
-    const known = this.#known.get(node, envelope);
-    return known === 0 ? this.#keep(node, envelope, this.#receive(node, envelope)) : this.#recalled(known);
+    const cached = this.#cache.get(node, envelope);
+    return cached === 0
+      ? this.#cacheOutcome(node, envelope, this.#receive(node, envelope))
+      : this.#cachedOutcome(cached);
   }
 
-  /** The effect of a non-message event. `which` is the index of the timer, input, choice or crash. */
-  happen(node: number, kind: EventKind, which: number): ActorOutcome | null {
+  /** The effect of a non-message event. `index` is the index of the timer, input, choice or crash. */
+  applyEvent(node: number, kind: EventKind, index: number): ActorOutcome | null {
     // Encode the event as a negative number. It shares a cache with message IDs, which are positive.
-    const event = -1 - (which * 8 + eventKinds.indexOf(kind));
-    const known = this.#known.get(node, event);
-    return known === 0 ? this.#keep(node, event, this.#work(node, kind, which)) : this.#recalled(known);
+    const event = -1 - (index * 8 + eventKinds.indexOf(kind));
+    const cached = this.#cache.get(node, event);
+    return cached === 0
+      ? this.#cacheOutcome(node, event, this.#runEvent(node, kind, index))
+      : this.#cachedOutcome(cached);
   }
 
-  prospects(node: number): Prospects {
-    return this.#prospects[node] ?? this.#foresee(node);
+  enabledEvents(node: number): EnabledEvents {
+    return this.#enabled[node] ?? this.#computeEnabled(node);
   }
 
-  #foresee(node: number): Prospects {
+  #computeEnabled(node: number): EnabledEvents {
     const { actor, timers, recovers } = this.#system;
-    const { id, up, local, timers: set } = this.node(node);
-    const event = (kind: EventKind, which: number, words = ''): ActorEvent => ({ kind, node: id, which, words });
+    const { id, up, local, timers: activeTimers } = this.node(node);
+    const event = (kind: EventKind, index: number, description = ''): ActorEvent => ({
+      kind,
+      node: id,
+      index,
+      description,
+    });
     const events: ActorEvent[] = [];
     const crashes: ActorEvent[] = [];
-    for (const timer of set) events.push(event('timeout', timers.indexOf(timer)));
+    for (const timer of activeTimers) events.push(event('timeout', timers.indexOf(timer)));
     if (up) {
-      for (const [which, words] of (actor.choices?.(id, local) ?? []).entries())
-        events.push(event('choice', which, words));
-      const left = actor.crash?.(id, local) ?? [{ words: '' }];
-      for (const [which, { words }] of left.entries()) crashes.push(event('crash', which, words));
+      for (const [index, description] of (actor.choices?.(id, local) ?? []).entries())
+        events.push(event('choice', index, description));
+      const crashStates = actor.crash?.(id, local) ?? [{ description: '' }];
+      for (const [index, { description }] of crashStates.entries()) crashes.push(event('crash', index, description));
     } else if (recovers) {
       events.push(event('recover', 0));
     }
-    const prospects: Prospects = { up, events, crashes };
-    this.#prospects[node] = prospects;
-    return prospects;
+    const enabled: EnabledEvents = { up, events, crashes };
+    this.#enabled[node] = enabled;
+    return enabled;
   }
 
   /**
-   * Adds an actor's observations to a history and returns the new history's ID. `past` is the current history's ID, and `observed` is the observation
+   * Adds an actor's observations to a history and returns the new history's ID. `history` is the current history's ID, and `observed` is the observation
    * list's ID.
    */
-  observe(past: number, id: number, observed: number): number {
+  observe(history: number, id: number, observed: number): number {
     const key = observed * this.#system.names.length + id;
-    const known = this.#pasts.get(past, key);
-    if (known !== 0) return known;
-    let value = this.#store.value(past) as { past: Past };
+    const cached = this.#histories.get(history, key);
+    if (cached !== 0) return cached;
+    let value = this.#store.value(history) as { history: History };
     for (const observation of this.#store.value(observed) as readonly unknown[]) {
-      value = { past: this.#system.history.observe(value.past, id, observation) };
+      value = { history: this.#system.history.observe(value.history, id, observation) };
     }
     const next = this.#store.idOf(value);
-    this.#pasts.add(past, key, next);
+    this.#histories.add(history, key, next);
     return next;
   }
 
@@ -137,38 +146,42 @@ export class ActorTransitions<Local, Message, Input, Past> {
   #receive(node: number, envelope: number): ActorOutcome | null {
     const { from, message } = this.envelope(envelope);
     const view = this.node(node);
-    return this.#reaction(view, node, this.#system.actor.receive(view.id, view.local, from, message));
+    return this.#outcomeIfChanged(view, node, this.#system.actor.receive(view.id, view.local, from, message));
   }
 
-  #work(node: number, kind: EventKind, which: number): ActorOutcome | null {
+  #runEvent(node: number, kind: EventKind, index: number): ActorOutcome | null {
     const { actor, timers, inputs } = this.#system;
     const view = this.node(node);
     const { id, local } = view;
     switch (kind) {
       case 'timeout': {
-        const timer = present(timers[which], 'the timer is known');
-        const unset = { ...view, timers: view.timers.filter((set) => set !== timer) };
-        return this.#outcome(unset, actor.timeout(id, local, timer) ?? { local, commands: [] });
+        const timer = present(timers[index], 'the timer is known');
+        const withoutTimer = { ...view, timers: view.timers.filter((name) => name !== timer) };
+        return this.#outcome(withoutTimer, actor.timeout(id, local, timer) ?? { local, commands: [] });
       }
       case 'input':
-        return this.#reaction(
+        return this.#outcomeIfChanged(
           view,
           node,
-          actor.input?.(id, local, present(inputs[which], 'the input is known').input) ?? null,
+          actor.input?.(id, local, present(inputs[index], 'the input is known').input) ?? null,
         );
       case 'choice':
         assert(actor.choose !== undefined, 'an actor with choices has `choose`');
-        return this.#outcome(view, actor.choose(id, local, which));
+        return this.#outcome(view, actor.choose(id, local, index));
       case 'crash': {
-        const left = actor.crash?.(id, local)[which]?.left ?? local;
-        return this.#outcome({ id, up: false, timers: [] }, { local: left, commands: [] });
+        const crashStates = actor.crash?.(id, local)[index]?.state ?? local;
+        return this.#outcome({ id, up: false, timers: [] }, { local: crashStates, commands: [] });
       }
       case 'recover':
         return this.#outcome({ id, up: true, timers: [] }, actor.recover?.(id, local) ?? actor.start(id));
     }
   }
 
-  #reaction(view: ActorView<Local>, node: number, reaction: Reaction<Local, Message> | null): ActorOutcome | null {
+  #outcomeIfChanged(
+    view: ActorView<Local>,
+    node: number,
+    reaction: Reaction<Local, Message> | null,
+  ): ActorOutcome | null {
     if (reaction === null) return null;
     const outcome = this.#outcome(view, reaction, node);
     const changes = outcome.node !== node || outcome.sent.length > 0 || outcome.observed !== 0;
@@ -208,25 +221,25 @@ export class ActorTransitions<Local, Message, Input, Past> {
     });
   }
 
-  #recalled(known: number): ActorOutcome | null {
-    return this.#outcomes[known] as ActorOutcome | null;
+  #cachedOutcome(cached: number): ActorOutcome | null {
+    return this.#outcomes[cached] as ActorOutcome | null;
   }
 
-  #keep(node: number, event: number, outcome: ActorOutcome | null): ActorOutcome | null {
-    if (this.#known.size > mostRemembered) this.#forget();
-    this.#known.add(node, event, this.#outcomes.push(outcome) - 1);
+  #cacheOutcome(node: number, event: number, outcome: ActorOutcome | null): ActorOutcome | null {
+    if (this.#cache.size > maxCachedOutcomes) this.#clearCache();
+    this.#cache.add(node, event, this.#outcomes.push(outcome) - 1);
     return outcome;
   }
 
-  #forget(): void {
-    this.#known = new PairTable();
+  #clearCache(): void {
+    this.#cache = new PairTable();
     this.#outcomes = [null];
-    this.#prospects = [];
-    this.#pasts = new PairTable();
+    this.#enabled = [];
+    this.#histories = new PairTable();
   }
 }
 
 /**
  * The maximum number of results that a thread caches. Past this limit, the thread clears its cache, which caps memory use at a few hundred megabytes.
  */
-const mostRemembered = 2_000_000;
+const maxCachedOutcomes = 2_000_000;

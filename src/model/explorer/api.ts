@@ -1,51 +1,51 @@
 import type { DiagramStep, Expectation } from '../model.ts';
-import type { ShownState } from './shown-state.ts';
+import type { DisplayState } from './display-state.ts';
 
 /** The response to `/api/state/…`: a model state, the path to it, and the actions enabled in it. */
-export interface PlaceAnswer {
+export interface StateResponse {
   /** The steps of the path, starting with the initial state. Empty if the model has several initial states and the user has not chosen one. */
-  readonly path: readonly StepAnswer[];
+  readonly path: readonly StepSummary[];
   /** The state at the end of the path. Null if the user has not chosen an initial state yet. */
-  readonly state: ShownState | null;
+  readonly state: DisplayState | null;
   /** The state before the last step. */
-  readonly before: ShownState | null;
+  readonly before: DisplayState | null;
   /** Descriptions of what the last step changed. */
   readonly changes: readonly string[];
   readonly withinBoundary: boolean;
-  readonly actions: readonly ActionAnswer[];
+  readonly actions: readonly ActionSummary[];
   /** The number of actions that would change nothing. */
-  readonly idle: number;
-  readonly properties: readonly PropertyHere[];
+  readonly noopCount: number;
+  readonly properties: readonly PropertyStatus[];
   /** The sequence diagram as an SVG document. Null if the model has no lifelines or the path has no steps yet. */
   readonly diagram: string | null;
 }
 
-export interface StepAnswer {
+export interface StepSummary {
   readonly fingerprint: string;
-  readonly words: string;
+  readonly description: string;
 }
 
-export interface ActionAnswer {
-  readonly words: string;
+export interface ActionSummary {
+  readonly description: string;
   /** The action's description without the lifeline name. */
-  readonly short: string;
+  readonly shortDescription: string;
   /** The fingerprint of the next state. */
   readonly fingerprint: string;
   /**
    * Descriptions of other actions that lead to the same state. They are merged into this entry because the explorer identifies a step only by the
    * state it leads to.
    */
-  readonly same: readonly string[];
+  readonly equivalents: readonly string[];
   /** The index of the lifeline on which the action occurs. Null if the model has no lifelines. */
   readonly lifeline: number | null;
   /** The kind of action. Null if the model has no lifelines. */
   readonly kind: DiagramStep['kind'] | null;
   readonly withinBoundary: boolean;
   /** If the action leads back to a state already on the path, that state's index. Otherwise null. */
-  readonly backTo: number | null;
+  readonly cycleIndex: number | null;
 }
 
-export interface PropertyHere {
+export interface PropertyStatus {
   readonly name: string;
   readonly expectation: Expectation;
   readonly holds: boolean;
@@ -57,7 +57,7 @@ export interface PropertyHere {
 }
 
 /** The response to `/api/model`. */
-export interface ModelAnswer {
+export interface ModelResponse {
   readonly name: string;
   /** The command that reopens this model in the explorer. */
   readonly command: string;
@@ -71,21 +71,21 @@ export interface ModelAnswer {
 export type SearchStatus = 'searching' | 'done' | 'depth' | 'time' | 'memory' | 'failed';
 
 /** The response to `/api/search`: what the background search has found so far. */
-export interface SearchAnswer {
+export interface SearchResponse {
   readonly status: SearchStatus;
-  readonly words: string;
+  readonly description: string;
   readonly states: number;
   readonly unique: number;
   readonly depth: number;
   readonly seconds: number;
   /** One result per property, in the order the model declares them. */
-  readonly properties: readonly PropertyFound[];
+  readonly properties: readonly PropertyDiscovery[];
 }
 
-export interface PropertyFound {
+export interface PropertyDiscovery {
   readonly name: string;
   readonly expectation: Expectation;
-  readonly words: string;
+  readonly description: string;
   /**
    * The state fingerprints along the shortest example (for `sometimes`) or counterexample (for other properties). Null if none has been found yet.
    */

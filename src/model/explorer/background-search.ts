@@ -1,5 +1,5 @@
 import { asChaosError } from '../../base/errors.ts';
-import { plural } from '../../base/figures.ts';
+import { plural } from '../../base/format.ts';
 import type { Clock, Timer } from '../../base/ports/clock.ts';
 import { LevelSearch } from '../breadth-first.ts';
 import type { Model, Property } from '../model.ts';
@@ -33,7 +33,7 @@ export interface SearchReport extends SearchProgress {
 /** The length of one time slice of the search, in milliseconds. Requests from the page wait at most this long. */
 const sliceMs = 12;
 /** The number of states to expand between clock checks. */
-const statesPerLook = 16;
+const statesPerClockCheck = 16;
 
 /**
  * A breadth-first search that runs in short time slices, so that the same thread can serve the page's requests. It does not stop at the first
@@ -45,7 +45,7 @@ export class BackgroundSearch<State, Action> {
   readonly #clock: Clock;
   readonly #visited = VisitedSet.empty();
   readonly #levels: LevelSearch<State, Action>;
-  readonly #known = new Map<number, { key: string; path: readonly string[] }>();
+  readonly #pathCache = new Map<number, { key: string; path: readonly string[] }>();
   #status: SearchStatus = 'searching';
   #failure: string | null = null;
   #elapsedMs = 0;
@@ -60,9 +60,9 @@ export class BackgroundSearch<State, Action> {
 
   /** Starts the search. It runs in the background until it completes, reaches a limit or is stopped. */
   start(): void {
-    this.#guarded(() => this.#levels.expander.seed());
+    this.#runGuarded(() => this.#levels.expander.seed());
     if (this.#status === 'searching') this.#beginLevel();
-    this.#later();
+    this.#scheduleSlice();
   }
 
   stop(): void {
@@ -76,32 +76,32 @@ export class BackgroundSearch<State, Action> {
       failure: this.#failure,
       elapsedMs: this.#elapsedMs,
       completeDepth: this.#levels.completeDepth,
-      paths: this.#model.properties.map((_, at) => this.#pathFor(at)),
+      paths: this.#model.properties.map((_, index) => this.#pathFor(index)),
     };
   }
 
-  #later(): void {
+  #scheduleSlice(): void {
     if (this.#status !== 'searching') return;
     this.#timer = this.#clock.setTimer(0, () => {
-      this.#slice();
-      this.#later();
+      this.#runSlice();
+      this.#scheduleSlice();
     });
   }
 
-  #slice(): void {
-    const beganNs = this.#clock.nowNs();
-    const spentMs = (): number => (this.#clock.nowNs() - beganNs) / 1e6;
-    this.#guarded(() => {
-      while (this.#status === 'searching' && spentMs() < sliceMs) this.#expandSome();
+  #runSlice(): void {
+    const startNs = this.#clock.nowNs();
+    const elapsedMs = (): number => (this.#clock.nowNs() - startNs) / 1e6;
+    this.#runGuarded(() => {
+      while (this.#status === 'searching' && elapsedMs() < sliceMs) this.#expandBatch();
     });
-    this.#elapsedMs += spentMs();
+    this.#elapsedMs += elapsedMs();
     if (this.#status !== 'searching') return;
     if (this.#elapsedMs >= this.#bounds.timeMs) this.#status = 'time';
     else if (this.#levels.progress.bytes >= this.#bounds.memoryBytes) this.#status = 'memory';
   }
 
   /** Runs part of the search by calling `work`. If the model throws, the search stops, but the user can still step through the model. */
-  #guarded(work: () => void): void {
+  #runGuarded(work: () => void): void {
     try {
       work();
     } catch (thrown) {
@@ -110,8 +110,8 @@ export class BackgroundSearch<State, Action> {
     }
   }
 
-  #expandSome(): void {
-    for (let left = statesPerLook; left > 0 && this.#status === 'searching'; left--) {
+  #expandBatch(): void {
+    for (let remaining = statesPerClockCheck; remaining > 0 && this.#status === 'searching'; remaining--) {
       if (!this.#levels.expandOne()) this.#beginLevel();
     }
   }
@@ -121,20 +121,20 @@ export class BackgroundSearch<State, Action> {
     else if (this.#levels.completeDepth >= this.#bounds.depth) this.#status = 'depth';
   }
 
-  #pathFor(at: number): readonly string[] | null {
-    const seen = this.#levels.expander.sightings.get(at);
-    if (seen === undefined) return null;
-    const key = `${seen.high}/${seen.low}`;
-    const known = this.#known.get(at);
-    if (known?.key === key) return known.path;
-    const path = fingerprintsOf(this.#model, pathTo(this.#model, this.#visited, seen.high, seen.low));
-    this.#known.set(at, { key, path });
+  #pathFor(index: number): readonly string[] | null {
+    const discovery = this.#levels.expander.discoveries.get(index);
+    if (discovery === undefined) return null;
+    const key = `${discovery.high}/${discovery.low}`;
+    const cached = this.#pathCache.get(index);
+    if (cached?.key === key) return cached.path;
+    const path = fingerprintsOf(this.#model, pathTo(this.#model, this.#visited, discovery.high, discovery.low));
+    this.#pathCache.set(index, { key, path });
     return path;
   }
 }
 
 /** Describes the search's findings for a property. Path lengths are given in steps. */
-export function wordsFor<State>(
+export function describeProperty<State>(
   { expectation }: Property<State>,
   report: SearchReport,
   path: readonly string[] | null,
@@ -143,32 +143,32 @@ export function wordsFor<State>(
   const isComplete = report.status === 'done';
   switch (expectation) {
     case 'always':
-      if (path !== null) return `broken after ${steps}`;
-      return isComplete ? 'holds in every state' : 'not broken so far';
+      if (path !== null) return `violated after ${steps}`;
+      return isComplete ? 'holds in every state' : 'no violation so far';
     case 'sometimes':
       if (path !== null) return `holds after ${steps}`;
-      return isComplete ? 'holds in no state' : 'not seen so far';
+      return isComplete ? 'holds in no state' : 'no example so far';
     case 'eventually':
-      if (path !== null) return `broken: never on a path of ${steps}`;
-      return isComplete ? 'holds on every path that ends' : 'not broken so far';
+      if (path !== null) return `violated: never holds on a path of ${steps}`;
+      return isComplete ? 'holds on every terminating path' : 'no violation so far';
   }
 }
 
 /** Returns a sentence explaining why the search stopped. */
-export function statusWords(report: SearchReport, bounds: SearchBounds): string {
-  const rest = `every path of up to ${plural(report.completeDepth, 'state')} has been searched`;
+export function describeStatus(report: SearchReport, bounds: SearchBounds): string {
+  const coverage = `every path of up to ${plural(report.completeDepth, 'state')} has been searched`;
   switch (report.status) {
     case 'searching':
       return 'Searching.';
     case 'failed':
-      return `Ended: ${report.failure}; ${rest}, longer ones only in part.`;
+      return `Failed: ${report.failure}; ${coverage}, longer paths only partially.`;
     case 'done':
-      return 'Done: every state within the boundary has been seen.';
+      return 'Done: all states within the boundary were visited.';
     case 'depth':
       return `Stopped at depth ${bounds.depth}: longer paths have not been searched.`;
     case 'time':
-      return `Stopped after ${bounds.timeMs / 1000} s: ${rest}, longer ones only in part.`;
+      return `Stopped after ${bounds.timeMs / 1000} s: ${coverage}, longer paths only partially.`;
     case 'memory':
-      return `Stopped at ${Math.round(bounds.memoryBytes / 2 ** 20)} MiB: ${rest}, longer ones only in part.`;
+      return `Stopped at ${Math.round(bounds.memoryBytes / 2 ** 20)} MiB: ${coverage}, longer paths only partially.`;
   }
 }

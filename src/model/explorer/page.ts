@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { pageFile } from '../../base/real/page-file.ts';
+import { readBrowserAsset } from '../../base/real/browser-asset.ts';
 import { diagramStyle } from '../sequence-diagram.ts';
 
 /** Returns the explorer page's HTML, which contains no model data. The page's script fetches the data from the API and inserts it as text. */
@@ -12,10 +12,10 @@ export function explorerPage(): string {
 <meta name="color-scheme" content="light dark">
 <link rel="icon" href="data:,">
 <title>raft-chaos model explore</title>
-<style>${pageFile('explorer.css')}</style>
+<style>${readBrowserAsset('explorer.css')}</style>
 </head>
 <body>
-<a class="skip" href="#actions" id="skip">To the next actions</a>
+<a class="skip" href="#actions" id="skip">Skip to actions</a>
 <header>
 <div><p class="brand" id="command">raft-chaos model explore</p><h1 id="name">…</h1></div>
 <nav aria-label="Path">
@@ -41,7 +41,7 @@ export function explorerPage(): string {
 <h2 id="state-title">State</h2>
 <div id="now" aria-live="polite" aria-atomic="true"></div>
 <div id="cards"></div>
-<p id="legend" class="note" hidden>A box is an entry: its index, its term, what it holds. Thick border: committed. Dashed: not on the disk yet.</p>
+<p id="legend" class="note" hidden>Each box is a log entry: index, term and content. Thick border: committed. Dashed: not yet durable.</p>
 <div id="messages"></div>
 <ul id="notes" class="note"></ul>
 </section>
@@ -54,7 +54,7 @@ export function explorerPage(): string {
 <section id="promises" aria-labelledby="promises-title">
 <h2 id="promises-title">Properties</h2>
 <div id="properties"></div>
-<h3>Search in the background</h3>
+<h3>Background search</h3>
 <p id="search-words" role="status"></p>
 <dl id="search"></dl>
 </section>
@@ -66,21 +66,21 @@ export function explorerPage(): string {
 </main>
 <dialog id="help" aria-labelledby="help-title">
 <h2 id="help-title">Stepping through a model</h2>
-<p>Choose what happens next, and see the new state. The address holds the path: send it to somebody who explores the
-same model, or go back and forth with your browser.</p>
+<p>Choose what happens next, and see the new state. The URL contains the path: share it with anyone
+exploring the same model, or use the browser's back and forward buttons.</p>
 <dl>
-<div><dt><kbd>1</kbd> – <kbd>9</kbd></dt><dd>do the action with this number</dd></div>
+<div><dt><kbd>1</kbd> – <kbd>9</kbd></dt><dd>take the action with this number</dd></div>
 <div><dt><kbd>n</kbd></dt><dd>go to the next actions</dd></div>
-<div><dt><kbd>↓</kbd> <kbd>↑</kbd></dt><dd>from one action to another</dd></div>
+<div><dt><kbd>↓</kbd> <kbd>↑</kbd></dt><dd>move between actions</dd></div>
 <div><dt><kbd>u</kbd></dt><dd>undo the last step</dd></div>
 <div><dt><kbd>s</kbd></dt><dd>start over</dd></div>
 <div><dt><kbd>c</kbd></dt><dd>copy the link</dd></div>
 <div><dt><kbd>?</kbd></dt><dd>this help</dd></div>
 </dl>
-<p><label><input type="checkbox" id="shortcuts" checked> single keys are shortcuts</label></p>
+<p><label><input type="checkbox" id="shortcuts" checked> enable single-key shortcuts</label></p>
 <form method="dialog"><button>Close</button></form>
 </dialog>
-<script>${pageFile('explorer.js')}</script>
+<script>${readBrowserAsset('explorer.js')}</script>
 </body>
 </html>
 `;
@@ -92,8 +92,8 @@ same model, or go back and forth with your browser.</p>
 export function contentPolicy(): string {
   return [
     "default-src 'none'",
-    `script-src ${hash(pageFile('explorer.js'))}`,
-    `style-src ${hash(pageFile('explorer.css'))} ${hash(diagramStyle)}`,
+    `script-src ${hash(readBrowserAsset('explorer.js'))}`,
+    `style-src ${hash(readBrowserAsset('explorer.css'))} ${hash(diagramStyle)}`,
     'img-src data:',
     "connect-src 'self'",
     "base-uri 'none'",

@@ -1,17 +1,17 @@
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { realClock } from '../../base/real/clock.ts';
 import {
-  errorAnswer,
-  jsonAnswer,
+  jsonErrorResponse,
+  jsonResponse,
   type LoopbackResponse,
   type LoopbackServer,
   serveOnLoopback,
 } from '../../base/real/loopback-server.ts';
 import type { Model } from '../model.ts';
-import { placeAt } from './answers.ts';
-import type { ModelAnswer, PlaceAnswer, SearchAnswer } from './api.ts';
-import { BackgroundSearch, type SearchBounds, statusWords, wordsFor } from './background-search.ts';
+import type { ModelResponse, SearchResponse, StateResponse } from './api.ts';
+import { BackgroundSearch, describeProperty, describeStatus, type SearchBounds } from './background-search.ts';
 import { contentPolicy, explorerPage } from './page.ts';
+import { getStateResponse } from './responses.ts';
 
 export interface ExplorerOptions {
   /** The port to listen on, or 0 for any free port. */
@@ -30,11 +30,11 @@ export async function serveExplorer<State, Action>(
 ): Promise<LoopbackServer> {
   const search = new BackgroundSearch(model, bounds, realClock());
   const routes: Routes = {
-    place: (fingerprints) => placeAt(model, fingerprints),
+    state: (fingerprints) => getStateResponse(model, fingerprints),
     model: () => ({ name: model.name, command, lifelines: model.lifelines ?? [] }),
-    search: () => searchAnswer(model, search, bounds),
+    search: () => getSearchResponse(model, search, bounds),
   };
-  const { url, close } = await serveOnLoopback(port, (target) => answer(target, routes));
+  const { url, close } = await serveOnLoopback(port, (target) => handleRequest(target, routes));
   search.start();
   return {
     url,
@@ -46,52 +46,52 @@ export async function serveExplorer<State, Action>(
 }
 
 interface Routes {
-  place(fingerprints: readonly string[]): PlaceAnswer;
-  model(): ModelAnswer;
-  search(): SearchAnswer;
+  state(fingerprints: readonly string[]): StateResponse;
+  model(): ModelResponse;
+  search(): SearchResponse;
 }
 
-function answer(target: string, routes: Routes): LoopbackResponse {
+function handleRequest(target: string, routes: Routes): LoopbackResponse {
   const path = target.split('?')[0] ?? '';
   if (path === '/') {
     return { status: 200, type: 'text/html; charset=utf-8', body: explorerPage(), policy: contentPolicy() };
   }
   try {
-    return routed(path, routes);
+    return routeRequest(path, routes);
   } catch (thrown) {
-    if (thrown instanceof ChaosError) return errorAnswer(400, thrown.code, thrown.message);
+    if (thrown instanceof ChaosError) return jsonErrorResponse(400, thrown.code, thrown.message);
     // The model's code threw while this request was being handled. Fail only this request, because the model may still work in other states.
-    return errorAnswer(500, 'model-failed', asChaosError(thrown, 'the model failed').message);
+    return jsonErrorResponse(500, 'model-failed', asChaosError(thrown, 'the model failed').message);
   }
 }
 
-function routed(path: string, routes: Routes): LoopbackResponse {
-  if (path === '/api/model') return jsonAnswer(routes.model());
-  if (path === '/api/search') return jsonAnswer(routes.search());
+function routeRequest(path: string, routes: Routes): LoopbackResponse {
+  if (path === '/api/model') return jsonResponse(routes.model());
+  if (path === '/api/search') return jsonResponse(routes.search());
   const [, fingerprints] = /^\/api\/state(?:\/(.*))?$/s.exec(path) ?? [null, null];
   if (fingerprints === null)
-    return errorAnswer(404, 'not-found', 'there are /, /api/model, /api/search and /api/state/…');
-  return jsonAnswer(routes.place(fingerprints === undefined || fingerprints === '' ? [] : fingerprints.split('/')));
+    return jsonErrorResponse(404, 'not-found', 'not found; the routes are /, /api/model, /api/search and /api/state/…');
+  return jsonResponse(routes.state(fingerprints === undefined || fingerprints === '' ? [] : fingerprints.split('/')));
 }
 
-function searchAnswer<State, Action>(
+function getSearchResponse<State, Action>(
   model: Model<State, Action>,
   search: BackgroundSearch<State, Action>,
   bounds: SearchBounds,
-): SearchAnswer {
+): SearchResponse {
   const report = search.report();
   const { states, unique, depth, elapsedMs, status } = report;
   return {
     status,
-    words: statusWords(report, bounds),
+    description: describeStatus(report, bounds),
     states,
     unique,
     depth,
     seconds: elapsedMs / 1000,
-    properties: model.properties.map((property, at) => {
-      const path = report.paths[at] ?? null;
+    properties: model.properties.map((property, index) => {
+      const path = report.paths[index] ?? null;
       const { name, expectation } = property;
-      return { name, expectation, words: wordsFor(property, report, path), path };
+      return { name, expectation, description: describeProperty(property, report, path), path };
     }),
   };
 }

@@ -14,7 +14,7 @@ export async function loadModel(source: ModelSource, memory?: unknown): Promise<
   const module = (await import(source.module)) as Readonly<Record<string, unknown>>;
   const factory = module[source.factory];
   if (typeof factory !== 'function') {
-    throw new ChaosError('no-model', `${source.module} exports no function ${source.factory}`);
+    throw new ChaosError('no-model', `${source.module} does not export a function named ${source.factory}`);
   }
   return (factory as ModelFactory<unknown, unknown, unknown>)(source.parameters, memory);
 }

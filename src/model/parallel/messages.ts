@@ -1,5 +1,5 @@
-import type { Counts, DecidingState } from '../expander.ts';
-import type { Trails } from '../simulation.ts';
+import type { Discovery, SearchCounts } from '../expander.ts';
+import type { WalkPaths } from '../simulation.ts';
 
 /** Describes how a thread creates its own copy of the model. */
 export interface ModelSource {
@@ -25,29 +25,29 @@ export interface ThreadData {
 export type Task =
   /**
    * Expand the states in `block`, starting at position `from`. The thread packs the successor states into new blocks, and its reply includes only the
-   * blocks that are full. It keeps filling the last block in later tasks, until a `hand-over` task asks for it.
+   * blocks that are full. It keeps filling the last block in later tasks, until a `flush` task asks for it.
    */
   | { readonly type: 'expand'; readonly block: SharedArrayBuffer; readonly from: number | null }
-  | { readonly type: 'hand-over' }
+  | { readonly type: 'flush' }
   /** Search depth-first from the states in a block, for a limited time. */
-  | { readonly type: 'dive'; readonly block: SharedArrayBuffer; readonly from: null }
+  | { readonly type: 'dfs'; readonly block: SharedArrayBuffer; readonly from: null }
   /** Perform random walks until `walks` of them have finished or the time slice runs out. */
   | { readonly type: 'walk'; readonly walks: number }
   /** Switch to the enlarged visited set. */
-  | { readonly type: 'take-segments'; readonly segments: readonly SharedArrayBuffer[] };
+  | { readonly type: 'use-segments'; readonly segments: readonly SharedArrayBuffer[] };
 
 export interface Reply {
   /** The thread's cumulative counters, such as the number of visited states. */
-  readonly counts: Counts;
-  readonly sightings: ReadonlyMap<number, DecidingState>;
-  readonly trails: Trails;
+  readonly counts: SearchCounts;
+  readonly discoveries: ReadonlyMap<number, Discovery>;
+  readonly walkPaths: WalkPaths;
   /** Blocks of new states. */
   readonly blocks: readonly SharedArrayBuffer[];
   /**
    * The block position at which the thread stopped because the visited set was full. Work resumes from there once the set has grown. Null if the
    * block is finished.
    */
-  readonly rest: number | null;
+  readonly resumeAt: number | null;
   /** The number of completed random walks. */
   readonly walks: number;
   /** Whether the thread abandoned the task because the model's table of distinct actor states and messages (`ComponentStore`) is full. */

@@ -1,22 +1,22 @@
 import { LevelSearch } from '../breadth-first.ts';
-import type { Counts, DecidingState } from '../expander.ts';
+import type { Discovery, SearchCounts } from '../expander.ts';
 import type { Model } from '../model.ts';
 import {
-  type Cut,
-  findingsFrom,
+  collectFindings,
   isDecided,
   isTooLarge,
-  type Limits,
+  type SearchLimits,
   type SearchProgress,
   type SearchResult,
+  type StopReason,
   type Strategy,
 } from '../search.ts';
-import { findingsOf } from '../simulation.ts';
+import { collectWalkFindings } from '../simulation.ts';
 import { VisitedSet } from '../visited-set.ts';
 import type { ModelSource, Task } from './messages.ts';
-import { Threads } from './threads.ts';
+import { ThreadPool } from './threads.ts';
 
-export interface ParallelOptions extends Limits {
+export interface ParallelOptions extends SearchLimits {
   readonly strategy: Strategy;
   readonly workers: number;
   /** The seed for the threads' random number generators. Used only by `simulation`. */
@@ -48,11 +48,11 @@ export async function searchInParallel<State, Action>(
         return await search.simulation();
     }
   } finally {
-    await search.end();
+    await search.terminate();
   }
 }
 
-interface Work {
+interface WorkItem {
   readonly block: SharedArrayBuffer;
   readonly from: number | null;
 }
@@ -66,91 +66,98 @@ class ParallelSearch<State, Action> {
    * The main thread's own share of the search. In a breadth-first search, it expands the first levels alone, until 100,000 states have been found and
    * the worker threads take over.
    */
-  readonly #own: LevelSearch<State, Action>;
-  #started: Threads | null = null;
+  readonly #local: LevelSearch<State, Action>;
+  #startedThreads: ThreadPool | null = null;
   /** The blocks of states that the threads have not expanded yet. */
-  #queue: Work[] = [];
-  #cut: Cut | null = null;
-  #checkedAt = 0;
+  #queue: WorkItem[] = [];
+  #stopReason: StopReason | null = null;
+  #statesAtLastCheck = 0;
 
   constructor(model: Model<State, Action>, source: ModelSource, options: ParallelOptions) {
     this.#model = model;
     this.#options = options;
     this.#source = source;
-    this.#own = new LevelSearch(model, this.#visited, options.depth);
-    if (options.strategy !== 'simulation') this.#own.expander.seed();
+    this.#local = new LevelSearch(model, this.#visited, options.depth);
+    if (options.strategy !== 'simulation') this.#local.expander.seed();
   }
 
   async breadthFirst(): Promise<SearchResult<State, Action>> {
-    while (this.#cut === null && this.#own.advance(this.#progress().depth)) {
-      if (isDecided(this.#model, this.#sightings)) this.#cut = 'found';
-      else if (this.#own.completeDepth >= (this.#options.depth ?? Number.POSITIVE_INFINITY)) this.#cut = 'depth';
-      else if (this.#own.expander.counts.unique < statesBeforeThreads || this.#options.workers === 1)
-        await this.#expandLevelHere();
+    while (this.#stopReason === null && this.#local.advance(this.#progress().depth)) {
+      if (isDecided(this.#model, this.#discoveries)) this.#stopReason = 'found';
+      else if (this.#local.completeDepth >= (this.#options.depth ?? Number.POSITIVE_INFINITY))
+        this.#stopReason = 'depth';
+      else if (this.#local.expander.counts.unique < statesBeforeThreads || this.#options.workers === 1)
+        await this.#expandLevelLocally();
       else await this.#expandLevel();
     }
-    return this.#result(this.#own.completeDepth);
+    return this.#result(this.#local.completeDepth);
   }
 
   async depthFirst(): Promise<SearchResult<State, Action>> {
-    this.#own.advance();
+    this.#local.advance();
     this.#queueLevel();
-    while (this.#queue.length > 0 && this.#cut === null) {
+    while (this.#queue.length > 0 && this.#stopReason === null) {
       await this.#threads.run(
-        () => this.#take(() => this.#queue.pop(), 'dive'),
+        () => this.#nextTask(() => this.#queue.pop(), 'dfs'),
         (_, reply) => {
-          this.#queue.push(...reply.blocks.map(asWork));
+          this.#queue.push(...reply.blocks.map(toWorkItem));
           this.#checkLimits();
-          if (isDecided(this.#model, this.#sightings) && this.#queue.length > 0) this.#cut ??= 'found';
+          if (isDecided(this.#model, this.#discoveries) && this.#queue.length > 0) this.#stopReason ??= 'found';
         },
       );
       await this.#grow();
     }
-    if (this.#progress().depth >= (this.#options.depth ?? Number.POSITIVE_INFINITY)) this.#cut ??= 'depth';
-    return this.#result(this.#cut === null ? this.#progress().depth : 0);
+    if (this.#progress().depth >= (this.#options.depth ?? Number.POSITIVE_INFINITY)) this.#stopReason ??= 'depth';
+    return this.#result(this.#stopReason === null ? this.#progress().depth : 0);
   }
 
   async simulation(): Promise<SearchResult<State, Action>> {
-    let left = this.#options.walks;
+    let remaining = this.#options.walks;
     await this.#threads.run<Task & { type: 'walk' }>(
       () => {
-        if (left <= 0 || this.#cut !== null) return null;
-        const walks = Math.min(walksPerTask, left);
-        left -= walks;
+        if (remaining <= 0 || this.#stopReason !== null) return null;
+        const walks = Math.min(walksPerTask, remaining);
+        remaining -= walks;
         return { type: 'walk', walks };
       },
       (task, reply) => {
-        left += task.walks - reply.walks;
+        remaining += task.walks - reply.walks;
         this.#checkLimits();
-        if (isDecided(this.#model, this.#threads.trails)) this.#cut ??= 'found';
+        if (isDecided(this.#model, this.#threads.walkPaths)) this.#stopReason ??= 'found';
       },
     );
-    const findings = findingsOf(this.#model, this.#threads.trails);
-    return { ...this.#threads.counts, strategy: 'simulation', cut: this.#cut ?? 'walks', completeDepth: 0, findings };
+    const findings = collectWalkFindings(this.#model, this.#threads.walkPaths);
+    return {
+      ...this.#threads.counts,
+      strategy: 'simulation',
+      stopReason: this.#stopReason ?? 'walks',
+      completeDepth: 0,
+      findings,
+    };
   }
 
-  async end(): Promise<void> {
-    await this.#started?.end();
+  async terminate(): Promise<void> {
+    await this.#startedThreads?.terminate();
   }
 
   /** The search's worker threads, started on first access. */
-  get #threads(): Threads {
+  get #threads(): ThreadPool {
     const { segments } = this.#visited;
     const { depth, workers, seed } = this.#options;
     const data = { source: this.#source, memory: this.#model.memory, segments, depth };
-    this.#started ??= new Threads(workers, data, seed, this.#own.expander.sightings);
-    return this.#started;
+    this.#startedThreads ??= new ThreadPool(workers, data, seed, this.#local.expander.discoveries);
+    return this.#startedThreads;
   }
 
-  get #sightings(): ReadonlyMap<number, DecidingState> {
-    return this.#started?.sightings ?? this.#own.expander.sightings;
+  get #discoveries(): ReadonlyMap<number, Discovery> {
+    return this.#startedThreads?.discoveries ?? this.#local.expander.discoveries;
   }
 
-  async #expandLevelHere(): Promise<void> {
-    while (this.#cut === null && this.#expandHere()) {
-      const { states } = this.#own.expander.counts;
-      if (states - this.#checkedAt < statesPerCheck) continue;
-      this.#checkedAt = states;
+  async #expandLevelLocally(): Promise<void> {
+    while (this.#stopReason === null && this.#expandOneLocally()) {
+      const { states } = this.#local.expander.counts;
+      if (states - this.#statesAtLastCheck < statesPerCheck) continue;
+      this.#statesAtLastCheck = states;
       this.#checkLimits();
       // Yield to the event loop so that this thread can handle signals and requests.
       await new Promise((resolve) => setImmediate(resolve));
@@ -161,12 +168,12 @@ class ParallelSearch<State, Action> {
    * Expands one state on this thread. Returns false if the level is complete, or if the search must stop because the model's table of distinct actor
    * states and messages is full.
    */
-  #expandHere(): boolean {
+  #expandOneLocally(): boolean {
     try {
-      return this.#own.expandOne();
+      return this.#local.expandOne();
     } catch (thrown) {
       if (!isTooLarge(thrown)) throw thrown;
-      this.#cut = 'too-large';
+      this.#stopReason = 'too-large';
       return false;
     }
   }
@@ -174,27 +181,27 @@ class ParallelSearch<State, Action> {
   /** Expands all states in a level on the worker threads. */
   async #expandLevel(): Promise<void> {
     this.#queueLevel();
-    while (this.#queue.length > 0 && this.#cut === null) {
+    while (this.#queue.length > 0 && this.#stopReason === null) {
       await this.#threads.run(
-        () => this.#take(() => this.#queue.shift(), 'expand'),
+        () => this.#nextTask(() => this.#queue.shift(), 'expand'),
         (task, reply) => {
-          this.#own.next.push(...reply.blocks);
-          if (reply.rest !== null) this.#queue.push({ block: task.block, from: reply.rest });
+          this.#local.next.push(...reply.blocks);
+          if (reply.resumeAt !== null) this.#queue.push({ block: task.block, from: reply.resumeAt });
           this.#checkLimits();
         },
       );
       await this.#grow();
     }
-    await this.#threads.all({ type: 'hand-over' }, ({ blocks }) => this.#own.next.push(...blocks));
+    await this.#threads.broadcast({ type: 'flush' }, ({ blocks }) => this.#local.next.push(...blocks));
   }
 
   #queueLevel(): void {
-    this.#queue = this.#own.current.splice(0).map(asWork);
+    this.#queue = this.#local.current.splice(0).map(toWorkItem);
   }
 
   /** Returns the next task for a thread. Returns null if there is no more work, the search must stop, or the visited set needs to grow first. */
-  #take<T extends 'expand' | 'dive'>(next: () => Work | undefined, type: T): (Task & { type: T }) | null {
-    if (this.#cut !== null || this.#visited.isFull) return null;
+  #nextTask<T extends 'expand' | 'dfs'>(next: () => WorkItem | undefined, type: T): (Task & { type: T }) | null {
+    if (this.#stopReason !== null || this.#visited.isFull) return null;
     const work = next();
     return work === undefined ? null : ({ type, ...work } as Task & { type: T });
   }
@@ -202,32 +209,32 @@ class ParallelSearch<State, Action> {
   async #grow(): Promise<void> {
     if (!this.#visited.isFull) return;
     this.#visited.grow();
-    await this.#threads.all({ type: 'take-segments', segments: this.#visited.segments });
+    await this.#threads.broadcast({ type: 'use-segments', segments: this.#visited.segments });
   }
 
   #checkLimits(): void {
     const progress = this.#progress();
     this.#options.progress?.(progress);
-    if (this.#started?.tooLarge) this.#cut ??= 'too-large';
-    this.#cut ??= this.#options.stop?.(progress) ?? null;
+    if (this.#startedThreads?.tooLarge) this.#stopReason ??= 'too-large';
+    this.#stopReason ??= this.#options.stop?.(progress) ?? null;
   }
 
   #progress(): SearchProgress {
-    const { states, unique, depth, outside } = this.#started?.counts ?? nothing;
-    const own = this.#own.progress;
+    const { states, unique, depth, outOfBounds } = this.#startedThreads?.counts ?? zeroCounts;
+    const local = this.#local.progress;
     return {
-      states: states + own.states,
-      unique: unique + own.unique,
-      depth: Math.max(depth, own.depth),
-      outside: outside + own.outside,
-      bytes: this.#queue.reduce((sum, { block }) => sum + block.byteLength, own.bytes),
+      states: states + local.states,
+      unique: unique + local.unique,
+      depth: Math.max(depth, local.depth),
+      outOfBounds: outOfBounds + local.outOfBounds,
+      bytes: this.#queue.reduce((sum, { block }) => sum + block.byteLength, local.bytes),
     };
   }
 
   #result(completeDepth: number): SearchResult<State, Action> {
-    const findings = findingsFrom(this.#model, this.#visited, this.#sightings);
+    const findings = collectFindings(this.#model, this.#visited, this.#discoveries);
     const { bytes: _, ...counts } = this.#progress();
-    return { ...counts, strategy: this.#options.strategy, cut: this.#cut, completeDepth, findings };
+    return { ...counts, strategy: this.#options.strategy, stopReason: this.#stopReason, completeDepth, findings };
   }
 }
 
@@ -243,8 +250,8 @@ const walksPerTask = 64;
  */
 const statesBeforeThreads = 100_000;
 const statesPerCheck = 16_384;
-const nothing: Counts = { states: 0, unique: 0, depth: 0, outside: 0 };
+const zeroCounts: SearchCounts = { states: 0, unique: 0, depth: 0, outOfBounds: 0 };
 
-function asWork(block: SharedArrayBuffer): Work {
+function toWorkItem(block: SharedArrayBuffer): WorkItem {
   return { block, from: null };
 }

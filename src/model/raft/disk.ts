@@ -15,7 +15,7 @@ export interface DiskContent {
 
 export interface StoredSnapshot {
   readonly snapshot: SnapshotMeta;
-  /** The application state. See `dataOf`. */
+  /** The application state. See `encodeMessages`. */
   readonly data: Uint8Array;
 }
 
@@ -32,31 +32,31 @@ export function applyWrite(
   disk: DiskContent,
   { term, votedFor, restartAfter, truncateFrom, entries }: Omit<Write, 'write'>,
 ): DiskContent {
-  if (restartAfter !== null) return compacted({ ...disk, term, votedFor, logStart: restartAfter, entries });
-  const kept =
+  if (restartAfter !== null) return compact({ ...disk, term, votedFor, logStart: restartAfter, entries });
+  const retained =
     truncateFrom === null ? disk.entries : disk.entries.slice(0, Math.max(0, truncateFrom - 1 - disk.logStart.index));
-  return compacted({ ...disk, term, votedFor, entries: [...kept, ...entries] });
+  return compact({ ...disk, term, votedFor, entries: [...retained, ...entries] });
 }
 
 /** Returns the disk contents after storing a snapshot. Only the two most recent snapshots are kept. */
 export function storeSnapshot(disk: DiskContent, { snapshot, data }: StoredSnapshot): DiskContent {
   const others = disk.snapshots.filter((stored) => stored.snapshot.index !== snapshot.index);
   const snapshots = [...others, { snapshot, data }].sort((a, b) => a.snapshot.index - b.snapshot.index).slice(-2);
-  return compacted({ ...disk, snapshots });
+  return compact({ ...disk, snapshots });
 }
 
-/** Returns the disk contents as a node reads them at startup. See `Recovered` in raft/storage/storage.ts. */
-export function recovered(disk: DiskContent): DiskContent {
+/** Returns the disk contents as a node reads them at startup. See `RecoveredState` in raft/storage/storage.ts. */
+export function recoverDisk(disk: DiskContent): DiskContent {
   const newest = disk.snapshots.at(-1)?.snapshot;
-  if (newest === undefined || isAt(disk, newest)) return disk;
+  if (newest === undefined || startsAt(disk, newest)) return disk;
   const { index, term } = newest;
   return { ...disk, logStart: { index, term }, entries: [] };
 }
 
 /** Returns the reason a node cannot start from this disk, or null if it can. */
-export function faultOf({ logStart, snapshots }: DiskContent): string | null {
-  const lacks = logStart.index > 0 && snapshots.length === 0;
-  return lacks ? `its log goes on after entry ${logStart.index}, and the snapshot up to there is not stored` : null;
+export function startupErrorOf({ logStart, snapshots }: DiskContent): string | null {
+  const isSnapshotMissing = logStart.index > 0 && snapshots.length === 0;
+  return isSnapshotMissing ? `its log starts after entry ${logStart.index}, but the snapshot is missing` : null;
 }
 
 export function durableStateOf({ term, votedFor, entries, snapshots }: DiskContent): DurableState {
@@ -64,16 +64,16 @@ export function durableStateOf({ term, votedFor, entries, snapshots }: DiskConte
 }
 
 /** Removes the log entries covered by the newest snapshot. The log is left unchanged if it does not contain the snapshot's last entry. */
-function compacted(disk: DiskContent): DiskContent {
+function compact(disk: DiskContent): DiskContent {
   const newest = disk.snapshots.at(-1)?.snapshot;
   if (newest === undefined || newest.index <= disk.logStart.index) return disk;
   const { index, term } = newest;
-  const at = index - disk.logStart.index;
-  if (disk.entries[at - 1]?.term !== term) return disk;
-  return { ...disk, logStart: { index, term }, entries: disk.entries.slice(at) };
+  const i = index - disk.logStart.index;
+  if (disk.entries[i - 1]?.term !== term) return disk;
+  return { ...disk, logStart: { index, term }, entries: disk.entries.slice(i) };
 }
 
-function isAt({ logStart }: DiskContent, { index, term }: LogStart): boolean {
+function startsAt({ logStart }: DiskContent, { index, term }: LogStart): boolean {
   return logStart.index === index && logStart.term === term;
 }
 
@@ -81,10 +81,10 @@ function isAt({ logStart }: DiskContent, { index, term }: LogStart): boolean {
  * Encodes the application state as one byte per message, followed by a 0. The model sends snapshots in one-byte chunks. The extra byte gives even a
  * single-message snapshot two chunks, so multi-chunk transfers are exercised.
  */
-export function dataOf(messages: readonly number[]): Uint8Array {
+export function encodeMessages(messages: readonly number[]): Uint8Array {
   return Uint8Array.of(...messages, 0);
 }
 
-export function messagesIn(data: Uint8Array): number[] {
+export function decodeMessages(data: Uint8Array): number[] {
   return [...data.subarray(0, -1)];
 }

@@ -13,7 +13,7 @@ export type RaftInput =
  * Each kind of request has its own range of request IDs, which starts at the given number. A message's payload is the ID of its original request, so
  * a retry has a new ID but the same payload.
  */
-const firstOf = { broadcast: 1, stamped: 30, retry: 50, change: 70, transfer: 80, read: 100 } as const;
+const firstRequestId = { broadcast: 1, stamped: 30, retry: 50, change: 70, transfer: 80, read: 100 } as const;
 
 type Inputs = ActorSystem<unknown, unknown, RaftInput, unknown>['inputs'];
 
@@ -24,19 +24,24 @@ type Inputs = ActorSystem<unknown, unknown, RaftInput, unknown>['inputs'];
 export function inputsOf(scope: RaftScope): Inputs {
   const { broadcasts, reads, retries, snapshots, changes, compat } = scope;
   if (compat === 'raft-lite') {
-    return times(broadcasts, (at) => ({ to: at, after: null, input: broadcast(firstOf.broadcast + at) }));
+    return times(broadcasts, (index) => ({
+      to: index,
+      after: null,
+      input: broadcast(firstRequestId.broadcast + index),
+    }));
   }
   const inputs: Inputs[number][] = [];
-  const add = (given: readonly RaftInput[]): void => {
-    for (const [at, input] of given.entries()) {
-      inputs.push({ to: 'any', after: at === 0 ? null : inputs.length - 1, input });
+  const add = (sequence: readonly RaftInput[]): void => {
+    for (const [index, input] of sequence.entries()) {
+      inputs.push({ to: 'any', after: index === 0 ? null : inputs.length - 1, input });
     }
   };
-  add(times(broadcasts, (at) => broadcast(firstOf.broadcast + at)));
-  add(times(reads, (at) => ({ kind: 'read', requestId: firstOf.read + at })));
-  for (let at = 0; at < retries; at++) add([stamped(at, firstOf.stamped), stamped(at, firstOf.retry)]);
+  add(times(broadcasts, (index) => broadcast(firstRequestId.broadcast + index)));
+  add(times(reads, (index) => ({ kind: 'read', requestId: firstRequestId.read + index })));
+  for (let index = 0; index < retries; index++)
+    add([sessionBroadcast(index, firstRequestId.stamped), sessionBroadcast(index, firstRequestId.retry)]);
   add(times(snapshots, () => ({ kind: 'snapshot' })));
-  add(changes.map((members, at) => change(firstOf.change + at, members)));
+  add(changes.map((members, index) => change(firstRequestId.change + index, members)));
   return inputs;
 }
 
@@ -52,10 +57,10 @@ function broadcast(number: number): RaftInput {
  * A client request to broadcast a message with a stamp (a session ID and a sequence number). The retry carries the same stamp, so that the protocol
  * can recognize it as a duplicate.
  */
-function stamped(at: number, first: number): RaftInput {
-  const stamp = { session: sessionId, sequence: at + 1, acknowledged: 0 };
-  const request: Request = { type: 'broadcast', payload: payloadOf(firstOf.stamped + at), stamp };
-  return { kind: 'request', requestId: first + at, request };
+function sessionBroadcast(index: number, first: number): RaftInput {
+  const stamp = { session: sessionId, sequence: index + 1, acknowledged: 0 };
+  const request: Request = { type: 'broadcast', payload: payloadOf(firstRequestId.stamped + index), stamp };
+  return { kind: 'request', requestId: first + index, request };
 }
 
 function change(requestId: number, members: Configuration): RaftInput {
@@ -66,35 +71,39 @@ function payloadOf(number: number): Uint8Array {
   return Uint8Array.of(number);
 }
 
-function times<T>(count: number, make: (at: number) => T): T[] {
-  return Array.from({ length: count }, (_, at) => make(at));
+function times<T>(count: number, create: (index: number) => T): T[] {
+  return Array.from({ length: count }, (_, index) => create(index));
 }
 
 /** A request's purpose, derived from its ID. */
-export type Subject =
-  | { readonly kind: 'message'; readonly number: number; readonly isStamped: boolean }
-  | { readonly kind: 'change'; readonly at: number }
+export type RequestPurpose =
+  | { readonly kind: 'message'; readonly number: number; readonly hasSession: boolean }
+  | { readonly kind: 'change'; readonly index: number }
   | { readonly kind: 'transfer' | 'read' };
 
-export function subjectOf(requestId: number): Subject {
-  if (requestId >= firstOf.read) return { kind: 'read' };
-  if (requestId >= firstOf.transfer) return { kind: 'transfer' };
-  if (requestId >= firstOf.change) return { kind: 'change', at: requestId - firstOf.change };
-  const isStamped = requestId >= firstOf.stamped;
-  const isRetry = requestId >= firstOf.retry;
-  return { kind: 'message', number: isRetry ? requestId - firstOf.retry + firstOf.stamped : requestId, isStamped };
+export function purposeOf(requestId: number): RequestPurpose {
+  if (requestId >= firstRequestId.read) return { kind: 'read' };
+  if (requestId >= firstRequestId.transfer) return { kind: 'transfer' };
+  if (requestId >= firstRequestId.change) return { kind: 'change', index: requestId - firstRequestId.change };
+  const hasSession = requestId >= firstRequestId.stamped;
+  const isRetry = requestId >= firstRequestId.retry;
+  return {
+    kind: 'message',
+    number: isRetry ? requestId - firstRequestId.retry + firstRequestId.stamped : requestId,
+    hasSession,
+  };
 }
 
-export function isStampedNumber(number: number): boolean {
-  return number >= firstOf.stamped;
+export function isSessionMessage(number: number): boolean {
+  return number >= firstRequestId.stamped;
 }
 
 /** The request ID shared by all leadership transfers. */
-export const transferRequest: number = firstOf.transfer;
+export const transferRequestId: number = firstRequestId.transfer;
 
-export function changeRequest(at: number): number {
-  return firstOf.change + at;
+export function changeRequestId(index: number): number {
+  return firstRequestId.change + index;
 }
 
 /** The maximum number of inputs. The engine tracks them in a bitmask, one bit per input. */
-export const mostInputs = 30;
+export const maxInputs = 30;

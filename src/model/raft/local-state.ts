@@ -1,10 +1,10 @@
+import type { DeferredEffect } from '../../raft/protocol/effect-queue.ts';
 import type { Write } from '../../raft/protocol/events.ts';
-import type { HeldEffect } from '../../raft/protocol/held-effects.ts';
 import type { Entry } from '../../raft/protocol/messages.ts';
 import { Sequence } from '../../raft/protocol/sequence.ts';
 import type { PendingRequest, ProtocolConfig, Role, State } from '../../raft/protocol/state.ts';
-import type { Delivered } from './deliveries.ts';
-import { type DiskContent, faultOf, messagesIn, recovered, type StoredSnapshot } from './disk.ts';
+import type { DeliveryRecord } from './deliveries.ts';
+import { type DiskContent, decodeMessages, recoverDisk, type StoredSnapshot, startupErrorOf } from './disk.ts';
 
 /**
  * A node as plain data: its protocol state, its disk, and the effects (such as sending a message) that are held back until a write is synced.
@@ -12,7 +12,7 @@ import { type DiskContent, faultOf, messagesIn, recovered, type StoredSnapshot }
  * Unsynced writes are renumbered from 1 after each sync. Otherwise two equivalent nodes would count as different states just because one had
  * performed more writes in the past.
  */
-export interface RaftLocal extends Delivered {
+export interface RaftLocal extends DeliveryRecord {
   readonly state: PlainState;
   readonly disk: DiskContent;
   /** Unsynced writes, which a crash may lose. */
@@ -20,7 +20,7 @@ export interface RaftLocal extends Delivered {
   readonly snapshotWrites: readonly SnapshotWrite[];
   /** The chunks received so far of a snapshot that the leader is sending. */
   readonly receiving: StoredSnapshot | null;
-  readonly held: readonly HeldEffect[];
+  readonly held: readonly DeferredEffect[];
   /** Whether the last step truncated the log. */
   readonly truncated: boolean;
   /** Whether the last step installed a snapshot from the leader. */
@@ -30,11 +30,11 @@ export interface RaftLocal extends Delivered {
   /** The number of leadership transfer requests that the node has received in this term. */
   readonly transfers: number;
   /** The invariant violation that stopped the node, or null if it is still running. */
-  readonly failed: string | null;
+  readonly failure: string | null;
 }
 
 export interface SnapshotWrite extends StoredSnapshot {
-  readonly origin: 'here' | 'leader';
+  readonly origin: 'local' | 'leader';
 }
 
 /**
@@ -42,11 +42,11 @@ export interface SnapshotWrite extends StoredSnapshot {
  * affect behavior. Without sorting, symmetry reduction could fail to merge two states that differ only in node names, because their sends would be
  * listed in different orders.
  */
-export function inOrder(held: readonly HeldEffect[]): HeldEffect[] {
+export function sortHeldEffects(held: readonly DeferredEffect[]): DeferredEffect[] {
   return [...held].sort((a, b) => a.afterWrite - b.afterWrite || compare(receiver(a), receiver(b)));
 }
 
-function receiver(effect: HeldEffect): string {
+function receiver(effect: DeferredEffect): string {
   return effect.type === 'send' ? effect.to : '';
 }
 
@@ -75,7 +75,7 @@ export interface PlainState
   readonly log: readonly Entry[];
   readonly role: PlainRole;
   /** Whether the node has heard from a leader since its last election timeout. Tracked only with `checkQuorum`. */
-  readonly hears: boolean;
+  readonly hasLeaderContact: boolean;
   /** The last log index at the time of each unsynced write. */
   readonly unsynced: readonly number[];
   /** The one-based number of the unsynced write that stores the term, or 0 if the term is durable. */
@@ -91,10 +91,10 @@ export type PlainRole =
  * raft/protocol/step.ts, so that the JavaScript engine gives all states the same hidden class.
  */
 export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
-  const known = states.get(local);
-  if (known !== undefined) return known;
+  const cached = states.get(local);
+  if (cached !== undefined) return cached;
   const { term, votedFor, log, logStart, snapshot, configurations, commitIndex, applied, role } = local.state;
-  const { hears, unsynced, termWrite, durableIndex, waitingReads, draining } = local.state;
+  const { hasLeaderContact, unsynced, termWrite, durableIndex, waitingReads, draining } = local.state;
   const state: State = {
     config,
     term,
@@ -106,11 +106,11 @@ export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
     commitIndex,
     applied,
     role: role.name === 'leader' ? { ...role, pending: Sequence.of(1, role.pending) } : role,
-    heardMs: hears ? 0 : null,
+    lastContactMs: hasLeaderContact ? 0 : null,
     lastWrite: unsynced.length,
     durableWrite: 0,
     termWrite,
-    unsynced: unsynced.map((lastIndex, at) => ({ write: at + 1, lastIndex })),
+    unsynced: unsynced.map((lastIndex, index) => ({ write: index + 1, lastIndex })),
     durableIndex,
     waitingReads,
     draining,
@@ -121,9 +121,9 @@ export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
 
 const states = new WeakMap<RaftLocal, State>();
 
-export function plainOfState(state: State): PlainState {
+export function toPlainState(state: State): PlainState {
   const { term, votedFor, log, logStart, snapshot, configurations, commitIndex, applied } = state;
-  const { config, heardMs, unsynced, durableIndex, waitingReads, draining } = state;
+  const { config, lastContactMs, unsynced, durableIndex, waitingReads, draining } = state;
   return {
     term,
     votedFor,
@@ -134,7 +134,7 @@ export function plainOfState(state: State): PlainState {
     commitIndex,
     applied,
     role: plainRole(state),
-    hears: config.checkQuorum && heardMs !== null,
+    hasLeaderContact: config.checkQuorum && lastContactMs !== null,
     unsynced: unsynced.map(({ lastIndex }) => lastIndex),
     termWrite: Math.max(0, state.termWrite - state.durableWrite),
     durableIndex,
@@ -155,7 +155,7 @@ function plainRole({ role, durableWrite }: State): PlainRole {
       return {
         name: 'candidate',
         votes: [...role.votes].sort(),
-        ownVoteWrite: Math.max(0, role.ownVoteWrite - durableWrite),
+        selfVoteWrite: Math.max(0, role.selfVoteWrite - durableWrite),
       };
     case 'leader': {
       const { pending } = role;
@@ -169,8 +169,8 @@ export function lastIndexOf({ log, logStart }: PlainState): number {
 }
 
 /** Rebuilds a node's state from its disk after a crash. The application retains only the messages in the newest snapshot. */
-export function afterCrash(crashed: DiskContent): RaftLocal {
-  const disk = recovered(crashed);
+export function stateAfterCrash(crashed: DiskContent): RaftLocal {
+  const disk = recoverDisk(crashed);
   const { term, votedFor, entries, logStart } = disk;
   const newest = disk.snapshots.at(-1);
   const { position, sessions } = newest?.snapshot ?? { position: 0, sessions: [] };
@@ -184,7 +184,7 @@ export function afterCrash(crashed: DiskContent): RaftLocal {
     commitIndex: logStart.index,
     applied: { position, sessions },
     role: { name: 'follower', leader: null, forwarded: [], receiving: null },
-    hears: false,
+    hasLeaderContact: false,
     unsynced: [],
     termWrite: 0,
     durableIndex: logStart.index + entries.length,
@@ -202,9 +202,9 @@ export function afterCrash(crashed: DiskContent): RaftLocal {
     installed: false,
     heartbeats: 0,
     transfers: 0,
-    delivered: newest === undefined ? [] : messagesIn(newest.data),
-    misdelivered: null,
-    failed: faultOf(disk),
+    delivered: newest === undefined ? [] : decodeMessages(newest.data),
+    deliveryError: null,
+    failure: startupErrorOf(disk),
   };
 }
 

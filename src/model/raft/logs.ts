@@ -1,10 +1,10 @@
 import { sameEntry } from '../../node/rules/entries.ts';
-import { type KnownLog, type LoggedEntry, logMatching } from '../../node/rules/rules.ts';
+import { checkLogMatching, type LoggedEntry, type LogView } from '../../node/rules/rules.ts';
 import type { Entry } from '../../raft/protocol/messages.ts';
 import type { PlainState } from './local-state.ts';
 
-/** Adapts a node's log, or the list of committed entries, to the `KnownLog` interface used by the checks of Raft's safety properties. */
-export class PlainLog implements KnownLog {
+/** Adapts a node's log, or the list of committed entries, to the `LogView` interface used by the checks of Raft's safety properties. */
+export class PlainLog implements LogView {
   readonly start: number;
   readonly last: number;
   readonly #startTerm: number;
@@ -25,23 +25,23 @@ export class PlainLog implements KnownLog {
   matches(other: PlainLog): boolean {
     if (this.#entries === other.#entries && this.start === other.start) return true;
     for (let index = Math.min(this.last, other.last); index > Math.max(this.start, other.start); index--) {
-      if (logMatching(index, this.#logged(index), other.#logged(index), sameEntry) !== null) return false;
+      if (checkLogMatching(index, this.#entryAt(index), other.#entryAt(index), sameEntry) !== null) return false;
     }
     return true;
   }
 
-  #logged(index: number): LoggedEntry<Entry> {
+  #entryAt(index: number): LoggedEntry<Entry> {
     const entry = this.#entries[index - this.start - 1] as Entry;
     return { node: '', entry, previousTerm: this.termAt(index - 1) as number };
   }
 }
 
 /** Whether terms never decrease along the log. This must hold because a leader appends only entries from its own term, which is the latest. */
-export function termsRise({ log, logStart }: PlainState): boolean {
-  let before = logStart.term;
+export function hasMonotonicTerms({ log, logStart }: PlainState): boolean {
+  let previousTerm = logStart.term;
   for (const { term } of log) {
-    if (term < before) return false;
-    before = term;
+    if (term < previousTerm) return false;
+    previousTerm = term;
   }
   return true;
 }

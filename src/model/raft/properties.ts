@@ -1,37 +1,37 @@
 import { sameEntry } from '../../node/rules/entries.ts';
-import { leaderCompleteness } from '../../node/rules/rules.ts';
+import { checkLeaderCompleteness } from '../../node/rules/rules.ts';
 import type { Entry } from '../../raft/protocol/messages.ts';
 import type { ActorProperty, ActorView, SystemView } from '../actors/actor.ts';
-import { meaningOf } from './committed.ts';
-import { isStampedNumber, subjectOf } from './inputs.ts';
+import { expectedDeliveries } from './committed.ts';
+import { type HistoryProperty, hasAtMostOnceDelivery, type RaftHistory } from './history.ts';
+import { isSessionMessage, purposeOf } from './inputs.ts';
 import type { PlainState, RaftLocal } from './local-state.ts';
-import { PlainLog, termsRise } from './logs.ts';
-import { type BrokenProperty, type Past, requestsComeOnce } from './past.ts';
+import { hasMonotonicTerms, PlainLog } from './logs.ts';
 import type { RaftScope } from './scope.ts';
 import { appliesCommitted, snapshotsAreCommitted } from './snapshots.ts';
 
-type View = SystemView<RaftLocal, Past>;
-type RaftProperty = ActorProperty<RaftLocal, Past>;
+type View = SystemView<RaftLocal, RaftHistory>;
+type RaftProperty = ActorProperty<RaftLocal, RaftHistory>;
 
 /**
  * Returns the properties to check: those from Figure 3 of the Raft paper, the client guarantees, and `sometimes` properties that confirm interesting
  * situations are reached.
  */
 export function raftProperties(scope: RaftScope): RaftProperty[] {
-  const liveness: RaftProperty[] = [sometimes('Election Liveness', leads)];
+  const liveness: RaftProperty[] = [sometimes('Election Liveness', isLeader)];
   if (scope.broadcasts + scope.retries > 0) liveness.push(sometimes('Log Liveness', hasDelivered));
   if (scope.compat === 'raft-lite') {
     return [
       ...liveness,
       always('Delivered In Order', ({ nodes }) => nodes.every(deliversInOrder)),
-      noBrokenInvariant,
-      always('Election Safety', oneLeaderATerm),
-      always('State Machine Safety', sameDeliveries),
+      noAssertionFailure,
+      always('Election Safety', hasOneLeaderPerTerm),
+      always('State Machine Safety', deliveriesAgree),
     ];
   }
   return [
     ...liveness,
-    ...examplesOf(scope),
+    ...coverageProperties(scope),
     never('Election Safety'),
     never('Leader Append-Only'),
     always('Log Matching', logsMatch),
@@ -39,13 +39,13 @@ export function raftProperties(scope: RaftScope): RaftProperty[] {
     never('State Machine Safety'),
     ...(hasSnapshots(scope) ? [always('Snapshots Are Committed', snapshotsAreCommitted(scope))] : []),
     never('Acknowledged Is Committed'),
-    ...(requestsComeOnce(scope) ? [never('Definite Errors Hold')] : []),
-    ...(requestsComeOnce(scope) || scope.retries > 0 ? [noDuplicates] : []),
-    ...(scope.reads > 0 ? [never('Linearizable Reads'), roundsHaveBegun] : []),
-    always('Delivered In Order', ({ nodes, past }) =>
-      nodes.every((node) => deliversInOrder(node) && appliesCommitted(node, past)),
+    ...(hasAtMostOnceDelivery(scope) ? [never('Definite Failures Have No Effect')] : []),
+    ...(hasAtMostOnceDelivery(scope) || scope.retries > 0 ? [noDuplicates] : []),
+    ...(scope.reads > 0 ? [never('Linearizable Reads'), responsesFollowRequests] : []),
+    always('Delivered In Order', ({ nodes, history }) =>
+      nodes.every((node) => deliversInOrder(node) && appliesCommitted(node, history)),
     ),
-    noBrokenInvariant,
+    noAssertionFailure,
   ];
 }
 
@@ -53,15 +53,15 @@ export function raftProperties(scope: RaftScope): RaftProperty[] {
  * No node has stopped on an invariant violation. This property is always checked. A stopped node does nothing more, so the bug that stopped it could
  * otherwise pass every other property.
  */
-const noBrokenInvariant = always('No Broken Invariant', ({ nodes }) =>
-  nodes.every(({ local }) => local.failed === null),
+const noAssertionFailure = always('No Assertion Failure', ({ nodes }) =>
+  nodes.every(({ local }) => local.failure === null),
 );
 
 /**
  * A leader counts responses only for heartbeat rounds that it has begun. Otherwise a response from before a read could confirm that read. Showing the
  * stale read itself takes three terms and two reads, which is too deep for a search.
  */
-const roundsHaveBegun = always('Responses Follow Requests', ({ nodes }) =>
+const responsesFollowRequests = always('Responses Follow Requests', ({ nodes }) =>
   nodes.every(({ local: { state } }) => {
     const { role } = state;
     return role.name !== 'leader' || role.progress.every(({ round }) => round <= role.round);
@@ -72,38 +72,44 @@ const roundsHaveBegun = always('Responses Follow Requests', ({ nodes }) =>
  * A message sent without a session is committed at most once. A message sent in a session may be committed again when the client retries, but each
  * node delivers it at most once.
  */
-const noDuplicates = always('No Duplicates', ({ nodes, past }) => {
-  const once = ({ local: { delivered } }: ActorView<RaftLocal>) =>
-    delivered.every((number, at) => !isStampedNumber(number) || delivered.indexOf(number) === at);
-  return !past.faults.includes('No Duplicates') && nodes.every(once);
+const noDuplicates = always('No Duplicates', ({ nodes, history }) => {
+  const deliversOnce = ({ local: { delivered } }: ActorView<RaftLocal>) =>
+    delivered.every((number, index) => !isSessionMessage(number) || delivered.indexOf(number) === index);
+  return !history.violations.includes('No Duplicates') && nodes.every(deliversOnce);
 });
 
 /**
  * The situations that the search should reach in this scope, such as an answered read. If the search never reaches one, the other properties were not
  * tested in that situation.
  */
-function examplesOf(scope: RaftScope): RaftProperty[] {
+function coverageProperties(scope: RaftScope): RaftProperty[] {
   const { nodes, members, maxTerm, reads, crashes, recovers, lostWrites, retries, changes, transfers } = scope;
   const restarts = crashes > 0 && recovers;
   return [
     // Expect a log truncation only with at least three members and two terms. A deposed leader's entries are overwritten only if a majority that
     // excludes it elects a new leader.
     ...(maxTerm > 1 && members > 2 ? [sometimes('Deposed Leader Overwritten', ({ local }) => local.truncated)] : []),
-    ...(maxTerm > 1 && (nodes > 1 || restarts) ? [sometimes('Committed Outlives Leader', leadsWithOlder)] : []),
+    ...(maxTerm > 1 && (nodes > 1 || restarts)
+      ? [sometimes('Committed Outlives Leader', isLeaderWithOlderCommit)]
+      : []),
     ...(restarts && lostWrites ? [sometimes('Lost Write Recovered', hasLostNoop)] : []),
-    ...(reads > 0 ? [sometimes('Read Served', (_, { served }) => served > 0)] : []),
+    ...(reads > 0 ? [sometimes('Read Served', (_, { servedReads }) => servedReads > 0)] : []),
     ...(retries > 0 ? [sometimes('Retry Committed', (_, { committed }) => hasRetry(committed))] : []),
     ...(hasSnapshots(scope) && nodes > 1 ? [sometimes('Snapshot Installed', ({ local }) => local.installed)] : []),
     ...(changes.length > 0
-      ? [sometimes('Membership Changed', (_, { done }) => done.some((id) => subjectOf(id).kind === 'change'))]
+      ? [sometimes('Membership Changed', (_, { completed }) => completed.some((id) => purposeOf(id).kind === 'change'))]
       : []),
     ...(transfers > 0
-      ? [sometimes('Leadership Transferred', (_, { done }) => done.some((id) => subjectOf(id).kind === 'transfer'))]
+      ? [
+          sometimes('Leadership Transferred', (_, { completed }) =>
+            completed.some((id) => purposeOf(id).kind === 'transfer'),
+          ),
+        ]
       : []),
   ];
 }
 
-function hasSnapshots({ snapshots, beginning }: RaftScope): boolean {
+function hasSnapshots({ snapshots, initialCluster: beginning }: RaftScope): boolean {
   return snapshots > 0 || (beginning !== null && beginning.committed.length > 0);
 }
 
@@ -111,15 +117,15 @@ function always(name: string, holds: (system: View) => boolean): RaftProperty {
   return { name, expectation: 'always', holds };
 }
 
-function sometimes(name: string, holds: (node: ActorView<RaftLocal>, past: Past) => boolean): RaftProperty {
-  return { name, expectation: 'sometimes', holds: ({ nodes, past }) => nodes.some((node) => holds(node, past)) };
+function sometimes(name: string, holds: (node: ActorView<RaftLocal>, history: RaftHistory) => boolean): RaftProperty {
+  return { name, expectation: 'sometimes', holds: ({ nodes, history }) => nodes.some((node) => holds(node, history)) };
 }
 
-function never(fault: BrokenProperty): RaftProperty {
-  return always(fault, ({ past }) => !past.faults.includes(fault));
+function never(property: HistoryProperty): RaftProperty {
+  return always(property, ({ history }) => !history.violations.includes(property));
 }
 
-function leads({ local }: ActorView<RaftLocal>): boolean {
+function isLeader({ local }: ActorView<RaftLocal>): boolean {
   return local.state.role.name === 'leader';
 }
 
@@ -128,74 +134,76 @@ function hasDelivered({ local }: ActorView<RaftLocal>): boolean {
 }
 
 function deliversInOrder({ local }: ActorView<RaftLocal>): boolean {
-  return local.misdelivered === null;
+  return local.deliveryError === null;
 }
 
 /** Whether the node is a leader and holds an entry that was committed in an earlier term. */
-function leadsWithOlder(node: ActorView<RaftLocal>, { committed }: Past): boolean {
+function isLeaderWithOlderCommit(node: ActorView<RaftLocal>, { committed }: RaftHistory): boolean {
   const { state } = node.local;
   const first = committed[0];
-  return leads(node) && first !== undefined && first.term < state.term && has(state, 1, first.entry);
+  return isLeader(node) && first !== undefined && first.term < state.term && containsEntry(state, 1, first.entry);
 }
 
 /**
  * Whether the node lost an unsynced write in a crash and has restarted. This is detected by a missing no-op: the node was elected in its current
  * term, so it appended a no-op, yet its log has no entry from that term.
  */
-function hasLostNoop({ id, up, local }: ActorView<RaftLocal>, { leaders }: Past): boolean {
+function hasLostNoop({ id, up, local }: ActorView<RaftLocal>, { leaders }: RaftHistory): boolean {
   const { role, term, log, logStart } = local.state;
   if (!up || role.name === 'leader' || logStart.term === term || log.some((entry) => entry.term === term)) return false;
   return leaders.some((leader) => leader.term === term && leader.node === id);
 }
 
-function hasRetry(committed: Past['committed']): boolean {
+function hasRetry(committed: RaftHistory['committed']): boolean {
   return committed.filter(({ entry }) => entry.kind === 'message' && entry.stamp?.sequence === 1).length > 1;
 }
 
 /** Whether Raft's Log Matching property holds between every pair of logs, and between each log and the committed entries. */
-function logsMatch({ nodes, past: { committed } }: View): boolean {
-  if (!nodes.every(({ local }) => termsRise(local.state))) return false;
+function logsMatch({ nodes, history: { committed } }: View): boolean {
+  if (!nodes.every(({ local }) => hasMonotonicTerms(local.state))) return false;
   const logs = nodes.map(({ local }) => new PlainLog(local.state));
-  if (committed.length > 0) logs.push(meaningOf(committed).log);
-  return logs.every((log, at) => logs.slice(at + 1).every((other) => log.matches(other)));
+  if (committed.length > 0) logs.push(expectedDeliveries(committed).log);
+  return logs.every((log, index) => logs.slice(index + 1).every((other) => log.matches(other)));
 }
 
-function leadersAreComplete({ nodes, past: { committed } }: View): boolean {
+function leadersAreComplete({ nodes, history: { committed } }: View): boolean {
   return nodes.every((node) => {
-    if (committed.length === 0 || !leads(node)) return true;
+    if (committed.length === 0 || !isLeader(node)) return true;
     const { state } = node.local;
     const log = new PlainLog(state);
-    return committed.every((one, at) => leaderCompleteness('', state.term, log, at + 1, one, '') === null);
+    return committed.every(
+      (entry, index) => checkLeaderCompleteness('', state.term, log, index + 1, entry, '') === null,
+    );
   });
 }
 
 /** As in raft-lite's model: no two nodes are simultaneously leader of the same term. */
-function oneLeaderATerm({ nodes }: View): boolean {
+function hasOneLeaderPerTerm({ nodes }: View): boolean {
   for (let a = 0; a < nodes.length; a++) {
     for (let b = a + 1; b < nodes.length; b++) {
-      const one = nodes[a] as ActorView<RaftLocal>;
-      const other = nodes[b] as ActorView<RaftLocal>;
-      if (leads(one) && leads(other) && one.local.state.term === other.local.state.term) return false;
+      const first = nodes[a] as ActorView<RaftLocal>;
+      const second = nodes[b] as ActorView<RaftLocal>;
+      if (isLeader(first) && isLeader(second) && first.local.state.term === second.local.state.term) return false;
     }
   }
   return true;
 }
 
 /** As in raft-lite's model: any two nodes agree on every position that both have delivered. */
-function sameDeliveries({ nodes }: View): boolean {
+function deliveriesAgree({ nodes }: View): boolean {
   let longest = nodes[0] as ActorView<RaftLocal>;
   for (const node of nodes) if (node.local.state.commitIndex > longest.local.state.commitIndex) longest = node;
   const { log } = longest.local.state;
   return nodes.every(({ local: { state } }) => {
-    for (let at = 0; at < state.commitIndex; at++) {
-      const entry = log[at];
-      if (entry === undefined || !has(state, at + 1, entry)) return false;
+    for (let index = 0; index < state.commitIndex; index++) {
+      const entry = log[index];
+      if (entry === undefined || !containsEntry(state, index + 1, entry)) return false;
     }
     return true;
   });
 }
 
 /** Whether the entry is in the log or is covered by a snapshot. */
-function has({ log, logStart }: PlainState, index: number, entry: Entry): boolean {
+function containsEntry({ log, logStart }: PlainState, index: number, entry: Entry): boolean {
   return index <= logStart.index || sameEntry(entry, log[index - logStart.index - 1]);
 }

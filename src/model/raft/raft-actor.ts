@@ -7,9 +7,9 @@ import type { ProtocolConfig } from '../../raft/protocol/state.ts';
 import type { Actor, Reaction } from '../actors/actor.ts';
 import { applyWrite, type DiskContent, durableStateOf, emptyDisk, storeSnapshot } from './disk.ts';
 import type { RaftInput } from './inputs.ts';
-import { afterCrash, type PlainState, plainOfState, type RaftLocal, stateOf } from './local-state.ts';
-import { Run } from './node-run.ts';
-import { beginningOf, initialMembers, type Protocol, type RaftScope } from './scope.ts';
+import { type PlainState, type RaftLocal, stateAfterCrash, stateOf, toPlainState } from './local-state.ts';
+import { NodeStepper } from './node-stepper.ts';
+import { initialClusterOf, initialMembers, type Protocol, type RaftScope } from './scope.ts';
 
 /**
  * A node in the model. It runs the real protocol core and drives it the same way raft/driver/driver.ts does. An effect that waits on a write runs once the
@@ -33,7 +33,7 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     this.#protocol = protocol;
     this.#configs = configsOf(scope);
     this.#names = nodeNames(scope.nodes);
-    this.#disks = beginningOf(scope)?.disks ?? null;
+    this.#disks = initialClusterOf(scope)?.disks ?? null;
   }
 
   start(id: number): Reaction<RaftLocal, Message> {
@@ -41,13 +41,13 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
   }
 
   receive(id: number, local: RaftLocal, from: number, message: Message): Reaction<RaftLocal, Message> | null {
-    if (local.failed !== null || this.#isBeyond(local, message)) return null;
+    if (local.failure !== null || this.#exceedsMaxTerm(local, message)) return null;
     const sender = this.#config(from).id;
     return this.#handle(id, local, { type: 'receive', from: sender, message, nowMs });
   }
 
   timeout(id: number, local: RaftLocal, timer: string): Reaction<RaftLocal, Message> | null {
-    if (local.failed !== null) return null;
+    if (local.failure !== null) return null;
     return this.#handle(id, local, { type: 'timeout', timer: timer as TimerName, nowMs });
   }
 
@@ -56,47 +56,41 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
    * requests, and the client retries later.
    */
   input(id: number, local: RaftLocal, input: RaftInput): Reaction<RaftLocal, Message> | null {
-    if (local.failed !== null) return null;
+    if (local.failure !== null) return null;
     if (input.kind === 'snapshot') return this.#takeSnapshot(id, local);
     return knowsLeader(local.state) ? this.#handle(id, local, eventOf(input)) : null;
   }
 
   choices(id: number, local: RaftLocal): string[] {
-    const { writes, snapshotWrites, failed } = local;
-    if (failed !== null) return [];
-    const synced = writes.map((_, at) => `its disk has synced ${countOf(at + 1, writes.length)}`);
+    const { writes, snapshotWrites, failure } = local;
+    if (failure !== null) return [];
+    const synced = writes.map((_, index) => `its disk has synced ${describeCount(index + 1, writes.length)}`);
     const stored = snapshotWrites
       .slice(0, 1)
       .map(({ snapshot }) => `its disk has stored the snapshot up to ${snapshot.index}`);
     const transferees = transfereesOf(this.#scope, id, local).map(
-      (transferee) => `it is asked to hand the leadership to ${transferee}`,
+      (transferee) => `receives a request: transfer leadership to ${transferee}`,
     );
     return [...synced, ...stored, ...transferees];
   }
 
   choose(id: number, local: RaftLocal, choice: number): Reaction<RaftLocal, Message> {
-    const run = this.#resume(id, local);
-    const done = chosen(local, choice);
-    if (done.kind === 'sync') run.sync(done.count);
-    else if (done.kind === 'store') run.storeSnapshot();
-    else run.transferTo(present(transfereesOf(this.#scope, id, local)[done.transferee], 'the choice is one of those'));
-    if (!this.#scope.lostWrites) run.settleDisk();
-    return run.finish();
+    const stepper = this.#createStepper(id, local);
+    const action = decodeChoice(local, choice);
+    if (action.kind === 'sync') stepper.sync(action.count);
+    else if (action.kind === 'store') stepper.storeSnapshot();
+    else stepper.transferTo(present(transfereesOf(this.#scope, id, local)[action.transferee], 'the transferee exists'));
+    if (!this.#scope.lostWrites) stepper.flushDisk();
+    return stepper.finish();
   }
 
-  crash(_id: number, { disk, writes, snapshotWrites }: RaftLocal): { words: string; left: RaftLocal }[] {
-    const left: { words: string; left: RaftLocal }[] = [];
-    for (const { disk: synced, words } of disksAfterCrash(disk, writes, applyWrite, 'write')) {
-      for (const { disk: stored, words: more } of disksAfterCrash(
-        synced,
-        snapshotWrites.slice(0, 1),
-        storeSnapshot,
-        'snapshot',
-      )) {
-        left.push({ words: [words, more].filter((text) => text !== '').join(', '), left: afterCrash(stored) });
-      }
-    }
-    return left;
+  crash(_id: number, { disk, writes, snapshotWrites }: RaftLocal): { description: string; state: RaftLocal }[] {
+    return disksAfterCrash(disk, writes, applyWrite, 'write').flatMap((log) =>
+      disksAfterCrash(log.disk, snapshotWrites.slice(0, 1), storeSnapshot, 'snapshot').map((snapshot) => ({
+        description: [log.description, snapshot.description].filter((text) => text !== '').join(', '),
+        state: stateAfterCrash(snapshot.disk),
+      })),
+    );
   }
 
   recover(id: number, { disk }: RaftLocal): Reaction<RaftLocal, Message> {
@@ -104,45 +98,45 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
   }
 
   #boot(id: number, disk: DiskContent): Reaction<RaftLocal, Message> {
-    const left = afterCrash(disk);
-    if (left.failed !== null) return { local: left, commands: [] };
-    const { state, effects } = this.#protocol.recover(this.#config(id), durableStateOf(left.disk), nowMs);
-    const local = { ...left, state: plainOfState(state), delivered: [] };
-    const run = new Run(this.#scope, this.#protocol, this.#names, state, local);
-    run.perform(effects);
-    return run.finish();
+    const initial = stateAfterCrash(disk);
+    if (initial.failure !== null) return { local: initial, commands: [] };
+    const { state, effects } = this.#protocol.recover(this.#config(id), durableStateOf(initial.disk), nowMs);
+    const local = { ...initial, state: toPlainState(state), delivered: [] };
+    const stepper = new NodeStepper(this.#scope, this.#protocol, this.#names, state, local);
+    stepper.perform(effects);
+    return stepper.finish();
   }
 
   #handle(id: number, local: RaftLocal, event: Event): Reaction<RaftLocal, Message> {
-    const run = this.#resume(id, local);
-    if (event.type === 'read') run.observations.push({ type: 'read-asked', requestId: event.requestId });
-    run.handle(event);
-    if (!this.#scope.lostWrites) run.settleDisk();
-    return run.finish();
+    const stepper = this.#createStepper(id, local);
+    if (event.type === 'read') stepper.observations.push({ type: 'read-started', requestId: event.requestId });
+    stepper.handle(event);
+    if (!this.#scope.lostWrites) stepper.flushDisk();
+    return stepper.finish();
   }
 
   /** Starts a snapshot. Returns null if one is already in progress, or if nothing has been committed since the last one. */
   #takeSnapshot(id: number, local: RaftLocal): Reaction<RaftLocal, Message> | null {
     const { state, snapshotWrites } = local;
-    const isSaving = snapshotWrites.some(({ origin }) => origin === 'here');
+    const isSaving = snapshotWrites.some(({ origin }) => origin === 'local');
     if (isSaving || state.commitIndex <= (state.snapshot?.index ?? 0)) return null;
-    const run = this.#resume(id, local);
-    if (!run.takeSnapshot()) return null;
-    if (!this.#scope.lostWrites) run.settleDisk();
-    return run.finish();
+    const stepper = this.#createStepper(id, local);
+    if (!stepper.takeSnapshot()) return null;
+    if (!this.#scope.lostWrites) stepper.flushDisk();
+    return stepper.finish();
   }
 
-  #resume(id: number, local: RaftLocal): Run {
-    return new Run(this.#scope, this.#protocol, this.#names, stateOf(local, this.#config(id)), local);
+  #createStepper(id: number, local: RaftLocal): NodeStepper {
+    return new NodeStepper(this.#scope, this.#protocol, this.#names, stateOf(local, this.#config(id)), local);
   }
 
   /** Whether the message would start an election past the scope's `maxTerm`. The model never delivers such a message. */
-  #isBeyond({ state }: RaftLocal, message: Message): boolean {
+  #exceedsMaxTerm({ state }: RaftLocal, message: Message): boolean {
     return message.kind === 'timeout-now' && Math.max(state.term, message.term) >= this.#scope.maxTerm;
   }
 
   #config(id: number): ProtocolConfig {
-    return present(this.#configs[id], 'the node is one of the scope');
+    return present(this.#configs[id], 'the node is in the scope');
   }
 }
 
@@ -157,7 +151,7 @@ export function transfereesOf(scope: RaftScope, id: number, { state, transfers }
  * Decodes an index into the list returned by `choices`. With n unsynced writes, choices 0 to n - 1 sync the first 1 to n writes. The next choice
  * stores a snapshot, if one is pending. Each remaining choice transfers leadership to a different node.
  */
-export function chosen({ writes, snapshotWrites }: RaftLocal, choice: number): Chosen {
+export function decodeChoice({ writes, snapshotWrites }: RaftLocal, choice: number): Choice {
   if (choice < writes.length) return { kind: 'sync', count: choice + 1 };
   const stores = snapshotWrites.length > 0 ? 1 : 0;
   return choice < writes.length + stores
@@ -165,7 +159,7 @@ export function chosen({ writes, snapshotWrites }: RaftLocal, choice: number): C
     : { kind: 'transfer', transferee: choice - writes.length - stores };
 }
 
-type Chosen =
+type Choice =
   | { readonly kind: 'sync'; readonly count: number }
   | { readonly kind: 'store' }
   | { readonly kind: 'transfer'; readonly transferee: number };
@@ -173,7 +167,7 @@ type Chosen =
 function eventOf(input: Exclude<RaftInput, { kind: 'snapshot' }>): Event {
   const { requestId } = input;
   if (input.kind === 'read') return { type: 'read', requestId, nowMs };
-  return { type: 'request', asked: [{ requestId, request: input.request }] };
+  return { type: 'request', requests: [{ requestId, request: input.request }] };
 }
 
 /** The time passed to the protocol core with each event, in milliseconds. Time does not advance in the model. */
@@ -186,9 +180,9 @@ function knowsLeader({ role }: PlainState): boolean {
 /** Returns the protocol settings for each node. */
 export function configsOf(scope: RaftScope): ProtocolConfig[] {
   const { nodes, members, entriesPerMessage, keptEntries, preVote, checkQuorum } = scope;
-  return nodeNames(nodes).map((id, at) => ({
+  return nodeNames(nodes).map((id, index) => ({
     id,
-    initial: at < members ? initialMembers(scope) : [],
+    initial: index < members ? initialMembers(scope) : [],
     maxEntriesPerMessage: entriesPerMessage,
     keptEntries,
     keptForFollowers: keptEntries,
@@ -217,20 +211,23 @@ const constants = {
 /** Returns the possible disk contents after a crash, each with a description. Any prefix of the pending writes may have completed. */
 function disksAfterCrash<T>(
   disk: DiskContent,
-  given: readonly T[],
-  apply: (disk: DiskContent, one: T) => DiskContent,
+  pending: readonly T[],
+  apply: (disk: DiskContent, write: T) => DiskContent,
   noun: 'write' | 'snapshot',
 ) {
-  const lost = noun === 'write' ? 'losing what was not synced' : 'losing the snapshot that was not stored';
-  const left = [{ disk, words: given.length === 0 ? '' : lost }];
-  for (const [at, one] of given.entries()) {
-    const before = present(left.at(-1), 'the list is not empty');
-    left.push({ disk: apply(before.disk, one), words: `keeping ${countOf(at + 1, given.length, noun)}` });
+  const lossDescription = noun === 'write' ? 'losing unsynced writes' : 'losing the pending snapshot';
+  const outcomes = [{ disk, description: pending.length === 0 ? '' : lossDescription }];
+  for (const [index, write] of pending.entries()) {
+    const before = present(outcomes.at(-1), 'the list is not empty');
+    outcomes.push({
+      disk: apply(before.disk, write),
+      description: `keeping ${describeCount(index + 1, pending.length, noun)}`,
+    });
   }
-  return left;
+  return outcomes;
 }
 
-function countOf(count: number, all: number, noun = 'write'): string {
-  if (count === all) return all === 1 ? `its ${noun}` : `all ${all} ${noun}s`;
-  return count === 1 ? `the first of ${all} ${noun}s` : `the first ${count} of ${all} ${noun}s`;
+function describeCount(count: number, total: number, noun = 'write'): string {
+  if (count === total) return total === 1 ? `its ${noun}` : `all ${total} ${noun}s`;
+  return count === 1 ? `the first of ${total} ${noun}s` : `the first ${count} of ${total} ${noun}s`;
 }

@@ -4,17 +4,17 @@ import { recover, step } from '../../raft/protocol/step.ts';
 import type { ActorSystem } from '../actors/actor.ts';
 import { ActorModel } from '../actors/actor-model.ts';
 import type { ComponentMemory } from '../actors/component-store.ts';
+import { raftFormatter } from './formatter.ts';
+import { createHistoryRecorder, type RaftHistory } from './history.ts';
 import { inputsOf, type RaftInput } from './inputs.ts';
 import type { RaftLocal } from './local-state.ts';
-import { timerNames } from './node-run.ts';
-import { historyOf, type Past } from './past.ts';
+import { timerNames } from './node-stepper.ts';
 import { raftProperties } from './properties.ts';
 import { RaftActor } from './raft-actor.ts';
 import type { Protocol, RaftScope } from './scope.ts';
 import { raftSymmetry } from './symmetry.ts';
-import { raftWords } from './words.ts';
 
-export type RaftModel = ActorModel<RaftLocal, Message, RaftInput, Past>;
+export type RaftModel = ActorModel<RaftLocal, Message, RaftInput, RaftHistory>;
 
 /** Creates a model of the real protocol core that explores every event order the scope allows. Tests pass in protocols with planted bugs. */
 export function raftModel(
@@ -22,7 +22,7 @@ export function raftModel(
   protocol: Protocol = { step, recover },
   memory?: ComponentMemory,
 ): RaftModel {
-  const system: ActorSystem<RaftLocal, Message, RaftInput, Past> = {
+  const system: ActorSystem<RaftLocal, Message, RaftInput, RaftHistory> = {
     name: `Raft, ${scope.nodes} nodes`,
     names: nodeNames(scope.nodes),
     actor: new RaftActor(scope, protocol),
@@ -32,10 +32,10 @@ export function raftModel(
     inputs: inputsOf(scope),
     maxCrashes: scope.crashes,
     recovers: scope.recovers,
-    history: historyOf(scope),
+    history: createHistoryRecorder(scope),
     properties: raftProperties(scope),
     symmetry: scope.symmetry ? raftSymmetry(scope) : null,
-    words: raftWords,
+    formatter: raftFormatter,
   };
   return new ActorModel(system, memory);
 }

@@ -44,9 +44,9 @@ export interface RaftScope {
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
   /** The initial disks and committed entries. Null for empty disks. */
-  readonly beginning: Beginning | null;
+  readonly initialCluster: InitialCluster | null;
   readonly symmetry: boolean;
-  /** Set to `raft-lite` to use only the events and properties of the model in the raft-lite library (see `raftLite`). Null selects the full model. */
+  /** Set to `raft-lite` to use only the events and properties of the model in the raft-lite library (see `raftLiteScope`). Null selects the full model. */
   readonly compat: 'raft-lite' | null;
 }
 
@@ -54,7 +54,7 @@ export interface RaftScope {
  * A custom initial state, which must be one that the protocol could reach from empty disks. Starting there lets a shallow search reach situations
  * that would otherwise take many steps.
  */
-export interface Beginning {
+export interface InitialCluster {
   /** Each node's disk. */
   readonly disks: readonly DiskContent[];
   /**
@@ -90,7 +90,7 @@ export const defaultScope: RaftScope = {
   keptEntries: 0,
   preVote: false,
   checkQuorum: false,
-  beginning: null,
+  initialCluster: null,
   symmetry: false,
   compat: null,
 };
@@ -100,7 +100,7 @@ export const defaultScope: RaftScope = {
  * the nodes may crash, and crashed nodes never restart. Disks never lose writes. A timer that fires does not rearm itself, so a candidate starts only
  * one election and a leader sends only one heartbeat.
  */
-export function raftLite(nodes: number, network: NetworkKind, symmetry: boolean): RaftScope {
+export function raftLiteScope(nodes: number, network: NetworkKind, symmetry: boolean): RaftScope {
   return {
     ...defaultScope,
     nodes,
@@ -119,19 +119,19 @@ export function raftLite(nodes: number, network: NetworkKind, symmetry: boolean)
 
 /** The initial members. They need no addresses, because the protocol does not use them. */
 export function initialMembers({ members }: RaftScope): Configuration {
-  return nodeNames(members).map((id) => ({ id, address: '', standing: 'voter' }));
+  return nodeNames(members).map((id) => ({ id, address: '', role: 'voter' }));
 }
 
 /**
  * Returns the initial disks and committed entries, or null if the disks are empty. A scope with `retries` needs an open client session. Unless it
  * specifies its own disks, each initial member then starts with two entries from term 1: a no-op, and the entry that opens the session.
  */
-export function beginningOf(scope: RaftScope): Beginning | null {
-  if (scope.beginning !== null || scope.retries === 0) return scope.beginning;
+export function initialClusterOf(scope: RaftScope): InitialCluster | null {
+  if (scope.initialCluster !== null || scope.retries === 0) return scope.initialCluster;
   const log = { logStart: { index: 0, term: 0 }, entries: openedSession, snapshots: [] };
-  const none = { ...log, term: 0, votedFor: null, entries: [] };
-  const disks = nodeNames(scope.nodes).map((_, at) =>
-    at < scope.members ? { ...log, term: 1, votedFor: 'n1' } : none,
+  const emptyDisk = { ...log, term: 0, votedFor: null, entries: [] };
+  const disks = nodeNames(scope.nodes).map((_, index) =>
+    index < scope.members ? { ...log, term: 1, votedFor: 'n1' } : emptyDisk,
   );
   return { disks, committed: [] };
 }

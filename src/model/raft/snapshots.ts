@@ -1,41 +1,47 @@
 import type { LogStart } from '../../raft/protocol/state.ts';
 import type { ActorView, SystemView } from '../actors/actor.ts';
 import { equalPlain } from '../plain-hash.ts';
-import { type Committed, configurationAt, meaningOf, sessionsAt } from './committed.ts';
-import { messagesIn, type StoredSnapshot } from './disk.ts';
+import { type CommittedLog, configurationAt, expectedDeliveries, sessionsAt } from './committed.ts';
+import { decodeMessages, type StoredSnapshot } from './disk.ts';
+import type { RaftHistory } from './history.ts';
 import type { RaftLocal } from './local-state.ts';
-import type { Past } from './past.ts';
 import { initialMembers, type RaftScope } from './scope.ts';
 
 /** Whether every snapshot (including pending ones) and the start of every log agree with the committed entries. */
-export function snapshotsAreCommitted(scope: RaftScope): (system: SystemView<RaftLocal, Past>) => boolean {
-  return ({ nodes, past: { committed } }) =>
+export function snapshotsAreCommitted(scope: RaftScope): (system: SystemView<RaftLocal, RaftHistory>) => boolean {
+  return ({ nodes, history: { committed } }) =>
     nodes.every(({ local: { state, disk, snapshotWrites } }) => {
-      const isSound = (stored: StoredSnapshot) => standsFor(stored, committed, scope);
-      return isAt(state.logStart, committed) && disk.snapshots.every(isSound) && snapshotWrites.every(isSound);
+      const isValid = (stored: StoredSnapshot) => matchesCommitted(stored, committed, scope);
+      return isCommitted(state.logStart, committed) && disk.snapshots.every(isValid) && snapshotWrites.every(isValid);
     });
 }
 
-function isAt({ index, term }: LogStart, committed: Committed): boolean {
+function isCommitted({ index, term }: LogStart, committed: CommittedLog): boolean {
   return index === 0 || committed[index - 1]?.entry.term === term;
 }
 
-function standsFor({ snapshot, data }: StoredSnapshot, committed: Committed, scope: RaftScope): boolean {
+function matchesCommitted({ snapshot, data }: StoredSnapshot, committed: CommittedLog, scope: RaftScope): boolean {
   const { index, position, configuration, sessions } = snapshot;
-  if (!isAt(snapshot, committed)) return false;
-  const { messages, upTo } = meaningOf(committed);
-  const known = sessions.map(({ id, delivered }) => ({ id, sequences: delivered.map(({ sequence }) => sequence) }));
+  if (!isCommitted(snapshot, committed)) return false;
+  const { messages, positionByIndex } = expectedDeliveries(committed);
+  const snapshotSessions = sessions.map(({ id, delivered }) => ({
+    id,
+    sequences: delivered.map(({ sequence }) => sequence),
+  }));
   return (
-    position === upTo[index] &&
-    equalPlain(messagesIn(data), messages.slice(0, position)) &&
+    position === positionByIndex[index] &&
+    equalPlain(decodeMessages(data), messages.slice(0, position)) &&
     equalPlain(configuration, configurationAt(committed, index, initialMembers(scope))) &&
-    equalPlain(known, sessionsAt(committed, index))
+    equalPlain(snapshotSessions, sessionsAt(committed, index))
   );
 }
 
 /** Whether the application has received exactly the messages up to the node's commit index, in order and without duplicates. */
-export function appliesCommitted({ local }: ActorView<RaftLocal>, { committed }: Past): boolean {
+export function appliesCommitted({ local }: ActorView<RaftLocal>, { committed }: RaftHistory): boolean {
   const { delivered, state } = local;
-  const { messages, upTo } = meaningOf(committed);
-  return delivered.length === upTo[state.commitIndex] && delivered.every((number, at) => number === messages[at]);
+  const { messages, positionByIndex } = expectedDeliveries(committed);
+  return (
+    delivered.length === positionByIndex[state.commitIndex] &&
+    delivered.every((number, index) => number === messages[index])
+  );
 }

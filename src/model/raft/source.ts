@@ -1,5 +1,5 @@
 import { present } from '../../base/assert.ts';
-import { protocolBugs } from '../../node/program/bugs-of-the-protocol.ts';
+import { protocolBugs } from '../../node/program/protocol-bugs.ts';
 import { recover, step } from '../../raft/protocol/step.ts';
 import type { ComponentMemory } from '../actors/component-store.ts';
 import { type RaftModel, raftModel } from './raft-model.ts';
@@ -12,7 +12,7 @@ export interface RaftParameters {
 }
 
 /** The factory that threads call to create the model. See `ModelSource`. */
-export function raftOf({ scope, bug }: RaftParameters, memory?: unknown): RaftModel {
+export function createRaftModel({ scope, bug }: RaftParameters, memory?: unknown): RaftModel {
   const planted =
     bug === null
       ? step

@@ -1,10 +1,10 @@
-import { entryOf } from '../../base/multimap.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import type { Message } from '../../raft/protocol/messages.ts';
 import type { ActorSymmetry } from '../actors/actor.ts';
+import type { RaftHistory } from './history.ts';
 import type { RaftInput } from './inputs.ts';
-import { inOrder, type RaftLocal } from './local-state.ts';
-import type { Past } from './past.ts';
+import { type RaftLocal, sortHeldEffects } from './local-state.ts';
 import type { RaftScope } from './scope.ts';
 
 /**
@@ -13,22 +13,26 @@ import type { RaftScope } from './scope.ts';
  *
  * When mimicking raft-lite's model (`compat`), each node has its own client request, so request IDs are permuted along with the nodes.
  */
-export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message, RaftInput, Past> {
-  const renamings = new Map<readonly number[], Renaming>();
-  const renamed = <Value>(value: Value, permutation: readonly number[]): Value => {
-    const renaming = entryOf(renamings, permutation, () => new Renaming(permutation, scope.compat === 'raft-lite'));
-    return renaming.of(value, '') as Value;
+export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message, RaftInput, RaftHistory> {
+  const permutations = new Map<readonly number[], NodePermutation>();
+  const permute = <Value>(value: Value, permutation: readonly number[]): Value => {
+    const nodePermutation = getOrCreate(
+      permutations,
+      permutation,
+      () => new NodePermutation(permutation, scope.compat === 'raft-lite'),
+    );
+    return nodePermutation.apply(value, '') as Value;
   };
   return {
     local: (local, permutation) => {
-      const { held, ...rest } = renamed(local, permutation);
-      return { ...rest, held: inOrder(held) };
+      const { held, ...rest } = permute(local, permutation);
+      return { ...rest, held: sortHeldEffects(held) };
     },
-    message: renamed,
-    input: renamed,
-    past: (past, permutation) => ({
-      ...renamed(past, permutation),
-      leaders: past.leaders.map(({ term, node }) => ({ term, node: permutation[node] as number })),
+    message: permute,
+    input: permute,
+    history: (history, permutation) => ({
+      ...permute(history, permutation),
+      leaders: history.leaders.map(({ term, node }) => ({ term, node: permutation[node] as number })),
     }),
   };
 }
@@ -50,15 +54,15 @@ const memberFields: readonly string[] = ['configuration', 'members', 'target'];
  * Applies a permutation of the nodes to plain data. It replaces node names such as `n1` in every string, and reorders lists that have one item per
  * node.
  */
-class Renaming {
+class NodePermutation {
   readonly #permutation: readonly number[];
-  readonly #renamesRequests: boolean;
+  readonly #permutesRequests: boolean;
   readonly #names: ReadonlyMap<string, string>;
 
-  constructor(permutation: readonly number[], renamesRequests: boolean) {
+  constructor(permutation: readonly number[], permutesRequests: boolean) {
     const names = nodeNames(permutation.length);
     this.#permutation = permutation;
-    this.#renamesRequests = renamesRequests;
+    this.#permutesRequests = permutesRequests;
     this.#names = new Map(names.map((name, id) => [name, names[permutation[id] as number] as string]));
   }
 
@@ -66,15 +70,15 @@ class Renaming {
    * Renames the nodes in a value. `field` is the name of the property that holds the value or its enclosing list. It identifies values that need
    * special handling, such as request IDs.
    */
-  of(value: unknown, field: string): unknown {
+  apply(value: unknown, field: string): unknown {
     if (typeof value === 'string') return value.replace(/\bn\d+\b/g, (name) => this.#names.get(name) ?? name);
-    if (typeof value === 'number') return requestFields.includes(field) ? this.#request(value) : value;
+    if (typeof value === 'number') return requestFields.includes(field) ? this.#permuteRequestId(value) : value;
     if (typeof value !== 'object' || value === null || memberFields.includes(field)) return value;
-    if (value instanceof Uint8Array) return value.map((request) => this.#request(request));
+    if (value instanceof Uint8Array) return value.map((request) => this.#permuteRequestId(request));
     if (!Array.isArray(value)) {
-      return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, this.of(part, name)]));
+      return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, this.apply(part, name)]));
     }
-    const items = value.map((item) => this.of(item, field));
+    const items = value.map((item) => this.apply(item, field));
     if (field === 'votes') return items.sort();
     // `progress` holds one item per member, in member order, so renaming must also reorder its items.
     return field === 'progress' ? items.map((_, id) => items[this.#permutation.indexOf(id)]) : items;
@@ -84,7 +88,7 @@ class Renaming {
    * Permutes a request ID along with the nodes. This applies only when mimicking raft-lite's model, where node `i` always receives request `i + 1`.
    * If node `i` becomes node `j`, request `i + 1` becomes `j + 1`. Payloads are mapped the same way, because a payload is its request's ID.
    */
-  #request(requestId: number): number {
-    return this.#renamesRequests ? (this.#permutation[requestId - 1] as number) + 1 : requestId;
+  #permuteRequestId(requestId: number): number {
+    return this.#permutesRequests ? (this.#permutation[requestId - 1] as number) + 1 : requestId;
   }
 }

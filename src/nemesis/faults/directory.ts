@@ -78,7 +78,7 @@ function replaced(node: string, by: 'old-copy' | 'empty', cluster: Cluster): Fau
       return { evidence: [sentence], effective: false, observed: { isDone } };
     },
     heal: async (fault) => {
-      const refusal = directories.refusalOf(node);
+      const refusal = directories.rejectionReason(node);
       await directories.undo(fault);
       const words = refusal ?? 'no other node has refused it';
       return { evidence: [`${node}: ${words}`], effective: refusal !== null, observed: { refusal } };
@@ -96,7 +96,7 @@ function besides(node: string, kind: 'copy' | 'backup', cluster: Cluster): Fault
     leavesQuorum: true,
     hit: [],
     inject: async (fault) => {
-      const { isDone, sentence } = await directories.begin(fault, kind, node);
+      const { isDone, sentence } = await directories.startSecondCluster(fault, kind, node);
       return { evidence: [sentence], effective: isDone, observed: { isDone } };
     },
     heal: async (fault) => {
@@ -109,7 +109,7 @@ function besides(node: string, kind: 'copy' | 'backup', cluster: Cluster): Fault
 /** Creates a fault that delays an initial member's first start until the other nodes have been running for a while. */
 function startedLate(node: string, cluster: Cluster): Fault {
   const look = async (when: string): Promise<Evidence & { readonly starts: number }> => {
-    const { starts, detail } = await cluster.observe(node);
+    const { startCount: starts, detail } = await cluster.observe(node);
     return {
       evidence: [`${node}: ${when}, start ${starts}, process ${detail}`],
       effective: false,

@@ -1,6 +1,6 @@
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
-import type { DiskCounters, DiskImpairment } from '../../base/ports/conditions.ts';
+import type { DiskCounters, DiskFault } from '../../base/ports/conditions.ts';
 import type { Cluster, DiskFaults } from '../../cluster/cluster.ts';
 import { choiceNamed, choicesIn, Rotation } from '../choices.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
@@ -58,7 +58,7 @@ interface Flip {
 type Impairment = Exclude<(typeof troubles)[number], 'flip'>;
 
 /** Returns the disk settings that produce the given fault. `delayMs` is the mean sync delay on a slow disk, in milliseconds. */
-function impairmentOf(fault: Impairment, delayMs: number): DiskImpairment {
+function impairmentOf(fault: Impairment, delayMs: number): DiskFault {
   switch (fault) {
     case 'slow': {
       const meanNs = Math.round(delayMs * 1e6);
@@ -92,7 +92,7 @@ function impaired(fault: Impairment, nodes: readonly string[], delayMs: number, 
     },
     heal: async (name) => {
       const evidence = await effectOn(cluster, disks, fault, before);
-      for (const place of nodes.keys()) await disks.mend(`${name} ${place}`);
+      for (const place of nodes.keys()) await disks.heal(`${name} ${place}`);
       for (const node of nodes) await cluster.restart(node);
       return evidence;
     },
@@ -113,7 +113,7 @@ async function effectOn(
     [...before].map(async ([node, then]) => {
       const now = await disks.counters(node);
       const { detail } = await cluster.observe(node);
-      const words = await cluster.lastWords(node, fault === 'slow' ? undefined : errorWords[fault]);
+      const words = await cluster.lastOutput(node, fault === 'slow' ? undefined : errorWords[fault]);
       const { isVisible, sentence } = fault === 'slow' ? slowness(then, now) : refusal(fault, then, now, words);
       return {
         isVisible,
@@ -138,7 +138,7 @@ interface DiskEffect {
 function slowness(then: DiskCounters, now: DiskCounters): DiskEffect {
   const slowed = now.slowed - then.slowed;
   const meanMs = slowed === 0 ? 0 : (now.slowedNs - then.slowedNs) / slowed / 1e6;
-  const soundMs = now.soundSyncs === 0 ? 0 : now.soundSyncsNs / now.soundSyncs / 1e6;
+  const soundMs = now.normalSyncs === 0 ? 0 : now.normalSyncsNs / now.normalSyncs / 1e6;
   return {
     isVisible: meanMs > 1.5 * soundMs,
     sentence: `took ${meanMs.toFixed(1)} ms for each of ${slowed} syncs on average, ${soundMs.toFixed(1)} ms when it was sound`,
@@ -191,10 +191,10 @@ function flipped(nodes: readonly string[], flips: readonly Flip[], cluster: Clus
       const seen = await Promise.all(
         nodes.map(async (node) => ({
           ...(await cluster.observe(node)),
-          words: excerptOf(await cluster.lastWords(node, damageWords)),
+          words: excerptOf(await cluster.lastOutput(node, damageWords)),
         })),
       );
-      for (const place of nodes.keys()) await disks.mend(`${name} ${place}`);
+      for (const place of nodes.keys()) await disks.heal(`${name} ${place}`);
       await Promise.all(nodes.map((node) => cluster.restart(node)));
       return {
         evidence: seen.map(({ detail, words }, at) => `${nodes[at]}: process ${detail}, last words: ${words}`),

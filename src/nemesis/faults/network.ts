@@ -1,7 +1,7 @@
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import type { LinkCondition, LinkTraffic } from '../../base/ports/conditions.ts';
-import { type Cluster, type Echoes, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
+import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
 import { choiceNamed, choicesIn, Rotation } from '../choices.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
 import { numberIn } from '../numbers.ts';
@@ -82,7 +82,7 @@ function faultOf(target: Impairment, cluster: Cluster): Fault {
         .filter((to) => to !== from && (nodes.includes(from) || nodes.includes(to)))
         .map((to) => ({ from, to })),
     )
-    .filter((link) => cluster.partitions.joins(link));
+    .filter((link) => cluster.partitions.hasLink(link));
   const counted = new Map<Link, LinkTraffic>();
   const bytes = echoBytes(target);
   let probed: Link | undefined;
@@ -129,19 +129,19 @@ function echoBytes({ fault, kilobytes }: Impairment): number {
 }
 
 /** Whether the test messages show a problem during the fault that was absent before it. */
-function isSeen(fault: Trouble, before: Echoes | null, under: Echoes | null): boolean {
+function isSeen(fault: Trouble, before: EchoStats | null, under: EchoStats | null): boolean {
   if (before === null || under === null || before.sent === 0 || under.sent === 0) return false;
   const slower = before.medianMs !== null && under.medianMs !== null && under.medianMs > 1.5 * before.medianMs;
-  const lost = before.answered === before.sent && under.answered < under.sent;
+  const lost = before.received === before.sent && under.received < under.sent;
   switch (fault) {
     case 'delay':
       return slower;
     case 'loss':
       return lost;
     case 'duplicate':
-      return before.repeated === 0 && under.repeated > 0;
+      return before.duplicated === 0 && under.duplicated > 0;
     case 'reorder':
-      return before.overtaken === 0 && under.overtaken > 0;
+      return before.reordered === 0 && under.reordered > 0;
     case 'bandwidth':
       return slower || lost;
     case 'answers':
@@ -166,12 +166,12 @@ function conditionOf({ fault, delayMs, percent, kilobytes }: Impairment): LinkCo
     case 'bandwidth':
       return { bandwidthBytesPerS: kilobytes * 1000 };
     case 'answers':
-      return { lostAnswerRatio: ratio };
+      return { responseLossRatio: ratio };
   }
 }
 
 /** Sends test messages over a link. Resolves to null if there is no link to test. */
-async function echoed(faults: NetworkFaults, link: Link | undefined, messageBytes: number): Promise<Echoes | null> {
+async function echoed(faults: NetworkFaults, link: Link | undefined, messageBytes: number): Promise<EchoStats | null> {
   return link === undefined ? null : faults.echo(link, echoCount, messageBytes);
 }
 
@@ -199,7 +199,10 @@ const participles: Readonly<Record<Trouble, string>> = {
   answers: 'replaced by a reset of the connection',
 };
 
-function affectedBy(fault: Trouble, { delayed, lost, duplicated, reordered, lostAnswers }: LinkTraffic): number {
+function affectedBy(
+  fault: Trouble,
+  { delayed, lost, duplicated, reordered, lostResponses: lostAnswers }: LinkTraffic,
+): number {
   switch (fault) {
     case 'delay':
       return delayed;
@@ -216,9 +219,9 @@ function affectedBy(fault: Trouble, { delayed, lost, duplicated, reordered, lost
   }
 }
 
-function inWords(when: string, link: Link | undefined, echoes: Echoes | null): string {
+function inWords(when: string, link: Link | undefined, echoes: EchoStats | null): string {
   if (link === undefined || echoes === null) return `${when}, no link could be reached, for another fault's sake`;
-  const { sent, answered, repeated, overtaken, medianMs } = echoes;
+  const { sent, received: answered, duplicated: repeated, reordered: overtaken, medianMs } = echoes;
   if (sent === 0) return `${when}, ${link.to} could not be reached from ${link.from}, for another fault's sake`;
   const median = medianMs === null ? '' : `, median ${medianMs.toFixed(1)} ms`;
   return `${when}, echoes ${link.from}→${link.to}: ${answered} of ${sent} came back in time, ${repeated} repeated, ${overtaken} overtaken${median}`;

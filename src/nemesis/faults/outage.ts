@@ -83,11 +83,13 @@ async function heal(
   const observed = await observeAll(cluster, nodes);
   const evidence = await Promise.all(
     observed.map(async ([node, seen]) => {
-      const change = `process id ${before.get(node)?.pid ?? 'none'} is now ${seen.pid ?? 'none'}, start ${seen.starts}`;
+      const change = `process id ${before.get(node)?.pid ?? 'none'} is now ${seen.pid ?? 'none'}, start ${seen.startCount}`;
       return `${node}: ${change}, ${await answerOf(cluster, node, seen)}`;
     }),
   );
-  const anew = observed.some(([node, seen]) => ended.includes(node) && seen.starts > (before.get(node)?.starts ?? 0));
+  const anew = observed.some(
+    ([node, seen]) => ended.includes(node) && seen.startCount > (before.get(node)?.startCount ?? 0),
+  );
   return { evidence, effective: anew, observed: { after: Object.fromEntries(observed) } };
 }
 

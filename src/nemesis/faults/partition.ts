@@ -124,7 +124,7 @@ function split(nodes: readonly string[], group: readonly string[]): readonly (re
 }
 
 function faultOf(shape: PartitionShape, groups: readonly (readonly string[])[], cluster: Cluster): Fault {
-  const links = cutLinks(shape, groups).filter((link) => cluster.partitions.joins(link));
+  const links = cutLinks(shape, groups).filter((link) => cluster.partitions.hasLink(link));
   const { off: hit, hub } = cutting(cluster.nodes, links);
   let leaked = false;
   return {

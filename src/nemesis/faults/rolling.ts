@@ -1,7 +1,7 @@
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import { findLeader, leaderStatus, nodeStatus, systemAnswer } from '../../cluster/status.ts';
+import { awaitResponse, findLeader, leaderStatus, nodeStatus } from '../../cluster/status.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import type { Fault } from '../nemesis.ts';
 
@@ -46,9 +46,9 @@ export function rolling(
           (await isServing(cluster, node)) ? true : null,
         );
         const after = await cluster.observe(node);
-        if (after.starts > before.starts) restarts++;
+        if (after.startCount > before.startCount) restarts++;
         const serves = isBack ? 'serves again' : `does not serve within ${patienceMs / 1000} s`;
-        const seen = `start ${after.starts}, process ${after.detail}, a connection is ${after.connection}`;
+        const seen = `start ${after.startCount}, process ${after.detail}, a connection is ${after.connection}`;
         evidence.push(`${node}: ${seen}, ${serves}, ${how}`);
       }
       return { evidence, effective: restarts > 0, observed: { restarts } };
@@ -67,9 +67,9 @@ async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   if (!serving.includes(node)) return state === 'running';
   if (connection !== 'accepted') return false;
   try {
-    if (ready.node !== undefined) await systemAnswer(cluster, questionTimeoutMs, ready.node(tested(node), plan));
+    if (ready.node !== undefined) await awaitResponse(cluster, questionTimeoutMs, ready.node(tested(node), plan));
     if (ready.cluster !== undefined) {
-      await systemAnswer(cluster, questionTimeoutMs, ready.cluster(serving.map(tested), plan));
+      await awaitResponse(cluster, questionTimeoutMs, ready.cluster(serving.map(tested), plan));
     }
   } catch {
     return false;

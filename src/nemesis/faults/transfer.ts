@@ -1,7 +1,7 @@
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import { administer, plannedNodes } from '../../cluster/membership.ts';
+import { plannedNodes, runAdmin } from '../../cluster/membership.ts';
 import { leaderStatus, nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
 import { numberIn } from '../numbers.ts';
@@ -31,7 +31,7 @@ export const transfer: NemesisKind = {
  */
 async function chooseTransferees(hops: number, cluster: Cluster, random: Random): Promise<readonly string[]> {
   const leader = await leaderStatus(cluster, statusTimeoutMs);
-  const voters = leader?.members?.filter(({ standing }) => standing === 'voter').map(({ id }) => id) ?? [];
+  const voters = leader?.members?.filter(({ role }) => role === 'voter').map(({ id }) => id) ?? [];
   const candidates = voters.length > 1 ? voters : servingNodes(cluster);
   const transferees: string[] = [];
   let last = leader?.node;
@@ -80,7 +80,7 @@ async function handOver(cluster: Cluster, transferee: string): Promise<HandOver>
   if (leader === null) return { sentence: `${transferee}: there was no leader to hand over to it`, witness: null };
   const before = leadership(leader.node, leader.term);
   const [to] = plannedNodes(cluster, [transferee]);
-  const asked = await administer(
+  const asked = await runAdmin(
     cluster,
     leader.node,
     ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan),

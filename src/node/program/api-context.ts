@@ -14,14 +14,14 @@ export interface ApiContext {
   readonly messages: StateAccess;
   readonly state: NodeState;
   readonly planTransaction: TransactionPlanner;
-  readonly carryOut: CarryOut;
+  readonly executeProcedure: ProcedureExecutor;
 }
 
 /**
- * Executes a stored procedure call, such as `counter.add`. Nodes normally use the function `carriedOut`. A planted bug can supply a faulty
+ * Executes a stored procedure call, such as `counter.add`. Nodes normally use the function `executeProcedure`. A planted bug can supply a faulty
  * implementation instead.
  */
-export type CarryOut = (context: ApiContext, call: ProcedureCall) => Promise<ProcedureResult>;
+export type ProcedureExecutor = (context: ApiContext, call: ProcedureCall) => Promise<ProcedureResult>;
 
 /** Handles a request. A thrown RaftError becomes an error response. */
 export type Route = (context: ApiContext, request: ApiRequest) => Promise<ApiResponse>;
@@ -46,7 +46,7 @@ export interface ApiError {
 }
 
 /** Creates the response for a refused request, which definitely had no effect. */
-export function refusal(status: number, code: string, message: string): ApiResponse {
+export function rejection(status: number, code: string, message: string): ApiResponse {
   return { status, body: { error: { code, message, definite: true } } satisfies ApiError };
 }
 

@@ -1,12 +1,12 @@
-import { ByteReader, ByteWriter, joined } from '../../base/bytes.ts';
-import { type Clock, nowMs, promised, sleep } from '../../base/ports/clock.ts';
+import { ByteReader, ByteWriter, concatBytes } from '../../base/bytes.ts';
+import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
 import { type ApiResponse, formatAddress, parseAddress, type RequestClient } from '../../base/ports/network.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import type { AnyStateMachine, StateMachine, StreamedStateMachine } from '../../raft/config.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { AppliedMessage } from '../../raft/local-application.ts';
-import type { Stamp } from '../../raft/protocol/messages.ts';
+import type { SessionStamp } from '../../raft/protocol/messages.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Session } from '../../raft/requests/session.ts';
 import { Waiters } from '../../raft/requests/waiters.ts';
@@ -31,46 +31,48 @@ export interface NodeApplication {
   stopped(): Promise<void>;
 }
 
-interface Place {
+interface ApplicationContext {
   readonly settings: NodeSettings;
   readonly ports: {
     readonly clock: Clock;
     readonly disk: Disk;
     readonly client: RequestClient;
-    readonly watch: NodeObserver | null;
+    readonly observer: NodeObserver | null;
   };
   readonly state: NodeState;
   /** `state` as a state machine for the Raft library. If a snapshot bug is planted, this is the faulty version. */
   readonly machine: StateMachine<ChangeResult>;
   /** Exits the process after the node has failed. */
-  readonly broken: (error: Error) => void;
+  readonly onFatalError: (error: Error) => void;
 }
 
-export function applicationOf(place: Place): Promise<NodeApplication> {
-  return makers[place.settings.application](place);
+export function createApplication(context: ApplicationContext): Promise<NodeApplication> {
+  return factories[context.settings.application](context);
 }
 
-const makers: Readonly<Record<NodeSettings['application'], (place: Place) => Promise<NodeApplication>>> = {
+const factories: Readonly<
+  Record<NodeSettings['application'], (context: ApplicationContext) => Promise<NodeApplication>>
+> = {
   memory: async ({ machine }) => ({ stateMachine: machine, started: (raft) => raft, stopped: async () => {} }),
 
-  disk: async (place) => {
-    const stored = await StoredState.open(placeOf(place));
+  disk: async (context) => {
+    const stored = await StoredState.open(storageOptions(context));
     return {
-      stateMachine: streamed(place, stored),
-      started: (raft) => new InSession(raft),
+      stateMachine: createStreamedMachine(context, stored),
+      started: (raft) => new SessionAccess(raft),
       stopped: () => stored.close(),
     };
   },
 
-  deliveries: async (place) => {
+  deliveries: async (context) => {
     let node: Raft<ChangeResult> | null = null;
     const stored = await StoredState.open({
-      ...placeOf(place),
-      stored: (position) => {
-        place.ports.watch?.kept(position);
+      ...storageOptions(context),
+      onDurable: (position) => {
+        context.ports.observer?.onPersisted(position);
         node?.trim(position);
       },
-      failed: place.broken,
+      onError: context.onFatalError,
     });
     return {
       stateMachine: null,
@@ -79,30 +81,33 @@ const makers: Readonly<Record<NodeSettings['application'], (place: Place) => Pro
         // Report the stored position and trim the log up to it now. The previous process may have written these messages to its database and exited
         // before it could do either.
         if (stored.position > 0) {
-          place.ports.watch?.kept(stored.position);
+          context.ports.observer?.onPersisted(stored.position);
           raft.trim(stored.position);
         }
-        const follower = new Follower(raft, place, stored);
-        follower.follow().catch(place.broken);
-        return follower;
+        const consumer = new DeliveryConsumer(raft, context, stored);
+        consumer.consume().catch(context.onFatalError);
+        return consumer;
       },
       stopped: () => stored.close(),
     };
   },
 };
 
-function placeOf({ settings, ports: { clock, disk }, state }: Place) {
+function storageOptions({ settings, ports: { clock, disk }, state }: ApplicationContext) {
   return { clock, disk, directory: `${settings.dataDirectory}-state`, state };
 }
 
 /** The maximum number of filler bytes added to a snapshot. This is enough to split a snapshot into several chunks even under the default limits. */
-const mostFreeBytes = 200_000;
+const maxFillerBytes = 200_000;
 
 /**
  * Creates a state machine that persists its own state and streams its snapshots in chunks. Each snapshot is randomly padded and scrambled, so two
  * nodes produce different bytes for the same state, as real databases do.
  */
-function streamed({ settings, machine }: Place, stored: StoredState): StreamedStateMachine<ChangeResult> {
+function createStreamedMachine(
+  { settings, machine }: ApplicationContext,
+  stored: StoredState,
+): StreamedStateMachine<ChangeResult> {
   const random = seededRandom(settings.seed).fork(`pages of ${settings.node}`);
   const storedPosition = stored.position;
   return {
@@ -114,18 +119,18 @@ function streamed({ settings, machine }: Place, stored: StoredState): StreamedSt
     },
     snapshot: () => {
       const key = random.integer(1, 255);
-      const mostFree = Math.min(settings.paddingBytes, mostFreeBytes);
-      const free = new Uint8Array(randomBytesUpTo(mostFree, random)).fill(key);
-      const header = new ByteWriter().u8(key).u32(free.length).finish();
-      return pagesOf([header, free, scrambled(machine.snapshot(), key)], random.integer(500, 50_000));
+      const maxFiller = Math.min(settings.paddingBytes, maxFillerBytes);
+      const filler = new Uint8Array(randomBytesUpTo(maxFiller, random)).fill(key);
+      const header = new ByteWriter().u8(key).u32(filler.length).finish();
+      return pagesOf([header, filler, scramble(machine.snapshot(), key)], random.integer(500, 50_000));
     },
-    restoreFrom: async (pieces, position) => {
-      const all: Uint8Array[] = [];
-      for await (const piece of pieces) all.push(piece);
-      const reader = new ByteReader(joined(all));
+    restoreFrom: async (chunks, position) => {
+      const received: Uint8Array[] = [];
+      for await (const chunk of chunks) received.push(chunk);
+      const reader = new ByteReader(concatBytes(received));
       const key = reader.u8();
       reader.bytes();
-      machine.restore(scrambled(reader.rest(), key), position);
+      machine.restore(scramble(reader.rest(), key), position);
       await stored.replace();
     },
     storedPosition: () => storedPosition,
@@ -134,7 +139,7 @@ function streamed({ settings, machine }: Place, stored: StoredState): StreamedSt
 
 async function* pagesOf(parts: readonly Uint8Array[], pageBytes: number): AsyncGenerator<Uint8Array> {
   for (const part of parts) {
-    for (let at = 0; at < part.length; at += pageBytes) yield part.subarray(at, at + pageBytes);
+    for (let offset = 0; offset < part.length; offset += pageBytes) yield part.subarray(offset, offset + pageBytes);
   }
 }
 
@@ -142,22 +147,22 @@ async function* pagesOf(parts: readonly Uint8Array[], pageBytes: number): AsyncG
  * XORs every 16th byte with `key`. Each snapshot gets a random key, so a node that wrongly mixes chunks from two snapshots ends up with corrupt data.
  * Calling this again with the same key restores the original bytes.
  */
-function scrambled(bytes: Uint8Array, key: number): Uint8Array {
+function scramble(bytes: Uint8Array, key: number): Uint8Array {
   const changed = bytes.slice();
-  for (let at = 0; at < bytes.length; at += 16) changed[at] = (bytes[at] ?? 0) ^ key;
+  for (let offset = 0; offset < bytes.length; offset += 16) changed[offset] = (bytes[offset] ?? 0) ^ key;
   return changed;
 }
 
 /**
- * Returns a random number from 0 to `most`. The distribution is roughly log-uniform: a value in the tens is about as likely as one in the thousands.
+ * Returns a random number from 0 to `max`. The distribution is roughly log-uniform: a value in the tens is about as likely as one in the thousands.
  */
-export function randomBytesUpTo(most: number, random: Random): number {
-  const digits = random.integer(0, 32 - Math.clz32(most));
-  return Math.min(most, random.integer(0, (1 << digits) - 1));
+export function randomBytesUpTo(max: number, random: Random): number {
+  const digits = random.integer(0, 32 - Math.clz32(max));
+  return Math.min(max, random.integer(0, (1 << digits) - 1));
 }
 
 /** Sends client messages within a session owned by this node, so that none is delivered twice. */
-class InSession implements StateAccess {
+class SessionAccess implements StateAccess {
   readonly #raft: Raft<ChangeResult>;
   #session: Promise<Session<ChangeResult>> | null = null;
 
@@ -173,29 +178,29 @@ class InSession implements StateAccess {
    * Broadcasts a message in this node's session. A message with a `stamp` (a session ID and sequence number) is already in the client's own session,
    * so it is sent unchanged.
    */
-  async broadcast(payload: Uint8Array, timeoutMs?: number, stamp?: Stamp): Promise<number> {
+  async broadcast(payload: Uint8Array, timeoutMs?: number, stamp?: SessionStamp): Promise<number> {
     if (stamp !== undefined) return this.#raft.broadcast(payload, timeoutMs, stamp);
-    return this.#within((session) => session.broadcast(payload, timeoutMs));
+    return this.#withSession((session) => session.broadcast(payload, timeoutMs));
   }
 
   async apply(payload: Uint8Array, timeoutMs?: number): Promise<AppliedMessage<ChangeResult>> {
-    return this.#within((session) => session.apply(payload, timeoutMs));
+    return this.#withSession((session) => session.apply(payload, timeoutMs));
   }
 
-  async #within<Result>(send: (session: Session<ChangeResult>) => Promise<Result>): Promise<Result> {
+  async #withSession<Result>(send: (session: Session<ChangeResult>) => Promise<Result>): Promise<Result> {
     this.#session ??= this.#raft.openSession();
     const opening = this.#session;
-    const forget = (): void => {
+    const discardSession = (): void => {
       if (this.#session === opening) this.#session = null;
     };
     const session = await opening.catch((error: RaftError) => {
-      forget();
+      discardSession();
       throw new RaftError(error.code, error.message, true);
     });
     try {
       return await send(session);
     } catch (error) {
-      if ((error as RaftError).code === 'session-expired') forget();
+      if ((error as RaftError).code === 'session-expired') discardSession();
       throw error;
     }
   }
@@ -205,35 +210,35 @@ class InSession implements StateAccess {
  * The number of recent messages whose results a node keeps. A caller looks up its result by message position, and may learn that position only after
  * the message has been applied.
  */
-const keptResults = 1000;
+const maxCachedResults = 1000;
 const copyTimeoutMs = 2000;
-const copyPauseMs = 100;
+const copyRetryDelayMs = 100;
 
 /**
  * Reads committed messages from `Raft.deliveries` and applies them to the node's own database. Used when the node gives the library no state machine.
  */
-class Follower implements StateAccess {
+class DeliveryConsumer implements StateAccess {
   readonly #raft: Raft<ChangeResult>;
-  readonly #place: Place;
+  readonly #context: ApplicationContext;
   readonly #stored: StoredState;
   readonly #waiters: Waiters;
   readonly #results = new Map<number, ChangeResult>();
 
-  constructor(raft: Raft<ChangeResult>, place: Place, stored: StoredState) {
+  constructor(raft: Raft<ChangeResult>, context: ApplicationContext, stored: StoredState) {
     this.#raft = raft;
-    this.#place = place;
+    this.#context = context;
     this.#stored = stored;
-    this.#waiters = new Waiters(place.ports.clock);
+    this.#waiters = new Waiters(context.ports.clock);
   }
 
   /** Applies the deliveries until the node stops. */
-  async follow(): Promise<void> {
+  async consume(): Promise<void> {
     try {
       for (;;) {
         await this.#applyAll().catch((error: RaftError) => {
           if (error.code !== 'compacted') throw error;
         });
-        await this.#copyFromOther();
+        await this.#copyFromPeer();
       }
     } catch (error) {
       if (!(error instanceof RaftError) || error.code !== 'stopped') throw error;
@@ -241,81 +246,85 @@ class Follower implements StateAccess {
   }
 
   async #applyAll(): Promise<void> {
-    const { state } = this.#place;
+    const { state } = this.#context;
     for await (const message of this.#raft.deliveries(state.position + 1)) {
       this.#results.set(message.position, state.apply(message));
-      this.#results.delete(message.position - keptResults);
+      this.#results.delete(message.position - maxCachedResults);
       this.#stored.add(message);
       this.#waiters.check();
     }
   }
 
-  broadcast(payload: Uint8Array, timeoutMs?: number, stamp?: Stamp): Promise<number> {
+  broadcast(payload: Uint8Array, timeoutMs?: number, stamp?: SessionStamp): Promise<number> {
     return this.#raft.broadcast(payload, timeoutMs, stamp);
   }
 
   async read(timeoutMs = requestTimeoutMs): Promise<number> {
-    const endMs = this.#endMs(timeoutMs);
+    const deadlineMs = this.#deadlineMs(timeoutMs);
     const position = await this.#raft.read(timeoutMs);
-    await this.#applied(position, endMs);
+    await this.#waitUntilApplied(position, deadlineMs);
     return position;
   }
 
   async apply(payload: Uint8Array, timeoutMs = requestTimeoutMs): Promise<AppliedMessage<ChangeResult>> {
-    const endMs = this.#endMs(timeoutMs);
+    const deadlineMs = this.#deadlineMs(timeoutMs);
     const position = await this.#raft.broadcast(payload, timeoutMs);
-    await this.#applied(position, endMs);
+    await this.#waitUntilApplied(position, deadlineMs);
     const result = this.#results.get(position);
-    if (result === undefined) throw unknownResult(position);
+    if (result === undefined) throw unknownResultError(position);
     return { position, result };
   }
 
-  #endMs(timeoutMs: number): number {
-    return nowMs(this.#place.ports.clock) + timeoutMs;
+  #deadlineMs(timeoutMs: number): number {
+    return nowMs(this.#context.ports.clock) + timeoutMs;
   }
 
-  #applied(position: number, endMs: number): Promise<unknown> {
-    const late = () => {
-      throw unknownResult(position);
+  #waitUntilApplied(position: number, deadlineMs: number): Promise<unknown> {
+    const onTimeout = () => {
+      throw unknownResultError(position);
     };
-    const limit = { timeoutMs: endMs - nowMs(this.#place.ports.clock), late };
-    return this.#waiters.until(() => this.#place.state.position >= position || null, limit);
+    const limit = { timeoutMs: deadlineMs - nowMs(this.#context.ports.clock), onTimeout };
+    return this.#waiters.until(() => this.#context.state.position >= position || null, limit);
   }
 
   /** Copies another member's state. This is needed when this node's log no longer contains the next messages to apply. */
-  async #copyFromOther(): Promise<void> {
-    const { state, ports, settings } = this.#place;
+  async #copyFromPeer(): Promise<void> {
+    const { state, ports, settings } = this.#context;
     const { clock, client } = ports;
     for (;;) {
       // Try the client addresses that the members have announced, then those in the settings. Do not use the member addresses in the Raft log: if
       // this cluster was started from a copy, they point to the original cluster.
-      const known = [
+      const addresses = [
         ...Object.values(this.#raft.status().clientAddresses),
         ...settings.members.map(({ host }) => formatAddress({ host, port: clientPort })),
       ];
-      for (const address of new Set(known)) {
-        const answer = await answerOf(clock, client, address);
-        const copy = (answer?.body ?? null) as { readonly position?: number; readonly state?: Snapshot } | null;
+      for (const address of new Set(addresses)) {
+        const response = await fetchState(clock, client, address);
+        const copy = (response?.body ?? null) as { readonly position?: number; readonly state?: Snapshot } | null;
         if (copy?.state === undefined || (copy.position ?? 0) <= state.position) continue;
         state.restore(encodeSnapshot(copy.state));
         await this.#stored.replace();
         this.#waiters.check();
         return;
       }
-      await sleep(clock, copyPauseMs);
+      await sleep(clock, copyRetryDelayMs);
     }
   }
 }
 
-function unknownResult(position: number): RaftError {
-  const why = 'it was not applied here in time, or a copy of another database has replaced it';
-  return new RaftError('result-unknown', `message ${position} is committed, but its result is unknown: ${why}`, false);
+function unknownResultError(position: number): RaftError {
+  const reason = 'it was not applied on this node in time, or the state was replaced by a copy from a peer';
+  return new RaftError(
+    'result-unknown',
+    `message ${position} is committed, but its result is unknown: ${reason}`,
+    false,
+  );
 }
 
 /** Fetches the state of the node at `address`. Resolves to null if the node does not respond. */
-function answerOf(clock: Clock, client: RequestClient, address: string): Promise<ApiResponse | null> {
+function fetchState(clock: Clock, client: RequestClient, address: string): Promise<ApiResponse | null> {
   const request = { method: 'GET', path: '/state' } as const;
-  return promised<ApiResponse>(clock, (done) => client.call(parseAddress(address), request, copyTimeoutMs, done)).catch(
-    () => null,
-  );
+  return toPromise<ApiResponse>(clock, (done) =>
+    client.call(parseAddress(address), request, copyTimeoutMs, done),
+  ).catch(() => null);
 }

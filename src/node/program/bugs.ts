@@ -1,15 +1,15 @@
-import { noSuchName } from '../../base/errors.ts';
-import { entryOf } from '../../base/multimap.ts';
+import { unknownNameError } from '../../base/errors.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import type { StateMachine } from '../../raft/config.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { Step } from '../../raft/protocol/events.ts';
-import type { CarryOut } from './api-context.ts';
-import { type BugDescription, type ProtocolBug, protocolBugs, unanimousQuorum } from './bugs-of-the-protocol.ts';
-import { carriedOut } from './client-api.ts';
+import type { ProcedureExecutor } from './api-context.ts';
+import { executeProcedure } from './client-api.ts';
 import { type ChangeResult, encodeCommand, type MicroOperation } from './commands.ts';
 import { ListStore } from './list-store.ts';
 import { decodeSnapshot, encodeSnapshot, type Snapshot } from './node-state.ts';
+import { type BugDescription, type ProtocolBug, protocolBugs, unanimousQuorum } from './protocol-bugs.ts';
 import type { NodeSettings } from './settings.ts';
 import type { TransactionPlanner } from './transaction-plan.ts';
 
@@ -17,18 +17,18 @@ import type { TransactionPlanner } from './transaction-plan.ts';
 export type PlantedBug = ProtocolBug | TransactionBug | ProcedureBug | SnapshotBug | AddressBug | ClockBug;
 
 interface ProcedureBug extends BugDescription {
-  readonly of: 'procedures';
-  readonly carryOut: CarryOut;
+  readonly target: 'procedures';
+  readonly executeProcedure: ProcedureExecutor;
 }
 
 /** Planted bug: a node performs a non-atomic read-modify-write, overwriting concurrent changes. */
 const lostUpdate: ProcedureBug = {
-  of: 'procedures',
+  target: 'procedures',
   name: 'lost-update',
-  summary: 'a node computes a change from its own state and stores the outcome, without regard to changes since',
+  summary: 'a node performs a non-atomic read-modify-write, overwriting concurrent changes',
   workload: 'counter',
   nemeses: ['partition'],
-  carryOut: async ({ messages, state }, call) => {
+  executeProcedure: async ({ messages, state }, call) => {
     const { result, changes } = state.preview(call);
     for (const [key, value] of changes) {
       await messages.apply(encodeCommand({ kind: 'change', change: { f: 'write', key, value } }));
@@ -42,15 +42,15 @@ const lostUpdate: ProcedureBug = {
  * failed.
  */
 const blindRetry: ProcedureBug = {
-  of: 'procedures',
+  target: 'procedures',
   name: 'blind-retry',
-  summary: 'a node repeats a change if it does not learn the outcome, although the change may have been applied',
+  summary: 'a node retries a non-idempotent change whose outcome is unknown',
   workload: 'queue',
   nemeses: ['partition:shape=one-way:every=8:for=6', 'kill:target=leader:every=3:for=1'],
-  carryOut: async (context, call) => {
+  executeProcedure: async (context, call) => {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await carriedOut(context, call);
+        return await executeProcedure(context, call);
       } catch (error) {
         if (!(error instanceof RaftError) || error.definite || attempt === 3) throw error;
       }
@@ -61,7 +61,7 @@ const blindRetry: ProcedureBug = {
 const procedureBugs: readonly ProcedureBug[] = [lostUpdate, blindRetry];
 
 interface TransactionBug extends BugDescription {
-  readonly of: 'transactions';
+  readonly target: 'transactions';
   readonly plan: TransactionPlanner;
 }
 
@@ -71,80 +71,79 @@ interface TransactionBug extends BugDescription {
  */
 const snapshotReads: TransactionBug = {
   name: 'snapshot-reads',
-  summary:
-    'transactions read what their node has when they begin, and are appended without a look at what came between',
-  of: 'transactions',
+  summary: 'transactions read a local snapshot and commit without conflict detection',
+  target: 'transactions',
   workload: 'append',
   nemeses: ['partition'],
   plan: (operations, lists) => {
-    const found = lists.preview(operations);
+    const results = lists.preview(operations);
     const changes = operations.filter(([f]) => f !== 'r');
-    return { kind: 'change', changes: changes.length === 0 ? [] : [changes], answer: () => found };
+    return { kind: 'change', changes: changes.length === 0 ? [] : [changes], buildResponse: () => results };
   },
 };
 
 /** Planted bug: a transaction is split into two log entries, so other transactions can see the first half without the second. */
 const halfApplied: TransactionBug = {
   name: 'half-applied',
-  summary: 'a transaction is applied in two parts, so that others see its first without its second',
-  of: 'transactions',
+  summary: 'a transaction is applied in two parts, so others can see a partial result',
+  target: 'transactions',
   workload: 'append',
   nemeses: ['partition'],
   plan: (operations) => {
     const half = Math.ceil(operations.length / 2);
     const changes = [operations.slice(0, half), operations.slice(half)].filter((part) => part.length > 0);
-    return { kind: 'change', changes, answer: (found) => found };
+    return { kind: 'change', changes, buildResponse: (results) => results };
   },
 };
 
 /** Planted bug: a node exposes its own clients' writes before they are replicated, so different nodes see writes in different orders. */
 const earlyWrites: TransactionBug = {
   name: 'early-writes',
-  summary: 'a node shows the writes of its own clients at once, and those of others when they arrive',
-  of: 'transactions',
+  summary: "a node exposes its own clients' writes before they are replicated",
+  target: 'transactions',
   workload: 'long-fork',
   nemeses: ['partition'],
   plan: (operations, lists) => {
-    const own = entryOf(ownWrites, lists, () => new ListStore());
+    const localWrites = getOrCreate(uncommittedWrites, lists, () => new ListStore());
     const writes = operations.filter(([f]) => f !== 'r');
-    if (writes.length > 0) own.apply(writes);
-    const early = new Map(own.entries());
-    const found = lists.preview(operations).map((operation): MicroOperation => {
+    if (writes.length > 0) localWrites.apply(writes);
+    const earlyValues = new Map(localWrites.entries());
+    const results = lists.preview(operations).map((operation): MicroOperation => {
       const [f, key, value] = operation;
-      return f === 'r' ? ['r', key, early.get(key) ?? value] : operation;
+      return f === 'r' ? ['r', key, earlyValues.get(key) ?? value] : operation;
     });
-    return { kind: 'change', changes: writes.length === 0 ? [] : [writes], answer: () => found };
+    return { kind: 'change', changes: writes.length === 0 ? [] : [writes], buildResponse: () => results };
   },
 };
 
 /** The writes made by each node's own clients, keyed by the node's `ListStore`. */
-const ownWrites = new WeakMap<ListStore, ListStore>();
+const uncommittedWrites = new WeakMap<ListStore, ListStore>();
 
 const transactionBugs: readonly TransactionBug[] = [snapshotReads, halfApplied, earlyWrites];
 
 interface AddressBug extends BugDescription {
-  readonly of: 'addresses';
+  readonly target: 'addresses';
   plant(settings: NodeSettings): NodeSettings['members'];
 }
 
 /** Planted bug: a node keeps using its peers' original addresses, like a program with cached or hard-coded addresses. */
 const staleAddresses: AddressBug = {
-  of: 'addresses',
+  target: 'addresses',
   name: 'stale-addresses',
-  summary: 'a node looks for its peers where they were when the cluster was made, so they lose each other if all move',
+  summary: "a node keeps using its peers' original addresses, so the cluster disconnects if they all change",
   workload: 'broadcast',
   nemeses: ['restart:addresses=new:every=8:for=2'],
   // Use each peer's name as its host. In both simulations and Docker, the name is the address that the peer had when the cluster was created.
   plant: ({ node, members }) => {
-    const own = members.find(({ name }) => name === node)?.host;
-    const first = (name: string): string => (name === own ? `${name}.invalid` : name);
-    return members.map(({ name, host }) => ({ name, host: name === node ? host : first(name) }));
+    const selfHost = members.find(({ name }) => name === node)?.host;
+    const originalHost = (name: string): string => (name === selfHost ? `${name}.invalid` : name);
+    return members.map(({ name, host }) => ({ name, host: name === node ? host : originalHost(name) }));
   },
 };
 
 /** A bug in how a node snapshots its state. */
 interface SnapshotBug extends BugDescription {
-  readonly of: 'snapshots';
+  readonly target: 'snapshots';
   plant(state: StateMachine<ChangeResult>): StateMachine<ChangeResult>;
 }
 
@@ -153,10 +152,9 @@ interface SnapshotBug extends BugDescription {
  * the changes made between the two.
  */
 const staleSnapshot: SnapshotBug = {
-  of: 'snapshots',
+  target: 'snapshots',
   name: 'stale-snapshot',
-  summary:
-    'a snapshot has the map as it was at the snapshot before, so a node that is restarted lacks the changes since then',
+  summary: 'a snapshot contains the data of the previous snapshot, so a restarted node loses recent changes',
   workload: 'set',
   nemeses: ['kill:every=4:for=1'],
   options: { 'snapshot-every': '50' },
@@ -166,30 +164,29 @@ const staleSnapshot: SnapshotBug = {
       apply: (message) => state.apply(message),
       restore: (snapshot, position) => state.restore(snapshot, position),
       snapshot: () => {
-        const whole = decodeSnapshot(state.snapshot());
-        const stale = { ...whole, values: copied };
-        copied = whole.values;
+        const current = decodeSnapshot(state.snapshot());
+        const stale = { ...current, values: copied };
+        copied = current.values;
         return encodeSnapshot(stale);
       },
     };
   },
 };
 
-/** A bug that alters the protocol's state transitions by what the node's clocks show. */
+/** A bug that alters the protocol's state transitions based on the node's clocks. */
 interface ClockBug extends BugDescription {
-  readonly of: 'clocks';
+  readonly target: 'clocks';
   plant(step: Step, clock: Clock): Step;
 }
 
 /**
- * Planted bug: a leader notes the end of its lease by its wall clock, and serves reads from its own state until then. That is correct as long as the
+ * Planted bug: a leader tracks its lease expiry with the wall clock, and serves reads from its own state until then. That is correct as long as the
  * clock is. If it jumps back, the node goes on serving reads long after another has been elected.
  */
 const wallClockLease: ClockBug = {
-  of: 'clocks',
+  target: 'clocks',
   name: 'wall-clock-lease',
-  summary:
-    'a leader measures its lease by the wall clock, so it answers reads for too long after that clock jumps back',
+  summary: 'a leader measures its lease by the wall clock, so it serves stale reads after that clock jumps back',
   workload: 'register',
   nemeses: ['clock:fault=jump:target=all:every=4:for=2', 'partition:shape=isolate-leader:every=4:for=2'],
   options: { 'lease-clock-drift': '0.1' },
@@ -197,8 +194,8 @@ const wallClockLease: ClockBug = {
     let untilWallMs = 0;
     return (state, event) => {
       if (event.type === 'read' && clock.wallMs() < untilWallMs) {
-        const answer = { ok: true, index: state.commitIndex, position: state.applied.position } as const;
-        return { state, effects: [{ type: 'answer', requestId: event.requestId, answer, afterWrite: 0 }] };
+        const reply = { ok: true, index: state.commitIndex, position: state.applied.position } as const;
+        return { state, effects: [{ type: 'reply', requestId: event.requestId, reply, afterWrite: 0 }] };
       }
       const next = step(state, event);
       const { role, commitIndex } = next.state;
@@ -224,6 +221,6 @@ export const plantedBugs: readonly PlantedBug[] = [
 export function plantedBug(name: string): PlantedBug {
   const bug = plantedBugs.find((planted) => planted.name === name);
   if (bug !== undefined) return bug;
-  const known = plantedBugs.map((planted) => planted.name);
-  throw noSuchName('unknown-bug', 'planted bug', name, known);
+  const names = plantedBugs.map((planted) => planted.name);
+  throw unknownNameError('unknown-bug', 'planted bug', name, names);
 }

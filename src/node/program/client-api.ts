@@ -6,13 +6,13 @@ import { RaftError } from '../../raft/errors.ts';
 import type { RaftStatus } from '../../raft/status.ts';
 import {
   type ApiContext,
-  type CarryOut,
   errorResponse,
   okResponse,
+  type ProcedureExecutor,
   queryOf,
   type Route,
   readBarrier,
-  refusal,
+  rejection,
 } from './api-context.ts';
 import { type Change, encodeCommand, isScalar, type MicroOperation, type ProcedureCall } from './commands.ts';
 import type { NodeObserver } from './node-observer.ts';
@@ -28,33 +28,40 @@ import { adminTimeoutMs } from './settings.ts';
  */
 export function clientApi(
   context: ApiContext,
-  broken: (error: Error) => void,
-  watch: NodeObserver | null = null,
+  onFatalError: (error: Error) => void,
+  observer: NodeObserver | null = null,
 ): ApiHandler {
   return async (request, respond) => {
     // Wrap the response in `clock.promise` so that a simulation knows about it. The simulation lets code that awaits such a promise run before it
     // advances virtual time. It does not wait for an ordinary promise.
-    const answer = context.clock.promise<Promise<ApiResponse>>((resolve) => resolve(answerTo(context, request, watch)));
+    const response = context.clock.promise<Promise<ApiResponse>>((resolve) =>
+      resolve(handleRequest(context, request, observer)),
+    );
     try {
-      respond(await answer);
+      respond(await response);
     } catch (error) {
-      broken(asChaosError(error, 'client API'));
+      onFatalError(asChaosError(error, 'client API'));
     }
   };
 }
 
-async function answerTo(context: ApiContext, request: ApiRequest, watch: NodeObserver | null): Promise<ApiResponse> {
+async function handleRequest(
+  context: ApiContext,
+  request: ApiRequest,
+  observer: NodeObserver | null,
+): Promise<ApiResponse> {
   const name = `${request.method} ${request.path.split('?', 1)[0]}`;
   const route = routes[name];
-  if (route === undefined) return refusal(404, 'not-found', `there is ${Object.keys(routes).join(', ')}`);
-  const ended = watch?.called(name);
+  if (route === undefined)
+    return rejection(404, 'not-found', `unknown route; expected one of ${Object.keys(routes).join(', ')}`);
+  const onCallEnd = observer?.onCall(name);
   try {
     const response = await route(context, request);
-    ended?.(null);
+    onCallEnd?.(null);
     return response;
   } catch (error) {
     if (!(error instanceof RaftError)) throw error;
-    ended?.(error);
+    onCallEnd?.(error);
     return errorResponse(error);
   }
 }
@@ -83,18 +90,22 @@ export interface StatusResponse {
 }
 
 const status: Route = async ({ raft, state, clock }) => {
-  const { self, followers, membersAreCommitted, ...known } = raft.status();
-  const { boot, role, term, leader, lastIndex, commitIndex, snapshotIndex, members } = known;
-  const matchIndexes = followers && Object.fromEntries(followers.map(({ id, match }) => [id, match]));
+  const { self, followers, ...current } = raft.status();
   return okResponse({
-    ...{ node: self, boot, role, term, leader, lastIndex, commitIndex, matchIndexes, snapshotIndex },
-    ...{
-      members,
-      membersCommitted: membersAreCommitted,
-      position: state.position,
-      nowNs: clock.nowNs(),
-      wallMs: clock.wallMs(),
-    },
+    node: self,
+    boot: current.boot,
+    role: current.role,
+    term: current.term,
+    leader: current.leader,
+    lastIndex: current.lastIndex,
+    commitIndex: current.commitIndex,
+    matchIndexes: followers && Object.fromEntries(followers.map(({ id, match }) => [id, match])),
+    snapshotIndex: current.snapshotIndex,
+    members: current.members,
+    membersCommitted: current.membersAreCommitted,
+    position: state.position,
+    nowNs: clock.nowNs(),
+    wallMs: clock.wallMs(),
   } satisfies StatusResponse);
 };
 
@@ -108,7 +119,7 @@ const changeMembers: Route = async ({ raft }, { body }) => {
 /** `POST /transfer` responds once this node is following the new leader. */
 const transfer: Route = async ({ raft }, { body }) => {
   const to = (body as { to?: unknown } | null | undefined)?.to;
-  if (typeof to !== 'string') return refusal(400, 'bad-request', 'expected {"to":"n2"}');
+  if (typeof to !== 'string') return rejection(400, 'bad-request', 'expected {"to":"n2"}');
   await raft.transferLeadership(to, adminTimeoutMs);
   return okResponse({ to });
 };
@@ -116,12 +127,12 @@ const transfer: Route = async ({ raft }, { body }) => {
 /** `POST /backup` writes a cluster backup to a directory on this node's disk. */
 const backUp: Route = async ({ raft }, { body }) => {
   const path = (body as { path?: unknown } | null | undefined)?.path;
-  if (typeof path !== 'string') return refusal(400, 'bad-request', 'expected {"path":"backup"}');
+  if (typeof path !== 'string') return rejection(400, 'bad-request', 'expected {"path":"backup"}');
   try {
     return okResponse(await raft.backup(path, adminTimeoutMs));
   } catch (error) {
     const { code, message } = asChaosError(error, 'backup');
-    return refusal(503, code, message);
+    return rejection(503, code, message);
   }
 };
 
@@ -142,17 +153,21 @@ const openSession: Route = async ({ raft }) => {
 const broadcast: Route = async ({ messages }, { body }) => {
   const { message, session, number, acknowledged } = (body ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof message !== 'string' || !message.isWellFormed()) {
-    return refusal(400, 'bad-request', 'expected {"message":"..."} with a well-formed string');
+    return rejection(400, 'bad-request', 'expected {"message":"..."} with a well-formed string');
   }
   const payload = encodeCommand({ kind: 'message', text: message });
   if (session === undefined && number === undefined) {
     return okResponse({ message, position: await messages.broadcast(payload) });
   }
   if (typeof session !== 'number' || typeof number !== 'number') {
-    return refusal(400, 'bad-request', 'expected {"message":"...","session":SESSION,"number":1}, then 2 and so on');
+    return rejection(400, 'bad-request', 'expected {"message":"...","session":SESSION,"number":1}, then 2 and so on');
   }
   if (acknowledged !== undefined && typeof acknowledged !== 'number') {
-    return refusal(400, 'bad-request', 'expected a number in "acknowledged": no message up to there comes again');
+    return rejection(
+      400,
+      'bad-request',
+      '"acknowledged" must be a number: the highest sequence number that will not be resent',
+    );
   }
   const stamp = { session, sequence: number, acknowledged: acknowledged ?? number - 1 };
   return okResponse({ message, position: await messages.broadcast(payload, undefined, stamp) });
@@ -163,7 +178,7 @@ const deliveries: Route = async ({ raft, state }, { path }) => {
   const text = queryOf(path).get('from') ?? '1';
   const from = Number(text);
   if (!Number.isSafeInteger(from) || from < 1) {
-    return refusal(400, 'bad-request', `from must be a position from 1 on, not ${text}`);
+    return rejection(400, 'bad-request', `"from" must be a positive integer, got ${text}`);
   }
   const { self: node, boot } = raft.status();
   return okResponse({ node, boot, from, messages: state.messages(from, maxMessagesPerRead) });
@@ -173,13 +188,13 @@ const deliveries: Route = async ({ raft, state }, { path }) => {
  * `GET /state` returns this node's full application state. Another node fetches it to catch up when the messages that it needs next have been
  * compacted out of its log.
  */
-const wholeState: Route = async ({ state }) =>
+const getState: Route = async ({ state }) =>
   okResponse({ position: state.position, state: decodeSnapshot(state.snapshot()) });
 
 /** `GET /read?key=KEY` is a linearizable read. */
 const read: Route = async (context, { path }) => {
   const key = queryOf(path).get('key');
-  if (key === null) return refusal(400, 'bad-request', 'expected /read?key=KEY');
+  if (key === null) return rejection(400, 'bad-request', 'expected /read?key=KEY');
   await readBarrier(context);
   return okResponse({ key, value: context.state.value(key) });
 };
@@ -187,7 +202,7 @@ const read: Route = async (context, { path }) => {
 const write: Route = async (context, { body }) => {
   const { key, value } = (body ?? {}) as { key?: unknown; value?: unknown };
   if (typeof key !== 'string' || !isScalar(value)) {
-    return refusal(400, 'bad-request', 'expected {"key":"...","value":...} with a string, number, boolean or null');
+    return rejection(400, 'bad-request', 'expected {"key":"...","value":...} with a string, number, boolean or null');
   }
   return await change(context, { f: 'write', key, value });
 };
@@ -197,24 +212,24 @@ const cas: Route = async (context, { body }) => {
   const { key, from, to } = (body ?? {}) as { key?: unknown; from?: unknown; to?: unknown };
   if (typeof key !== 'string' || !isScalar(from) || !isScalar(to)) {
     const expected = 'expected {"key":"...","from":...,"to":...} with strings, numbers, booleans or null';
-    return refusal(400, 'bad-request', expected);
+    return rejection(400, 'bad-request', expected);
   }
   return await change(context, { f: 'cas', key, from, to });
 };
 
-async function change({ messages }: ApiContext, wanted: Change & { readonly key: string }) {
-  const { result } = await messages.apply(encodeCommand({ kind: 'change', change: wanted }));
-  const isAnswered = result.kind === 'mismatch' || result.kind === 'done';
-  assert(isAnswered, () => `the result is that of the message, not ${JSON.stringify(result)}`);
+async function change({ messages }: ApiContext, update: Change & { readonly key: string }) {
+  const { result } = await messages.apply(encodeCommand({ kind: 'change', change: update }));
+  const isExpected = result.kind === 'mismatch' || result.kind === 'done';
+  assert(isExpected, () => `unexpected result for this message: ${JSON.stringify(result)}`);
   return result.kind === 'mismatch'
-    ? refusal(409, 'cas-mismatch', `${wanted.key} was ${JSON.stringify(result.found)}`)
-    : okResponse({ key: wanted.key });
+    ? rejection(409, 'cas-mismatch', `${update.key} was ${JSON.stringify(result.actual)}`)
+    : okResponse({ key: update.key });
 }
 
 const transact: Route = async (context, { body }) => {
   const operations = (body as { operations?: unknown } | null | undefined)?.operations;
   if (!isTransaction(operations)) {
-    return refusal(
+    return rejection(
       400,
       'bad-request',
       'expected {"operations":[["append","key",value],["w","key",value],["r","key",null],...]}',
@@ -226,19 +241,22 @@ const transact: Route = async (context, { body }) => {
     await readBarrier(context);
     return okResponse({ operations: state.lists.preview(operations) });
   }
-  const found: MicroOperation[] = [];
+  const results: MicroOperation[] = [];
   for (const part of plan.changes) {
     const change = { f: 'txn', operations: part } as const;
     const { result } = await messages.apply(encodeCommand({ kind: 'change', change }));
-    const isAnswered = result.kind === 'transaction' && isAnswerTo(part, result.operations);
-    assert(isAnswered, () => `the result is that of the message, not ${JSON.stringify(result)}`);
-    found.push(...result.operations);
+    const isExpected = result.kind === 'transaction' && matchesRequest(part, result.operations);
+    assert(isExpected, () => `unexpected result for this message: ${JSON.stringify(result)}`);
+    results.push(...result.operations);
   }
-  return okResponse({ operations: plan.answer(found) });
+  return okResponse({ operations: plan.buildResponse(results) });
 };
 
-function isAnswerTo(asked: readonly MicroOperation[], found: readonly MicroOperation[]): boolean {
-  return asked.length === found.length && asked.every(([f, key], at) => found[at]?.[0] === f && found[at][1] === key);
+function matchesRequest(requested: readonly MicroOperation[], results: readonly MicroOperation[]): boolean {
+  return (
+    requested.length === results.length &&
+    requested.every(([f, key], index) => results[index]?.[0] === f && results[index][1] === key)
+  );
 }
 
 function isTransaction(value: unknown): value is readonly MicroOperation[] {
@@ -258,25 +276,29 @@ const call: Route = async (context, { body }) => {
   const { procedure: name, key = '', argument = null } = (body ?? {}) as Partial<Record<keyof ProcedureCall, unknown>>;
   const procedure = typeof name === 'string' && Object.hasOwn(procedures, name) ? procedures[name] : undefined;
   if (procedure === undefined) {
-    return refusal(400, 'bad-request', `expected a procedure: ${Object.keys(procedures).join(', ')}`);
+    return rejection(400, 'bad-request', `expected a procedure: ${Object.keys(procedures).join(', ')}`);
   }
-  if (typeof key !== 'string' || !procedure.isArgument(argument)) {
-    return refusal(400, 'bad-request', `${name} expects a text as "key", and ${procedure.expects} as "argument"`);
+  if (typeof key !== 'string' || !procedure.isValidArgument(argument)) {
+    return rejection(
+      400,
+      'bad-request',
+      `${name} expects a string as "key", and ${procedure.argumentDescription} as "argument"`,
+    );
   }
-  const result = await context.carryOut(context, { procedure: String(name), key, argument });
-  return result.kind === 'value' ? okResponse({ value: result.value }) : refusal(409, result.code, result.message);
+  const result = await context.executeProcedure(context, { procedure: String(name), key, argument });
+  return result.kind === 'value' ? okResponse({ value: result.value }) : rejection(409, result.code, result.message);
 };
 
 /**
  * Executes a procedure call. Changes go through the log. Queries are served from this node's state once it has applied everything committed before
  * the call.
  */
-export const carriedOut: CarryOut = async (context, wanted) => {
-  if (procedures[wanted.procedure]?.changes === false) {
+export const executeProcedure: ProcedureExecutor = async (context, procedureCall) => {
+  if (procedures[procedureCall.procedure]?.isMutation === false) {
     await readBarrier(context);
-    return context.state.call(wanted);
+    return context.state.call(procedureCall);
   }
-  const change = { f: 'call', ...wanted } as const;
+  const change = { f: 'call', ...procedureCall } as const;
   const { result } = await context.messages.apply(encodeCommand({ kind: 'change', change }));
   assert(result.kind === 'called', 'a procedure was called');
   return result.result;
@@ -286,7 +308,7 @@ export const routes: Readonly<Record<string, Route>> = {
   'POST /broadcast': broadcast,
   'POST /sessions': openSession,
   'GET /deliveries': deliveries,
-  'GET /state': wholeState,
+  'GET /state': getState,
   'POST /write': write,
   'POST /cas': cas,
   'GET /read': read,

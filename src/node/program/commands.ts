@@ -9,7 +9,7 @@ export type ReplicatedCommand =
 
 /** Generating a unique ID is encoded as a zero-length message, so that runs also test how the library handles empty messages. */
 const emptyChange = { f: 'call', procedure: 'unique-ids.generate', key: '', argument: null } as const;
-const emptyText = JSON.stringify(emptyChange);
+const emptyChangeJson = JSON.stringify(emptyChange);
 
 /** A change to a node's replicated state: either to its key-value map or to the lists that transactions use. */
 export type Change =
@@ -35,7 +35,7 @@ export interface ProcedureCall {
 /** The result of applying a command. In a `mismatch`, `found` is the value that the compare-and-set saw instead of `from`. */
 export type ChangeResult =
   | { readonly kind: 'done' }
-  | { readonly kind: 'mismatch'; readonly found: Scalar | readonly Scalar[] }
+  | { readonly kind: 'mismatch'; readonly actual: Scalar | readonly Scalar[] }
   | { readonly kind: 'transaction'; readonly operations: readonly MicroOperation[] }
   | { readonly kind: 'called'; readonly result: ProcedureResult };
 
@@ -55,7 +55,7 @@ const writer = new ByteWriter(16 * 1024);
 /** Encodes a command as a message. The decoder ignores any bytes appended after the command. */
 export function encodeCommand(command: ReplicatedCommand): Uint8Array {
   const text = command.kind === 'message' ? command.text : JSON.stringify(command.change);
-  if (command.kind === 'change' && text === emptyText) return new Uint8Array();
+  if (command.kind === 'change' && text === emptyChangeJson) return new Uint8Array();
   return writer
     .clear()
     .u8(command.kind === 'message' ? messageTag : changeTag)
@@ -74,30 +74,30 @@ export function decodeCommand(payload: Uint8Array): ReplicatedCommand {
     case changeTag:
       return { kind: 'change', change: JSON.parse(text) as Change };
     default:
-      throw new ChaosError('malformed', `a command with the tag ${tag}`);
+      throw new ChaosError('malformed', `unknown command tag ${tag}`);
   }
 }
 
 /**
- * Returns a description of a command, truncated to `mostCharacters`. Examples: `"hello"`, `write "x" 1`, `set.add "s" 5`. Strings and numbers are
+ * Returns a description of a command, truncated to `maxLength`. Examples: `"hello"`, `write "x" 1`, `set.add "s" 5`. Strings and numbers are
  * formatted as JSON.
  */
-export function commandWords(payload: Uint8Array, mostCharacters: number): string {
+export function formatCommand(payload: Uint8Array, maxLength: number): string {
   const command = decodeCommand(payload);
-  const words = command.kind === 'message' ? JSON.stringify(command.text) : changeWords(command.change);
-  return words.length <= mostCharacters ? words : `${words.slice(0, mostCharacters)}…`;
+  const description = command.kind === 'message' ? JSON.stringify(command.text) : formatChange(command.change);
+  return description.length <= maxLength ? description : `${description.slice(0, maxLength)}…`;
 }
 
-function changeWords(change: Change): string {
-  const inJson = (values: readonly unknown[]): string => values.map((value) => JSON.stringify(value) ?? '').join(' ');
+function formatChange(change: Change): string {
+  const toJson = (values: readonly unknown[]): string => values.map((value) => JSON.stringify(value) ?? '').join(' ');
   switch (change.f) {
     case 'write':
-      return `write ${inJson([change.key, change.value])}`;
+      return `write ${toJson([change.key, change.value])}`;
     case 'cas':
-      return `cas ${inJson([change.key, change.from, change.to])}`;
+      return `cas ${toJson([change.key, change.from, change.to])}`;
     case 'txn':
-      return `txn ${change.operations.map(([f, ...rest]) => `${f} ${inJson(rest)}`).join(', ')}`;
+      return `txn ${change.operations.map(([f, ...rest]) => `${f} ${toJson(rest)}`).join(', ')}`;
     case 'call':
-      return `${change.procedure} ${inJson([change.key, change.argument])}`;
+      return `${change.procedure} ${toJson([change.key, change.argument])}`;
   }
 }

@@ -9,9 +9,9 @@ export class ListStore {
   apply(operations: readonly MicroOperation[]): readonly MicroOperation[] {
     return operations.map((operation) => {
       const [f, key, value] = operation;
-      const found = this.#entries.get(key) ?? [];
-      if (f === 'r') return ['r', key, found] as const;
-      this.#entries.set(key, f === 'w' ? value : [...(Array.isArray(found) ? found : [found]), value]);
+      const current = this.#entries.get(key) ?? [];
+      if (f === 'r') return ['r', key, current] as const;
+      this.#entries.set(key, f === 'w' ? value : [...(Array.isArray(current) ? current : [current]), value]);
       return operation;
     });
   }

@@ -25,7 +25,7 @@ async function main(): Promise<void> {
     client: httpRequestClient(clock),
     log,
     trace: { nowNs: () => clock.nowNs(), append: batchedAppender(`${settings.dataDirectory}/trace.jsonl`) },
-    watch: null,
+    observer: null,
     exit: () => process.exit(1),
   });
   process.once('SIGTERM', () => void stop().then(() => process.exit(0), fail('cannot stop')));
@@ -35,9 +35,9 @@ function log(line: string): void {
   process.stdout.write(`${new Date().toISOString()} ${line}\n`);
 }
 
-function fail(what: string): (error: unknown) => void {
+function fail(prefix: string): (error: unknown) => void {
   return (error) => {
-    log(`${what}: ${asChaosError(error, 'node').message}`);
+    log(`${prefix}: ${asChaosError(error, 'node').message}`);
     process.exit(1);
   };
 }

@@ -6,33 +6,36 @@ import type { NoticeCode } from '../../raft/notices.ts';
 
 /** Observes everything that a node, its callers and its application do. */
 export interface NodeObserver extends ProtocolObserver {
-  /** A call to the client API starts, such as `POST /write`. Returns the function that is told how it ends. */
-  called(route: string): (error: RaftError | null) => void;
+  /** Called when a client API request starts, such as `POST /write`. Returns a callback for its outcome. */
+  onCall(route: string): (error: RaftError | null) => void;
 }
 
 /** The part of a `NodeObserver` that needs no knowledge of the active faults. */
 export interface ProtocolObserver extends DriverTrace {
-  noticed(code: NoticeCode): void;
-  readonly asked: NonNullable<RaftPorts['asked']>;
+  onNotice(code: NoticeCode): void;
+  readonly onRequest: NonNullable<RaftPorts['onRequest']>;
   /** The state machine is about to apply a message. */
-  applying(): void;
+  beforeApply(): void;
   /** The state machine failed to apply a message, so the node must stop. */
-  failed(): void;
+  onApplyError(): void;
   /** The application has saved all messages up to this position, either in a complete snapshot or in its own database. */
-  kept(position: number): void;
+  onPersisted(position: number): void;
 }
 
-/** Wraps `machine` so that every call from the Raft library is reported to `watch`. */
-export function watched<Result>(machine: AnyStateMachine<Result>, watch: NodeObserver): AnyStateMachine<Result> {
-  let last = 0;
+/** Wraps `machine` so that every call from the Raft library is reported to `observer`. */
+export function observeStateMachine<Result>(
+  machine: AnyStateMachine<Result>,
+  observer: NodeObserver,
+): AnyStateMachine<Result> {
+  let lastPosition = 0;
   const apply: AnyStateMachine<Result>['apply'] = (message) => {
-    watch.applying();
+    observer.beforeApply();
     try {
       const result = machine.apply(message);
-      last = message.position;
+      lastPosition = message.position;
       return result;
     } catch (error) {
-      watch.failed();
+      observer.onApplyError();
       throw error;
     }
   };
@@ -41,29 +44,29 @@ export function watched<Result>(machine: AnyStateMachine<Result>, watch: NodeObs
       apply,
       snapshot: () => {
         const bytes = machine.snapshot();
-        watch.kept(last);
+        observer.onPersisted(lastPosition);
         return bytes;
       },
       restore: (snapshot, position) => {
         machine.restore(snapshot, position);
-        last = position;
+        lastPosition = position;
       },
     };
   }
   const stored = machine.storedPosition?.() ?? 0;
-  last = typeof stored === 'number' ? stored : stored.position;
+  lastPosition = typeof stored === 'number' ? stored : stored.position;
   return {
     apply,
-    snapshot: () => toldWhenRead(machine.snapshot(), last, watch),
-    restoreFrom: async (pieces, position) => {
-      await machine.restoreFrom(pieces, position);
-      last = position;
+    snapshot: () => notifyWhenConsumed(machine.snapshot(), lastPosition, observer),
+    restoreFrom: async (chunks, position) => {
+      await machine.restoreFrom(chunks, position);
+      lastPosition = position;
     },
     storedPosition: () => stored,
   };
 }
 
-async function* toldWhenRead(pieces: AsyncIterable<Uint8Array>, position: number, watch: NodeObserver) {
-  yield* pieces;
-  watch.kept(position);
+async function* notifyWhenConsumed(chunks: AsyncIterable<Uint8Array>, position: number, observer: NodeObserver) {
+  yield* chunks;
+  observer.onPersisted(position);
 }

@@ -1,5 +1,5 @@
 import { assert, present, unreachable } from '../../base/assert.ts';
-import { joined } from '../../base/bytes.ts';
+import { concatBytes } from '../../base/bytes.ts';
 import type { Scalar } from '../../base/value-checks.ts';
 import type { StateMachine } from '../../raft/config.ts';
 import type { DeliveredMessage } from '../../raft/deliveries.ts';
@@ -7,7 +7,7 @@ import { type Change, type ChangeResult, decodeCommand, type ProcedureCall, type
 import { ListStore } from './list-store.ts';
 import { procedures, type Store } from './procedures.ts';
 
-const nothingEncoded = { count: 0, bytes: new Uint8Array() };
+const emptyEncoding = { count: 0, bytes: new Uint8Array() };
 
 /** A node's replicated state: all messages, a map of scalars, and the lists used by transactions. */
 export class NodeState implements StateMachine<ChangeResult> {
@@ -19,7 +19,7 @@ export class NodeState implements StateMachine<ChangeResult> {
    * The first `count` messages, as already encoded for an earlier snapshot. Every snapshot contains all messages, so the next one reuses these bytes
    * and encodes only the newer messages.
    */
-  #encoded: { readonly count: number; readonly bytes: Uint8Array } = nothingEncoded;
+  #encoded: { readonly count: number; readonly bytes: Uint8Array } = emptyEncoding;
 
   /** The position of the last message that was applied. */
   get position(): number {
@@ -66,19 +66,22 @@ export class NodeState implements StateMachine<ChangeResult> {
     const { count, bytes } = this.#encoded;
     if (count < this.#messages.length) {
       const added = JSON.stringify(this.#messages.slice(count)).slice(1, -1);
-      this.#encoded = { count: this.#messages.length, bytes: joined([bytes, utf8(count === 0 ? added : `,${added}`)]) };
+      this.#encoded = {
+        count: this.#messages.length,
+        bytes: concatBytes([bytes, utf8(count === 0 ? added : `,${added}`)]),
+      };
     }
     const rest = JSON.stringify({ values: [...this.#values], lists: this.lists.entries() } satisfies Omit<
       Snapshot,
       'messages'
     >);
-    return joined([utf8('{"messages":['), this.#encoded.bytes, utf8(`],${rest.slice(1)}`)]);
+    return concatBytes([utf8('{"messages":['), this.#encoded.bytes, utf8(`],${rest.slice(1)}`)]);
   }
 
   restore(data: Uint8Array): void {
     const { messages, values, lists } = decodeSnapshot(data);
     this.#messages = [...messages];
-    this.#encoded = nothingEncoded;
+    this.#encoded = emptyEncoding;
     this.#values.clear();
     for (const [key, value] of values) this.#values.set(key, value);
     this.lists.restore(lists);
@@ -90,8 +93,8 @@ export class NodeState implements StateMachine<ChangeResult> {
         this.#values.set(change.key, change.value);
         return { kind: 'done' };
       case 'cas': {
-        const found = this.value(change.key);
-        if (found !== change.from) return { kind: 'mismatch', found };
+        const actual = this.value(change.key);
+        if (actual !== change.from) return { kind: 'mismatch', actual };
         this.#values.set(change.key, change.to);
         return { kind: 'done' };
       }

@@ -1,5 +1,5 @@
-import { joined } from '../../base/bytes.ts';
-import { type Clock, promised } from '../../base/ports/clock.ts';
+import { concatBytes } from '../../base/bytes.ts';
+import { type Clock, toPromise } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
 import { formatAddress, type Network, type RequestClient, type RequestServer } from '../../base/ports/network.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
@@ -9,15 +9,15 @@ import type { ProtocolHooks, RaftPorts, ThreadHooks } from '../../raft/member.ts
 import type { NoticeCode } from '../../raft/notices.ts';
 import { step } from '../../raft/protocol/step.ts';
 import { Raft } from '../../raft/raft.ts';
-import { applicationOf, randomBytesUpTo, type StateAccess } from './applications.ts';
+import { createApplication, randomBytesUpTo, type StateAccess } from './applications.ts';
 import { plantedBug } from './bugs.ts';
-import { carriedOut, clientApi } from './client-api.ts';
-import { type ChangeResult, commandWords } from './commands.ts';
-import { type NodeObserver, watched } from './node-observer.ts';
+import { clientApi, executeProcedure } from './client-api.ts';
+import { type ChangeResult, formatCommand } from './commands.ts';
+import { type NodeObserver, observeStateMachine } from './node-observer.ts';
 import { NodeState } from './node-state.ts';
 import { clientPort, type NodeSettings, peerPort, requestTimeoutMs } from './settings.ts';
 import { Tracer, type TraceSink } from './tracer.ts';
-import { planned } from './transaction-plan.ts';
+import { planAtomically } from './transaction-plan.ts';
 
 /** A node's ports. They are real in a container and simulated everywhere else. */
 export interface NodePorts {
@@ -34,50 +34,56 @@ export interface NodePorts {
   /** Receives the node's trace. Null if tracing is disabled. */
   readonly trace: TraceSink | null;
   /** The node's observer, or null if there is none. */
-  readonly watch: NodeObserver | null;
+  readonly observer: NodeObserver | null;
   /** Exits the process after the node has failed. */
   readonly exit: (error: Error) => void;
 }
 
 /** The wildcard address, which makes a server listen on all interfaces. */
-const everyAddress = '0.0.0.0';
+const wildcardAddress = '0.0.0.0';
 
 /**
  * Starts a cluster member and its client API. Resolves to a function that shuts the member down gracefully. Rejects with a ChaosError if startup
  * fails.
  */
 export async function startNode(settings: NodeSettings, ports: NodePorts): Promise<() => Promise<void>> {
-  const { clock, watch } = ports;
+  const { clock, observer } = ports;
   const bug = settings.bug === null ? null : plantedBug(settings.bug);
   const state = new NodeState();
-  const broken = (error: Error): void => {
+  const onFatalError = (error: Error): void => {
     // Log the stack trace, if there is one, to help locate a bug. Errors caused by the environment, such as a full disk, have none, so only their
     // message is logged.
     const { stack = '' } = error.cause instanceof Error ? error.cause : error;
-    const [calls = ''] = /(\n\s+at .*)+$/.exec(stack) ?? [];
-    ports.log(`stopped: ${error.message}${calls}`);
+    const [stackFrames = ''] = /(\n\s+at .*)+$/.exec(stack) ?? [];
+    ports.log(`stopped: ${error.message}${stackFrames}`);
     ports.exit(error);
   };
-  const machine = bug?.of === 'snapshots' ? bug.plant(state) : state;
-  const application = await applicationOf({ settings, ports, state, machine, broken });
+  const machine = bug?.target === 'snapshots' ? bug.plant(state) : state;
+  const application = await createApplication({ settings, ports, state, machine, onFatalError });
   const { stateMachine } = application;
-  const members = bug?.of === 'addresses' ? bug.plant(settings) : settings.members;
+  const members = bug?.target === 'addresses' ? bug.plant(settings) : settings.members;
   const config = {
     ...raftConfig({ ...settings, members }),
-    ...(stateMachine === null ? {} : { stateMachine: watch === null ? stateMachine : watched(stateMachine, watch) }),
-    onFailure: broken,
-    onNotice: (what: string, { code }: { readonly code: NoticeCode }) => {
-      ports.log(what);
-      watch?.noticed(code);
+    ...(stateMachine === null
+      ? {}
+      : { stateMachine: observer === null ? stateMachine : observeStateMachine(stateMachine, observer) }),
+    onFailure: onFatalError,
+    onNotice: (message: string, { code }: { readonly code: NoticeCode }) => {
+      ports.log(message);
+      observer?.onNotice(code);
     },
   };
   const raft = new Raft<ChangeResult>(config, raftPorts(settings, ports));
   await raft.start();
-  const messages = padded(application.started(raft), settings, raft.status().boot);
-  const planTransaction = bug?.of === 'transactions' ? bug.plan : planned;
-  const carryOut = bug?.of === 'procedures' ? bug.carryOut : carriedOut;
-  const api = clientApi({ clock, raft, messages, state, planTransaction, carryOut }, broken, watch);
-  await promised(clock, (done) => ports.server.serve({ host: everyAddress, port: clientPort }, api, done));
+  const messages = withPadding(application.started(raft), settings, raft.status().boot);
+  const planTransaction = bug?.target === 'transactions' ? bug.plan : planAtomically;
+  const execute = bug?.target === 'procedures' ? bug.executeProcedure : executeProcedure;
+  const api = clientApi(
+    { clock, raft, messages, state, planTransaction, executeProcedure: execute },
+    onFatalError,
+    observer,
+  );
+  await toPromise(clock, (done) => ports.server.serve({ host: wildcardAddress, port: clientPort }, api, done));
   const { self, boot } = raft.status();
   const mode = config.thread === true ? ', with a thread' : '';
   ports.log(`${self} is ready, boot ${boot}, peers on ${peerPort}, clients on ${clientPort}${mode}`);
@@ -88,73 +94,85 @@ export async function startNode(settings: NodeSettings, ports: NodePorts): Promi
 }
 
 /** Pads each message with a random number of bytes. Empty messages stay empty. */
-function padded(messages: StateAccess, { paddingBytes, seed, node }: NodeSettings, boot: number): StateAccess {
+function withPadding(messages: StateAccess, { paddingBytes, seed, node }: NodeSettings, boot: number): StateAccess {
   if (paddingBytes === 0) return messages;
   const random = seededRandom(seed).fork(`padding of ${node}, boot ${boot}`);
-  const longer = (payload: Uint8Array): Uint8Array => {
-    const added = new Uint8Array(randomBytesUpTo(paddingBytes, random)).fill(random.integer(1, 255));
-    return payload.length === 0 ? payload : joined([payload, added]);
+  const pad = (payload: Uint8Array): Uint8Array => {
+    const padding = new Uint8Array(randomBytesUpTo(paddingBytes, random)).fill(random.integer(1, 255));
+    return payload.length === 0 ? payload : concatBytes([payload, padding]);
   };
   return {
     read: (timeoutMs) => messages.read(timeoutMs),
-    broadcast: (payload, timeoutMs, stamp) => messages.broadcast(longer(payload), timeoutMs, stamp),
-    apply: (payload, timeoutMs) => messages.apply(longer(payload), timeoutMs),
+    broadcast: (payload, timeoutMs, stamp) => messages.broadcast(pad(payload), timeoutMs, stamp),
+    apply: (payload, timeoutMs) => messages.apply(pad(payload), timeoutMs),
   };
 }
 
-function raftConfig({ node, members, dataDirectory, timing, ...same }: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
-  const { clusterId, seed, compaction, thread = false } = same;
+function raftConfig({ node, members, dataDirectory, timing, ...rest }: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
+  const { clusterId, seed, compaction, thread = false } = rest;
   const { leaseClockDrift = null, ...params } = timing;
   const { host = node } = members.find(({ name }) => name === node) ?? {};
   return {
     peers: Object.fromEntries(members.map(({ name, host }) => [name, formatAddress({ host, port: peerPort })])),
     self: node,
     path: dataDirectory,
-    listen: formatAddress({ host: everyAddress, port: peerPort }),
+    listen: formatAddress({ host: wildcardAddress, port: peerPort }),
     clientAddress: formatAddress({ host, port: clientPort }),
     params,
-    ...{ leaseClockDrift, clusterId, seed, compaction, requestTimeoutMs, thread },
+    leaseClockDrift,
+    clusterId,
+    seed,
+    compaction,
+    requestTimeoutMs,
+    thread,
   };
 }
 
 function raftPorts(settings: NodeSettings, ports: NodePorts): RaftPorts | ThreadHooks {
   if (settings.thread === true) return { module: new URL('./thread-hooks.js', import.meta.url).href, data: settings };
-  const { clock, disk, network, random, watch } = ports;
+  const { clock, disk, network, random, observer } = ports;
   return {
-    ...{ clock, disk, network, ...protocolHooks(settings, ports) },
+    clock,
+    disk,
+    network,
+    ...protocolHooks(settings, ports),
     ...(random === undefined ? {} : { random }),
-    ...(watch === null ? {} : { asked: watch.asked }),
+    ...(observer === null ? {} : { onRequest: observer.onRequest }),
   };
 }
 
-type ObserverPorts = Pick<NodePorts, 'clock' | 'trace' | 'watch'>;
+type ObserverPorts = Pick<NodePorts, 'clock' | 'trace' | 'observer'>;
 
 /** Returns the node's limits, its trace and its planted protocol bug, if any. */
 export function protocolHooks(settings: NodeSettings, ports: ObserverPorts): ProtocolHooks {
-  const { clock, trace, watch } = ports;
+  const { clock, trace, observer } = ports;
   const bug = settings.bug === null ? null : plantedBug(settings.bug);
   return {
     limits: settings.limits,
-    ...(bug?.of === 'protocol' ? { step: bug.plant(step) } : {}),
-    ...(bug?.of === 'clocks' ? { step: bug.plant(step, clock) } : {}),
-    ...(trace === null && watch === null ? {} : { trace: (boot) => observer(settings, ports, boot) }),
+    ...(bug?.target === 'protocol' ? { step: bug.plant(step) } : {}),
+    ...(bug?.target === 'clocks' ? { step: bug.plant(step, clock) } : {}),
+    ...(trace === null && observer === null ? {} : { trace: (boot) => createDriverTrace(settings, ports, boot) }),
   };
 }
 
-function observer({ node, members }: NodeSettings, { clock, trace, watch }: ObserverPorts, boot: number): DriverTrace {
-  const tracer = trace === null ? null : new Tracer(trace, node, boot, (payload) => commandWords(payload, 120));
+function createDriverTrace(
+  { node, members }: NodeSettings,
+  { clock, trace, observer }: ObserverPorts,
+  boot: number,
+): DriverTrace {
+  const tracer = trace === null ? null : new Tracer(trace, node, boot, (payload) => formatCommand(payload, 120));
   tracer?.started(
     members.map(({ name }) => name),
     clock.wallMs(),
   );
   return {
-    stepped: (before, after, events, effects) => {
-      watch?.stepped(before, after, events, effects);
-      tracer?.stepped(before, after);
+    onStep: (before, after, events, effects) => {
+      observer?.onStep(before, after, events, effects);
+      tracer?.onStep(before, after);
     },
-    message: (event, from, to, message, id) => {
-      watch?.message(event, from, to, message, id);
-      tracer?.message(event, from, to, message, id);
+    onMessage: (event, from, to, message, id) => {
+      observer?.onMessage(event, from, to, message, id);
+      tracer?.onMessage(event, from, to, message, id);
     },
   };
 }

@@ -31,7 +31,7 @@ export const applications = ['memory', 'disk', 'deliveries'] as const;
 export type ApplicationKind = (typeof applications)[number];
 
 /** The maximum padding per message, in bytes. The Raft library limits messages to 4 MiB, and the command itself needs some of that space. */
-export const mostPaddingBytes = 3_000_000;
+export const maxPaddingBytes = 3_000_000;
 
 /** The nodes' timeouts. */
 export interface NodeTiming extends Timing {
@@ -65,7 +65,7 @@ export interface NodeSettings {
 }
 
 /** The minimum value of each limit at which a node still works. Client messages are about 100 bytes long. */
-const leastLimits: NodeLimits = {
+const minLimits: NodeLimits = {
   maxEntriesPerMessage: 1,
   maxBytesPerMessage: 1,
   maxInflightMessages: 1,
@@ -76,7 +76,7 @@ const leastLimits: NodeLimits = {
 };
 
 /** Formats limits as a string, such as `segmentBytes=4096,chunkBytes=100`. */
-export function limitsToText(limits: Partial<NodeLimits>): string {
+export function formatLimits(limits: Partial<NodeLimits>): string {
   return Object.entries(limits)
     .map(([name, value]) => `${name}=${value}`)
     .join(',');
@@ -88,11 +88,11 @@ export function limitsFromText(text: string): Partial<NodeLimits> {
   return Object.fromEntries(
     pairs.map((pair) => {
       const [, name = '', value = ''] = /^(\w+)=(\d+)$/.exec(pair) ?? [];
-      const least = Object.hasOwn(leastLimits, name) ? leastLimits[name as keyof NodeLimits] : Number.NaN;
-      if (Number.isSafeInteger(Number(value)) && Number(value) >= least) return [name, Number(value)];
-      const names = Object.entries(leastLimits).map(([known, lowest]) => `${known} (at least ${lowest})`);
-      throw new ChaosError('bad-settings', `${pair} is no limit of a node`, {
-        remedy: `There are: ${names.join(', ')}.`,
+      const min = Object.hasOwn(minLimits, name) ? minLimits[name as keyof NodeLimits] : Number.NaN;
+      if (Number.isSafeInteger(Number(value)) && Number(value) >= min) return [name, Number(value)];
+      const names = Object.entries(minLimits).map(([limitName, minimum]) => `${limitName} (at least ${minimum})`);
+      throw new ChaosError('bad-settings', `invalid node limit: ${pair}`, {
+        remedy: `Valid limits: ${names.join(', ')}.`,
       });
     }),
   );

@@ -1,14 +1,14 @@
 import { assert } from '../../base/assert.ts';
-import { ByteReader, ByteWriter, joined } from '../../base/bytes.ts';
+import { ByteReader, ByteWriter, concatBytes } from '../../base/bytes.ts';
 import { asChaosError, type ChaosError } from '../../base/errors.ts';
-import { type Clock, promised, sleep } from '../../base/ports/clock.ts';
+import { type Clock, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { Disk, DiskFile } from '../../base/ports/disk.ts';
 import { checksum } from '../../raft/checksum.ts';
 import type { DeliveredMessage } from '../../raft/deliveries.ts';
 import type { NodeState } from './node-state.ts';
 
 /** How long changes are batched before being written, in milliseconds. As in many databases, a crash loses the most recent changes. */
-const gatheringMs = 100;
+const batchWindowMs = 100;
 
 interface StoredStateOptions {
   readonly clock: Clock;
@@ -17,9 +17,9 @@ interface StoredStateOptions {
   readonly directory: string;
   readonly state: NodeState;
   /** Called when all messages up to a position are durable. */
-  readonly stored?: (position: number) => void;
+  readonly onDurable?: (position: number) => void;
   /** Called once if the disk fails. */
-  readonly failed?: (error: ChaosError) => void;
+  readonly onError?: (error: ChaosError) => void;
 }
 
 /**
@@ -34,9 +34,9 @@ export class StoredState {
   readonly #options: StoredStateOptions;
   readonly #path: string;
   #file: DiskFile | null = null;
-  #end = 0;
-  #waiting: Uint8Array[] = [];
-  #lastWaiting = 0;
+  #endOffset = 0;
+  #pending: Uint8Array[] = [];
+  #lastPendingPosition = 0;
   #writing: Promise<void> | null = null;
 
   private constructor(options: StoredStateOptions) {
@@ -48,49 +48,49 @@ export class StoredState {
   static async open(options: StoredStateOptions): Promise<StoredState> {
     const { clock, disk, directory, state } = options;
     const stored = new StoredState(options);
-    await promised<void>(clock, (done) => disk.makeDirectory(directory, done));
-    const bytes = await promised<Uint8Array | null>(clock, (done) => disk.readFile(stored.#path, done));
+    await toPromise<void>(clock, (done) => disk.makeDirectory(directory, done));
+    const bytes = await toPromise<Uint8Array | null>(clock, (done) => disk.readFile(stored.#path, done));
     if (bytes === null) {
       await stored.replace();
       return stored;
     }
-    for (const { position, payload, end } of recordsIn(bytes)) {
-      if (stored.#end === 0) state.restore(payload);
+    for (const { position, payload, end } of readRecords(bytes)) {
+      if (stored.#endOffset === 0) state.restore(payload);
       else state.apply({ position, payload });
       stored.position = position;
-      stored.#end = end;
+      stored.#endOffset = end;
     }
-    assert(stored.#end > 0, () => `${stored.#path} begins with a whole state`);
+    assert(stored.#endOffset > 0, () => `${stored.#path} starts with a full copy of the state`);
     const file = await stored.#open();
     // A crash may have left a partial record at the end of the file, so truncate after the last complete one.
-    await promised<void>(clock, (done) => file.truncate(stored.#end, done));
+    await toPromise<void>(clock, (done) => file.truncate(stored.#endOffset, done));
     return stored;
   }
 
   /** Stores a message, batching it with others that arrive within a short window. */
   add({ position, payload }: DeliveredMessage): void {
-    this.#waiting.push(recordOf(position, payload));
-    this.#lastWaiting = position;
+    this.#pending.push(encodeRecord(position, payload));
+    this.#lastPendingPosition = position;
     if (this.error === null) this.#writing ??= this.#write();
   }
 
   /** Replaces the file with a full copy of the current state. */
   async replace(): Promise<void> {
-    const { clock, disk, directory, state, stored } = this.#options;
+    const { clock, disk, directory, state, onDurable } = this.#options;
     await this.#writing;
     const position = state.position;
-    const record = recordOf(position, state.snapshot());
-    const fresh = `${this.#path}.new`;
-    const file = await promised<DiskFile>(clock, (done) => disk.open(fresh, done));
-    await promised<void>(clock, (done) => file.truncate(0, done));
-    await promised<void>(clock, (done) => file.writeDurably(0, record, done));
-    await promised<void>(clock, (done) => file.close(done));
-    await promised<void>(clock, (done) => disk.rename(fresh, this.#path, done));
-    await promised<void>(clock, (done) => disk.syncDirectory(directory, done));
+    const record = encodeRecord(position, state.snapshot());
+    const tempPath = `${this.#path}.new`;
+    const file = await toPromise<DiskFile>(clock, (done) => disk.open(tempPath, done));
+    await toPromise<void>(clock, (done) => file.truncate(0, done));
+    await toPromise<void>(clock, (done) => file.writeDurably(0, record, done));
+    await toPromise<void>(clock, (done) => file.close(done));
+    await toPromise<void>(clock, (done) => disk.rename(tempPath, this.#path, done));
+    await toPromise<void>(clock, (done) => disk.syncDirectory(directory, done));
     await this.#open();
-    this.#end = record.length;
+    this.#endOffset = record.length;
     this.position = position;
-    stored?.(position);
+    onDurable?.(position);
   }
 
   /** Waits until all added messages are durable. */
@@ -101,27 +101,27 @@ export class StoredState {
   async #open(): Promise<DiskFile> {
     const { clock, disk } = this.#options;
     const before = this.#file;
-    if (before !== null) await promised<void>(clock, (done) => before.close(done));
-    const file = await promised<DiskFile>(clock, (done) => disk.open(this.#path, done));
+    if (before !== null) await toPromise<void>(clock, (done) => before.close(done));
+    const file = await toPromise<DiskFile>(clock, (done) => disk.open(this.#path, done));
     this.#file = file;
     return file;
   }
 
   async #write(): Promise<void> {
-    const { clock, stored, failed } = this.#options;
+    const { clock, onDurable, onError } = this.#options;
     try {
-      while (this.#waiting.length > 0) {
-        await sleep(clock, gatheringMs);
-        const bytes = joined(this.#waiting.splice(0));
-        const position = this.#lastWaiting;
-        await promised<void>(clock, (done) => this.#file?.writeDurably(this.#end, bytes, done));
-        this.#end += bytes.length;
+      while (this.#pending.length > 0) {
+        await sleep(clock, batchWindowMs);
+        const bytes = concatBytes(this.#pending.splice(0));
+        const position = this.#lastPendingPosition;
+        await toPromise<void>(clock, (done) => this.#file?.writeDurably(this.#endOffset, bytes, done));
+        this.#endOffset += bytes.length;
         this.position = position;
-        stored?.(position);
+        onDurable?.(position);
       }
     } catch (thrown) {
       this.error = asChaosError(thrown, 'the database');
-      failed?.(this.error);
+      onError?.(this.error);
     }
     this.#writing = null;
   }
@@ -129,14 +129,14 @@ export class StoredState {
 
 const writer = new ByteWriter(16 * 1024);
 
-function recordOf(position: number, payload: Uint8Array): Uint8Array {
+function encodeRecord(position: number, payload: Uint8Array): Uint8Array {
   const record = writer.clear().u32(0).u53(position).bytes(payload).finish();
   new DataView(record.buffer, record.byteOffset).setUint32(0, checksum(record, checksumBytes), true);
   return record;
 }
 
 /** Yields records, stopping at the first one that is incomplete or corrupt. */
-function* recordsIn(bytes: Uint8Array): Generator<DeliveredMessage & { readonly end: number }> {
+function* readRecords(bytes: Uint8Array): Generator<DeliveredMessage & { readonly end: number }> {
   for (let start = 0; start + headerBytes <= bytes.length; ) {
     const reader = new ByteReader(bytes, start);
     const sum = reader.u32();

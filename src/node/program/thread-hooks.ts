@@ -7,5 +7,5 @@ import type { NodeSettings } from './settings.ts';
 /** With `--option thread=true`, the library calls this in its thread, where the trace is written and protocol bugs are planted. */
 export function createHooks(settings: NodeSettings, clock: Clock): ProtocolHooks {
   const trace = { nowNs: () => clock.nowNs(), append: batchedAppender(`${settings.dataDirectory}/trace.jsonl`) };
-  return protocolHooks(settings, { clock, trace, watch: null });
+  return protocolHooks(settings, { clock, trace, observer: null });
 }

@@ -19,29 +19,29 @@ export class Tracer implements DriverTrace {
   readonly #sink: TraceSink;
   readonly #node: string;
   readonly #boot: number;
-  readonly #wordsOf: (payload: Uint8Array) => string;
+  readonly #formatPayload: (payload: Uint8Array) => string;
   #hasStepped = false;
 
-  /** `wordsOf` describes a message's payload. It must always return the same description for the same payload. */
-  constructor(sink: TraceSink, node: string, boot: number, wordsOf: (payload: Uint8Array) => string) {
+  /** `formatPayload` describes a message's payload. It must always return the same description for the same payload. */
+  constructor(sink: TraceSink, node: string, boot: number, formatPayload: (payload: Uint8Array) => string) {
     this.#sink = sink;
     this.#node = node;
     this.#boot = boot;
-    this.#wordsOf = wordsOf;
+    this.#formatPayload = formatPayload;
   }
 
   started(members: readonly string[], wallMs: number): void {
     this.#write({ event: 'start', members, wallMs });
   }
 
-  stepped(before: State, after: State): void {
-    if (!this.#hasStepped) this.#recovered(before);
+  onStep(before: State, after: State): void {
+    if (!this.#hasStepped) this.#traceRecovery(before);
     this.#hasStepped = true;
     if (before.role !== after.role || before.term !== after.term) {
-      const old = roleOf(before);
-      const now = roleOf(after);
-      if (old.role !== now.role || old.leader !== now.leader || before.term !== after.term) {
-        this.#write({ event: 'role', ...now, term: after.term });
+      const previous = roleOf(before);
+      const current = roleOf(after);
+      if (previous.role !== current.role || previous.leader !== current.leader || before.term !== after.term) {
+        this.#write({ event: 'role', ...current, term: after.term });
       }
     }
     // Write the `snapshot` line before any `truncate` or `append` line. Entries appended in the same step may continue from the snapshot's last
@@ -49,9 +49,9 @@ export class Tracer implements DriverTrace {
     if (before.snapshot !== after.snapshot && after.snapshot !== null) {
       const { index, term, configuration, position } = after.snapshot;
       const installed = index > before.commitIndex && index <= after.commitIndex;
-      this.#write({ event: 'snapshot', index, installed, term, members: standingsOf(configuration), position });
+      this.#write({ event: 'snapshot', index, installed, term, members: toTracedMembers(configuration), position });
     }
-    if (before.log !== after.log) this.#logChanged(before, after);
+    if (before.log !== after.log) this.#traceLogChange(before, after);
     if (before.durableIndex !== after.durableIndex) this.#write({ event: 'durable', index: after.durableIndex });
     if (before.commitIndex !== after.commitIndex) {
       const { term, commitIndex, applied } = after;
@@ -59,28 +59,34 @@ export class Tracer implements DriverTrace {
     }
     const members = latestConfiguration(after);
     if (latestConfiguration(before) !== members) {
-      this.#write({ event: 'members', members: standingsOf(members) });
+      this.#write({ event: 'members', members: toTracedMembers(members) });
     }
   }
 
-  message(event: 'send' | 'receive' | 'drop', from: string, to: string, message: Message, id: string): void {
+  onMessage(event: 'send' | 'receive' | 'drop', from: string, to: string, message: Message, id: string): void {
     const { kind, term } = message;
     this.#write({ event, id, from, to, kind, term, index: indexOf(message), ...contentOf(message) });
   }
 
-  #recovered({ term, votedFor, log, logStart, snapshot, configurations }: State): void {
+  #traceRecovery({ term, votedFor, log, logStart, snapshot, configurations }: State): void {
     const terms: [number, number][] = [[logStart.index, logStart.term]];
     let lastTerm = logStart.term;
     for (let index = log.first; index <= log.last; index++) {
-      const own = log.get(index).term;
-      if (own !== lastTerm) terms.push([index, own]);
-      lastTerm = own;
+      const entryTerm = log.get(index).term;
+      if (entryTerm !== lastTerm) terms.push([index, entryTerm]);
+      lastTerm = entryTerm;
     }
     this.#write({
-      ...{ event: 'recovered', term, votedFor, index: log.last, lastTerm, snapshot: snapshot?.index ?? 0, terms },
+      event: 'recovered',
+      term,
+      votedFor,
+      index: log.last,
+      lastTerm,
+      snapshot: snapshot?.index ?? 0,
+      terms,
       configurations: configurations.map(({ index, configuration }) => ({
         index,
-        members: standingsOf(configuration),
+        members: toTracedMembers(configuration),
       })),
     });
   }
@@ -89,20 +95,24 @@ export class Tracer implements DriverTrace {
    * Traces removed and appended log entries. Scans both logs backward and stops at the first entry object they share, because all earlier entries
    * must be identical too.
    */
-  #logChanged({ log: old }: State, { log }: State): void {
+  #traceLogChange({ log: previous }: State, { log }: State): void {
     let last = log.last;
-    while (last >= log.first && !(last >= old.first && last <= old.last && old.get(last) === log.get(last))) last--;
-    if (old.last > last && log.first <= old.last) this.#write({ event: 'truncate', index: last });
+    while (
+      last >= log.first &&
+      !(last >= previous.first && last <= previous.last && previous.get(last) === log.get(last))
+    )
+      last--;
+    if (previous.last > last && log.first <= previous.last) this.#write({ event: 'truncate', index: last });
     if (log.last === last) return;
-    const entries = log.slice(last + 1, log.last).map((entry) => this.#traced(entry));
+    const entries = log.slice(last + 1, log.last).map((entry) => this.#toTracedEntry(entry));
     this.#write({ event: 'append', index: last + 1, entries });
   }
 
-  #traced(entry: Entry): TracedEntry {
+  #toTracedEntry(entry: Entry): TracedEntry {
     const { kind, term } = entry;
-    if (kind === 'configuration') return { term, what: kind, members: standingsOf(entry.configuration) };
-    if (kind === 'message') return { term, what: this.#wordsOf(entry.payload) };
-    return { term, what: kind === 'noop' || kind === 'beginning' ? 'no-op' : kind };
+    if (kind === 'configuration') return { term, what: kind, members: toTracedMembers(entry.configuration) };
+    if (kind === 'message') return { term, what: this.#formatPayload(entry.payload) };
+    return { term, what: kind === 'noop' || kind === 'log-id' ? 'no-op' : kind };
   }
 
   #write(event: Untimed<TraceEvent>): void {
@@ -120,8 +130,8 @@ function contentOf(message: Message): { readonly entries?: number; readonly gran
   return message.kind === 'vote' || message.kind === 'prevote' ? { granted: message.granted } : {};
 }
 
-function standingsOf(configuration: Configuration): TracedMember[] {
-  return configuration.map(({ id, standing }) => ({ id, standing }));
+function toTracedMembers(configuration: Configuration): TracedMember[] {
+  return configuration.map(({ id, role }) => ({ id, role }));
 }
 
 /** The last log index that a message refers to. */
@@ -134,7 +144,7 @@ function indexOf(message: Message): number | null {
       return message.commitIndex;
     case 'install-snapshot':
       return message.snapshot.index;
-    case 'snapshot-taken':
+    case 'snapshot-ack':
       return message.index;
     case 'append-entries':
       return message.prevLogIndex + message.entries.length;
@@ -147,7 +157,7 @@ function indexOf(message: Message): number | null {
     case 'prevote':
     case 'vote':
     case 'forward':
-    case 'forward-answers':
+    case 'forward-responses':
     case 'forward-read':
     case 'timeout-now':
       return null;

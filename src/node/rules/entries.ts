@@ -1,4 +1,4 @@
-import type { Configuration, Entry, Stamp } from '../../raft/protocol/messages.ts';
+import type { Configuration, Entry, SessionStamp } from '../../raft/protocol/messages.ts';
 
 /** Whether two log entries have the same term and content. */
 export function sameEntry(a: Entry, b: Entry | undefined): boolean {
@@ -9,19 +9,19 @@ export function sameEntry(a: Entry, b: Entry | undefined): boolean {
   return b.kind === a.kind;
 }
 
-export function sameStamp(a: Stamp | null, b: Stamp | null): boolean {
+export function sameStamp(a: SessionStamp | null, b: SessionStamp | null): boolean {
   if (a === null || b === null) return a === b;
   return a.session === b.session && a.sequence === b.sequence;
 }
 
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, at) => byte === b[at]);
+  return a.length === b.length && a.every((byte, index) => byte === b[index]);
 }
 
 function sameMembers(a: Configuration, b: Configuration): boolean {
   if (a.length !== b.length) return false;
-  return a.every((member, at) => {
-    const other = b[at];
-    return member.id === other?.id && member.address === other.address && member.standing === other.standing;
+  return a.every((member, index) => {
+    const other = b[index];
+    return member.id === other?.id && member.address === other.address && member.role === other.role;
   });
 }

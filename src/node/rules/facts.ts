@@ -1,18 +1,18 @@
-import type { BrokenRule, ProtocolRule } from '../../checker/protocol.ts';
+import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
 import type { TracedMember } from '../trace.ts';
 import {
   type CommittedEntry,
-  electionSafety,
-  type KnownLog,
+  checkDeliveryCount,
+  checkElectionSafety,
+  checkLeaderCompleteness,
+  checkLogMatching,
+  checkSingleVote,
+  checkSnapshotMembers,
+  checkSnapshotTerm,
+  checkStateMachineSafety,
   type LoggedEntry,
-  leaderCompleteness,
-  logMatching,
-  oneVote,
+  type LogView,
   type SameEntry,
-  samePosition,
-  snapshotMembers,
-  snapshotTerm,
-  stateMachineSafety,
 } from './rules.ts';
 
 /**
@@ -33,28 +33,28 @@ export interface EntryKind<E> {
  */
 export class ProtocolFacts<E extends { readonly term: number }> {
   readonly #kind: EntryKind<E>;
-  readonly #onBroken: (rule: BrokenRule) => void;
-  readonly #broken = new Set<ProtocolRule>();
+  readonly #onViolation: (rule: RuleViolation) => void;
+  readonly #violated = new Set<ProtocolRule>();
   /** The leaders by term. */
   readonly #leaders = new Map<number, string>();
   /** The candidate each node voted for, keyed by node and term. */
   readonly #votes = new Map<string, string>();
-  /** Every entry that has ever been in a log, keyed by index and term (see `placeOf`). */
+  /** Every entry that has ever been in a log, keyed by index and term (see `entryKey`). */
   readonly #entries = new Map<number, LoggedEntry<E>>();
   /** The committed entries by index, each with a node that has committed it. */
-  readonly #committed = new Map<number, CommittedEntry<E> & { readonly by: string }>();
+  readonly #committed = new Map<number, CommittedEntry<E> & { readonly node: string }>();
   #lastCommitted = 0;
   /** The highest index up to which every committed entry is known. */
-  #completeTo = 0;
+  #contiguousIndex = 0;
   /** For each log index, the number of messages that a node had delivered up to that entry. */
-  readonly #positions = new Map<number, { readonly position: number; readonly by: string }>();
+  readonly #positions = new Map<number, { readonly position: number; readonly node: string }>();
   /** The committed configurations by index. Index 0 holds the initial configuration. */
   readonly #configurations = new Map<number, readonly TracedMember[]>();
 
-  /** Calls `onBroken` at most once per rule, because later violations may just be consequences of the first. */
-  constructor(kind: EntryKind<E>, onBroken: (rule: BrokenRule) => void) {
+  /** Calls `onViolation` at most once per rule, because later violations may just be consequences of the first. */
+  constructor(kind: EntryKind<E>, onViolation: (rule: RuleViolation) => void) {
     this.#kind = kind;
-    this.#onBroken = onBroken;
+    this.#onViolation = onViolation;
   }
 
   get lastCommitted(): number {
@@ -66,80 +66,80 @@ export class ProtocolFacts<E extends { readonly term: number }> {
   }
 
   /** Records a node's initial members. The list is empty for a node that joins later. */
-  began(members: readonly TracedMember[]): void {
+  recordInitialMembers(members: readonly TracedMember[]): void {
     if (members.length > 0 && !this.#configurations.has(0)) this.#configurations.set(0, members);
   }
 
   /** Records that a node has voted for `candidate`. The node persists its vote before replying to the candidate. */
-  granted(node: string, candidate: string, term: number): void {
-    const place = `${node} ${term}`;
-    const earlier = this.#votes.get(place);
-    if (earlier === undefined) this.#votes.set(place, candidate);
-    else this.check(oneVote(node, term, candidate, earlier));
+  recordVote(node: string, candidate: string, term: number): void {
+    const key = `${node} ${term}`;
+    const earlier = this.#votes.get(key);
+    if (earlier === undefined) this.#votes.set(key, candidate);
+    else this.check(checkSingleVote(node, term, candidate, earlier));
   }
 
-  elected(node: string, term: number, log: KnownLog): void {
-    this.check(electionSafety(node, term, this.#leaders.get(term)));
+  recordElection(node: string, term: number, log: LogView): void {
+    this.check(checkElectionSafety(node, term, this.#leaders.get(term)));
     this.#leaders.set(term, node);
     const last = this.#committed.get(this.#lastCommitted);
-    if (last !== undefined) this.check(leaderCompleteness(node, term, log, this.#lastCommitted, last, last.by));
+    if (last !== undefined) this.check(checkLeaderCompleteness(node, term, log, this.#lastCommitted, last, last.node));
   }
 
-  logged(node: string, index: number, entry: E, previousTerm: number): void {
-    const place = placeOf(index, entry.term);
-    const own = { node, entry, previousTerm };
-    const known = this.#entries.get(place);
-    if (known === undefined) this.#entries.set(place, own);
-    else this.check(logMatching(index, own, known, this.#kind.isSame));
+  recordEntry(node: string, index: number, entry: E, previousTerm: number): void {
+    const key = entryKey(index, entry.term);
+    const logged = { node, entry, previousTerm };
+    const existing = this.#entries.get(key);
+    if (existing === undefined) this.#entries.set(key, logged);
+    else this.check(checkLogMatching(index, logged, existing, this.#kind.isSame));
   }
 
-  committed(node: string, index: number, entry: E, term: number): void {
-    const known = this.#committed.get(index);
-    if (known !== undefined) {
-      this.check(stateMachineSafety(node, index, entry, known.entry, known.by, this.#kind.isSame));
+  recordCommit(node: string, index: number, entry: E, term: number): void {
+    const existing = this.#committed.get(index);
+    if (existing !== undefined) {
+      this.check(checkStateMachineSafety(node, index, entry, existing.entry, existing.node, this.#kind.isSame));
       return;
     }
-    this.#committed.set(index, { entry, term, by: node });
+    this.#committed.set(index, { entry, term, node });
     this.#lastCommitted = Math.max(this.#lastCommitted, index);
     const members = this.#kind.membersOf(entry);
     if (members !== null) this.#configurations.set(index, members);
-    while (this.#committed.has(this.#completeTo + 1)) this.#completeTo++;
+    while (this.#committed.has(this.#contiguousIndex + 1)) this.#contiguousIndex++;
   }
 
   /** Records that a node has delivered `position` messages up to a log index, or has a snapshot that covers them. */
-  delivered(node: string, index: number, position: number): void {
-    const known = this.#positions.get(index);
-    if (known === undefined) this.#positions.set(index, { position, by: node });
-    else this.check(samePosition(node, index, position, known.position, known.by));
+  recordDelivery(node: string, index: number, position: number): void {
+    const existing = this.#positions.get(index);
+    if (existing === undefined) this.#positions.set(index, { position, node });
+    else this.check(checkDeliveryCount(node, index, position, existing.position, existing.node));
   }
 
-  snapshot(node: string, index: number, term: number, members: readonly TracedMember[]): void {
+  recordSnapshot(node: string, index: number, term: number, members: readonly TracedMember[]): void {
     const entry = this.#committed.get(index)?.entry;
     if (entry === undefined) return;
-    this.check(snapshotTerm(node, index, term, entry.term));
+    this.check(checkSnapshotTerm(node, index, term, entry.term));
     // Check the members only if all committed entries up to the snapshot are known, because an unknown entry could be a configuration.
-    if (this.#completeTo < index) return;
-    const latest = Math.max(...[...this.#configurations.keys()].filter((known) => known <= index));
+    if (this.#contiguousIndex < index) return;
+    const latest = Math.max(...[...this.#configurations.keys()].filter((existing) => existing <= index));
     const committed = this.#configurations.get(latest);
-    if (committed !== undefined) this.check(snapshotMembers(node, index, members, committed));
+    if (committed !== undefined) this.check(checkSnapshotMembers(node, index, members, committed));
   }
 
-  /** Drops the entries before `lowest`. Every node has compacted them into its snapshot, so they will never be compared again. */
-  forget(lowest: number): void {
+  /** Drops the entries before `minIndex`. Every node has compacted them into its snapshot, so they will never be compared again. */
+  compact(minIndex: number): void {
     for (const facts of [this.#committed, this.#positions])
-      for (const index of facts.keys()) if (index < lowest) facts.delete(index);
-    for (const place of this.#entries.keys()) if (place < placeOf(lowest, 0)) this.#entries.delete(place);
+      for (const index of facts.keys()) if (index < minIndex) facts.delete(index);
+    for (const key of this.#entries.keys()) if (key < entryKey(minIndex, 0)) this.#entries.delete(key);
   }
 
-  /** Reports a broken rule unless it has already been reported. */
-  check(broken: BrokenRule | null): void {
-    if (broken === null || this.#broken.has(broken.rule)) return;
-    this.#broken.add(broken.rule);
-    this.#onBroken(broken);
+  /** Reports a violation unless it has already been reported. */
+  check(violation: RuleViolation | null): void {
+    if (violation === null || this.#violated.has(violation.rule)) return;
+    this.#violated.add(violation.rule);
+    this.#onViolation(violation);
   }
 }
 
 /** Packs a log index and a term into a single number that increases with the index. The result is unique because no run reaches 2^20 terms. */
-function placeOf(index: number, term: number): number {
+function entryKey(index: number, term: number): number {
   return index * 1_048_576 + term;
 }

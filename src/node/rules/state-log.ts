@@ -1,8 +1,8 @@
 import type { State } from '../../raft/protocol/state.ts';
-import type { KnownLog } from './rules.ts';
+import type { LogView } from './rules.ts';
 
 /** Adapts the log in a node's state to the interface that the rules use. */
-export class StateLog implements KnownLog {
+export class StateLog implements LogView {
   readonly #state: Pick<State, 'log' | 'logStart'>;
 
   constructor(state: Pick<State, 'log' | 'logStart'>) {

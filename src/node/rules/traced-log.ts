@@ -1,8 +1,8 @@
 import type { RecoveredTrace, TracedEntry } from '../trace.ts';
-import type { KnownLog } from './rules.ts';
+import type { LogView } from './rules.ts';
 
 /** A node's log, reconstructed from its trace. The log begins after index `start`, which is covered by a snapshot. */
-export class TracedLog implements KnownLog {
+export class TracedLog implements LogView {
   start: number;
   last: number;
   #startTerm: number;
@@ -24,8 +24,8 @@ export class TracedLog implements KnownLog {
     let term = startTerm;
     for (let index = start + 1; index <= last; index++) {
       if (changes[0]?.[0] === index) term = changes.shift()?.[1] ?? term;
-      const known = before?.get(index);
-      log.append(known?.term === term ? known : { term, what: '' });
+      const previous = before?.get(index);
+      log.append(previous?.term === term ? previous : { term, what: '' });
     }
     return log;
   }
@@ -44,7 +44,7 @@ export class TracedLog implements KnownLog {
   }
 
   /** Fills in the content of an entry for which only the term may be known. */
-  know(index: number, entry: TracedEntry): void {
+  setEntry(index: number, entry: TracedEntry): void {
     this.#entries.set(index, entry);
   }
 
@@ -54,9 +54,9 @@ export class TracedLog implements KnownLog {
   }
 
   /** Replaces the log up to `index` with a snapshot. Later entries are kept only if the log contains the snapshot's last entry. */
-  restart(index: number, term: number): void {
+  installSnapshot(index: number, term: number): void {
     if (this.termAt(index) === term) {
-      this.forget(index);
+      this.compact(index);
       return;
     }
     this.#entries.clear();
@@ -65,7 +65,7 @@ export class TracedLog implements KnownLog {
   }
 
   /** Drops the entries up to `index`, which a snapshot covers. */
-  forget(index: number): void {
+  compact(index: number): void {
     const term = this.termAt(index);
     if (term === null || index <= this.start) return;
     for (let covered = this.start + 1; covered <= index; covered++) this.#entries.delete(covered);

@@ -2,17 +2,17 @@ import type { NodeId } from '../protocol/messages.ts';
 import { type Codec, list, record, text, u53 } from './values.ts';
 
 /** Identifies one start of a node. `count` is the one-based start number, and `id` is random. */
-export interface NodeStart {
+export interface Incarnation {
   readonly count: number;
   readonly id: number;
 }
 
 /** The record that a node stores about a peer once they have connected. */
-export interface MetNode {
+export interface KnownPeer {
   /** The random ID of the peer's directory. */
   readonly directoryId: number;
   /** The most recent run of the peer's process that connected to this node, identified by its start number and random ID. Null if unknown. */
-  readonly start: NodeStart | null;
+  readonly start: Incarnation | null;
 }
 
 /** The cluster record that a node stores in its directory. */
@@ -20,19 +20,19 @@ export interface KnownCluster {
   /** The random ID of the cluster's log. Null until this node has committed an entry. */
   readonly logId: number | null;
   /** Every member that this node has ever been connected to. */
-  readonly met: ReadonlyMap<NodeId, MetNode>;
+  readonly peers: ReadonlyMap<NodeId, KnownPeer>;
 }
 
-export const nodeStart = record<NodeStart>((take) => ({ count: take(u53), id: take(u53) }));
-export const directoryIds = byNode(u53);
-export const startsByNode = byNode(nodeStart);
+export const incarnation = record<Incarnation>((field) => ({ count: field(u53), id: field(u53) }));
+export const directoryIds = mapByNode(u53);
+export const incarnationsByNode = mapByNode(incarnation);
 
-function byNode<T>(codec: Codec<T>): Codec<ReadonlyMap<NodeId, T>> {
+function mapByNode<T>(codec: Codec<T>): Codec<ReadonlyMap<NodeId, T>> {
   const values = list(
-    record<{ readonly node: NodeId; readonly value: T }>((take) => ({ node: take(text), value: take(codec) })),
+    record<{ readonly node: NodeId; readonly value: T }>((field) => ({ node: field(text), value: field(codec) })),
   );
   return {
-    leastBytes: values.leastBytes,
+    minBytes: values.minBytes,
     write: (writer, map) =>
       values.write(
         writer,
@@ -46,6 +46,6 @@ function byNode<T>(codec: Codec<T>): Codec<ReadonlyMap<NodeId, T>> {
  * Creates peer records from directory IDs alone. Each record's `start` is null, meaning that it is unknown which run of the peer's process last
  * connected.
  */
-export function withoutStarts(directories: Iterable<readonly [NodeId, number]>): ReadonlyMap<NodeId, MetNode> {
+export function toKnownPeers(directories: Iterable<readonly [NodeId, number]>): ReadonlyMap<NodeId, KnownPeer> {
   return new Map(Array.from(directories, ([id, directoryId]) => [id, { directoryId, start: null }]));
 }

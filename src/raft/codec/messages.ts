@@ -1,6 +1,6 @@
 import type { Message } from '../protocol/messages.ts';
 import { entries, snapshotMeta } from './entries.ts';
-import { answers, asked } from './requests.ts';
+import { clientRequests, clientResponses } from './requests.ts';
 import { flag, oneOf, orNull, payload, u53 } from './values.ts';
 
 // The codec for a nullable log index. Null is encoded as 0, because log indices start at 1.
@@ -8,60 +8,65 @@ const readIndex = orNull(u53, 0);
 
 /** Messages between peers. The order of kinds and fields is part of the format. */
 export const message = oneOf<Message, 'kind'>('kind', {
-  'request-prevote': (take) => ({
+  'request-prevote': (field) => ({
     kind: 'request-prevote',
-    term: take(u53),
-    lastLogIndex: take(u53),
-    lastLogTerm: take(u53),
+    term: field(u53),
+    lastLogIndex: field(u53),
+    lastLogTerm: field(u53),
   }),
-  prevote: (take) => ({ kind: 'prevote', term: take(u53), granted: take(flag) }),
-  'request-vote': (take) => ({
+  prevote: (field) => ({ kind: 'prevote', term: field(u53), granted: field(flag) }),
+  'request-vote': (field) => ({
     kind: 'request-vote',
-    term: take(u53),
-    lastLogIndex: take(u53),
-    lastLogTerm: take(u53),
-    transfer: take(flag),
+    term: field(u53),
+    lastLogIndex: field(u53),
+    lastLogTerm: field(u53),
+    transfer: field(flag),
   }),
-  vote: (take) => ({ kind: 'vote', term: take(u53), granted: take(flag) }),
-  'append-entries': (take) => ({
+  vote: (field) => ({ kind: 'vote', term: field(u53), granted: field(flag) }),
+  'append-entries': (field) => ({
     kind: 'append-entries',
-    term: take(u53),
-    prevLogIndex: take(u53),
-    prevLogTerm: take(u53),
-    leaderCommit: take(u53),
-    round: take(u53),
-    entries: take(entries),
+    term: field(u53),
+    prevLogIndex: field(u53),
+    prevLogTerm: field(u53),
+    leaderCommit: field(u53),
+    round: field(u53),
+    entries: field(entries),
   }),
-  commit: (take) => ({ kind: 'commit', term: take(u53), commitIndex: take(u53) }),
-  'append-accepted': (take) => ({ kind: 'append-accepted', term: take(u53), matchIndex: take(u53), round: take(u53) }),
-  'append-rejected': (take) => ({
+  commit: (field) => ({ kind: 'commit', term: field(u53), commitIndex: field(u53) }),
+  'append-accepted': (field) => ({
+    kind: 'append-accepted',
+    term: field(u53),
+    matchIndex: field(u53),
+    round: field(u53),
+  }),
+  'append-rejected': (field) => ({
     kind: 'append-rejected',
-    term: take(u53),
-    prevLogIndex: take(u53),
-    hintIndex: take(u53),
-    hintTerm: take(u53),
-    round: take(u53),
+    term: field(u53),
+    prevLogIndex: field(u53),
+    hintIndex: field(u53),
+    hintTerm: field(u53),
+    round: field(u53),
   }),
-  'install-snapshot': (take) => ({
+  'install-snapshot': (field) => ({
     kind: 'install-snapshot',
-    term: take(u53),
-    snapshot: take(snapshotMeta),
-    offset: take(u53),
-    data: take(payload),
-    last: take(flag),
-    round: take(u53),
+    term: field(u53),
+    snapshot: field(snapshotMeta),
+    offset: field(u53),
+    data: field(payload),
+    last: field(flag),
+    round: field(u53),
   }),
-  'snapshot-taken': (take) => ({
-    kind: 'snapshot-taken',
-    term: take(u53),
-    index: take(u53),
-    received: take(u53),
-    round: take(u53),
-    complete: take(flag),
+  'snapshot-ack': (field) => ({
+    kind: 'snapshot-ack',
+    term: field(u53),
+    index: field(u53),
+    received: field(u53),
+    round: field(u53),
+    complete: field(flag),
   }),
-  forward: (take) => ({ kind: 'forward', term: take(u53), asked: take(asked) }),
-  'forward-answers': (take) => ({ kind: 'forward-answers', term: take(u53), answers: take(answers) }),
-  'forward-read': (take) => ({ kind: 'forward-read', term: take(u53), requestId: take(u53) }),
-  'read-index': (take) => ({ kind: 'read-index', term: take(u53), requestId: take(u53), index: take(readIndex) }),
-  'timeout-now': (take) => ({ kind: 'timeout-now', term: take(u53) }),
+  forward: (field) => ({ kind: 'forward', term: field(u53), requests: field(clientRequests) }),
+  'forward-responses': (field) => ({ kind: 'forward-responses', term: field(u53), responses: field(clientResponses) }),
+  'forward-read': (field) => ({ kind: 'forward-read', term: field(u53), requestId: field(u53) }),
+  'read-index': (field) => ({ kind: 'read-index', term: field(u53), requestId: field(u53), index: field(readIndex) }),
+  'timeout-now': (field) => ({ kind: 'timeout-now', term: field(u53) }),
 });

@@ -1,18 +1,20 @@
-import type { Answer, AnswerCode, ClientRequest, ClientResponse, Request } from '../protocol/messages.ts';
+import type { ClientRequest, ClientResponse, Request, RequestErrorCode, RequestReply } from '../protocol/messages.ts';
 import { configuration, stamp } from './entries.ts';
-import { type Codec, flag, list, oneOf, payload, record, text, u53, word } from './values.ts';
+import { type Codec, enumOf, flag, list, oneOf, payload, record, text, u53 } from './values.ts';
 
 /** The codec for a client request that a follower forwards to its leader. */
 const request = oneOf<Request, 'type'>('type', {
-  // The `ofTerm` field is not encoded. It restricts a message to the leader of one term, and followers never forward such messages.
-  broadcast: (take) => ({ type: 'broadcast', stamp: take(stamp), payload: take(payload) }),
+  // The `leaderTerm` field is not encoded. It restricts a message to the leader of one term, and followers never forward such messages.
+  broadcast: (field) => ({ type: 'broadcast', stamp: field(stamp), payload: field(payload) }),
   'open-session': () => ({ type: 'open-session' }),
-  'transfer-leadership': (take) => ({ type: 'transfer-leadership', to: take(text) }),
-  'change-membership': (take) => ({ type: 'change-membership', members: take(configuration) }),
+  'transfer-leadership': (field) => ({ type: 'transfer-leadership', to: field(text) }),
+  'change-membership': (field) => ({ type: 'change-membership', members: field(configuration) }),
 });
-export const asked = list(record<ClientRequest>((take) => ({ requestId: take(u53), request: take(request) })));
+export const clientRequests = list(
+  record<ClientRequest>((field) => ({ requestId: field(u53), request: field(request) })),
+);
 
-const code = word<AnswerCode>([
+const errorCode = enumOf<RequestErrorCode>([
   'no-leader',
   'not-leader',
   'leadership-lost',
@@ -29,15 +31,21 @@ const code = word<AnswerCode>([
   'already-acknowledged',
   'deposed',
 ]);
-const success = record<Answer & { ok: true }>((take) => ({ ok: true, index: take(u53), position: take(u53) }));
-const refusal = record<Answer & { ok: false }>((take) => ({ ok: false, code: take(code), definite: take(flag) }));
-const answer: Codec<Answer> = {
-  leastBytes: 1 + refusal.leastBytes,
+const success = record<RequestReply & { ok: true }>((field) => ({ ok: true, index: field(u53), position: field(u53) }));
+const failure = record<RequestReply & { ok: false }>((field) => ({
+  ok: false,
+  code: field(errorCode),
+  definite: field(flag),
+}));
+const reply: Codec<RequestReply> = {
+  minBytes: 1 + failure.minBytes,
   write: (writer, value) => {
     flag.write(writer, value.ok);
     if (value.ok) success.write(writer, value);
-    else refusal.write(writer, value);
+    else failure.write(writer, value);
   },
-  read: (reader) => (flag.read(reader) ? success : refusal).read(reader),
+  read: (reader) => (flag.read(reader) ? success : failure).read(reader),
 };
-export const answers = list(record<ClientResponse>((take) => ({ requestId: take(u53), answer: take(answer) })));
+export const clientResponses = list(
+  record<ClientResponse>((field) => ({ requestId: field(u53), reply: field(reply) })),
+);

@@ -1,14 +1,14 @@
-import { joined } from '../../base/bytes.ts';
+import { concatBytes } from '../../base/bytes.ts';
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import type { Delivery } from '../protocol/events.ts';
 
 /**
- * How much the node delivers to the application in one event loop turn: at most `sliceMs` milliseconds of work, in batches of at most `sliceLength`
+ * How much the node delivers to the application in one event loop turn: at most `timeSliceMs` milliseconds of work, in batches of at most `maxBatchSize`
  * messages. It then yields to handle heartbeats, votes and responses. Without the time limit, a slow `apply` would delay heartbeats and cost the node
  * its leadership.
  */
-const sliceMs = 10;
-const sliceLength = 1000;
+const timeSliceMs = 10;
+const maxBatchSize = 1000;
 
 /**
  * The queue between the protocol and the application. It keeps messages, snapshot restores and responses in order, even when reading a snapshot or
@@ -18,18 +18,18 @@ export class ApplicationQueue {
   readonly #application: Application;
   readonly #clock: Clock;
   /** Calls a function and stops the node if that function throws. */
-  readonly #guarded: (act: () => void) => void;
-  #waiting: (() => void)[] = [];
+  readonly #runGuarded: (task: () => void) => void;
+  #queued: (() => void)[] = [];
   #paused = false;
   /**
    * The deadline for delivering messages in the current event loop turn, in milliseconds. Null if the application has not used any time in this turn.
    */
   #sliceEndMs: number | null = null;
 
-  constructor(application: Application, clock: Clock, guarded: (act: () => void) => void) {
+  constructor(application: Application, clock: Clock, runGuarded: (task: () => void) => void) {
     this.#application = application;
     this.#clock = clock;
-    this.#guarded = guarded;
+    this.#runGuarded = runGuarded;
   }
 
   /**
@@ -45,22 +45,22 @@ export class ApplicationQueue {
   }
 
   deliver(deliveries: readonly Delivery[]): void {
-    this.inOrder(() => this.#deliverFrom(deliveries, 0));
+    this.enqueue(() => this.#deliverFrom(deliveries, 0));
   }
 
-  /** Restores a snapshot, which was taken after the message at `position`, and then calls `restored`. */
-  restore(position: number, pieces: AsyncIterable<Uint8Array>, restored: () => void): void {
+  /** Restores a snapshot, which was taken after the message at `position`, and then calls `onRestored`. */
+  restore(position: number, chunks: AsyncIterable<Uint8Array>, onRestored: () => void): void {
     const end = (finish: () => void): void =>
-      this.#guarded(() => {
+      this.#runGuarded(() => {
         finish();
-        this.#goOn();
-        restored();
+        this.#resume();
+        onRestored();
       });
-    this.inOrder(() => {
+    this.enqueue(() => {
       this.#paused = true;
       const { restoreFrom } = this.#application;
       // A whole snapshot is restored by `end`, so that nothing is restored after the node has stopped.
-      const reading = restoreFrom === undefined ? readWhole(pieces) : restoreFrom(pieces, position).then(() => null);
+      const reading = restoreFrom === undefined ? readAll(chunks) : restoreFrom(chunks, position).then(() => null);
       reading.then(
         (data) =>
           end(() => {
@@ -74,19 +74,19 @@ export class ApplicationQueue {
     });
   }
 
-  /** Calls `act` once the application has received all earlier messages and snapshots. */
-  inOrder(act: () => void): void {
-    if (this.#paused) this.#waiting.push(act);
-    else act();
+  /** Calls `task` once the application has received all earlier messages and snapshots. */
+  enqueue(task: () => void): void {
+    if (this.#paused) this.#queued.push(task);
+    else task();
   }
 
   #deliverFrom(deliveries: readonly Delivery[], start: number): void {
     const startMs = nowMs(this.#clock);
-    const endMs = this.#sliceEndMs ?? startMs + sliceMs;
-    const isOver = (): boolean => nowMs(this.#clock) >= endMs;
-    const isShort = start === 0 && deliveries.length <= sliceLength;
-    const slice = isShort ? deliveries : deliveries.slice(start, start + sliceLength);
-    const next = start + (startMs >= endMs ? 0 : this.#application.deliver(slice, isOver));
+    const endMs = this.#sliceEndMs ?? startMs + timeSliceMs;
+    const shouldYield = (): boolean => nowMs(this.#clock) >= endMs;
+    const fitsInOneBatch = start === 0 && deliveries.length <= maxBatchSize;
+    const batch = fitsInOneBatch ? deliveries : deliveries.slice(start, start + maxBatchSize);
+    const next = start + (startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield));
     // Share the deadline with later deliveries in this event loop turn, and clear it when the turn ends. Skip this if the delivery took no time,
     // which is always the case on a simulated clock.
     if (this.#sliceEndMs === null && nowMs(this.#clock) > startMs) {
@@ -96,33 +96,33 @@ export class ApplicationQueue {
       });
     }
     if (next >= deliveries.length) {
-      if (this.#paused) this.#goOn();
+      if (this.#paused) this.#resume();
       return;
     }
     this.#paused = true;
-    this.#clock.soon(() => this.#guarded(() => this.#deliverFrom(deliveries, next)));
+    this.#clock.soon(() => this.#runGuarded(() => this.#deliverFrom(deliveries, next)));
   }
 
-  #goOn(): void {
+  #resume(): void {
     this.#paused = false;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const act of waiting) this.inOrder(act);
+    const queued = this.#queued;
+    this.#queued = [];
+    for (const task of queued) this.enqueue(task);
   }
 }
 
-async function readWhole(pieces: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+async function readAll(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
-  for await (const piece of pieces) parts.push(piece);
-  return joined(parts);
+  for await (const chunk of chunks) parts.push(chunk);
+  return concatBytes(parts);
 }
 
 export interface Application {
   /**
-   * Applies committed messages in order and returns how many were applied, which is always at least one. Stops early if `isOver` returns true after a
+   * Applies committed messages in order and returns how many were applied, which is always at least one. Stops early if `shouldYield` returns true after a
    * message. The remaining messages are redelivered later.
    */
-  deliver(deliveries: readonly Delivery[], isOver: () => boolean): number;
+  deliver(deliveries: readonly Delivery[], shouldYield: () => boolean): number;
   /**
    * Returns the serialized application state, reflecting all messages applied so far. Later messages must not modify the returned bytes. Returns null
    * if a snapshot cannot be taken right now.
@@ -134,5 +134,5 @@ export interface Application {
    * Restores a snapshot from a stream of chunks. If defined, this method is called instead of `restore`. No messages are delivered until the promise
    * resolves.
    */
-  readonly restoreFrom?: (pieces: AsyncIterable<Uint8Array>, position: number) => Promise<void>;
+  readonly restoreFrom?: (chunks: AsyncIterable<Uint8Array>, position: number) => Promise<void>;
 }

@@ -10,7 +10,7 @@ import type { SnapshotStore } from './snapshot-store.ts';
  * How long a snapshot may be postponed while a follower is catching up, as a multiple of the snapshot threshold. Once the log has grown this much,
  * the node takes the snapshot anyway.
  */
-const mostGrowth = 4;
+const maxLogGrowth = 4;
 
 /**
  * Takes a snapshot of the application once the entries or bytes since the last one reach a configured threshold. A follower uses a random 50% to 100%
@@ -23,42 +23,42 @@ export class Compactor {
   readonly #random: Random;
   #bytesSinceSnapshot = 0;
   /** The log length that triggers this node's next snapshot as a follower, as a fraction of the leader's threshold. */
-  #followersGrowth: number;
+  #followerThreshold: number;
 
   constructor(settings: DriverSettings, random: Random, application: ApplicationQueue, snapshots: SnapshotStore) {
     this.#settings = settings;
     this.#application = application;
     this.#snapshots = snapshots;
     this.#random = random.fork('snapshots');
-    this.#followersGrowth = this.#drawGrowth();
+    this.#followerThreshold = this.#randomThreshold();
   }
 
-  #drawGrowth(): number {
+  #randomThreshold(): number {
     return (1 + this.#random.fraction()) / 2;
   }
 
-  delivered(bytes: number): void {
+  onDelivered(bytes: number): void {
     this.#bytesSinceSnapshot += bytes;
   }
 
-  /** Takes a snapshot if one is due. Calls `stored` once the snapshot is durable. */
-  compact(state: State, stored: (snapshot: SnapshotMeta) => void): void {
+  /** Takes a snapshot if one is due. Calls `onStored` once the snapshot is durable. */
+  maybeCompact(state: State, onStored: (snapshot: SnapshotMeta) => void): void {
     const { snapshotEvery, snapshotBytes } = this.#settings;
     if (snapshotEvery === null || this.#application.paused || this.#snapshots.saving) return;
     const entries = state.commitIndex - (state.snapshot?.index ?? 0);
     const growth = Math.max(entries / snapshotEvery, this.#bytesSinceSnapshot / snapshotBytes);
     // This node's snapshot threshold, as a fraction of the configured log length.
-    const usual = state.role.name === 'leader' ? 1 : this.#followersGrowth;
-    if (growth < usual) return;
+    const threshold = state.role.name === 'leader' ? 1 : this.#followerThreshold;
+    if (growth < threshold) return;
     // Postpone the snapshot while a follower needs or is receiving the current one. A new snapshot would compact away the entries that the follower
-    // needs next, forcing it to start over. The postponement ends once the log reaches `mostGrowth` times the threshold.
-    if (growth < mostGrowth && (isCatchingUp(state) || this.#snapshots.sends)) return;
+    // needs next, forcing it to start over. The postponement ends once the log reaches `maxLogGrowth` times the threshold.
+    if (growth < maxLogGrowth && (isCatchingUp(state) || this.#snapshots.isSending)) return;
     const snapshot = snapshotOf(state);
     if (snapshot === null) return;
-    const taken = this.#application.snapshot();
-    if (taken === null) return;
+    const data = this.#application.snapshot();
+    if (data === null) return;
     this.#bytesSinceSnapshot = 0;
-    this.#followersGrowth = this.#drawGrowth();
-    this.#snapshots.save(snapshot, taken, () => stored(snapshot));
+    this.#followerThreshold = this.#randomThreshold();
+    this.#snapshots.save(snapshot, data, () => onStored(snapshot));
   }
 }

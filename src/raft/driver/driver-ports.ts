@@ -21,7 +21,7 @@ export interface DriverSettings {
   /** The total message size, in bytes, that triggers a snapshot even if there are only a few entries. */
   readonly snapshotBytes: number;
   /** The maximum chunk size for sending a snapshot, in bytes. Chunks start at `config.chunkBytes` and grow up to this limit. */
-  readonly mostChunkBytes: number;
+  readonly maxChunkBytes: number;
 }
 
 export interface DriverPorts {
@@ -35,15 +35,15 @@ export interface DriverPorts {
 
 export interface DriverEvents {
   /** A notice for an operator. `count` is the number of events that it covers. */
-  noticed(what: string, code: NoticeCode, count: number): void;
+  onNotice(message: string, code: NoticeCode, count: number): void;
   /** The node has stopped because its disk failed or an invariant was violated. */
-  failed(error: ChaosError): void;
+  onFailure(error: ChaosError): void;
   readonly trace: DriverTrace | null;
 }
 
 /** An observer of everything that a node does. It must not throw. */
 export interface DriverTrace {
   /** Called after every step of the protocol, before its effects are performed. */
-  stepped(before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void;
-  message(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, message: Message, id: string): void;
+  onStep(before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void;
+  onMessage(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, message: Message, id: string): void;
 }

@@ -7,9 +7,9 @@ import { termAt } from '../protocol/step-context.ts';
  * The maximum number of times that election timeouts are doubled. Elections also fail while a majority is down, which drives the timeouts to this
  * limit. It is kept low so that a leader is elected quickly once those nodes return.
  */
-const mostDoublings = 4;
+const maxDoublings = 4;
 /** How long a leader must remain stable before the backed-off election timeouts are halved again, as a multiple of the maximum election timeout. */
-const provenTimeouts = 20;
+const stableAfterTimeouts = 20;
 
 /**
  * Lengthens election timeouts when the nodes are too slow to finish an election in time. Otherwise each election would be interrupted by the next.
@@ -21,7 +21,7 @@ const provenTimeouts = 20;
  */
 export class ElectionBackoff {
   readonly #clock: Clock;
-  readonly #provenMs: number;
+  readonly #stableAfterMs: number;
   #doublings: number;
   #term: number;
   /**
@@ -31,63 +31,63 @@ export class ElectionBackoff {
    * - `late`: it heard from the leader only after an election timeout.
    * - `committed`: the leader has committed an entry.
    */
-  #leader: 'none' | 'heard' | 'late' | 'committed';
+  #leaderStatus: 'none' | 'heard' | 'late' | 'committed';
   /** Whether an election timeout has elapsed on this node since the current term began. */
-  #isGivenUp = false;
+  #hasTimedOut = false;
   /** When the election timeouts were last halved or the leader committed its first entry, in milliseconds. */
-  #sinceMs = 0;
+  #lastHalvedMs = 0;
 
-  constructor(clock: Clock, longestElectionMs: number, recovered: State) {
+  constructor(clock: Clock, maxElectionMs: number, recovered: State) {
     this.#clock = clock;
-    this.#provenMs = provenTimeouts * longestElectionMs;
+    this.#stableAfterMs = stableAfterTimeouts * maxElectionMs;
     const lastTerm = termAt(recovered, recovered.log.last);
     this.#term = recovered.term;
-    this.#leader = lastTerm === recovered.term ? 'committed' : 'none';
+    this.#leaderStatus = lastTerm === recovered.term ? 'committed' : 'none';
     // Estimate the backoff after a restart. Terms that passed without adding a log entry suggest failed elections. Double the timeouts at most once
     // for them, because this node may simply have been down for most of those terms.
     this.#doublings = recovered.term > lastTerm + 1 ? 1 : 0;
   }
 
   /** Adjusts the election timeouts after a protocol step. `state` is the resulting state, and `events` are the events that the step handled. */
-  stepped(state: State, events: readonly Event[]): void {
-    if (state.term > this.#term) this.#begin(state.term);
-    else if (state.role.name !== 'leader' && events.some(isElectionTimeout)) this.#isGivenUp = true;
-    this.#hear(state);
+  onStep(state: State, events: readonly Event[]): void {
+    if (state.term > this.#term) this.#onNewTerm(state.term);
+    else if (state.role.name !== 'leader' && events.some(isElectionTimeout)) this.#hasTimedOut = true;
+    this.#observeLeader(state);
     if (termAt(state, state.commitIndex) !== state.term) return;
-    if (this.#leader !== 'committed') {
+    if (this.#leaderStatus !== 'committed') {
       // This term's leader has committed its first entry, so undo one doubling. Do not reset the backoff entirely: an election that succeeded with
       // long timeouts might still fail with the original ones.
       this.#doublings = Math.max(0, this.#doublings - 1);
-      this.#leader = 'committed';
-      this.#sinceMs = nowMs(this.#clock);
-    } else if (this.#doublings > 0 && nowMs(this.#clock) - this.#sinceMs > this.#provenMs) {
+      this.#leaderStatus = 'committed';
+      this.#lastHalvedMs = nowMs(this.#clock);
+    } else if (this.#doublings > 0 && nowMs(this.#clock) - this.#lastHalvedMs > this.#stableAfterMs) {
       this.#doublings--;
-      this.#sinceMs = nowMs(this.#clock);
+      this.#lastHalvedMs = nowMs(this.#clock);
     }
   }
 
   /** Returns the multiplier for an election timeout that starts now. */
-  factor({ role }: State): number {
+  multiplier({ role }: State): number {
     // Skip the backoff in two cases. A pre-candidate that times out only asks for prevotes again, which interrupts no election. A follower that heard
     // from its leader in time has no slow election to wait for.
-    const isShort = role.name === 'pre-candidate' || (role.name === 'follower' && this.#leader === 'heard');
-    return isShort ? 1 : 1 << this.#doublings;
+    const skipsBackoff = role.name === 'pre-candidate' || (role.name === 'follower' && this.#leaderStatus === 'heard');
+    return skipsBackoff ? 1 : 1 << this.#doublings;
   }
 
   /** Records the start of a new term and thus a new election. Doubles the election timeouts if the previous election failed. */
-  #begin(term: number): void {
-    const hasFailed = this.#leader === 'none' || this.#leader === 'late';
-    if (hasFailed) this.#doublings = Math.min(mostDoublings, this.#doublings + 1);
+  #onNewTerm(term: number): void {
+    const hasFailed = this.#leaderStatus === 'none' || this.#leaderStatus === 'late';
+    if (hasFailed) this.#doublings = Math.min(maxDoublings, this.#doublings + 1);
     this.#term = term;
-    this.#leader = 'none';
-    this.#isGivenUp = false;
+    this.#leaderStatus = 'none';
+    this.#hasTimedOut = false;
   }
 
-  #hear({ role }: State): void {
-    const isLed = role.name === 'leader' || (role.name === 'follower' && role.leader !== null);
-    if (!isLed || this.#leader === 'committed') return;
-    if (this.#isGivenUp) this.#leader = 'late';
-    else if (this.#leader === 'none') this.#leader = 'heard';
+  #observeLeader({ role }: State): void {
+    const hasLeader = role.name === 'leader' || (role.name === 'follower' && role.leader !== null);
+    if (!hasLeader || this.#leaderStatus === 'committed') return;
+    if (this.#hasTimedOut) this.#leaderStatus = 'late';
+    else if (this.#leaderStatus === 'none') this.#leaderStatus = 'heard';
   }
 }
 

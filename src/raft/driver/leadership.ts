@@ -23,20 +23,20 @@ export interface Leadership<Result = unknown> {
 }
 
 /** The delay between attempts to catch up with the log, in milliseconds. */
-const readAgainMs = 100;
+const catchUpRetryMs = 100;
 
-interface Lead {
+interface LeaderTerm {
   readonly term: number;
   readonly controller: AbortController;
 }
 
 /** Runs the user's `work` function while this node is the leader. */
-export class LeaderWork {
+export class LeaderTaskRunner {
   readonly #clock: Clock;
   readonly #self: NodeId;
   readonly #waiters: Waiters;
   /** This node's current leadership, or null if it is not the leader. */
-  #lead: Lead | null = null;
+  #current: LeaderTerm | null = null;
   #hasEnded = false;
   /** The number of `work` calls still running. */
   #running = 0;
@@ -47,16 +47,16 @@ export class LeaderWork {
     this.#waiters = new Waiters(clock);
   }
 
-  changed({ term, leader }: LeaderChange): void {
-    this.#lead?.controller.abort();
-    this.#lead = leader === this.#self ? { term, controller: new AbortController() } : null;
+  onLeaderChange({ term, leader }: LeaderChange): void {
+    this.#current?.controller.abort();
+    this.#current = leader === this.#self ? { term, controller: new AbortController() } : null;
     this.#waiters.check();
   }
 
   /** Aborts the signal passed to `work`, because the node is stopping. */
   end(): void {
     this.#hasEnded = true;
-    this.#lead?.controller.abort();
+    this.#current?.controller.abort();
     this.#waiters.check();
   }
 
@@ -68,7 +68,7 @@ export class LeaderWork {
     this.end();
     return this.#running === 0
       ? null
-      : this.#waiters.until(() => this.#running === 0 || null, { timeoutMs, late: () => true });
+      : this.#waiters.until(() => this.#running === 0 || null, { timeoutMs, onTimeout: () => true });
   }
 
   /**
@@ -81,18 +81,18 @@ export class LeaderWork {
     catchUp: () => Promise<unknown>,
     work: (term: number, signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
-    let last: Lead | null = null;
+    let last: LeaderTerm | null = null;
     for (;;) {
-      const lead = await this.#waiters.until(() =>
-        this.#hasEnded ? 'ended' : this.#lead === last ? null : this.#lead,
+      const current = await this.#waiters.until(() =>
+        this.#hasEnded ? 'ended' : this.#current === last ? null : this.#current,
       );
-      if (lead === 'ended') return;
-      last = lead;
-      const { term, controller } = lead;
+      if (current === 'ended') return;
+      last = current;
+      const { term, controller } = current;
       const { signal } = controller;
       this.#running++;
       try {
-        if (await this.#hasCaughtUp(catchUp, signal)) await work(term, signal);
+        if (await this.#waitUntilCaughtUp(catchUp, signal)) await work(term, signal);
       } catch (error) {
         if (!signal.aborted) throw error;
       } finally {
@@ -103,14 +103,14 @@ export class LeaderWork {
   }
 
   /** Retries `catchUp` until this node has applied everything committed by earlier leaders. Returns false if the node loses leadership first. */
-  async #hasCaughtUp(catchUp: () => Promise<unknown>, signal: AbortSignal): Promise<boolean> {
+  async #waitUntilCaughtUp(catchUp: () => Promise<unknown>, signal: AbortSignal): Promise<boolean> {
     while (!signal.aborted) {
       const isDone = await catchUp().then(
         () => true,
         () => false,
       );
       if (isDone) return !signal.aborted;
-      await sleep(this.#clock, readAgainMs);
+      await sleep(this.#clock, catchUpRetryMs);
     }
     return false;
   }

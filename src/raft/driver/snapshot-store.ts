@@ -1,24 +1,24 @@
 import { asChaosError, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
-import { type Clock, nowMs, promised, sleep } from '../../base/ports/clock.ts';
+import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { NodeId, SnapshotMeta } from '../protocol/messages.ts';
-import type { SnapshotPiece, Storage, StoredPiece } from '../storage/storage.ts';
+import type { SnapshotChunk, SnapshotChunkWrite, Storage } from '../storage/storage.ts';
 
 /** The chunk size for reading and writing large snapshots, in bytes. The node can do other work between chunks. */
-const pieceBytes = 1024 * 1024;
+const chunkBytes = 1024 * 1024;
 /** The initial size of the chunk buffer. Most states are much smaller than a chunk, and allocating a full-size buffer for each one would be slow. */
-const firstPieceBytes = 16 * 1024;
+const initialBufferBytes = 16 * 1024;
 /** The maximum pause between chunks when storing a snapshot, in milliseconds. The pauses let the node write its log. */
-const mostRestMs = 20;
+const maxPauseMs = 20;
 /** If a follower acknowledges a snapshot chunk within this many milliseconds, the next chunk is larger. */
-const quickMs = 100;
+const fastAckMs = 100;
 /**
  * A snapshot transfer counts as finished if the follower requests no further chunk for this many milliseconds. By then, the follower either has the
  * entire snapshot or is down.
  */
-const sendingMs = 2000;
+const transferIdleMs = 2000;
 
 /** The number of snapshots taken by this node, and the duration of the last one. */
-export interface SnapshotTimes {
+export interface SnapshotStats {
   readonly count: number;
   readonly lastMs: number;
 }
@@ -27,127 +27,127 @@ export interface SnapshotTimes {
 export class SnapshotStore {
   readonly #storage: Storage;
   readonly #clock: Clock;
-  readonly #failed: (error: ChaosError) => void;
-  readonly #received: { readonly piece: StoredPiece; readonly stored: () => void }[] = [];
+  readonly #onFailure: (error: ChaosError) => void;
+  readonly #received: { readonly chunk: SnapshotChunkWrite; readonly onStored: () => void }[] = [];
   /** The last snapshot chunk sent to each follower: its end offset, its maximum size, and when it was sent. */
-  readonly #sent = new Map<NodeId, { readonly end: number; readonly maxBytes: number; readonly atMs: number }>();
+  readonly #sent = new Map<NodeId, { readonly end: number; readonly maxBytes: number; readonly sentMs: number }>();
   #receiving = false;
   /**
    * Callbacks that are waiting for the backlog of received but unstored snapshot chunks to drop to 4 MiB or less. The node delays its
    * acknowledgements this way, so that the leader cannot outpace the disk.
    */
-  readonly #whenFewWait: (() => void)[] = [];
+  readonly #drainCallbacks: (() => void)[] = [];
   #saving = false;
-  #times: SnapshotTimes = { count: 0, lastMs: 0 };
+  #stats: SnapshotStats = { count: 0, lastMs: 0 };
   /**
    * The number of `hold` calls not yet matched by a `release`. While this is nonzero, a stored snapshot is still in use. No received snapshot is
    * completed in the meantime, because that deletes older ones.
    */
   #holds = 0;
 
-  constructor(storage: Storage, clock: Clock, failed: (error: ChaosError) => void) {
+  constructor(storage: Storage, clock: Clock, onFailure: (error: ChaosError) => void) {
     this.#storage = storage;
     this.#clock = clock;
-    this.#failed = failed;
+    this.#onFailure = onFailure;
   }
 
   get saving(): boolean {
     return this.#saving;
   }
 
-  get times(): SnapshotTimes {
-    return this.#times;
+  get stats(): SnapshotStats {
+    return this.#stats;
   }
 
-  /** Stores a snapshot of this node's application. `stored` is called once it is complete and durable. */
-  save(snapshot: SnapshotMeta, state: Uint8Array | AsyncIterable<Uint8Array>, stored: () => void): void {
+  /** Stores a snapshot of this node's application. `onStored` is called once it is complete and durable. */
+  save(snapshot: SnapshotMeta, state: Uint8Array | AsyncIterable<Uint8Array>, onStored: () => void): void {
     this.#saving = true;
     const startedMs = nowMs(this.#clock);
-    const ended = (outcome: Outcome<void>): void => {
+    const onSaved = (outcome: Outcome<void>): void => {
       this.#saving = false;
       if (!outcome.ok) {
-        this.#failed(outcome.error);
+        this.#onFailure(outcome.error);
         return;
       }
-      this.#times = { count: this.#times.count + 1, lastMs: nowMs(this.#clock) - startedMs };
-      stored();
+      this.#stats = { count: this.#stats.count + 1, lastMs: nowMs(this.#clock) - startedMs };
+      onStored();
     };
-    if (state instanceof Uint8Array && state.length <= pieceBytes) {
-      this.#storage.saveSnapshot({ snapshot, offset: 0, data: state, last: true }, ended);
+    if (state instanceof Uint8Array && state.length <= chunkBytes) {
+      this.#storage.saveSnapshot({ snapshot, offset: 0, data: state, last: true }, onSaved);
       return;
     }
-    this.#saveInPieces(snapshot, state instanceof Uint8Array ? [state] : state).then(
-      () => ended(success(undefined)),
-      (error: unknown) => ended(failure(asChaosError(error, 'saving a snapshot'))),
+    this.#saveInChunks(snapshot, state instanceof Uint8Array ? [state] : state).then(
+      () => onSaved(success(undefined)),
+      (error: unknown) => onSaved(failure(asChaosError(error, 'saving a snapshot'))),
     );
   }
 
   /** Coalesces the application's chunks, which may be very small, into larger ones for storage. Pauses after each write to let log writes through. */
-  async #saveInPieces(snapshot: SnapshotMeta, state: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
-    let gathered = new Uint8Array(firstPieceBytes);
+  async #saveInChunks(snapshot: SnapshotMeta, state: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
+    let buffer = new Uint8Array(initialBufferBytes);
     let [offset, length] = [0, 0];
     const save = async (last: boolean): Promise<void> => {
-      const piece = { snapshot, offset, data: gathered.subarray(0, length), last };
-      await promised<void>(this.#clock, (done) => this.#storage.saveSnapshot(piece, done));
+      const chunk = { snapshot, offset, data: buffer.subarray(0, length), last };
+      await toPromise<void>(this.#clock, (done) => this.#storage.saveSnapshot(chunk, done));
       offset += length;
       length = 0;
     };
-    for await (const given of state) {
-      for (let at = 0; at < given.length; ) {
+    for await (const input of state) {
+      for (let inputOffset = 0; inputOffset < input.length; ) {
         // A full buffer is written only here, once more data is known to follow. If the data ends exactly at a chunk boundary, the buffer is instead
         // written after the loop, flagged as the last chunk.
-        if (length === pieceBytes) {
+        if (length === chunkBytes) {
           const startedMs = nowMs(this.#clock);
           await save(false);
-          // Pause for as long as the write took, up to `mostRestMs`.
-          await sleep(this.#clock, Math.min(mostRestMs, nowMs(this.#clock) - startedMs));
+          // Pause for as long as the write took, up to `maxPauseMs`.
+          await sleep(this.#clock, Math.min(maxPauseMs, nowMs(this.#clock) - startedMs));
         }
-        if (length === gathered.length) {
-          const longer = new Uint8Array(Math.min(pieceBytes, 4 * length));
-          longer.set(gathered);
-          gathered = longer;
+        if (length === buffer.length) {
+          const largerBuffer = new Uint8Array(Math.min(chunkBytes, 4 * length));
+          largerBuffer.set(buffer);
+          buffer = largerBuffer;
         }
-        const part = given.subarray(at, at + gathered.length - length);
-        gathered.set(part, length);
+        const part = input.subarray(inputOffset, inputOffset + buffer.length - length);
+        buffer.set(part, length);
         length += part.length;
-        at += part.length;
+        inputOffset += part.length;
       }
     }
     await save(true);
   }
 
-  /** Stores the next chunk of a leader's snapshot. Calls `stored` once the snapshot is complete and durable. */
-  receive(piece: StoredPiece, stored: () => void): void {
-    this.#received.push({ piece, stored });
+  /** Stores the next chunk of a leader's snapshot. Calls `onStored` once the snapshot is complete and durable. */
+  receive(chunk: SnapshotChunkWrite, onStored: () => void): void {
+    this.#received.push({ chunk, onStored });
     if (!this.#receiving) this.#receiveNext();
   }
 
-  /** Calls `act` as soon as no more than 4 MiB of received chunks are waiting to be stored, which is usually immediately. */
-  whenFewWait(act: () => void): void {
-    this.#whenFewWait.push(act);
-    this.#tellIfFewWait();
+  /** Calls `callback` as soon as no more than 4 MiB of received chunks are waiting to be stored, which is usually immediately. */
+  whenDrained(callback: () => void): void {
+    this.#drainCallbacks.push(callback);
+    this.#notifyIfDrained();
   }
 
-  #tellIfFewWait(): void {
-    const waitingBytes = this.#received.reduce((bytes, { piece }) => bytes + piece.data.length, 0);
-    if (waitingBytes <= 4 * pieceBytes) for (const act of this.#whenFewWait.splice(0)) act();
+  #notifyIfDrained(): void {
+    const waitingBytes = this.#received.reduce((bytes, { chunk }) => bytes + chunk.data.length, 0);
+    if (waitingBytes <= 4 * chunkBytes) for (const callback of this.#drainCallbacks.splice(0)) callback();
   }
 
   #receiveNext(): void {
     const [next] = this.#received;
     // Storing a snapshot's last chunk completes that snapshot and deletes older ones. So the last chunk waits while a stored snapshot is still in use
     // (see `hold`).
-    const isReady = next !== undefined && !(next.piece.last && this.#holds > 0);
+    const isReady = next !== undefined && !(next.chunk.last && this.#holds > 0);
     this.#receiving = isReady;
     if (!isReady) return;
     this.#received.shift();
-    this.#tellIfFewWait();
-    this.#storage.receiveSnapshot(next.piece, (outcome) => {
+    this.#notifyIfDrained();
+    this.#storage.receiveSnapshot(next.chunk, (outcome) => {
       if (!outcome.ok) {
-        this.#failed(outcome.error);
+        this.#onFailure(outcome.error);
         return;
       }
-      if (next.piece.last) next.stored();
+      if (next.chunk.last) next.onStored();
       this.#receiveNext();
     });
   }
@@ -156,32 +156,32 @@ export class SnapshotStore {
    * Reads the next snapshot chunk for a follower. The first chunk is small, because a lost chunk is sent again in full. Chunks
    * grow as long as the follower responds quickly.
    */
-  readFor(
+  readChunkFor(
     to: NodeId,
     index: number,
     offset: number,
-    [leastBytes, mostBytes]: readonly [least: number, most: number],
-    done: (piece: SnapshotPiece | null) => void,
+    [minChunkBytes, maxChunkBytes]: readonly [least: number, most: number],
+    done: (chunk: SnapshotChunk | null) => void,
   ): void {
-    const before = this.#sent.get(to);
-    const isQuick = before?.end === offset && nowMs(this.#clock) - before.atMs < quickMs;
-    const maxBytes = isQuick ? Math.min(2 * before.maxBytes, mostBytes) : leastBytes;
+    const previous = this.#sent.get(to);
+    const isFastAck = previous?.end === offset && nowMs(this.#clock) - previous.sentMs < fastAckMs;
+    const maxBytes = isFastAck ? Math.min(2 * previous.maxBytes, maxChunkBytes) : minChunkBytes;
     this.#storage.readSnapshot(index, offset, maxBytes, (outcome) => {
       if (!outcome.ok) {
-        this.#failed(outcome.error);
+        this.#onFailure(outcome.error);
         return;
       }
-      const piece = outcome.value;
-      const end = offset + (piece?.data.length ?? 0);
-      this.#sent.set(to, { end, maxBytes, atMs: nowMs(this.#clock) });
-      done(piece);
+      const chunk = outcome.value;
+      const end = offset + (chunk?.data.length ?? 0);
+      this.#sent.set(to, { end, maxBytes, sentMs: nowMs(this.#clock) });
+      done(chunk);
     });
   }
 
   /** Whether a snapshot is being sent to a follower. If so, the node postpones its next snapshot, which could force the follower to start over. */
-  get sends(): boolean {
+  get isSending(): boolean {
     const now = nowMs(this.#clock);
-    return [...this.#sent.values()].some(({ atMs }) => now - atMs < sendingMs);
+    return [...this.#sent.values()].some(({ sentMs }) => now - sentMs < transferIdleMs);
   }
 
   /**
@@ -197,30 +197,30 @@ export class SnapshotStore {
     if (!this.#receiving) this.#receiveNext();
   }
 
-  /** Like `pieces`, but the node fails if the snapshot cannot be read. The disk is then reported as the cause, and not the state machine. */
-  async *piecesToRestore(index: number): AsyncGenerator<Uint8Array> {
+  /** Like `readChunks`, but the node fails if the snapshot cannot be read. The disk is then reported as the cause, and not the state machine. */
+  async *readChunksOrFail(index: number): AsyncGenerator<Uint8Array> {
     try {
-      yield* this.pieces(index);
+      yield* this.readChunks(index);
     } catch (error) {
-      this.#failed(asChaosError(error, 'reading a snapshot'));
+      this.#onFailure(asChaosError(error, 'reading a snapshot'));
       throw error;
     }
   }
 
   /** Streams the stored snapshot with this index. Throws `no-snapshot` if it is missing. */
-  async *pieces(index: number): AsyncGenerator<Uint8Array> {
+  async *readChunks(index: number): AsyncGenerator<Uint8Array> {
     for (let [offset, isLast] = [0, false]; !isLast; ) {
-      const piece = await promised<SnapshotPiece | null>(this.#clock, (done) =>
-        this.#storage.readSnapshot(index, offset, pieceBytes, done),
+      const chunk = await toPromise<SnapshotChunk | null>(this.#clock, (done) =>
+        this.#storage.readSnapshot(index, offset, chunkBytes, done),
       );
-      if (piece === null) throw goneError(index);
-      yield piece.data;
-      offset += piece.data.length;
-      isLast = piece.last;
+      if (chunk === null) throw missingSnapshotError(index);
+      yield chunk.data;
+      offset += chunk.data.length;
+      isLast = chunk.last;
     }
   }
 }
 
-function goneError(index: number): ChaosError {
-  return new ChaosError('no-snapshot', `the snapshot of index ${index} is not stored any more`);
+function missingSnapshotError(index: number): ChaosError {
+  return new ChaosError('no-snapshot', `the snapshot at index ${index} no longer exists`);
 }

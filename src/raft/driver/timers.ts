@@ -19,7 +19,7 @@ export interface Timing {
 export const defaultTiming: Timing = { electionTimeoutMs: [300, 600], heartbeatIntervalMs: 75 };
 
 /** A timer counts as late if it fires more than this many milliseconds after its deadline. This happens when the process was busy or paused. */
-const lateMs = 10;
+const lateThresholdMs = 10;
 
 /**
  * A node's election and heartbeat timers.
@@ -31,20 +31,20 @@ export class Timers {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #timing: Timing;
-  readonly #fired: (timer: TimerName) => void;
+  readonly #onTimeout: (timer: TimerName) => void;
   readonly #running: Record<TimerName, Timer | null> = { election: null, heartbeat: null };
 
-  constructor(clock: Clock, random: Random, timing: Timing, fired: (timer: TimerName) => void) {
+  constructor(clock: Clock, random: Random, timing: Timing, onTimeout: (timer: TimerName) => void) {
     this.#clock = clock;
     this.#random = random;
     this.#timing = timing;
-    this.#fired = fired;
+    this.#onTimeout = onTimeout;
   }
 
   /** Starts or restarts a timer, scaling its usual duration by `factor`. */
   set(name: TimerName, factor = 1): void {
     this.cancel(name);
-    this.#start(name, factor * this.#drawMs(name));
+    this.#start(name, factor * this.#nextDelayMs(name));
   }
 
   /** Starts the heartbeat timer of a candidate, which resends its vote requests once per maximum election timeout. */
@@ -63,7 +63,7 @@ export class Timers {
     this.cancel('heartbeat');
   }
 
-  #drawMs(name: TimerName): number {
+  #nextDelayMs(name: TimerName): number {
     const { electionTimeoutMs, heartbeatIntervalMs } = this.#timing;
     return name === 'heartbeat' ? heartbeatIntervalMs : this.#random.integer(...electionTimeoutMs);
   }
@@ -72,8 +72,8 @@ export class Timers {
     const deadlineMs = nowMs(this.#clock) + delayMs;
     this.#running[name] = this.#clock.setTimer(delayMs, () => {
       this.#running[name] = null;
-      if (!wasLate && nowMs(this.#clock) > deadlineMs + lateMs) this.#start(name, 1, true);
-      else this.#fired(name);
+      if (!wasLate && nowMs(this.#clock) > deadlineMs + lateThresholdMs) this.#start(name, 1, true);
+      else this.#onTimeout(name);
     });
   }
 }

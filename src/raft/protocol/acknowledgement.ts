@@ -1,34 +1,41 @@
 import { assert } from '../../base/assert.ts';
-import { abandonTransfer, becomeFollower } from './abandon.ts';
 import { advanceCommitIndex } from './commitment.ts';
 import { hasQuorum, latestConfiguration } from './configuration.ts';
-import { giveUpSilentChange, goOnWithChange } from './membership.ts';
+import { abortStalledChange, advanceChange } from './membership.ts';
 import type { MessageOf, NodeId } from './messages.ts';
 import { confirmReads } from './reads.ts';
-import { changedProgress, isFollowed, progressOf, readyToProbe, sendPiece, setProgress } from './replication.ts';
-import { tellWhenCaughtUp } from './requests.ts';
-import { goOnSending } from './snapshots.ts';
+import {
+  copyProgress,
+  isTrackedPeer,
+  progressOf,
+  readyToProbe,
+  sendSnapshotChunk,
+  setProgress,
+} from './replication.ts';
+import { maybeSendTimeoutNow } from './requests.ts';
+import { continueSnapshotTransfer } from './snapshots.ts';
 import type { State } from './state.ts';
 import { lastPossibleMatch, type StepContext } from './step-context.ts';
+import { abandonTransfer, becomeFollower } from './step-down.ts';
 
 /** A follower's response to its leader (section 5.3, or section 7 for snapshots). */
-type FollowerAnswer = MessageOf<'append-accepted' | 'append-rejected' | 'snapshot-taken'>;
+type FollowerResponse = MessageOf<'append-accepted' | 'append-rejected' | 'snapshot-ack'>;
 
 /** Handles a follower's response. Responses from former members, and responses to requests of earlier terms, are ignored. */
-export function onFollowerAnswer(context: StepContext, from: NodeId, answer: FollowerAnswer): void {
+export function onFollowerResponse(context: StepContext, from: NodeId, response: FollowerResponse): void {
   const { state } = context;
-  if (answer.kind === 'snapshot-taken' && state.role.name !== 'leader' && answer.term === state.term) {
-    goOnSending(context, from, answer);
+  if (response.kind === 'snapshot-ack' && state.role.name !== 'leader' && response.term === state.term) {
+    continueSnapshotTransfer(context, from, response);
   }
-  if (state.role.name !== 'leader' || answer.term !== state.term || !isFollowed(state, from)) return;
-  if (answer.kind === 'append-rejected' && answer.prevLogIndex === 0) return;
+  if (state.role.name !== 'leader' || response.term !== state.term || !isTrackedPeer(state, from)) return;
+  if (response.kind === 'append-rejected' && response.prevLogIndex === 0) return;
   const progress = progressOf(state, from);
-  const round = Math.max(progress.round, answer.round);
+  const round = Math.max(progress.round, response.round);
   setProgress(context, from, { round, missedQuorumChecks: 0 });
-  if (answer.kind === 'append-accepted') onAccepted(context, from, answer.matchIndex);
-  else if (answer.kind === 'append-rejected') onRejected(context, from, answer);
-  else onSnapshotTaken(context, from, answer);
-  context.replicates = true;
+  if (response.kind === 'append-accepted') onAccepted(context, from, response.matchIndex);
+  else if (response.kind === 'append-rejected') onRejected(context, from, response);
+  else onSnapshotAck(context, from, response);
+  context.shouldReplicate = true;
   confirmReads(context);
 }
 
@@ -51,38 +58,38 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   setProgress(context, from, { match, next, mode: replicate });
   if (match > context.state.commitIndex) advanceCommitIndex(context);
   if (match > progress.match) {
-    goOnWithChange(context);
-    tellWhenCaughtUp(context);
+    advanceChange(context);
+    maybeSendTimeoutNow(context);
   }
 }
 
 /** Handles a log mismatch at `prevLogIndex`. The leader backs up to the last index at which the two logs might agree. */
-function onRejected(context: StepContext, from: NodeId, answer: MessageOf<'append-rejected'>): void {
+function onRejected(context: StepContext, from: NodeId, response: MessageOf<'append-rejected'>): void {
   const progress = progressOf(context.state, from);
-  const { prevLogIndex, hintIndex, hintTerm } = answer;
+  const { prevLogIndex, hintIndex, hintTerm } = response;
   const { name } = progress.mode;
   const isStale = prevLogIndex <= progress.match || (name === 'probe' && prevLogIndex !== progress.next - 1);
   if (isStale || name === 'snapshot') return;
   const { state } = context;
-  const agreed = lastPossibleMatch(state, Math.min(hintIndex, prevLogIndex - 1), hintTerm, state.logStart.index);
-  const next = Math.max(progress.match, agreed) + 1;
+  const possibleMatch = lastPossibleMatch(state, Math.min(hintIndex, prevLogIndex - 1), hintTerm, state.logStart.index);
+  const next = Math.max(progress.match, possibleMatch) + 1;
   setProgress(context, from, { next, mode: readyToProbe });
 }
 
-function onSnapshotTaken(context: StepContext, from: NodeId, taken: MessageOf<'snapshot-taken'>): void {
+function onSnapshotAck(context: StepContext, from: NodeId, ack: MessageOf<'snapshot-ack'>): void {
   const progress = progressOf(context.state, from);
   const { mode } = progress;
-  if (mode.name !== 'snapshot' || mode.snapshot.index !== taken.index) return;
-  const goesOn = taken.received !== mode.offset;
-  const after = { ...mode, offset: taken.received, idle: 0 };
-  setProgress(context, from, { mode: after });
-  if (goesOn && !taken.complete) sendPiece(context, from);
+  if (mode.name !== 'snapshot' || mode.snapshot.index !== ack.index) return;
+  const hasProgressed = ack.received !== mode.offset;
+  const updated = { ...mode, offset: ack.received, idleHeartbeats: 0 };
+  setProgress(context, from, { mode: updated });
+  if (hasProgressed && !ack.complete) sendSnapshotChunk(context, from);
 }
 
 /** Increments each follower's `missedQuorumChecks`, the number of quorum checks since its last response. The count is capped at 2. */
 function countQuorumCheck(context: StepContext): void {
-  const progress = context.leader.progress.map((known) =>
-    changedProgress(known, { missedQuorumChecks: Math.min(2, known.missedQuorumChecks + 1) }),
+  const progress = context.leader.progress.map((follower) =>
+    copyProgress(follower, { missedQuorumChecks: Math.min(2, follower.missedQuorumChecks + 1) }),
   );
   context.updateLeader({ progress });
 }
@@ -97,19 +104,19 @@ export function onLeaderTimeout(context: StepContext): void {
   const { config } = context.state;
   const hadTransfer = context.leader.transfer !== null;
   abandonTransfer(context, null);
-  if (config.checkQuorum && !isHeard(context.state)) {
+  if (config.checkQuorum && !isQuorumActive(context.state)) {
     becomeFollower(context, null);
     return;
   }
-  if (hadTransfer) goOnWithChange(context);
-  giveUpSilentChange(context);
+  if (hadTransfer) advanceChange(context);
+  abortStalledChange(context);
   countQuorumCheck(context);
   const { role } = context.state;
-  const checksAgain = config.checkQuorum || (role.name === 'leader' && role.change !== null);
-  if (checksAgain) context.effect({ type: 'set-timer', timer: 'election' });
+  const needsNextCheck = config.checkQuorum || (role.name === 'leader' && role.change !== null);
+  if (needsNextCheck) context.emit({ type: 'set-timer', timer: 'election' });
 }
 
-function isHeard(state: State): boolean {
+function isQuorumActive(state: State): boolean {
   return hasQuorum(
     latestConfiguration(state),
     (id) => id === state.config.id || progressOf(state, id).missedQuorumChecks === 0,

@@ -1,12 +1,12 @@
 import type { Delivery } from './events.ts';
-import type { Answer, Entry, SessionRecord, Stamp } from './messages.ts';
+import type { Entry, RequestReply, SessionRecord, SessionStamp } from './messages.ts';
 import type { AppliedState } from './state.ts';
 
 /** The effect of a committed entry. It is the same on all nodes. `delivery` is null if the entry delivers no message. */
 export interface AppliedEntry {
   readonly applied: AppliedState;
   readonly delivery: Delivery | null;
-  readonly answer: Answer;
+  readonly reply: RequestReply;
 }
 
 export function applyEntry(applied: AppliedState, index: number, entry: Entry, maxSessions: number): AppliedEntry {
@@ -14,43 +14,53 @@ export function applyEntry(applied: AppliedState, index: number, entry: Entry, m
     case 'message':
       return entry.stamp === null
         ? deliver(applied, index, entry.payload)
-        : applyStamped(applied, index, entry.payload, entry.stamp);
+        : applySessionMessage(applied, index, entry.payload, entry.stamp);
     case 'session':
-      return done(
-        { position: applied.position, sessions: opened(applied.sessions, index, maxSessions) },
+      return successResult(
+        { position: applied.position, sessions: addSession(applied.sessions, index, maxSessions) },
         index,
         applied.position,
       );
-    case 'beginning':
+    case 'log-id':
     case 'noop':
     case 'configuration':
-      return done(applied, index, applied.position);
+      return successResult(applied, index, applied.position);
   }
 }
 
 /** Delivers a message unless its session has delivered it before (dissertation, section 6.3). */
-function applyStamped(applied: AppliedState, index: number, payload: Uint8Array, stamp: Stamp): AppliedEntry {
-  const at = applied.sessions.findIndex(({ id }) => id === stamp.session);
-  const session = applied.sessions[at];
-  if (session === undefined) return refused(applied, 'session-expired');
-  const before = session.delivered.find(({ sequence }) => sequence === stamp.sequence);
-  const isNew = before === undefined && stamp.sequence > session.acknowledged;
-  const next = used(session, index, stamp, isNew ? applied.position + 1 : null);
-  const sessions = applied.sessions.with(at, next);
+function applySessionMessage(
+  applied: AppliedState,
+  index: number,
+  payload: Uint8Array,
+  stamp: SessionStamp,
+): AppliedEntry {
+  const sessionIndex = applied.sessions.findIndex(({ id }) => id === stamp.session);
+  const session = applied.sessions[sessionIndex];
+  if (session === undefined) return failureResult(applied, 'session-expired');
+  const duplicate = session.delivered.find(({ sequence }) => sequence === stamp.sequence);
+  const isNew = duplicate === undefined && stamp.sequence > session.acknowledged;
+  const next = touchSession(session, index, stamp, isNew ? applied.position + 1 : null);
+  const sessions = applied.sessions.with(sessionIndex, next);
   const after = { position: applied.position, sessions };
   if (isNew) return deliver(after, index, payload);
-  if (before === undefined) return refused(after, 'already-acknowledged');
-  return done(after, index, before.position);
+  if (duplicate === undefined) return failureResult(after, 'already-acknowledged');
+  return successResult(after, index, duplicate.position);
 }
 
 /** Returns the position of the message with this stamp, or null if it was not delivered or its session no longer remembers it. */
-export function positionOf({ sessions }: AppliedState, { session, sequence }: Stamp): number | null {
+export function positionOf({ sessions }: AppliedState, { session, sequence }: SessionStamp): number | null {
   const delivered = sessions.find(({ id }) => id === session)?.delivered;
   return delivered?.find((message) => message.sequence === sequence)?.position ?? null;
 }
 
-function used(session: SessionRecord, lastUsed: number, stamp: Stamp, position: number | null): SessionRecord {
-  const acknowledged = Math.max(session.acknowledged, stamp.acknowledged, stamp.sequence - rememberedMessages);
+function touchSession(
+  session: SessionRecord,
+  lastUsed: number,
+  stamp: SessionStamp,
+  position: number | null,
+): SessionRecord {
+  const acknowledged = Math.max(session.acknowledged, stamp.acknowledged, stamp.sequence - dedupWindowSize);
   const delivered = session.delivered.filter(({ sequence }) => sequence > acknowledged);
   if (position !== null) delivered.push({ sequence: stamp.sequence, position });
   return { id: session.id, lastUsed, acknowledged, delivered };
@@ -60,12 +70,12 @@ function used(session: SessionRecord, lastUsed: number, stamp: Stamp, position: 
  * The number of recent messages that a session remembers in order to answer retries. A retry of an older message is rejected with
  * `already-acknowledged`. The limit is low because every snapshot contains all sessions.
  */
-export const rememberedMessages = 100;
+export const dedupWindowSize = 100;
 
-function opened(sessions: readonly SessionRecord[], index: number, maxSessions: number): readonly SessionRecord[] {
+function addSession(sessions: readonly SessionRecord[], index: number, maxSessions: number): readonly SessionRecord[] {
   const session: SessionRecord = { id: index, lastUsed: index, acknowledged: 0, delivered: [] };
   if (sessions.length < maxSessions) return [...sessions, session];
-  const oldest = sessions.reduce((so, other) => (other.lastUsed < so.lastUsed ? other : so));
+  const oldest = sessions.reduce((lru, other) => (other.lastUsed < lru.lastUsed ? other : lru));
   return [...sessions.filter((other) => other !== oldest), session];
 }
 
@@ -74,18 +84,18 @@ function deliver(applied: AppliedState, index: number, payload: Uint8Array): App
   return {
     applied: { position, sessions: applied.sessions },
     delivery: { index, position, payload },
-    answer: { ok: true, index, position },
+    reply: { ok: true, index, position },
   };
 }
 
-function done(applied: AppliedState, index: number, position: number): AppliedEntry {
-  return { applied, delivery: null, answer: { ok: true, index, position } };
+function successResult(applied: AppliedState, index: number, position: number): AppliedEntry {
+  return { applied, delivery: null, reply: { ok: true, index, position } };
 }
 
 /**
  * Returns the result for an entry whose message is rejected instead of delivered. The error reports the outcome as unknown, because an earlier copy
  * of the same message may have been delivered.
  */
-function refused(applied: AppliedState, code: 'session-expired' | 'already-acknowledged'): AppliedEntry {
-  return { applied, delivery: null, answer: { ok: false, code, definite: false } };
+function failureResult(applied: AppliedState, code: 'session-expired' | 'already-acknowledged'): AppliedEntry {
+  return { applied, delivery: null, reply: { ok: false, code, definite: false } };
 }

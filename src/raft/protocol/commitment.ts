@@ -1,14 +1,14 @@
 import { assert } from '../../base/assert.ts';
 import { applyEntry } from './applied.ts';
-import { heldByQuorum, latestConfiguration } from './configuration.ts';
+import { latestConfiguration, quorumValue } from './configuration.ts';
 import type { Delivery } from './events.ts';
-import { goOnWithChange, leaveIfRemoved } from './membership.ts';
-import { type Answer, bytesOf } from './messages.ts';
-import { goOnWithReads } from './reads.ts';
+import { advanceChange, stepDownIfRemoved } from './membership.ts';
+import { bytesOf, type RequestReply } from './messages.ts';
+import { advanceReads } from './reads.ts';
 import { progressOf } from './replication.ts';
-import { tellWhenCaughtUp } from './requests.ts';
+import { maybeSendTimeoutNow } from './requests.ts';
 import type { State } from './state.ts';
-import { answerTogether, type StepContext, serveWaitingReads, termAt } from './step-context.ts';
+import { replyToAll, type StepContext, serveWaitingReads, termAt } from './step-context.ts';
 
 /**
  * Advances the leader's commit index to the last entry that is durable on a majority. That entry must be from the leader's own term. Entries from
@@ -19,22 +19,22 @@ import { answerTogether, type StepContext, serveWaitingReads, termAt } from './s
 export function advanceCommitIndex(context: StepContext): void {
   const { state } = context;
   if (state.role.name !== 'leader') return;
-  const held = heldByQuorum(latestConfiguration(state), (id) =>
+  const quorumIndex = quorumValue(latestConfiguration(state), (id) =>
     id === state.config.id ? state.durableIndex : progressOf(state, id).match,
   );
-  if (held <= state.commitIndex || termAt(state, held) !== state.term) return;
-  const answers = commitTo(context, held);
-  answerCommitted(context, state.commitIndex + 1, answers);
-  countUncommitted(context, state);
-  goOnWithChange(context);
-  goOnWithReads(context);
-  context.replicates = true;
-  tellWhenCaughtUp(context);
-  leaveIfRemoved(context);
+  if (quorumIndex <= state.commitIndex || termAt(state, quorumIndex) !== state.term) return;
+  const replies = commitTo(context, quorumIndex);
+  replyToCommitted(context, state.commitIndex + 1, replies);
+  reduceUncommittedBytes(context, state);
+  advanceChange(context);
+  advanceReads(context);
+  context.shouldReplicate = true;
+  maybeSendTimeoutNow(context);
+  stepDownIfRemoved(context);
 }
 
 /** Subtracts the size of the entries committed since `before` from the leader's `uncommittedBytes`. */
-function countUncommitted(context: StepContext, before: State): void {
+function reduceUncommittedBytes(context: StepContext, before: State): void {
   const { role, commitIndex, log } = context.state;
   if (role.name !== 'leader') return;
   const committed = log.slice(before.commitIndex + 1, commitIndex).reduce((bytes, entry) => bytes + bytesOf(entry), 0);
@@ -42,42 +42,45 @@ function countUncommitted(context: StepContext, before: State): void {
 }
 
 /** Advances the commit index and delivers the entries up to it. Returns the response for each entry. */
-export function commitTo(context: StepContext, index: number): Answer[] {
+export function commitTo(context: StepContext, index: number): RequestReply[] {
   const { log, commitIndex, config } = context.state;
-  assert(index > commitIndex && index <= log.last, () => `commit index ${commitIndex} to ${index} of ${log.last}`);
+  assert(
+    index > commitIndex && index <= log.last,
+    () => `new commit index ${index} is above ${commitIndex} and at most ${log.last}`,
+  );
   let { applied } = context.state;
   const deliveries: Delivery[] = [];
-  const answers: Answer[] = [];
-  for (let at = commitIndex + 1; at <= index; at++) {
-    const application = applyEntry(applied, at, log.get(at), config.maxSessions);
-    applied = application.applied;
-    if (application.delivery !== null) deliveries.push(application.delivery);
-    answers.push(application.answer);
+  const replies: RequestReply[] = [];
+  for (let entryIndex = commitIndex + 1; entryIndex <= index; entryIndex++) {
+    const result = applyEntry(applied, entryIndex, log.get(entryIndex), config.maxSessions);
+    applied = result.applied;
+    if (result.delivery !== null) deliveries.push(result.delivery);
+    replies.push(result.reply);
   }
-  context.update({ commitIndex: index, applied, configurations: stillCounting(context.state, index) });
-  if (deliveries.length > 0) context.effect({ type: 'deliver', deliveries });
+  context.update({ commitIndex: index, applied, configurations: activeConfigurations(context.state, index) });
+  if (deliveries.length > 0) context.emit({ type: 'deliver', deliveries });
   serveWaitingReads(context);
-  return answers;
+  return replies;
 }
 
 /** Returns the configurations that may still be used: the last committed one and all later ones in the log. */
-function stillCounting({ configurations }: State, commitIndex: number): State['configurations'] {
+function activeConfigurations({ configurations }: State, commitIndex: number): State['configurations'] {
   const committed = configurations.findLastIndex(({ index }) => index <= commitIndex);
   return committed <= 0 ? configurations : configurations.slice(committed);
 }
 
-function answerCommitted(context: StepContext, first: number, answers: readonly Answer[]): void {
+function replyToCommitted(context: StepContext, first: number, replies: readonly RequestReply[]): void {
   const { role, commitIndex } = context.state;
   if (role.name !== 'leader') return;
-  const answered = [];
+  const responses = [];
   let { pending } = role;
   while (pending.length > 0 && pending.get(pending.first).index <= commitIndex) {
     const { origin, requestId, index } = pending.get(pending.first);
-    const answer = answers[index - first];
-    assert(answer !== undefined, 'a pending request has an entry that was not committed before');
-    answered.push({ origin, requestId, answer });
+    const reply = replies[index - first];
+    assert(reply !== undefined, 'a pending request has an entry that was not committed before');
+    responses.push({ origin, requestId, reply });
     pending = pending.dropBefore(pending.first + 1);
   }
   context.updateLeader({ pending });
-  answerTogether(context, answered);
+  replyToAll(context, responses);
 }

@@ -1,4 +1,4 @@
-import type { Configuration, Member, NodeId, Standing } from './messages.ts';
+import type { Configuration, Member, MemberRole, NodeId } from './messages.ts';
 import type { State } from './state.ts';
 
 /**
@@ -12,7 +12,7 @@ export function latestConfiguration(state: State): Configuration {
 }
 
 /** Whether the latest configuration is committed, meaning that no other leader can overwrite it. */
-export function configurationCommitted(state: State): boolean {
+export function isConfigurationCommitted(state: State): boolean {
   return state.configurations.length === 1;
 }
 
@@ -39,63 +39,59 @@ export function peersOf(state: State): NodeId[] {
 
 /** Returns all voters. In a joint configuration, this includes both old and new voters. */
 export function votersOf(configuration: Configuration): NodeId[] {
-  return configuration.filter(({ standing }) => standing !== 'learner').map(({ id }) => id);
+  return configuration.filter(({ role }) => role !== 'learner').map(({ id }) => id);
 }
 
 export function isVoter(configuration: Configuration, id: NodeId): boolean {
-  return configuration.some((member) => member.id === id && member.standing !== 'learner');
+  return configuration.some((member) => member.id === id && member.role !== 'learner');
 }
 
 export function isJoint(configuration: Configuration): boolean {
-  return configuration.some(({ standing }) => standing !== 'voter' && standing !== 'learner');
+  return configuration.some(({ role }) => role !== 'voter' && role !== 'learner');
 }
 
 export function hasQuorum(configuration: Configuration, agrees: (id: NodeId) => boolean): boolean {
-  return heldByQuorum(configuration, (id) => (agrees(id) ? 1 : 0)) === 1;
+  return quorumValue(configuration, (id) => (agrees(id) ? 1 : 0)) === 1;
 }
 
 /**
- * Returns the highest value of `numberOf` that a majority of the voters has reached. For example, match indexes of 9, 7 and 4 give 7. In a joint
+ * Returns the highest value of `valueFor` that a majority of the voters has reached. For example, match indexes of 9, 7 and 4 give 7. In a joint
  * configuration, the old and the new voters are evaluated separately, and the lower result is returned. Returns 0 if there are no voters.
  */
-export function heldByQuorum(configuration: Configuration, numberOf: (id: NodeId) => number): number {
-  const byNewVoters = heldByMajority(configuration, ['voter', 'incoming'], numberOf);
+export function quorumValue(configuration: Configuration, valueFor: (id: NodeId) => number): number {
+  const byNewVoters = majorityValue(configuration, ['voter', 'incoming'], valueFor);
   if (!isJoint(configuration)) return byNewVoters;
-  return Math.min(byNewVoters, heldByMajority(configuration, ['voter', 'outgoing', 'demoted'], numberOf));
+  return Math.min(byNewVoters, majorityValue(configuration, ['voter', 'outgoing', 'demoted'], valueFor));
 }
 
 /**
- * Returns the highest value of `numberOf` that a majority of a group has reached, or 0 if the group is empty. The group consists of the members whose
- * standing, such as `voter` or `incoming`, is in `standings`.
+ * Returns the highest value of `valueFor` that a majority of a group has reached, or 0 if the group is empty. The group consists of the members whose
+ * role, such as `voter` or `incoming`, is in `roles`.
  */
-function heldByMajority(
-  members: Configuration,
-  standings: readonly Standing[],
-  numberOf: (id: NodeId) => number,
-): number {
-  const numbers: number[] = [];
-  for (const { id, standing } of members) if (standings.includes(standing)) numbers.push(numberOf(id));
-  return numbers.sort((a, b) => b - a)[numbers.length >> 1] ?? 0;
+function majorityValue(members: Configuration, roles: readonly MemberRole[], valueFor: (id: NodeId) => number): number {
+  const values: number[] = [];
+  for (const { id, role } of members) if (roles.includes(role)) values.push(valueFor(id));
+  return values.sort((a, b) => b - a)[values.length >> 1] ?? 0;
 }
 
 /** Returns the joint configuration for moving from `current` to `target`. If the voters do not change, this is simply the target configuration. */
 export function jointConfiguration(current: Configuration, target: Configuration): Configuration {
   const members: Member[] = [];
   for (const member of target) {
-    const voted = isVoter(current, member.id);
-    if (member.standing === 'voter') members.push(withStanding(member, voted ? 'voter' : 'incoming'));
-    else members.push(withStanding(member, voted ? 'demoted' : 'learner'));
+    const wasVoter = isVoter(current, member.id);
+    if (member.role === 'voter') members.push(withRole(member, wasVoter ? 'voter' : 'incoming'));
+    else members.push(withRole(member, wasVoter ? 'demoted' : 'learner'));
   }
   for (const member of current) {
     const stays = target.some(({ id }) => id === member.id);
-    if (!stays && member.standing === 'voter') members.push(withStanding(member, 'outgoing'));
+    if (!stays && member.role === 'voter') members.push(withRole(member, 'outgoing'));
   }
-  return sorted(members);
+  return sortById(members);
 }
 
 /** The configuration that follows a joint one. */
-export function settledConfiguration(joint: Configuration): Configuration {
-  const after: Record<Standing, Standing | null> = {
+export function finalConfiguration(joint: Configuration): Configuration {
+  const nextRole: Record<MemberRole, MemberRole | null> = {
     voter: 'voter',
     learner: 'learner',
     incoming: 'voter',
@@ -103,29 +99,29 @@ export function settledConfiguration(joint: Configuration): Configuration {
     demoted: 'learner',
   };
   return joint.flatMap((member) => {
-    const standing = after[member.standing];
-    return standing === null ? [] : [withStanding(member, standing)];
+    const role = nextRole[member.role];
+    return role === null ? [] : [withRole(member, role)];
   });
 }
 
 /** Returns the current configuration with updated addresses and with future members added as learners, so that they receive the log. */
 export function withLearners(current: Configuration, target: Configuration): Configuration {
-  const known = current.map((member) => {
-    const wanted = target.find(({ id }) => id === member.id);
-    return wanted === undefined ? member : withStanding(wanted, member.standing);
+  const existing = current.map((member) => {
+    const targetMember = target.find(({ id }) => id === member.id);
+    return targetMember === undefined ? member : withRole(targetMember, member.role);
   });
   const added = target
     .filter(({ id }) => !current.some((member) => member.id === id))
-    .map((member) => withStanding(member, 'learner'));
-  return sorted([...known, ...added]);
+    .map((member) => withRole(member, 'learner'));
+  return sortById([...existing, ...added]);
 }
 
 export function sameConfiguration(a: Configuration, b: Configuration): boolean {
   return (
     a.length === b.length &&
-    a.every((member, at) => {
-      const other = b[at];
-      return member.id === other?.id && member.address === other.address && member.standing === other.standing;
+    a.every((member, index) => {
+      const other = b[index];
+      return member.id === other?.id && member.address === other.address && member.role === other.role;
     })
   );
 }
@@ -134,17 +130,15 @@ export function sameConfiguration(a: Configuration, b: Configuration): boolean {
  * Whether this configuration is a valid target for a membership change. Names must be unique, every member must be a plain voter or learner, and
  * there must be at least one voter.
  */
-export function isSettled(configuration: Configuration): boolean {
+export function isValidTarget(configuration: Configuration): boolean {
   const ids = new Set(configuration.map(({ id }) => id));
-  return (
-    ids.size === configuration.length && !isJoint(configuration) && configuration.some((m) => m.standing === 'voter')
-  );
+  return ids.size === configuration.length && !isJoint(configuration) && configuration.some((m) => m.role === 'voter');
 }
 
-function withStanding({ id, address }: Member, standing: Standing): Member {
-  return { id, address, standing };
+function withRole({ id, address }: Member, role: MemberRole): Member {
+  return { id, address, role };
 }
 
-export function sorted(members: readonly Member[]): Configuration {
+export function sortById(members: readonly Member[]): Configuration {
   return [...members].sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
 }

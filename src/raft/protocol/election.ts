@@ -1,10 +1,10 @@
-import { abandonForwarded, adoptTerm, becomeFollower } from './abandon.ts';
 import { hasQuorum, isVoter, latestConfiguration, votersOf } from './configuration.ts';
 import { bytesOf, type MessageOf, type NodeId } from './messages.ts';
 import { appendAsLeader, leaderProgress } from './replication.ts';
 import { Sequence } from './sequence.ts';
 import type { State } from './state.ts';
 import { type StepContext, termAt } from './step-context.ts';
+import { abandonForwarded, adoptTerm, becomeFollower } from './step-down.ts';
 
 /** Leader election (section 5.2), the election restriction (section 5.4.1), and prevotes (dissertation, section 9.6). */
 
@@ -12,10 +12,10 @@ import { type StepContext, termAt } from './step-context.ts';
  * Handles an election timeout, which fires when no leader has been heard from in time. Starts an election if this node is eligible to be a candidate.
  */
 export function onElectionTimeout(context: StepContext): void {
-  context.update({ heardMs: null });
-  if (!mayStand(context.state)) {
+  context.update({ lastContactMs: null });
+  if (!isPromotable(context.state)) {
     becomeFollower(context, null);
-    context.effect({ type: 'set-timer', timer: 'election' });
+    context.emit({ type: 'set-timer', timer: 'election' });
   } else if (context.state.config.preVote) {
     becomePreCandidate(context);
   } else {
@@ -27,7 +27,7 @@ export function onElectionTimeout(context: StepContext): void {
  * Whether this node is eligible to be a candidate. Voters in an earlier configuration stay eligible until the latest configuration is committed,
  * because their votes may be needed to commit it (dissertation, section 4.2.2).
  */
-function mayStand({ configurations, config }: State): boolean {
+function isPromotable({ configurations, config }: State): boolean {
   return configurations.some(({ configuration }) => isVoter(configuration, config.id));
 }
 
@@ -36,8 +36,8 @@ function becomePreCandidate(context: StepContext): void {
   if (role.name === 'follower') abandonForwarded(context, role.forwarded);
   const receiving = role.name === 'follower' || role.name === 'pre-candidate' ? role.receiving : null;
   context.update({ role: { name: 'pre-candidate', votes: [], receiving } });
-  context.effect({ type: 'set-timer', timer: 'election' });
-  for (const peer of electorate(context.state)) {
+  context.emit({ type: 'set-timer', timer: 'election' });
+  for (const peer of otherVoters(context.state)) {
     context.send(peer, { kind: 'request-prevote', term: term + 1, ...lastEntry(context.state) });
   }
   countPreVote(context, config.id);
@@ -46,7 +46,7 @@ function becomePreCandidate(context: StepContext): void {
 /** Responds with whether this node would vote for the sender. The response is not binding, and nothing is persisted. */
 export function onRequestPreVote(context: StepContext, from: NodeId, request: MessageOf<'request-prevote'>): void {
   const { state } = context;
-  const granted = request.term > state.term && !hearsFromLeader(context) && upToDate(state, request);
+  const granted = request.term > state.term && !hasActiveLeader(context) && isLogUpToDate(state, request);
   context.send(from, { kind: 'prevote', term: granted ? request.term : state.term, granted });
 }
 
@@ -60,7 +60,7 @@ function countPreVote(context: StepContext, voter: NodeId): void {
   if (role.name !== 'pre-candidate' || role.votes.includes(voter)) return;
   const votes = [...role.votes, voter];
   context.update({ role: { ...role, votes } });
-  if (elects(context.state, votes)) becomeCandidate(context, false);
+  if (winsElection(context.state, votes)) becomeCandidate(context, false);
 }
 
 /**
@@ -71,9 +71,9 @@ export function becomeCandidate(context: StepContext, transfer: boolean): void {
   const { role, term, config } = context.state;
   if (role.name === 'follower') abandonForwarded(context, role.forwarded);
   context.persistTermAndVote(term + 1, config.id);
-  context.update({ role: { name: 'candidate', votes: [], ownVoteWrite: context.state.lastWrite } });
-  context.effect({ type: 'set-timer', timer: 'election' });
-  for (const peer of electorate(context.state)) {
+  context.update({ role: { name: 'candidate', votes: [], selfVoteWrite: context.state.lastWrite } });
+  context.emit({ type: 'set-timer', timer: 'election' });
+  for (const peer of otherVoters(context.state)) {
     context.sendWhenDurable(peer, { kind: 'request-vote', term: term + 1, transfer, ...lastEntry(context.state) });
   }
 }
@@ -84,8 +84,8 @@ export function becomeCandidate(context: StepContext, transfer: boolean): void {
  */
 export function resendVoteRequests(context: StepContext, votes: readonly NodeId[]): void {
   const { state } = context;
-  context.effect({ type: 'set-timer', timer: 'heartbeat' });
-  for (const peer of electorate(state).filter((id) => !votes.includes(id))) {
+  context.emit({ type: 'set-timer', timer: 'heartbeat' });
+  for (const peer of otherVoters(state).filter((id) => !votes.includes(id))) {
     context.sendWhenDurable(peer, { kind: 'request-vote', term: state.term, transfer: false, ...lastEntry(state) });
   }
 }
@@ -93,10 +93,10 @@ export function resendVoteRequests(context: StepContext, votes: readonly NodeId[
 /** A node grants one vote per term, to the first candidate whose log is at least as up-to-date as its own. */
 export function onRequestVote(context: StepContext, from: NodeId, request: MessageOf<'request-vote'>): void {
   const { state } = context;
-  const free = state.votedFor === null || state.votedFor === from;
-  const granted = request.term === state.term && free && upToDate(state, request);
+  const canVote = state.votedFor === null || state.votedFor === from;
+  const granted = request.term === state.term && canVote && isLogUpToDate(state, request);
   if (granted && state.votedFor === null) context.persistTermAndVote(state.term, from);
-  if (granted) context.effect({ type: 'set-timer', timer: 'election' });
+  if (granted) context.emit({ type: 'set-timer', timer: 'election' });
   context.sendWhenDurable(from, { kind: 'vote', term: context.state.term, granted });
 }
 
@@ -104,13 +104,16 @@ export function onRequestVote(context: StepContext, from: NodeId, request: Messa
  * Whether this node is the leader or has heard from one within the minimum election timeout. If so, it ignores candidates. This keeps partitioned or
  * removed nodes from disrupting the cluster (section 6) and protects the leader's lease (dissertation, section 6.4.1).
  */
-export function hearsFromLeader({ state, nowMs }: StepContext): boolean {
-  const { config, heardMs, role } = state;
+export function hasActiveLeader({ state, nowMs }: StepContext): boolean {
+  const { config, lastContactMs, role } = state;
   if (!config.checkQuorum) return false;
-  return role.name === 'leader' || (heardMs !== null && nowMs - heardMs < config.minElectionTimeoutMs);
+  return role.name === 'leader' || (lastContactMs !== null && nowMs - lastContactMs < config.minElectionTimeoutMs);
 }
 
-function upToDate(state: State, request: { readonly lastLogIndex: number; readonly lastLogTerm: number }): boolean {
+function isLogUpToDate(
+  state: State,
+  request: { readonly lastLogIndex: number; readonly lastLogTerm: number },
+): boolean {
   const { lastLogIndex, lastLogTerm } = lastEntry(state);
   return (
     request.lastLogTerm > lastLogTerm || (request.lastLogTerm === lastLogTerm && request.lastLogIndex >= lastLogIndex)
@@ -121,11 +124,11 @@ function lastEntry(state: State): { readonly lastLogIndex: number; readonly last
   return { lastLogIndex: state.log.last, lastLogTerm: termAt(state, state.log.last) };
 }
 
-function electorate(state: State): NodeId[] {
+function otherVoters(state: State): NodeId[] {
   return votersOf(latestConfiguration(state)).filter((id) => id !== state.config.id);
 }
 
-function elects(state: State, votes: readonly NodeId[]): boolean {
+function winsElection(state: State, votes: readonly NodeId[]): boolean {
   return hasQuorum(latestConfiguration(state), (id) => votes.includes(id));
 }
 
@@ -137,9 +140,9 @@ export function onVote(context: StepContext, from: NodeId, vote: MessageOf<'vote
  * Counts a candidate's vote for itself, but only once that vote is durable. If it counted sooner, the node could win, crash, forget the vote, and
  * then help elect a second leader in the same term.
  */
-export function countOwnVoteWhenDurable(context: StepContext): void {
+export function countSelfVoteIfDurable(context: StepContext): void {
   const { role, durableWrite, config } = context.state;
-  if (role.name === 'candidate' && durableWrite >= role.ownVoteWrite) countVote(context, config.id);
+  if (role.name === 'candidate' && durableWrite >= role.selfVoteWrite) countVote(context, config.id);
 }
 
 function countVote(context: StepContext, voter: NodeId): void {
@@ -147,7 +150,7 @@ function countVote(context: StepContext, voter: NodeId): void {
   if (role.name !== 'candidate' || role.votes.includes(voter)) return;
   const votes = [...role.votes, voter];
   context.update({ role: { ...role, votes } });
-  if (elects(context.state, votes)) becomeLeader(context);
+  if (winsElection(context.state, votes)) becomeLeader(context);
 }
 
 /** Becomes the leader and appends a no-op entry. Committing that entry also commits all entries from earlier terms (sections 5.4.2 and 8). */
@@ -170,10 +173,10 @@ function becomeLeader(context: StepContext): void {
       change: null,
     },
   });
-  context.effect({ type: state.config.checkQuorum ? 'set-timer' : 'cancel-timer', timer: 'election' });
-  context.effect({ type: 'set-timer', timer: 'heartbeat' });
+  context.emit({ type: state.config.checkQuorum ? 'set-timer' : 'cancel-timer', timer: 'election' });
+  context.emit({ type: 'set-timer', timer: 'heartbeat' });
   const { term, config, log } = state;
-  const begins = log.last === 0 && config.newLogId !== null;
-  appendAsLeader(context, [begins ? { kind: 'beginning', term, logId: config.newLogId } : { kind: 'noop', term }]);
-  context.replicates = true;
+  const isFirstEntry = log.last === 0 && config.newLogId !== null;
+  appendAsLeader(context, [isFirstEntry ? { kind: 'log-id', term, logId: config.newLogId } : { kind: 'noop', term }]);
+  context.shouldReplicate = true;
 }

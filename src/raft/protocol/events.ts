@@ -1,4 +1,4 @@
-import type { Answer, ClientRequest, Configuration, Entry, Message, NodeId, SnapshotMeta } from './messages.ts';
+import type { ClientRequest, Configuration, Entry, Message, NodeId, RequestReply, SnapshotMeta } from './messages.ts';
 import type { LogStart, State } from './state.ts';
 
 export type TimerName = 'election' | 'heartbeat';
@@ -8,7 +8,7 @@ export type Event =
   | { readonly type: 'receive'; readonly from: NodeId; readonly message: Message; readonly nowMs: number }
   | { readonly type: 'timeout'; readonly timer: TimerName; readonly nowMs: number }
   /** The requests that this node's clients made during one event loop turn. */
-  | { readonly type: 'request'; readonly asked: readonly ClientRequest[] }
+  | { readonly type: 'request'; readonly requests: readonly ClientRequest[] }
   /** One of this node's clients requests a linearizable read. */
   | { readonly type: 'read'; readonly requestId: number; readonly nowMs: number }
   /** The clients have stopped waiting for these requests, which may still take effect. */
@@ -20,9 +20,9 @@ export type Event =
   /** All writes up to and including `write` are durable. */
   | { readonly type: 'persisted'; readonly write: number }
   /** This snapshot is now durable. It came from either the local application or the leader. */
-  | { readonly type: 'snapshot-stored'; readonly snapshot: SnapshotMeta; readonly origin: 'here' | 'leader' }
+  | { readonly type: 'snapshot-stored'; readonly snapshot: SnapshotMeta; readonly origin: 'local' | 'leader' }
   /** The snapshot that was being sent to node `to` has been deleted locally. */
-  | { readonly type: 'snapshot-gone'; readonly to: NodeId };
+  | { readonly type: 'snapshot-deleted'; readonly to: NodeId };
 
 /** An update to the durable state. Its fields are applied in the order in which they are declared. */
 export interface Write {
@@ -50,7 +50,7 @@ export interface Delivery {
 export type Effect =
   | { readonly type: 'persist'; readonly write: Write }
   | { readonly type: 'send'; readonly to: NodeId; readonly message: Message; readonly afterWrite: number }
-  | { readonly type: 'answer'; readonly requestId: number; readonly answer: Answer; readonly afterWrite: number }
+  | { readonly type: 'reply'; readonly requestId: number; readonly reply: RequestReply; readonly afterWrite: number }
   /** Deliver committed messages. They are final, even if they are not durable on this node yet. */
   | { readonly type: 'deliver'; readonly deliveries: readonly Delivery[] }
   /** Restore the application's state from this stored snapshot. */

@@ -1,9 +1,9 @@
 import { assert } from '../../base/assert.ts';
-import { becomeFollower } from './abandon.ts';
 import { commitTo } from './commitment.ts';
 import type { MessageOf, NodeId } from './messages.ts';
 import type { State } from './state.ts';
 import { lastPossibleMatch, type StepContext, termAt } from './step-context.ts';
+import { becomeFollower } from './step-down.ts';
 
 /** Handles entries or a heartbeat from the leader (section 5.3 and the AppendEntries receiver rules in figure 2). */
 export function onAppendEntries(context: StepContext, from: NodeId, append: MessageOf<'append-entries'>): void {
@@ -12,7 +12,7 @@ export function onAppendEntries(context: StepContext, from: NodeId, append: Mess
     return;
   }
   followLeader(context, from);
-  if (!agreesAt(context.state, append.prevLogIndex, append.prevLogTerm)) {
+  if (!logMatchesAt(context.state, append.prevLogIndex, append.prevLogTerm)) {
     const { prevLogIndex, prevLogTerm } = append;
     const { state } = context;
     reject(context, from, append, lastPossibleMatch(state, prevLogIndex - 1, prevLogTerm, state.commitIndex));
@@ -41,35 +41,35 @@ export function onCommit(context: StepContext, from: NodeId, { term, commitIndex
 /** Follows the leader and resets the election timer. Called for every message from the current term's leader. */
 export function followLeader(context: StepContext, from: NodeId): void {
   const { role, term } = context.state;
-  assert(role.name !== 'leader', () => `election safety: ${from} leads term ${term} too`);
+  assert(role.name !== 'leader', () => `election safety: ${from} is also the leader of term ${term}`);
   becomeFollower(context, from);
-  context.update({ heardMs: context.nowMs });
-  context.effect({ type: 'set-timer', timer: 'election' });
+  context.update({ lastContactMs: context.nowMs });
+  context.emit({ type: 'set-timer', timer: 'election' });
 }
 
 /** Whether this log contains the entry that precedes the new entries. Compacted entries are committed, so they always match. */
-function agreesAt(state: State, prevLogIndex: number, prevLogTerm: number): boolean {
+function logMatchesAt(state: State, prevLogIndex: number, prevLogTerm: number): boolean {
   if (prevLogIndex > state.log.last) return false;
   if (prevLogIndex < state.logStart.index) return true;
-  const agrees = termAt(state, prevLogIndex) === prevLogTerm;
+  const matches = termAt(state, prevLogIndex) === prevLogTerm;
   assert(
-    agrees || prevLogIndex > state.commitIndex,
+    matches || prevLogIndex > state.commitIndex,
     () => `leader completeness: the committed entry ${prevLogIndex} differs from the leader's`,
   );
-  return agrees;
+  return matches;
 }
 
 /** Appends the missing entries. Truncates only on a conflict, because a delayed message must not remove later entries. */
 function storeEntries(context: StepContext, { prevLogIndex, entries }: MessageOf<'append-entries'>): void {
   const { log, logStart } = context.state;
-  let known = Math.min(entries.length, Math.max(0, logStart.index - prevLogIndex));
-  while (known < entries.length && prevLogIndex + known + 1 <= log.last) {
-    if (log.get(prevLogIndex + known + 1).term !== entries[known]?.term) break;
-    known++;
+  let matched = Math.min(entries.length, Math.max(0, logStart.index - prevLogIndex));
+  while (matched < entries.length && prevLogIndex + matched + 1 <= log.last) {
+    if (log.get(prevLogIndex + matched + 1).term !== entries[matched]?.term) break;
+    matched++;
   }
-  if (known === entries.length) return;
-  const firstNew = prevLogIndex + known + 1;
-  context.persistLog(firstNew <= log.last ? firstNew : null, entries.slice(known));
+  if (matched === entries.length) return;
+  const firstNew = prevLogIndex + matched + 1;
+  context.persistLog(firstNew <= log.last ? firstNew : null, entries.slice(matched));
 }
 
 /**

@@ -1,22 +1,22 @@
 import { present } from '../../base/assert.ts';
-import { abandonChange, becomeFollower } from './abandon.ts';
 import {
-  configurationCommitted,
+  finalConfiguration,
+  isConfigurationCommitted,
   isJoint,
-  isSettled,
+  isValidTarget,
   isVoter,
   jointConfiguration,
   latestConfiguration,
   sameConfiguration,
-  settledConfiguration,
-  sorted,
+  sortById,
   votersOf,
   withLearners,
 } from './configuration.ts';
 import type { Configuration, NodeId } from './messages.ts';
 import { appendAsLeader, progressOf, replicateToAll } from './replication.ts';
 import type { MembershipChange, Requester, State } from './state.ts';
-import { answer, definite, type StepContext } from './step-context.ts';
+import { definiteFailure, reply, type StepContext } from './step-context.ts';
+import { abandonChange, becomeFollower } from './step-down.ts';
 
 /**
  * Starts a membership change using joint consensus (section 6):
@@ -27,15 +27,15 @@ import { answer, definite, type StepContext } from './step-context.ts';
 export function startChange(context: StepContext, requester: Requester, members: Configuration): void {
   const { state } = context;
   if (state.role.name !== 'leader') return;
-  const target = sorted(members);
-  if (!isSettled(target)) {
-    answer(context, requester, definite('bad-membership'));
+  const target = sortById(members);
+  if (!isValidTarget(target)) {
+    reply(context, requester, definiteFailure('bad-membership'));
     return;
   }
   // A leader rejects changes until it has committed an entry from its own term. Until then, there may be another change that it does not know about
   // (dissertation, section 4.1).
   if (state.commitIndex < state.role.termStart) {
-    answer(context, requester, definite('leader-too-new'));
+    reply(context, requester, definiteFailure('leader-too-new'));
     return;
   }
   const { change } = state.role;
@@ -43,8 +43,8 @@ export function startChange(context: StepContext, requester: Requester, members:
     context.updateLeader({ change: { ...change, requesters: [...change.requesters, requester] } });
     return;
   }
-  if (!configurationCommitted(state) || isJoint(latestConfiguration(state))) {
-    answer(context, requester, definite('change-in-progress'));
+  if (!isConfigurationCommitted(state) || isJoint(latestConfiguration(state))) {
+    reply(context, requester, definiteFailure('change-in-progress'));
     return;
   }
   // The new request replaces an earlier change whose new members are still catching up.
@@ -60,48 +60,48 @@ export function startChange(context: StepContext, requester: Requester, members:
       silentChecks: 0,
     },
   });
-  if (!state.config.checkQuorum) context.effect({ type: 'set-timer', timer: 'election' });
+  if (!state.config.checkQuorum) context.emit({ type: 'set-timer', timer: 'election' });
   const current = latestConfiguration(state);
   const prepared = withLearners(current, target);
-  if (!sameConfiguration(prepared, current)) use(context, prepared);
-  goOnWithChange(context);
+  if (!sameConfiguration(prepared, current)) appendConfiguration(context, prepared);
+  advanceChange(context);
 }
 
 /** Advances a membership change to its next stage if it is ready. Called after each commit and whenever a learner makes progress. */
-export function goOnWithChange(context: StepContext): void {
+export function advanceChange(context: StepContext): void {
   const { state } = context;
   const { role } = state;
-  if (role.name !== 'leader' || !configurationCommitted(state)) return;
+  if (role.name !== 'leader' || !isConfigurationCommitted(state)) return;
   const current = latestConfiguration(state);
   if (isJoint(current)) {
     // The joint configuration encodes the target membership, so any leader can complete the change, even if a different leader started it.
-    use(context, settledConfiguration(current));
-    lastStage(context);
+    appendConfiguration(context, finalConfiguration(current));
+    enterFinalStage(context);
   } else if (role.change?.finalIndex === null && role.transfer === null && haveCaughtUp(context, role.change)) {
     // The change waits during a leadership transfer, because another entry would cost the target its election.
     const next = jointConfiguration(current, role.change.target);
-    if (!sameConfiguration(next, current)) use(context, next);
-    if (!isJoint(next)) lastStage(context);
+    if (!sameConfiguration(next, current)) appendConfiguration(context, next);
+    if (!isJoint(next)) enterFinalStage(context);
   }
-  answerChange(context);
+  replyIfChangeCommitted(context);
 }
 
 /** Records that the change will be complete once the latest configuration is committed. */
-function lastStage(context: StepContext): void {
+function enterFinalStage(context: StepContext): void {
   const { role, configurations } = context.state;
   if (role.name !== 'leader' || role.change === null) return;
   const { index } = present(configurations.at(-1), 'there is always a configuration');
   context.updateLeader({ change: { ...role.change, finalIndex: index } });
 }
 
-function answerChange(context: StepContext): void {
+function replyIfChangeCommitted(context: StepContext): void {
   const { role, commitIndex, applied } = context.state;
   if (role.name !== 'leader' || role.change === null) return;
   const { requesters, finalIndex } = role.change;
   if (finalIndex === null || finalIndex > commitIndex) return;
   context.updateLeader({ change: null });
   for (const requester of requesters)
-    answer(context, requester, { ok: true, index: finalIndex, position: applied.position });
+    reply(context, requester, { ok: true, index: finalIndex, position: applied.position });
 }
 
 /**
@@ -113,11 +113,11 @@ function answerChange(context: StepContext): void {
  */
 function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
   const { state } = context;
-  const late = lagging(state, change);
-  if (late.length === 0) return true;
-  const endRound = late.every((id) => progressOf(state, id).match > change.roundEnd);
-  if (!endRound) return false;
-  if (change.rounds === enoughRounds) {
+  const behind = laggingVoters(state, change);
+  if (behind.length === 0) return true;
+  const isRoundComplete = behind.every((id) => progressOf(state, id).match > change.roundEnd);
+  if (!isRoundComplete) return false;
+  if (change.rounds === maxCatchUpRounds) {
     if (change.roundChecks <= 1) return true;
     abandonChange(context, 'not-caught-up');
   } else {
@@ -128,10 +128,10 @@ function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
   return false;
 }
 
-const enoughRounds = 10;
+const maxCatchUpRounds = 10;
 
 /** Returns the new voters that are more than one message's worth of entries behind, or that have not acknowledged any entries. */
-function lagging(state: State, change: MembershipChange): NodeId[] {
+function laggingVoters(state: State, change: MembershipChange): NodeId[] {
   const current = latestConfiguration(state);
   return votersOf(change.target).filter((id) => {
     if (isVoter(current, id)) return false;
@@ -141,39 +141,39 @@ function lagging(state: State, change: MembershipChange): NodeId[] {
 }
 
 /** Aborts a membership change whose new voters are unresponsive, because it would otherwise block all other changes. Called on each quorum check. */
-export function giveUpSilentChange(context: StepContext): void {
+export function abortStalledChange(context: StepContext): void {
   const { state } = context;
   const { role } = state;
   if (role.name !== 'leader' || role.change === null || role.change.finalIndex !== null) return;
   if (isJoint(latestConfiguration(state))) return;
-  const isSilent = lagging(state, role.change).some((id) => progressOf(state, id).missedQuorumChecks > 0);
+  const isSilent = laggingVoters(state, role.change).some((id) => progressOf(state, id).missedQuorumChecks > 0);
   const silentChecks = isSilent ? role.change.silentChecks + 1 : 0;
   // Count the quorum checks during the current catch-up round, as a measure of its duration. Stop at 2, because it only matters whether there was
   // more than one.
   const roundChecks = Math.min(2, role.change.roundChecks + 1);
-  if (silentChecks > mostSilentChecks) abandonChange(context, 'not-caught-up');
+  if (silentChecks > maxSilentChecks) abandonChange(context, 'not-caught-up');
   else context.updateLeader({ change: { ...role.change, silentChecks, roundChecks } });
 }
 
 /** The number of consecutive quorum checks that new voters may miss before the change is aborted. There is one check per election timeout. */
-const mostSilentChecks = 10;
+const maxSilentChecks = 10;
 
 /** A leader that is no longer a voter steps down once the change is committed (section 6). */
-export function leaveIfRemoved(context: StepContext): void {
+export function stepDownIfRemoved(context: StepContext): void {
   const { state } = context;
   const latest = latestConfiguration(state);
-  if (state.role.name !== 'leader' || !configurationCommitted(state) || isJoint(latest)) return;
+  if (state.role.name !== 'leader' || !isConfigurationCommitted(state) || isJoint(latest)) return;
   if (isVoter(latest, state.config.id)) return;
   replicateToAll(context);
   // If a transfer has already named a successor, a second one would split the vote.
   const transferee = votersOf(latest).find((id) => progressOf(state, id).match === state.log.last);
-  if (transferee !== undefined && context.leader.transfer?.told !== true) {
+  if (transferee !== undefined && context.leader.transfer?.timeoutNowSent !== true) {
     context.send(transferee, { kind: 'timeout-now', term: state.term });
   }
   becomeFollower(context, null);
 }
 
-function use(context: StepContext, configuration: Configuration): void {
+function appendConfiguration(context: StepContext, configuration: Configuration): void {
   appendAsLeader(context, [{ kind: 'configuration', term: context.state.term, configuration }]);
-  context.replicates = true;
+  context.shouldReplicate = true;
 }

@@ -68,7 +68,7 @@ export type Message =
     }
   /** Reports how many bytes of the snapshot the sender has received. An `append-accepted` message follows once the snapshot is installed. */
   | {
-      readonly kind: 'snapshot-taken';
+      readonly kind: 'snapshot-ack';
       readonly term: number;
       readonly index: number;
       readonly received: number;
@@ -76,9 +76,9 @@ export type Message =
       readonly round: number;
     }
   /** Client requests that a follower forwards to the leader. */
-  | { readonly kind: 'forward'; readonly term: number; readonly asked: readonly ClientRequest[] }
+  | { readonly kind: 'forward'; readonly term: number; readonly requests: readonly ClientRequest[] }
   /** The leader's responses to forwarded requests. */
-  | { readonly kind: 'forward-answers'; readonly term: number; readonly answers: readonly ClientResponse[] }
+  | { readonly kind: 'forward-responses'; readonly term: number; readonly responses: readonly ClientResponse[] }
   /** A read that a follower forwards to the leader. */
   | { readonly kind: 'forward-read'; readonly term: number; readonly requestId: number }
   /** The index that the follower must apply before serving the read, or null if the sender is not the leader. */
@@ -91,12 +91,12 @@ export type Request =
   | {
       readonly type: 'broadcast';
       readonly payload: Uint8Array;
-      readonly stamp: Stamp | null;
+      readonly stamp: SessionStamp | null;
       /**
        * If set, only the leader of this term may append the message, and any other node rejects it. Set for messages that are broadcast from
        * `Raft.whileLeading`.
        */
-      readonly ofTerm?: number;
+      readonly leaderTerm?: number;
     }
   | { readonly type: 'open-session' }
   | { readonly type: 'transfer-leadership'; readonly to: NodeId }
@@ -110,7 +110,7 @@ export interface ClientRequest {
 
 export interface ClientResponse {
   readonly requestId: number;
-  readonly answer: Answer;
+  readonly reply: RequestReply;
 }
 
 /**
@@ -121,11 +121,11 @@ export interface ClientResponse {
  *
  * On failure, `definite` means that the request did not and will never take effect.
  */
-export type Answer =
+export type RequestReply =
   | { readonly ok: true; readonly index: number; readonly position: number }
-  | { readonly ok: false; readonly code: AnswerCode; readonly definite: boolean };
+  | { readonly ok: false; readonly code: RequestErrorCode; readonly definite: boolean };
 
-export type AnswerCode =
+export type RequestErrorCode =
   | 'no-leader'
   | 'not-leader'
   | 'leadership-lost'
@@ -161,11 +161,11 @@ export interface Member {
   readonly id: NodeId;
   /** `host:port`. The protocol does not use it. */
   readonly address: string;
-  readonly standing: Standing;
+  readonly role: MemberRole;
 }
 
 /** Voters elect leaders and commit entries. Learners only receive the log. */
-export type Standing =
+export type MemberRole =
   | 'voter'
   | 'learner'
   /** Joint configurations only (section 6): counts toward the new voters, and becomes a voter afterward. */
@@ -181,9 +181,14 @@ export type Configuration = readonly Member[];
 /** A log entry. A leader begins its term with a no-op (section 8). The index of a `session` entry is the session's id. */
 export type Entry =
   /** The first log entry (index 1). It has no effect, but carries a random ID that distinguishes this log from other clusters' logs. */
-  | { readonly kind: 'beginning'; readonly term: number; readonly logId: number }
+  | { readonly kind: 'log-id'; readonly term: number; readonly logId: number }
   | { readonly kind: 'noop'; readonly term: number }
-  | { readonly kind: 'message'; readonly term: number; readonly payload: Uint8Array; readonly stamp: Stamp | null }
+  | {
+      readonly kind: 'message';
+      readonly term: number;
+      readonly payload: Uint8Array;
+      readonly stamp: SessionStamp | null;
+    }
   | { readonly kind: 'configuration'; readonly term: number; readonly configuration: Configuration }
   | { readonly kind: 'session'; readonly term: number };
 
@@ -199,7 +204,7 @@ export function bytesOf(entry: Entry): number {
 const entryOverheadBytes = 64;
 
 /** Identifies a message within a client session, so that it is delivered only once even if the client resends it (dissertation, section 6.3). */
-export interface Stamp {
+export interface SessionStamp {
   readonly session: number;
   /** The message's sequence number within its session, assigned by the client starting at 1. */
   readonly sequence: number;

@@ -6,12 +6,12 @@ import type { State } from './state.ts';
  * years to advance this far. Without the limit, a single bogus message could push a node to the largest safe integer, after which it could never
  * start an election or append an entry again.
  */
-const maxLead = 0x1_0000_0000_0000;
+const maxTermOrIndexJump = 0x1_0000_0000_0000;
 
 /** Whether a message's terms and indices are plausible for this node's cluster. */
 export function isPlausible({ term, log }: State, message: Message): boolean {
-  if (message.term > term + maxLead) return false;
-  const maxIndex = log.last + maxLead;
+  if (message.term > term + maxTermOrIndexJump) return false;
+  const maxIndex = log.last + maxTermOrIndexJump;
   switch (message.kind) {
     case 'request-prevote':
     case 'request-vote':

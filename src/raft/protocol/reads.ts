@@ -1,9 +1,9 @@
-import { heldByQuorum, latestConfiguration } from './configuration.ts';
+import { latestConfiguration, quorumValue } from './configuration.ts';
 import type { NodeId } from './messages.ts';
-import { beginRound, progressOf, sendRound } from './replication.ts';
+import { beginRound, broadcastHeartbeat, progressOf } from './replication.ts';
 import { isLeaving } from './requests.ts';
 import type { PendingRead } from './state.ts';
-import { answer, answerReadIndex, definite, type StepContext, serveRead, takeForwarded } from './step-context.ts';
+import { definiteFailure, reply, type StepContext, sendReadIndex, serveRead, takeForwarded } from './step-context.ts';
 
 /**
  * Serves linearizable reads without appending a log entry (ReadIndex, dissertation, section 6.4):
@@ -21,19 +21,19 @@ export function onRead(context: StepContext, requestId: number): void {
     context.send(role.leader, { kind: 'forward-read', term, requestId });
     context.updateFollower({ forwarded: [...role.forwarded, requestId] });
   } else {
-    answer(context, { origin: config.id, requestId }, definite('no-leader'));
+    reply(context, { origin: config.id, requestId }, definiteFailure('no-leader'));
   }
 }
 
 export function onForwardRead(context: StepContext, origin: NodeId, requestId: number): void {
   if (context.state.role.name === 'leader') registerRead(context, origin, requestId);
-  else answerReadIndex(context, origin, requestId, null);
+  else sendReadIndex(context, origin, requestId, null);
 }
 
 export function onReadIndex(context: StepContext, requestId: number, index: number | null): void {
   if (takeForwarded(context, [requestId]).size === 0) return;
   if (index !== null) serveRead(context, requestId, index);
-  else answer(context, { origin: context.state.config.id, requestId }, definite('not-leader'));
+  else reply(context, { origin: context.state.config.id, requestId }, definiteFailure('not-leader'));
 }
 
 function registerRead(context: StepContext, origin: NodeId, requestId: number): void {
@@ -42,26 +42,26 @@ function registerRead(context: StepContext, origin: NodeId, requestId: number): 
   // A new leader does not know which entries earlier leaders committed until its own no-op is committed, so the read must wait for that no-op.
   const index = Math.max(commitIndex, role.termStart);
   if (role.leaseUntilMs !== null && context.nowMs < role.leaseUntilMs && commitIndex >= role.termStart) {
-    serve(context, origin, requestId, index);
+    releaseRead(context, origin, requestId, index);
     return;
   }
   const read = { origin, requestId, index, round: role.round + 1 };
   context.updateLeader({ reads: [...role.reads, read] });
-  goOnWithReads(context);
+  advanceReads(context);
 }
 
-function serve(context: StepContext, origin: NodeId, requestId: number, index: number): void {
+function releaseRead(context: StepContext, origin: NodeId, requestId: number, index: number): void {
   if (origin === context.state.config.id) serveRead(context, requestId, index);
-  else answerReadIndex(context, origin, requestId, index);
+  else sendReadIndex(context, origin, requestId, index);
 }
 
 /** Starts a heartbeat round if any reads are waiting for one. Does nothing while a round is in progress or before the leader's no-op is committed. */
-export function goOnWithReads(context: StepContext): void {
+export function advanceReads(context: StepContext): void {
   const { role, commitIndex } = context.state;
   if (role.name !== 'leader' || role.reads.length === 0 || commitIndex < role.termStart) return;
   if (role.confirmedRound === role.round) {
     beginRound(context);
-    sendRound(context);
+    broadcastHeartbeat(context);
   }
   confirmReads(context);
 }
@@ -71,7 +71,7 @@ export function confirmReads(context: StepContext): void {
   const { state } = context;
   const { role, config } = state;
   if (role.name !== 'leader' || role.confirmedRound === role.round) return;
-  const confirmedRound = heldByQuorum(latestConfiguration(state), (id) =>
+  const confirmedRound = quorumValue(latestConfiguration(state), (id) =>
     id === config.id ? role.round : progressOf(state, id).round,
   );
   if (confirmedRound <= role.confirmedRound) return;
@@ -79,8 +79,8 @@ export function confirmReads(context: StepContext): void {
   const confirmed = role.reads.filter(isConfirmed);
   const reads = role.reads.filter((read) => !isConfirmed(read));
   context.updateLeader({ confirmedRound, reads, ...renewedLease(context, confirmedRound) });
-  for (const { origin, requestId, index } of confirmed) serve(context, origin, requestId, index);
-  goOnWithReads(context);
+  for (const { origin, requestId, index } of confirmed) releaseRead(context, origin, requestId, index);
+  advanceReads(context);
 }
 
 /**

@@ -14,12 +14,12 @@ import { type StepContext, termAt } from './step-context.ts';
  * entry as replicated until the follower acknowledges it.
  */
 export function leaderProgress(state: State): Progress[] {
-  return latestConfiguration(state).map(() => unknownProgress(state.log.last + 1));
+  return latestConfiguration(state).map(() => initialProgress(state.log.last + 1));
 }
 
-export const readyToProbe = { name: 'probe', awaitsAnswer: false } as const;
+export const readyToProbe = { name: 'probe', awaitsResponse: false } as const;
 
-function unknownProgress(next: number): Progress {
+function initialProgress(next: number): Progress {
   return {
     next,
     match: 0,
@@ -46,8 +46,8 @@ export function appendAsLeader(context: StepContext, entries: readonly Entry[]):
   const after = latestConfiguration(context.state);
   if (after === before) return;
   const progress = after.map(({ id }) => {
-    const place = before.findIndex((member) => member.id === id);
-    return leader.progress[place] ?? unknownProgress(first);
+    const index = before.findIndex((member) => member.id === id);
+    return leader.progress[index] ?? initialProgress(first);
   });
   context.updateLeader({ progress });
 }
@@ -56,7 +56,7 @@ export function appendAsLeader(context: StepContext, entries: readonly Entry[]):
  * Sends every follower a heartbeat tagged with the current round number. Followers echo that number, so the leader can tell when a quorum has
  * acknowledged the round. Later heartbeats carry the same number until a new round begins.
  */
-export function sendRound(context: StepContext): void {
+export function broadcastHeartbeat(context: StepContext): void {
   for (const peer of peersOf(context.state)) sendHeartbeat(context, peer);
 }
 
@@ -75,10 +75,10 @@ function replicate(context: StepContext, peer: NodeId): void {
     return;
   }
   if (mode.name === 'probe') {
-    if (mode.awaitsAnswer) return;
+    if (mode.awaitsResponse) return;
     // A probe may be rejected or repeated, so it leaves out an oversized entry.
     const batch = batchFrom(context.state, next);
-    sendEntries(context, peer, lengthOf(context.state, batch) > 1 ? [] : batch);
+    sendEntries(context, peer, inflightCost(context.state, batch) > 1 ? [] : batch);
     return;
   }
   const { log, config } = context.state;
@@ -123,10 +123,10 @@ function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry
   if (mode.name === 'replicate') {
     // Optimistically advance `next` past these entries without waiting for a response, because the follower will probably accept them.
     const next = progress.next + entries.length;
-    const inflight = mode.inflight + lengthOf(state, entries);
+    const inflight = mode.inflight + inflightCost(state, entries);
     setProgress(context, peer, { next, mode: { name: 'replicate', inflight }, sentCommitIndex });
   } else {
-    setProgress(context, peer, { mode: { name: 'probe', awaitsAnswer: true }, sentCommitIndex });
+    setProgress(context, peer, { mode: { name: 'probe', awaitsResponse: true }, sentCommitIndex });
   }
 }
 
@@ -134,17 +134,17 @@ function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry
  * Returns how many messages these entries count as toward a follower's in-flight limit: their total size divided by `maxBytesPerMessage`, rounded up.
  * This is normally 1. It is more for an oversized entry, and 0 if there are no entries.
  */
-function lengthOf({ config }: State, entries: readonly Entry[]): number {
+function inflightCost({ config }: State, entries: readonly Entry[]): number {
   const bytes = entries.reduce((sum, entry) => sum + payloadBytesOf(entry), 0);
   return entries.length === 0 ? 0 : Math.max(1, Math.ceil(bytes / config.maxBytesPerMessage));
 }
 
 function batchFrom(state: State, from: number): Entry[] {
   const { maxEntriesPerMessage, maxBytesPerMessage } = state.config;
-  const most = Math.min(state.log.last, from + maxEntriesPerMessage - 1);
+  const maxIndex = Math.min(state.log.last, from + maxEntriesPerMessage - 1);
   let bytes = 0;
   let to = from - 1;
-  while (to < most) {
+  while (to < maxIndex) {
     const entry = state.log.get(to + 1);
     bytes += payloadBytesOf(entry);
     if (bytes > maxBytesPerMessage && to >= from) break;
@@ -160,11 +160,11 @@ function batchFrom(state: State, from: number): Entry[] {
 export function onHeartbeatTimeout(context: StepContext): void {
   const { role, config } = context.state;
   if (role.name !== 'leader') return;
-  context.effect({ type: 'set-timer', timer: 'heartbeat' });
+  context.emit({ type: 'set-timer', timer: 'heartbeat' });
   if (config.leaseMs !== null && role.confirmedRound === role.round) beginRound(context);
   for (const peer of peersOf(context.state)) {
     sendHeartbeat(context, peer);
-    resendSilentSnapshot(context, peer);
+    resendLostChunk(context, peer);
   }
 }
 
@@ -191,8 +191,8 @@ function sendHeartbeat(context: StepContext, peer: NodeId): void {
 /** Sends a heartbeat that refers to index 0. It matches every log, so it may arrive before entries that were sent earlier. */
 function sendBareHeartbeat(context: StepContext, peer: NodeId): void {
   const { term, commitIndex: leaderCommit } = context.state;
-  const beginning = { prevLogIndex: 0, prevLogTerm: 0, entries: [] };
-  context.send(peer, { kind: 'append-entries', term, ...beginning, leaderCommit, round: context.leader.round });
+  const emptyAppend = { prevLogIndex: 0, prevLogTerm: 0, entries: [] };
+  context.send(peer, { kind: 'append-entries', term, ...emptyAppend, leaderCommit, round: context.leader.round });
 }
 
 /**
@@ -201,10 +201,10 @@ function sendBareHeartbeat(context: StepContext, peer: NodeId): void {
  */
 export function onBacklog(context: StepContext, peer: NodeId): void {
   const { role, term, commitIndex } = context.state;
-  if (role.name !== 'leader' || !isFollowed(context.state, peer)) return;
+  if (role.name !== 'leader' || !isTrackedPeer(context.state, peer)) return;
   const { mode, match } = progressOf(context.state, peer);
   if (mode.name === 'snapshot') {
-    setProgress(context, peer, { mode: { ...mode, idle: 0 } });
+    setProgress(context, peer, { mode: { ...mode, idleHeartbeats: 0 } });
     return;
   }
   sendBareHeartbeat(context, peer);
@@ -215,61 +215,61 @@ export function onBacklog(context: StepContext, peer: NodeId): void {
 function beginSnapshot(context: StepContext, peer: NodeId): void {
   const { state } = context;
   const snapshot = present(state.snapshot, 'entries that are not in the log are in a snapshot');
-  const mode = { name: 'snapshot', snapshot, offset: 0, idle: 0 } as const;
+  const mode = { name: 'snapshot', snapshot, offset: 0, idleHeartbeats: 0 } as const;
   setProgress(context, peer, { mode });
-  sendPiece(context, peer);
+  sendSnapshotChunk(context, peer);
 }
 
-export function sendPiece(context: StepContext, peer: NodeId): void {
+export function sendSnapshotChunk(context: StepContext, peer: NodeId): void {
   const { mode } = progressOf(context.state, peer);
   assert(mode.name === 'snapshot', () => `a snapshot is being sent to ${peer}`);
   const { snapshot, offset } = mode;
   const { term } = context.state;
-  context.effect({ type: 'send-snapshot', to: peer, term, snapshot, offset, round: context.leader.round });
+  context.emit({ type: 'send-snapshot', to: peer, term, snapshot, offset, round: context.leader.round });
 }
 
-function resendSilentSnapshot(context: StepContext, peer: NodeId): void {
+function resendLostChunk(context: StepContext, peer: NodeId): void {
   const progress = progressOf(context.state, peer);
   const { mode } = progress;
   // Chunks for an unresponsive follower would only pile up in the send queue.
   if (mode.name !== 'snapshot' || progress.missedQuorumChecks > 1) return;
-  const isLost = mode.idle >= lostAfterHeartbeats;
-  setProgress(context, peer, { mode: { ...mode, idle: isLost ? 0 : mode.idle + 1 } });
-  if (isLost) sendPiece(context, peer);
+  const isLost = mode.idleHeartbeats >= chunkTimeoutHeartbeats;
+  setProgress(context, peer, { mode: { ...mode, idleHeartbeats: isLost ? 0 : mode.idleHeartbeats + 1 } });
+  if (isLost) sendSnapshotChunk(context, peer);
 }
 
 /** The number of heartbeats after which an unacknowledged snapshot chunk counts as lost. Those at which it waits for bandwidth do not count. */
-const lostAfterHeartbeats = 8;
+const chunkTimeoutHeartbeats = 8;
 
 /** Switches a follower to the latest snapshot, because the one being sent has been deleted. */
-export function onSnapshotGone(context: StepContext, peer: NodeId): void {
+export function onSnapshotDeleted(context: StepContext, peer: NodeId): void {
   const { role } = context.state;
-  if (role.name !== 'leader' || !isFollowed(context.state, peer)) return;
+  if (role.name !== 'leader' || !isTrackedPeer(context.state, peer)) return;
   const progress = progressOf(context.state, peer);
   if (progress.mode.name !== 'snapshot') return;
   setProgress(context, peer, { mode: readyToProbe });
-  context.replicates = true;
+  context.shouldReplicate = true;
 }
 
 /** Whether `peer` is a member other than this node, meaning that the leader tracks its `Progress`. */
-export function isFollowed(state: State, peer: NodeId): boolean {
+export function isTrackedPeer(state: State, peer: NodeId): boolean {
   return peer !== state.config.id && latestConfiguration(state).some(({ id }) => id === peer);
 }
 
 export function progressOf(state: State, peer: NodeId): Progress {
   assert(state.role.name === 'leader', 'only a leader tracks progress');
-  return present(state.role.progress[placeOf(state, peer)], () => `${peer} is a member`);
+  return present(state.role.progress[memberIndex(state, peer)], () => `${peer} is a member`);
 }
 
 export function setProgress(context: StepContext, peer: NodeId, change: Partial<Progress>): void {
   const { progress } = context.leader;
-  const place = placeOf(context.state, peer);
-  const old = present(progress[place], () => `${peer} is a member`);
-  context.updateLeader({ progress: progress.with(place, changedProgress(old, change)) });
+  const index = memberIndex(context.state, peer);
+  const old = present(progress[index], () => `${peer} is a member`);
+  context.updateLeader({ progress: progress.with(index, copyProgress(old, change)) });
 }
 
 /** Returns a copy of `old` with `change` applied. Copying the fields by name is faster than a spread (see `StepContext.update`). */
-export function changedProgress(old: Progress, change: Partial<Progress>): Progress {
+export function copyProgress(old: Progress, change: Partial<Progress>): Progress {
   const copy: Progress = {
     next: old.next,
     match: old.match,
@@ -281,6 +281,6 @@ export function changedProgress(old: Progress, change: Partial<Progress>): Progr
   return Object.assign(copy, change);
 }
 
-function placeOf(state: State, peer: NodeId): number {
+function memberIndex(state: State, peer: NodeId): number {
   return latestConfiguration(state).findIndex(({ id }) => id === peer);
 }

@@ -1,26 +1,26 @@
 import { isVoter, latestConfiguration, leavingMembers } from './configuration.ts';
 import { becomeCandidate } from './election.ts';
 import { startChange } from './membership.ts';
-import type { AnswerCode, ClientRequest, ClientResponse, Entry, NodeId } from './messages.ts';
-import { appendAsLeader, isFollowed, progressOf } from './replication.ts';
+import type { ClientRequest, ClientResponse, Entry, NodeId, RequestErrorCode } from './messages.ts';
+import { appendAsLeader, isTrackedPeer, progressOf } from './replication.ts';
 import type { PendingRequest, Requester, State } from './state.ts';
-import { answer, answerTogether, definite, type StepContext, takeForwarded } from './step-context.ts';
+import { definiteFailure, reply, replyToAll, type StepContext, takeForwarded } from './step-context.ts';
 
 /** Handles requests from this node's clients. A follower forwards them to its leader. */
-export function onRequests(context: StepContext, asked: readonly ClientRequest[]): void {
+export function onRequests(context: StepContext, requests: readonly ClientRequest[]): void {
   const { role, config } = context.state;
   if (role.name === 'leader') {
-    lead(context, config.id, asked);
+    handleAsLeader(context, config.id, requests);
     return;
   }
-  const own = asked.filter(isOfLeader);
-  if (own.length > 0) refuse(context, config.id, own, 'deposed');
-  const others = own.length === 0 ? asked : asked.filter((one) => !isOfLeader(one));
+  const termBound = requests.filter(isTermBound);
+  if (termBound.length > 0) rejectRequests(context, config.id, termBound, 'deposed');
+  const others = termBound.length === 0 ? requests : requests.filter((item) => !isTermBound(item));
   if (others.length === 0) return;
   if (role.name === 'follower' && role.leader !== null && !isLeaving(context.state, role.leader)) {
     forward(context, role.leader, others);
   } else {
-    refuse(context, config.id, others, 'no-leader');
+    rejectRequests(context, config.id, others, 'no-leader');
   }
 }
 
@@ -28,37 +28,37 @@ export function onRequests(context: StepContext, asked: readonly ClientRequest[]
  * Whether the request is a broadcast that is tied to one leader's term, as the broadcasts of `Raft.whileLeading` are. Only that leader may append it,
  * so it is never forwarded, and a later leader rejects it.
  */
-function isOfLeader({ request }: ClientRequest): boolean {
-  return request.type === 'broadcast' && request.ofTerm !== undefined;
+function isTermBound({ request }: ClientRequest): boolean {
+  return request.type === 'broadcast' && request.leaderTerm !== undefined;
 }
 
 /** Handles forwarded requests. Requests are never forwarded twice, so a node that is not the leader rejects them. */
-export function onForward(context: StepContext, origin: NodeId, asked: readonly ClientRequest[]): void {
-  if (context.state.role.name === 'leader') lead(context, origin, asked);
-  else refuse(context, origin, asked, 'not-leader');
+export function onForward(context: StepContext, origin: NodeId, requests: readonly ClientRequest[]): void {
+  if (context.state.role.name === 'leader') handleAsLeader(context, origin, requests);
+  else rejectRequests(context, origin, requests, 'not-leader');
 }
 
 /** Relays the leader's responses to the clients. Responses are ignored if the client has stopped waiting. */
-export function onForwardAnswers(context: StepContext, answers: readonly ClientResponse[]): void {
+export function onForwardResponses(context: StepContext, responses: readonly ClientResponse[]): void {
   const origin = context.state.config.id;
   const awaited = takeForwarded(
     context,
-    answers.map(({ requestId }) => requestId),
+    responses.map(({ requestId }) => requestId),
   );
-  for (const { requestId, answer: theirs } of answers) {
-    if (awaited.has(requestId)) answer(context, { origin, requestId }, theirs);
+  for (const { requestId, reply: leaderReply } of responses) {
+    if (awaited.has(requestId)) reply(context, { origin, requestId }, leaderReply);
   }
 }
 
 /** Fails forwarded requests that the transport dropped. They cannot have taken effect, so the errors are definite. */
-export function onUnsent(context: StepContext, requestIds: readonly number[]): void {
+export function onForwardDropped(context: StepContext, requestIds: readonly number[]): void {
   const { role, config } = context.state;
   if (role.name !== 'follower') return;
   const awaited = [...takeForwarded(context, requestIds)];
   // Choose the error code from the reason for the drop. If the leader is still a member, its send queue was full (`overloaded`). Otherwise, it has
   // been removed from the cluster (`no-leader`).
   const isMember = latestConfiguration(context.state).some(({ id }) => id === role.leader);
-  refuse(
+  rejectRequests(
     context,
     config.id,
     awaited.map((requestId) => ({ requestId })),
@@ -66,23 +66,23 @@ export function onUnsent(context: StepContext, requestIds: readonly number[]): v
   );
 }
 
-function forward(context: StepContext, leader: NodeId, asked: readonly ClientRequest[]): void {
+function forward(context: StepContext, leader: NodeId, requests: readonly ClientRequest[]): void {
   const { role, term, config } = context.state;
   if (role.name !== 'follower') return;
-  context.updateFollower({ forwarded: [...role.forwarded, ...asked.map(({ requestId }) => requestId)] });
-  let together: ClientRequest[] = [];
+  context.updateFollower({ forwarded: [...role.forwarded, ...requests.map(({ requestId }) => requestId)] });
+  let batch: ClientRequest[] = [];
   let bytes = 0;
-  for (const one of asked) {
-    const size = one.request.type === 'broadcast' ? one.request.payload.length : 0;
-    if (together.length > 0 && bytes + size > config.maxBytesPerMessage) {
-      context.send(leader, { kind: 'forward', term, asked: together });
-      together = [];
+  for (const item of requests) {
+    const size = item.request.type === 'broadcast' ? item.request.payload.length : 0;
+    if (batch.length > 0 && bytes + size > config.maxBytesPerMessage) {
+      context.send(leader, { kind: 'forward', term, requests: batch });
+      batch = [];
       bytes = 0;
     }
-    together.push(one);
+    batch.push(item);
     bytes += size;
   }
-  context.send(leader, { kind: 'forward', term, asked: together });
+  context.send(leader, { kind: 'forward', term, requests: batch });
 }
 
 /**
@@ -93,39 +93,39 @@ export function isLeaving(state: State, leader: NodeId): boolean {
   return leavingMembers(state).some(({ id }) => id === leader);
 }
 
-function refuse(
+function rejectRequests(
   context: StepContext,
   origin: NodeId,
-  asked: readonly Pick<ClientRequest, 'requestId'>[],
-  code: AnswerCode,
+  requests: readonly Pick<ClientRequest, 'requestId'>[],
+  code: RequestErrorCode,
 ): void {
-  const refusal = definite(code);
-  answerTogether(
+  const rejection = definiteFailure(code);
+  replyToAll(
     context,
-    asked.map(({ requestId }) => ({ origin, requestId, answer: refusal })),
+    requests.map(({ requestId }) => ({ origin, requestId, reply: rejection })),
   );
 }
 
 /**
  * Handles requests on the leader. Appends message and session entries to the log first, then starts any leadership transfers and membership changes.
  */
-function lead(context: StepContext, origin: NodeId, asked: readonly ClientRequest[]): void {
-  if (isHandingOver(context)) {
-    refuse(context, origin, asked, 'transferring');
+function handleAsLeader(context: StepContext, origin: NodeId, requests: readonly ClientRequest[]): void {
+  if (isSteppingDown(context)) {
+    rejectRequests(context, origin, requests, 'transferring');
     return;
   }
   const { term, log, role: leader, config } = context.state;
   if (leader.name === 'leader' && leader.uncommittedBytes > config.maxUncommittedBytes) {
-    refuse(context, origin, asked, 'overloaded');
+    rejectRequests(context, origin, requests, 'overloaded');
     return;
   }
   const entries: Entry[] = [];
   const pending: PendingRequest[] = [];
-  for (const { requestId, request } of asked) {
+  for (const { requestId, request } of requests) {
     switch (request.type) {
       case 'broadcast':
-        if (request.ofTerm !== undefined && request.ofTerm !== term) {
-          refuse(context, origin, [{ requestId }], 'deposed');
+        if (request.leaderTerm !== undefined && request.leaderTerm !== term) {
+          rejectRequests(context, origin, [{ requestId }], 'deposed');
           break;
         }
         entries.push({ kind: 'message', term, payload: request.payload, stamp: request.stamp });
@@ -144,20 +144,20 @@ function lead(context: StepContext, origin: NodeId, asked: readonly ClientReques
     appendAsLeader(context, entries);
     const { role } = context.state;
     if (role.name === 'leader') context.updateLeader({ pending: role.pending.append(pending) });
-    context.replicates = true;
+    context.shouldReplicate = true;
   }
-  for (const one of asked) administer(context, origin, one);
+  for (const item of requests) handleAdminRequest(context, origin, item);
 }
 
-function administer(context: StepContext, origin: NodeId, { requestId, request }: ClientRequest): void {
+function handleAdminRequest(context: StepContext, origin: NodeId, { requestId, request }: ClientRequest): void {
   const requester = { origin, requestId };
   switch (request.type) {
     case 'transfer-leadership':
-      if (isHandingOver(context)) answer(context, requester, definite('transferring'));
+      if (isSteppingDown(context)) reply(context, requester, definiteFailure('transferring'));
       else startTransfer(context, requester, request.to);
       return;
     case 'change-membership':
-      if (isHandingOver(context)) answer(context, requester, definite('transferring'));
+      if (isSteppingDown(context)) reply(context, requester, definiteFailure('transferring'));
       else startChange(context, requester, request.members);
       return;
     case 'broadcast':
@@ -167,7 +167,7 @@ function administer(context: StepContext, origin: NodeId, { requestId, request }
 }
 
 /** Whether this leader is rejecting requests because it is transferring leadership or being removed. */
-function isHandingOver({ state }: StepContext): boolean {
+function isSteppingDown({ state }: StepContext): boolean {
   const { role, config } = state;
   return role.name === 'leader' && (role.transfer !== null || !isVoter(latestConfiguration(state), config.id));
 }
@@ -180,13 +180,13 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId): 
   const { role, config, commitIndex, applied } = context.state;
   if (role.name !== 'leader') return;
   if (to === config.id) {
-    answer(context, requester, { ok: true, index: commitIndex, position: applied.position });
+    reply(context, requester, { ok: true, index: commitIndex, position: applied.position });
   } else if (!isVoter(latestConfiguration(context.state), to)) {
-    answer(context, requester, definite('not-a-voter'));
+    reply(context, requester, definiteFailure('not-a-voter'));
   } else {
-    context.updateLeader({ transfer: { ...requester, to, told: false } });
-    context.effect({ type: 'set-timer', timer: 'election' });
-    tellWhenCaughtUp(context);
+    context.updateLeader({ transfer: { ...requester, to, timeoutNowSent: false } });
+    context.emit({ type: 'set-timer', timer: 'election' });
+    maybeSendTimeoutNow(context);
   }
 }
 
@@ -197,17 +197,18 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId): 
  * This leader also gives up its read lease. The lease assumes that nodes refuse to vote while they hear from a leader, but in a transfer they vote
  * anyway (dissertation, section 6.4.1).
  */
-export function tellWhenCaughtUp(context: StepContext): void {
+export function maybeSendTimeoutNow(context: StepContext): void {
   const { role, log, term, commitIndex } = context.state;
-  if (role.name !== 'leader' || role.transfer === null || role.transfer.told || commitIndex < log.last) return;
+  if (role.name !== 'leader' || role.transfer === null || role.transfer.timeoutNowSent || commitIndex < log.last)
+    return;
   const { to } = role.transfer;
-  if (!isFollowed(context.state, to) || progressOf(context.state, to).match < log.last) return;
-  context.updateLeader({ transfer: { ...role.transfer, told: true }, leaseUntilMs: null });
+  if (!isTrackedPeer(context.state, to) || progressOf(context.state, to).match < log.last) return;
+  context.updateLeader({ transfer: { ...role.transfer, timeoutNowSent: true }, leaseUntilMs: null });
   context.send(to, { kind: 'timeout-now', term });
 }
 
 export function onTimeoutNow(context: StepContext, term: number): void {
   const { state } = context;
-  const votes = isVoter(latestConfiguration(state), state.config.id);
-  if (term === state.term && state.role.name === 'follower' && votes) becomeCandidate(context, true);
+  const canVote = isVoter(latestConfiguration(state), state.config.id);
+  if (term === state.term && state.role.name === 'follower' && canVote) becomeCandidate(context, true);
 }

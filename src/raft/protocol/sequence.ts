@@ -28,7 +28,10 @@ export class Sequence<T> {
   }
 
   get(index: number): T {
-    assert(index >= this.first && index <= this.last, () => `index ${index} outside ${this.first}..${this.last}`);
+    assert(
+      index >= this.first && index <= this.last,
+      () => `index ${index} is out of range ${this.first}..${this.last}`,
+    );
     return this.#shared[this.#offset + index - this.first] as T;
   }
 
@@ -42,7 +45,10 @@ export class Sequence<T> {
 
   /** Returns a sequence of the items before `index`. */
   truncate(index: number): Sequence<T> {
-    assert(index >= this.first && index <= this.last + 1, () => `truncate at ${index} of ${this.first}..${this.last}`);
+    assert(
+      index >= this.first && index <= this.last + 1,
+      () => `cannot truncate at ${index}: the range is ${this.first}..${this.last}`,
+    );
     return new Sequence(this.#shared, this.#offset, this.first, index - this.first);
   }
 
@@ -52,7 +58,7 @@ export class Sequence<T> {
    */
   dropBefore(index: number): Sequence<T> {
     if (index <= this.first) return this;
-    assert(index <= this.last + 1, () => `drop before ${index} of ${this.first}..${this.last}`);
+    assert(index <= this.last + 1, () => `cannot drop before ${index}: the range is ${this.first}..${this.last}`);
     const start = this.#offset + index - this.first;
     const length = this.last + 1 - index;
     if (start <= length) return new Sequence(this.#shared, start, index, length);
@@ -62,7 +68,10 @@ export class Sequence<T> {
   /** The items from `from` to `to`, inclusive. */
   slice(from: number, to: number): T[] {
     if (to < from) return [];
-    assert(from >= this.first && to <= this.last, () => `slice ${from}..${to} of ${this.first}..${this.last}`);
+    assert(
+      from >= this.first && to <= this.last,
+      () => `slice ${from}..${to} is out of range ${this.first}..${this.last}`,
+    );
     const start = this.#offset + from - this.first;
     return this.#shared.slice(start, start + to - from + 1);
   }

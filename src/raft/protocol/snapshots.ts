@@ -26,16 +26,16 @@ export function snapshotOf(state: State): SnapshotMeta | null {
  */
 export function isCatchingUp(state: State): boolean {
   const { config, commitIndex } = state;
-  const most = Math.max(config.keptEntries, config.keptForFollowers);
-  return answeringFollowers(state).some(({ mode, match }) => mode.name === 'snapshot' || commitIndex - match > most);
+  const maxLag = Math.max(config.keptEntries, config.keptForFollowers);
+  return activeFollowers(state).some(({ mode, match }) => mode.name === 'snapshot' || commitIndex - match > maxLag);
 }
 
 /** The followers that have responded within roughly the last election timeout. */
-function answeringFollowers({ role, config, configurations }: State): Progress[] {
+function activeFollowers({ role, config, configurations }: State): Progress[] {
   if (role.name !== 'leader') return [];
   const members = configurations.at(-1)?.configuration ?? [];
   return role.progress.filter(
-    ({ missedQuorumChecks }, place) => members[place]?.id !== config.id && missedQuorumChecks < 2,
+    ({ missedQuorumChecks }, index) => members[index]?.id !== config.id && missedQuorumChecks < 2,
   );
 }
 
@@ -45,8 +45,8 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
   const { snapshot, round } = install;
   if (install.term < term) {
     // The response carries this node's term, so it must not echo a round of the earlier term.
-    if (isFromFormerLeader(context.state, from, install)) takePiece(context, from, { ...install, round: 0 });
-    else if (install.term !== termOfNoLeader) rejectStaleTerm(context, from);
+    if (isFromFormerLeader(context.state, from, install)) receiveChunk(context, from, { ...install, round: 0 });
+    else if (install.term !== formerLeaderTerm) rejectStaleTerm(context, from);
     return;
   }
   followLeader(context, from);
@@ -54,21 +54,21 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
     context.sendWhenDurable(from, { kind: 'append-accepted', term, matchIndex: snapshot.index, round });
     return;
   }
-  if (!goesOnWithFormerLeader(context, from, snapshot)) takePiece(context, from, install);
+  if (!resumeFromFormerLeader(context, from, snapshot)) receiveChunk(context, from, install);
 }
 
 /**
  * The placeholder term in snapshot chunks from a former leader that is finishing a transfer. It is lower than any real term, so the follower does not
  * mistake the sender for the current leader.
  */
-const termOfNoLeader = 0;
+const formerLeaderTerm = 0;
 
 function isFromFormerLeader(
   { role, commitIndex }: State,
   from: NodeId,
   { snapshot }: { snapshot: SnapshotMeta },
 ): boolean {
-  return role.name === 'follower' && isSame(role.receiving, from, snapshot) && snapshot.index > commitIndex;
+  return role.name === 'follower' && isSameTransfer(role.receiving, from, snapshot) && snapshot.index > commitIndex;
 }
 
 /**
@@ -78,55 +78,55 @@ function isFromFormerLeader(
  * The follower switches to the new leader's snapshot if that one is newer. It also switches if the old transfer has made no progress since the new
  * leader's previous attempt.
  */
-function goesOnWithFormerLeader(context: StepContext, leader: NodeId, offered: SnapshotMeta): boolean {
+function resumeFromFormerLeader(context: StepContext, leader: NodeId, offered: SnapshotMeta): boolean {
   const { role, term } = context.state;
-  const begun = role.name === 'follower' ? role.receiving : null;
-  if (role.name !== 'follower' || begun === null || begun.from === leader) return false;
-  const { from, snapshot, received, complete } = begun;
-  if (snapshot.index < offered.index || complete || received <= begun.offered) return false;
-  context.updateFollower({ receiving: { ...begun, offered: received } });
-  context.send(from, { kind: 'snapshot-taken', term, index: snapshot.index, received, complete, round: 0 });
+  const transfer = role.name === 'follower' ? role.receiving : null;
+  if (role.name !== 'follower' || transfer === null || transfer.from === leader) return false;
+  const { from, snapshot, received, complete } = transfer;
+  if (snapshot.index < offered.index || complete || received <= transfer.receivedAtLastOffer) return false;
+  context.updateFollower({ receiving: { ...transfer, receivedAtLastOffer: received } });
+  context.send(from, { kind: 'snapshot-ack', term, index: snapshot.index, received, complete, round: 0 });
   return true;
 }
 
 /** Lets a former leader keep sending its snapshot if the follower asks for more. */
-export function goOnSending(context: StepContext, to: NodeId, taken: MessageOf<'snapshot-taken'>): void {
+export function continueSnapshotTransfer(context: StepContext, to: NodeId, ack: MessageOf<'snapshot-ack'>): void {
   const { snapshot } = context.state;
-  if (taken.complete || taken.received === 0 || snapshot?.index !== taken.index) return;
-  context.effect({ type: 'send-snapshot', to, term: termOfNoLeader, snapshot, offset: taken.received, round: 0 });
+  if (ack.complete || ack.received === 0 || snapshot?.index !== ack.index) return;
+  context.emit({ type: 'send-snapshot', to, term: formerLeaderTerm, snapshot, offset: ack.received, round: 0 });
 }
 
-function takePiece(context: StepContext, from: NodeId, install: MessageOf<'install-snapshot'>): void {
+function receiveChunk(context: StepContext, from: NodeId, install: MessageOf<'install-snapshot'>): void {
   const { role, term } = context.state;
   const { snapshot, offset, data, last, round } = install;
   assert(role.name === 'follower', 'a node that receives a snapshot is a follower');
-  const begun = role.receiving;
+  const transfer = role.receiving;
   let receiving =
-    begun !== null && isSame(begun, from, snapshot)
-      ? begun
-      : { from, snapshot, received: 0, offered: 0, complete: false };
+    transfer !== null && isSameTransfer(transfer, from, snapshot)
+      ? transfer
+      : { from, snapshot, received: 0, receivedAtLastOffer: 0, complete: false };
   if (!receiving.complete && offset === receiving.received) {
-    context.effect({ type: 'store-snapshot', snapshot, offset, data, last });
+    context.emit({ type: 'store-snapshot', snapshot, offset, data, last });
     receiving = { ...receiving, received: offset + data.length, complete: last };
   }
   context.updateFollower({ receiving });
   const { received, complete } = receiving;
-  context.send(from, { kind: 'snapshot-taken', term, index: snapshot.index, received, complete, round });
+  context.send(from, { kind: 'snapshot-ack', term, index: snapshot.index, received, complete, round });
 }
 
 /**
  * Whether a chunk belongs to the snapshot that this node is receiving. The sender must match, because two nodes' snapshots at the same index may not
  * be byte-identical.
  */
-function isSame(begun: SnapshotReceiving | null, from: NodeId, { index, term }: SnapshotMeta): boolean {
-  return begun?.from === from && begun.snapshot.index === index && begun.snapshot.term === term;
+function isSameTransfer(transfer: SnapshotReceiving | null, from: NodeId, { index, term }: SnapshotMeta): boolean {
+  return transfer?.from === from && transfer.snapshot.index === index && transfer.snapshot.term === term;
 }
 
 /** Compacts the log after a local snapshot becomes durable. The most recent entries covered by the snapshot are retained. */
-export function onSnapshotTakenHere(context: StepContext, snapshot: SnapshotMeta): void {
+export function onLocalSnapshot(context: StepContext, snapshot: SnapshotMeta): void {
   const { state } = context;
   if (isNewer(state, snapshot)) context.update({ snapshot });
-  const last = lastToDrop(state, snapshot.index);
+  const last = compactionIndex(state, snapshot.index);
   if (last <= state.logStart.index) return;
   context.update({ logStart: { index: last, term: termAt(state, last) }, log: state.log.dropBefore(last + 1) });
 }
@@ -135,15 +135,15 @@ export function onSnapshotTakenHere(context: StepContext, snapshot: SnapshotMeta
  * Returns the index of the last log entry to drop after a snapshot. Some recent entries are retained even though the snapshot covers them, because a
  * follower that lacks them would otherwise need the entire snapshot.
  */
-function lastToDrop(state: State, index: number): number {
+function compactionIndex(state: State, index: number): number {
   const { logStart, log, config } = state;
-  const needed = lowestMatch(state);
+  const minMatch = minMatchIndex(state);
   let last = Math.min(index, log.last);
   let bytes = 0;
   while (last > logStart.index) {
     const entry = log.get(last);
     bytes += payloadBytesOf(entry);
-    const keptEntries = last > needed ? Math.max(config.keptForFollowers, config.keptEntries) : config.keptEntries;
+    const keptEntries = last > minMatch ? Math.max(config.keptForFollowers, config.keptEntries) : config.keptEntries;
     if (index - last >= keptEntries || bytes > config.keptBytes) break;
     last--;
   }
@@ -151,8 +151,8 @@ function lastToDrop(state: State, index: number): number {
 }
 
 /** Returns the lowest match index among responsive followers, ignoring those that are receiving a snapshot. */
-function lowestMatch(state: State): number {
-  const matches = answeringFollowers(state).flatMap(({ mode, match }) => (mode.name === 'snapshot' ? [] : [match]));
+function minMatchIndex(state: State): number {
+  const matches = activeFollowers(state).flatMap(({ mode, match }) => (mode.name === 'snapshot' ? [] : [match]));
   return Math.min(state.log.last, ...matches);
 }
 
@@ -177,14 +177,14 @@ function install(context: StepContext, snapshot: SnapshotMeta): void {
   const isInLog = index <= state.log.last && termAt(state, index) === term;
   if (isInLog) {
     context.update({ log: state.log.dropBefore(index + 1), logStart: { index, term } });
-    context.coveredBySnapshot(index);
+    context.markDurableUpTo(index);
   } else {
     context.restartLog({ index, term });
   }
   const { log } = context.state;
   context.update({ commitIndex: index, applied: { position, sessions } });
-  context.useConfigurations([{ index, configuration }, ...configurationsIn(log.first, log.slice(log.first, log.last))]);
-  context.effect({ type: 'restore', snapshot });
+  context.setConfigurations([{ index, configuration }, ...configurationsIn(log.first, log.slice(log.first, log.last))]);
+  context.emit({ type: 'restore', snapshot });
   serveWaitingReads(context);
 }
 

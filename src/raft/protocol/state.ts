@@ -51,7 +51,7 @@ export interface Progress {
   readonly next: number;
   /** The index of the last entry that is known to be durable on the follower (matchIndex, figure 2). */
   readonly match: number;
-  readonly mode: SendingMode;
+  readonly mode: ReplicationMode;
   /**
    * The number of quorum checks since the follower's last response. The leader runs one check per election timeout. The count stops at 2, at which
    * point the follower is considered unresponsive.
@@ -63,9 +63,9 @@ export interface Progress {
 }
 
 /** How a leader is currently sending its log to a follower. */
-export type SendingMode =
-  /** The leader sends one message at a time to find the last entry that both logs share. `awaitsAnswer` is true while a message is outstanding. */
-  | { readonly name: 'probe'; readonly awaitsAnswer: boolean }
+export type ReplicationMode =
+  /** The leader sends one message at a time to find the last entry that both logs share. `awaitsResponse` is true while a message is outstanding. */
+  | { readonly name: 'probe'; readonly awaitsResponse: boolean }
   /** The leader pipelines entries without waiting for responses. `inflight` is the number of unacknowledged messages. */
   | { readonly name: 'replicate'; readonly inflight: number }
   | SnapshotSending;
@@ -77,7 +77,7 @@ export interface SnapshotSending {
   /** The number of snapshot bytes that the follower has received. */
   readonly offset: number;
   /** The number of heartbeats since a snapshot chunk was last sent or acknowledged. After several heartbeats, the chunk counts as lost. */
-  readonly idle: number;
+  readonly idleHeartbeats: number;
 }
 
 /** The snapshot that this node is receiving from the leader or from a former leader. */
@@ -91,7 +91,7 @@ export interface SnapshotReceiving {
    * Detects a stalled transfer from a former leader. Each time the new leader tries to send its own snapshot, the current value of `received` is
    * saved here. If `received` has not grown by the next attempt, this node switches to the new leader's snapshot.
    */
-  readonly offered: number;
+  readonly receivedAtLastOffer: number;
   /** Whether the entire snapshot has been received. It may not be durable yet. */
   readonly complete: boolean;
 }
@@ -163,7 +163,7 @@ export type Role =
       readonly name: 'candidate';
       readonly votes: readonly NodeId[];
       /** The sequence number of the write that persists the candidate's vote for itself. The vote counts once this write is durable. */
-      readonly ownVoteWrite: number;
+      readonly selfVoteWrite: number;
     }
   | {
       readonly name: 'leader';
@@ -188,8 +188,8 @@ export type Role =
        */
       readonly leaseUntilMs: number | null;
       readonly reads: readonly PendingRead[];
-      /** The leadership transfer in progress, if any. `told` is true once the target has been asked to start an election. */
-      readonly transfer: (Requester & { readonly to: NodeId; readonly told: boolean }) | null;
+      /** The leadership transfer in progress, if any. `timeoutNowSent` is true once the target has been asked to start an election. */
+      readonly transfer: (Requester & { readonly to: NodeId; readonly timeoutNowSent: boolean }) | null;
       readonly change: MembershipChange | null;
     };
 
@@ -235,7 +235,7 @@ export interface State {
   readonly applied: AppliedState;
   readonly role: Role;
   /** The time of the last message from a leader. Null if there has been none, or if an election timeout has elapsed since then. */
-  readonly heardMs: number | null;
+  readonly lastContactMs: number | null;
   /** The sequence number of the last disk write. Numbering restarts at 1 each time the node starts. */
   readonly lastWrite: number;
   /** The sequence number of the last durable write. All earlier writes are durable too. */

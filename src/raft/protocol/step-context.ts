@@ -2,7 +2,7 @@ import { assert, present } from '../../base/assert.ts';
 import { addToList } from '../../base/multimap.ts';
 import { latestConfiguration } from './configuration.ts';
 import type { Effect } from './events.ts';
-import type { Answer, AnswerCode, ClientResponse, Entry, Message, NodeId } from './messages.ts';
+import type { ClientResponse, Entry, Message, NodeId, RequestErrorCode, RequestReply } from './messages.ts';
 import { Sequence } from './sequence.ts';
 import type { Follower, Leader, LogStart, Requester, State } from './state.ts';
 
@@ -13,7 +13,7 @@ export class StepContext {
   /** The event's monotonic timestamp in milliseconds, or 0 if it has none. */
   nowMs = 0;
   /** Whether the leader should send new entries to its followers at the end of the step. Sending once per step results in fewer, larger messages. */
-  replicates = false;
+  shouldReplicate = false;
 
   constructor(state: State) {
     this.state = state;
@@ -36,7 +36,7 @@ export class StepContext {
       commitIndex: old.commitIndex,
       applied: old.applied,
       role: old.role,
-      heardMs: old.heardMs,
+      lastContactMs: old.lastContactMs,
       lastWrite: old.lastWrite,
       durableWrite: old.durableWrite,
       termWrite: old.termWrite,
@@ -51,7 +51,7 @@ export class StepContext {
   /** This node's leader state. Throws if this node is not the leader. */
   get leader(): Leader {
     const { role } = this.state;
-    assert(role.name === 'leader', 'only a leader does this');
+    assert(role.name === 'leader', 'this node is the leader');
     return role;
   }
 
@@ -76,7 +76,7 @@ export class StepContext {
 
   updateFollower(change: Partial<Omit<Follower, 'name'>>): void {
     const { role } = this.state;
-    assert(role.name === 'follower', 'only a follower does this');
+    assert(role.name === 'follower', 'this node is a follower');
     const copy: Follower = {
       name: role.name,
       leader: role.leader,
@@ -86,24 +86,24 @@ export class StepContext {
     this.update({ role: Object.assign(copy, change) });
   }
 
-  effect(effect: Effect): void {
+  emit(effect: Effect): void {
     this.effects.push(effect);
   }
 
   /** Sends a message immediately. The message must not depend on writes that are not yet durable. */
   send(to: NodeId, message: Message): void {
-    this.effect({ type: 'send', to, message, afterWrite: 0 });
+    this.emit({ type: 'send', to, message, afterWrite: 0 });
   }
 
   /** Sends a message once all earlier writes are durable. The receiver relies on those writes surviving a crash of this node. */
   sendWhenDurable(to: NodeId, message: Message): void {
     const { lastWrite, durableWrite } = this.state;
-    this.effect({ type: 'send', to, message, afterWrite: lastWrite > durableWrite ? lastWrite : 0 });
+    this.emit({ type: 'send', to, message, afterWrite: lastWrite > durableWrite ? lastWrite : 0 });
   }
 
   /** Updates this node's term and vote, and persists them. */
   persistTermAndVote(term: number, votedFor: NodeId | null): void {
-    assert(term >= this.state.term, `terms never go back: ${this.state.term} to ${term}`);
+    assert(term >= this.state.term, `the term never decreases: ${this.state.term} to ${term}`);
     const isNew = term > this.state.term;
     this.update({ term, votedFor });
     this.#persist(null, null, []);
@@ -117,58 +117,61 @@ export class StepContext {
     this.update({ log: this.state.log.append(entries) });
     this.#persist(null, truncateFrom, entries);
     const added = configurationsIn(first, entries);
-    if (added.length > 0) this.useConfigurations([...this.state.configurations, ...added]);
+    if (added.length > 0) this.setConfigurations([...this.state.configurations, ...added]);
   }
 
   /** Clears the log and persists the change. The log restarts after `start`, which is covered by a stored snapshot. */
   restartLog(start: LogStart): void {
     this.update({ log: Sequence.of(start.index + 1), logStart: start });
-    this.coveredBySnapshot(start.index);
+    this.markDurableUpTo(start.index);
     this.#persist(start, null, []);
   }
 
   /** Marks all entries up to `index` as durable, because a stored snapshot covers them. */
-  coveredBySnapshot(index: number): void {
+  markDurableUpTo(index: number): void {
     const { durableIndex, unsynced, log } = this.state;
-    const reached = (lastIndex: number) => Math.min(log.last, Math.max(lastIndex, index));
+    const clamp = (lastIndex: number) => Math.min(log.last, Math.max(lastIndex, index));
     this.update({
-      durableIndex: reached(durableIndex),
-      unsynced: unsynced.map(({ write, lastIndex }) => ({ write, lastIndex: reached(lastIndex) })),
+      durableIndex: clamp(durableIndex),
+      unsynced: unsynced.map(({ write, lastIndex }) => ({ write, lastIndex: clamp(lastIndex) })),
     });
   }
 
-  useConfigurations(configurations: State['configurations']): void {
+  setConfigurations(configurations: State['configurations']): void {
     const before = latestConfiguration(this.state);
     this.update({ configurations });
     const latest = present(configurations.at(-1), 'there is always a configuration');
-    if (latest.configuration !== before) this.effect({ type: 'configure', ...latest });
+    if (latest.configuration !== before) this.emit({ type: 'configure', ...latest });
   }
 
   #truncate(truncateFrom: number): void {
     const { log, commitIndex, unsynced, durableIndex, configurations } = this.state;
-    assert(truncateFrom > commitIndex, `a committed entry is never dropped: ${truncateFrom} of ${commitIndex}`);
-    const kept = truncateFrom - 1;
+    assert(
+      truncateFrom > commitIndex,
+      `committed entries are never truncated: index ${truncateFrom}, commit index ${commitIndex}`,
+    );
+    const lastRetained = truncateFrom - 1;
     this.update({
       log: log.truncate(truncateFrom),
-      durableIndex: Math.min(durableIndex, kept),
-      unsynced: unsynced.map(({ write, lastIndex }) => ({ write, lastIndex: Math.min(lastIndex, kept) })),
+      durableIndex: Math.min(durableIndex, lastRetained),
+      unsynced: unsynced.map(({ write, lastIndex }) => ({ write, lastIndex: Math.min(lastIndex, lastRetained) })),
     });
-    const left = configurations.filter(({ index }) => index <= kept);
-    if (left.length < configurations.length) this.useConfigurations(left);
+    const remaining = configurations.filter(({ index }) => index <= lastRetained);
+    if (remaining.length < configurations.length) this.setConfigurations(remaining);
   }
 
   #persist(restartAfter: LogStart | null, truncateFrom: number | null, entries: readonly Entry[]): void {
     const { term, votedFor, log, unsynced } = this.state;
     const write = this.state.lastWrite + 1;
     this.update({ lastWrite: write, unsynced: [...unsynced, { write, lastIndex: log.last }] });
-    this.effect({ type: 'persist', write: { write, term, votedFor, restartAfter, truncateFrom, entries } });
+    this.emit({ type: 'persist', write: { write, term, votedFor, restartAfter, truncateFrom, entries } });
   }
 }
 
 /** The configurations in these entries. `first` is the index of the first entry. */
 export function configurationsIn(first: number, entries: readonly Entry[]): State['configurations'] {
-  return entries.flatMap((entry, at) =>
-    entry.kind === 'configuration' ? [{ index: first + at, configuration: entry.configuration }] : [],
+  return entries.flatMap((entry, offset) =>
+    entry.kind === 'configuration' ? [{ index: first + offset, configuration: entry.configuration }] : [],
   );
 }
 
@@ -181,49 +184,49 @@ export function termAt(state: State, index: number): number {
  * Returns the highest index at which this log might still match another node's log (fast backtracking, section 5.3).
  *
  * The other log's entry at `index` has term `term`, so none of its earlier entries has a higher term. The search therefore walks back from `index`
- * and skips local entries with a higher term. It stops at `agreed`, up to which the logs are known to match.
+ * and skips local entries with a higher term. It stops at `knownMatch`, up to which the logs are known to match.
  */
-export function lastPossibleMatch(state: State, index: number, term: number, agreed: number): number {
-  let at = Math.min(index, state.log.last);
-  while (at > agreed && termAt(state, at) > term) at--;
-  return at;
+export function lastPossibleMatch(state: State, index: number, term: number, knownMatch: number): number {
+  let candidate = Math.min(index, state.log.last);
+  while (candidate > knownMatch && termAt(state, candidate) > term) candidate--;
+  return candidate;
 }
 
 /** Responds to a client, either directly or through the node that forwarded its request. */
-export function answer(context: StepContext, { origin, requestId }: Requester, answer: Answer): void {
-  answerTogether(context, [{ origin, requestId, answer }]);
+export function reply(context: StepContext, { origin, requestId }: Requester, reply: RequestReply): void {
+  replyToAll(context, [{ origin, requestId, reply }]);
 }
 
 /** Responds to several clients, sending one message per node. */
-export function answerTogether(
+export function replyToAll(
   context: StepContext,
-  answers: readonly (Requester & { readonly answer: Answer })[],
+  replies: readonly (Requester & { readonly reply: RequestReply })[],
 ): void {
   const { id } = context.state.config;
   const forwarded = new Map<NodeId, ClientResponse[]>();
-  for (const { origin, requestId, answer } of answers) {
+  for (const { origin, requestId, reply } of replies) {
     if (origin === id) {
-      context.effect({ type: 'answer', requestId, answer, afterWrite: 0 });
+      context.emit({ type: 'reply', requestId, reply, afterWrite: 0 });
     } else {
-      addToList(forwarded, origin, { requestId, answer });
+      addToList(forwarded, origin, { requestId, reply });
     }
   }
-  for (const [origin, together] of forwarded) {
-    context.send(origin, { kind: 'forward-answers', term: context.state.term, answers: together });
+  for (const [origin, responses] of forwarded) {
+    context.send(origin, { kind: 'forward-responses', term: context.state.term, responses });
   }
 }
 
 /** Creates the response for a failed request that did not and will never take effect. */
-export function definite(code: AnswerCode): Answer {
+export function definiteFailure(code: RequestErrorCode): RequestReply {
   return { ok: false, code, definite: true };
 }
 
 /** Creates the response for a failed request that may have taken effect or may still do so. */
-export function indefinite(code: AnswerCode): Answer {
+export function indefiniteFailure(code: RequestErrorCode): RequestReply {
   return { ok: false, code, definite: false };
 }
 
-export function answerReadIndex(context: StepContext, origin: NodeId, requestId: number, index: number | null): void {
+export function sendReadIndex(context: StepContext, origin: NodeId, requestId: number, index: number | null): void {
   context.send(origin, { kind: 'read-index', term: context.state.term, requestId, index });
 }
 
@@ -240,22 +243,22 @@ export function serveWaitingReads(context: StepContext): void {
   context.update({ waitingReads: waitingReads.filter(({ index }) => index > commitIndex) });
   const { position } = applied;
   for (const { requestId } of ready) {
-    answer(context, { origin: config.id, requestId }, { ok: true, index: commitIndex, position });
+    reply(context, { origin: config.id, requestId }, { ok: true, index: commitIndex, position });
   }
 }
 
 /** Stops waiting for responses to these forwarded requests. Returns the IDs that this node was still waiting for. */
 export function takeForwarded(context: StepContext, requestIds: readonly number[]): ReadonlySet<number> {
   const { role, draining } = context.state;
-  const given = new Set(requestIds);
-  const taken = new Set<number>();
-  const without = (ids: readonly number[]) => ids.filter((id) => !(given.has(id) && taken.add(id)));
+  const idSet = new Set(requestIds);
+  const removed = new Set<number>();
+  const without = (ids: readonly number[]) => ids.filter((id) => !(idSet.has(id) && removed.add(id)));
   if (role.name === 'follower') context.updateFollower({ forwarded: without(role.forwarded) });
   if (draining !== null) {
-    const left = without(draining.requestIds);
-    context.update({ draining: left.length === 0 ? null : { ...draining, requestIds: left } });
+    const remaining = without(draining.requestIds);
+    context.update({ draining: remaining.length === 0 ? null : { ...draining, requestIds: remaining } });
   }
-  return taken;
+  return removed;
 }
 
 /** Forgets forwarded requests and reads whose clients have stopped waiting. Otherwise, requests that never get a response would accumulate. */

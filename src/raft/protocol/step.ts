@@ -1,10 +1,9 @@
 import { assert, unreachable } from '../../base/assert.ts';
-import { adoptTerm, expireDraining, extendDraining } from './abandon.ts';
-import { onFollowerAnswer, onLeaderTimeout } from './acknowledgement.ts';
+import { onFollowerResponse, onLeaderTimeout } from './acknowledgement.ts';
 import { advanceCommitIndex } from './commitment.ts';
 import {
-  countOwnVoteWhenDurable,
-  hearsFromLeader,
+  countSelfVoteIfDurable,
+  hasActiveLeader,
   onElectionTimeout,
   onPreVote,
   onRequestPreVote,
@@ -16,18 +15,19 @@ import type { Effect, Event, Step, TimerName, Transition } from './events.ts';
 import { onAppendEntries, onCommit } from './follower.ts';
 import type { Message, NodeId } from './messages.ts';
 import { onForwardRead, onRead, onReadIndex } from './reads.ts';
-import { onBacklog, onHeartbeatTimeout, onSnapshotGone, replicateToAll } from './replication.ts';
-import { onForward, onForwardAnswers, onRequests, onTimeoutNow, onUnsent } from './requests.ts';
+import { onBacklog, onHeartbeatTimeout, onSnapshotDeleted, replicateToAll } from './replication.ts';
+import { onForward, onForwardDropped, onForwardResponses, onRequests, onTimeoutNow } from './requests.ts';
 import { Sequence } from './sequence.ts';
-import { onInstallSnapshot, onSnapshotReceived, onSnapshotTakenHere } from './snapshots.ts';
+import { onInstallSnapshot, onLocalSnapshot, onSnapshotReceived } from './snapshots.ts';
 import type { DurableState, ProtocolConfig, State } from './state.ts';
 import { configurationsIn, forgetRequests, StepContext } from './step-context.ts';
+import { adoptTerm, expireDraining, extendDraining } from './step-down.ts';
 
 /** The protocol's entry point. Computes a node's reaction to an event. */
-export const step: Step = (state, event) => stepTogether(state, [event]);
+export const step: Step = (state, event) => stepBatch(state, [event]);
 
 /** Handles several events in order. A leader sends its entries only once, at the end. */
-export function stepTogether(state: State, events: readonly Event[]): Transition {
+export function stepBatch(state: State, events: readonly Event[]): Transition {
   const context = new StepContext(state);
   for (const event of events) {
     const before = context.state;
@@ -36,7 +36,7 @@ export function stepTogether(state: State, events: readonly Event[]): Transition
     expireDraining(context);
     assertInvariants(before, context.state);
   }
-  if (context.replicates) replicateToAll(context);
+  if (context.shouldReplicate) replicateToAll(context);
   return { state: context.state, effects: context.effects };
 }
 
@@ -49,7 +49,7 @@ function handle(context: StepContext, event: Event): void {
       onTimeout(context, event.timer);
       break;
     case 'request':
-      onRequests(context, event.asked);
+      onRequests(context, event.requests);
       break;
     case 'read':
       onRead(context, event.requestId);
@@ -58,7 +58,7 @@ function handle(context: StepContext, event: Event): void {
       forgetRequests(context, event.requestIds);
       break;
     case 'unsent':
-      onUnsent(context, event.requestIds);
+      onForwardDropped(context, event.requestIds);
       break;
     case 'backlog':
       extendDraining(context);
@@ -68,11 +68,11 @@ function handle(context: StepContext, event: Event): void {
       onPersisted(context, event.write);
       break;
     case 'snapshot-stored':
-      if (event.origin === 'here') onSnapshotTakenHere(context, event.snapshot);
+      if (event.origin === 'local') onLocalSnapshot(context, event.snapshot);
       else onSnapshotReceived(context, event.snapshot);
       break;
-    case 'snapshot-gone':
-      onSnapshotGone(context, event.to);
+    case 'snapshot-deleted':
+      onSnapshotDeleted(context, event.to);
       break;
     default:
       unreachable(event);
@@ -108,7 +108,7 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
     role: { name: 'follower', leader: null, forwarded: [], receiving: null },
     // With leases, act as if a leader had just been heard from, so that this node refuses to vote for the minimum election timeout. It may have
     // acknowledged a heartbeat just before it restarted, and the leader's read lease relies on it not voting that soon.
-    heardMs: config.leaseMs === null ? null : nowMs,
+    lastContactMs: config.leaseMs === null ? null : nowMs,
     lastWrite: 0,
     durableWrite: 0,
     termWrite: 0,
@@ -133,14 +133,14 @@ function onMessage(context: StepContext, from: NodeId, message: Message): void {
     onRequestPreVote(context, from, message);
   } else if (message.kind === 'prevote') {
     onPreVote(context, from, message);
-  } else if (message.kind !== 'request-vote' || message.transfer || !hearsFromLeader(context)) {
+  } else if (message.kind !== 'request-vote' || message.transfer || !hasActiveLeader(context)) {
     if (message.term > context.state.term) adoptTerm(context, message.term, from);
-    onMessageOfTerm(context, from, message);
+    dispatchMessage(context, from, message);
   }
 }
 
 /** Handles a message from this node's current term or an earlier one. */
-function onMessageOfTerm(
+function dispatchMessage(
   context: StepContext,
   from: NodeId,
   message: Exclude<Message, { kind: 'request-prevote' | 'prevote' }>,
@@ -163,14 +163,14 @@ function onMessageOfTerm(
       break;
     case 'append-accepted':
     case 'append-rejected':
-    case 'snapshot-taken':
-      onFollowerAnswer(context, from, message);
+    case 'snapshot-ack':
+      onFollowerResponse(context, from, message);
       break;
     case 'forward':
-      onForward(context, from, message.asked);
+      onForward(context, from, message.requests);
       break;
-    case 'forward-answers':
-      onForwardAnswers(context, message.answers);
+    case 'forward-responses':
+      onForwardResponses(context, message.responses);
       break;
     case 'forward-read':
       onForwardRead(context, from, message.requestId);
@@ -188,31 +188,37 @@ function onMessageOfTerm(
 
 function onPersisted(context: StepContext, write: number): void {
   const { unsynced, durableWrite, lastWrite } = context.state;
-  assert(write > durableWrite && write <= lastWrite, `write ${write} is the next of ${durableWrite}..${lastWrite}`);
+  assert(
+    write > durableWrite && write <= lastWrite,
+    `write ${write} is in the pending range ${durableWrite}..${lastWrite}`,
+  );
   const synced = unsynced.findLast((unsyncedWrite) => unsyncedWrite.write <= write);
   context.update({
     durableWrite: write,
     unsynced: unsynced.filter((unsyncedWrite) => unsyncedWrite.write > write),
     durableIndex: Math.max(synced?.lastIndex ?? 0, context.state.durableIndex),
   });
-  countOwnVoteWhenDurable(context);
+  countSelfVoteIfDurable(context);
   advanceCommitIndex(context);
 }
 
 /** Checks the invariants that a single step must preserve. The model checker checks the properties that involve several nodes. */
 function assertInvariants(before: State, after: State): void {
-  assert(after.term >= before.term, 'the term never goes back');
-  assert(after.term > before.term || before.votedFor === null || after.votedFor === before.votedFor, 'one vote a term');
-  assert(after.commitIndex >= before.commitIndex, 'the commit index never goes back');
-  assert(after.applied.position >= before.applied.position, 'positions never go back');
-  assert(after.commitIndex <= after.log.last, 'the log has what is committed');
-  assert(after.durableIndex <= after.log.last, 'only what is in the log is durable');
-  assert(after.log.first === after.logStart.index + 1, 'the log goes on from where it starts');
-  assert(after.logStart.index <= after.commitIndex, 'only what is committed is compacted');
+  assert(after.term >= before.term, 'the term never decreases');
+  assert(
+    after.term > before.term || before.votedFor === null || after.votedFor === before.votedFor,
+    'at most one vote per term',
+  );
+  assert(after.commitIndex >= before.commitIndex, 'the commit index never decreases');
+  assert(after.applied.position >= before.applied.position, 'the applied position never decreases');
+  assert(after.commitIndex <= after.log.last, 'the commit index is within the log');
+  assert(after.durableIndex <= after.log.last, 'the durable index is within the log');
+  assert(after.log.first === after.logStart.index + 1, 'the first log entry follows the compacted prefix');
+  assert(after.logStart.index <= after.commitIndex, 'only committed entries are compacted');
   const stayedLeader = before.role.name === 'leader' && after.role.name === 'leader';
   assert(!stayedLeader || after.log.last >= before.log.last, 'a leader only appends');
   assert(
     after.role.name !== 'leader' || before.role.name === 'leader' || before.role.name === 'candidate',
-    'a leader was a candidate',
+    'only a candidate becomes leader',
   );
 }

@@ -1,4 +1,10 @@
-import { isJoint, latestConfiguration } from '../protocol/configuration.ts';
+import {
+  isConfigurationCommitted,
+  isJoint,
+  latestConfiguration,
+  sameConfiguration,
+  sortById,
+} from '../protocol/configuration.ts';
 import type { Configuration, NodeId } from '../protocol/messages.ts';
 import { leaderOf, type State } from '../protocol/state.ts';
 
@@ -6,45 +12,35 @@ import { leaderOf, type State } from '../protocol/state.ts';
  * A cluster change, such as a new leader, that a node can detect from its own state. This lets the node notice the change even if the response to its
  * request was lost.
  */
-export interface Goal {
+export interface ClusterGoal {
   readonly isReached: (state: State) => boolean;
   /**
    * Whether this node's state shows a change still in progress, such as an uncommitted or joint configuration. A later leader may complete such a
    * change even if the request failed.
    */
-  readonly isOpen: (state: State) => boolean;
+  readonly isInProgress: (state: State) => boolean;
   /** Whether a successful response is enough to prove that the change happened. If not, this node must also observe the change in its own state. */
-  readonly isProvedByAnswer: boolean;
-  /** The error message to use if this node does not observe the change in time, such as `n2 was not seen to lead`. */
-  readonly missed: string;
+  readonly isProvedByReply: boolean;
+  /** The error message to use if this node does not observe the change in time, such as `n2 did not become leader`. */
+  readonly timeoutMessage: string;
 }
 
-export function leadershipOf(node: NodeId): Goal {
+export function leadershipGoal(node: NodeId): ClusterGoal {
   return {
     isReached: (state) => leaderOf(state) === node,
-    isOpen: () => false,
-    isProvedByAnswer: false,
-    missed: `${node} was not seen to lead`,
+    isInProgress: () => false,
+    isProvedByReply: false,
+    timeoutMessage: `${node} did not become leader`,
   };
 }
 
 /** Creates the goal for a membership change. The goal is reached when the committed configuration has exactly these members. */
-export function membershipOf(members: Configuration): Goal {
-  const wanted = new Map(members.map((member) => [member.id, member]));
+export function membershipGoal(members: Configuration): ClusterGoal {
+  const target = sortById(members);
   return {
-    isReached: (state) => {
-      const latest = latestConfiguration(state);
-      return (
-        state.configurations.length === 1 &&
-        latest.length === wanted.size &&
-        latest.every(({ id, address, standing }) => {
-          const member = wanted.get(id);
-          return member?.address === address && member.standing === standing;
-        })
-      );
-    },
-    isOpen: (state) => state.configurations.length > 1 || isJoint(latestConfiguration(state)),
-    isProvedByAnswer: true,
-    missed: 'the new membership was not seen to be committed',
+    isReached: (state) => isConfigurationCommitted(state) && sameConfiguration(latestConfiguration(state), target),
+    isInProgress: (state) => state.configurations.length > 1 || isJoint(latestConfiguration(state)),
+    isProvedByReply: true,
+    timeoutMessage: 'this node did not see the new membership commit',
   };
 }

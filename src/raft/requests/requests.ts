@@ -1,17 +1,17 @@
-import { type Clock, nowMs, promised, sleep } from '../../base/ports/clock.ts';
+import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { RaftDriver } from '../driver/driver.ts';
-import { LeaderWait } from '../driver/leader-wait.ts';
-import type { Place } from '../driver/waiting-requests.ts';
+import { LeaderRetryGate } from '../driver/leader-retry-gate.ts';
+import type { LogPosition } from '../driver/pending-calls.ts';
 import { type Exclusion, exclusionError, RaftError } from '../errors.ts';
 import { positionOf } from '../protocol/applied.ts';
 import type { Request } from '../protocol/messages.ts';
 import { leaderOf, type State } from '../protocol/state.ts';
-import type { Trouble } from '../transport/outage.ts';
-import type { Goal } from './goals.ts';
-import { type RequestOptions, retried } from './retry.ts';
+import type { ConnectionProblem } from '../transport/outage.ts';
+import type { ClusterGoal } from './goals.ts';
+import { type RequestOptions, withRetries } from './retry.ts';
 import { Waiters } from './waiters.ts';
 
-export interface RequestsPorts {
+export interface RequestRunnerPorts {
   readonly clock: Clock;
   /** Returns the node's driver. Throws `stopped` if the node no longer accepts requests. */
   readonly driver: () => RaftDriver;
@@ -20,90 +20,90 @@ export interface RequestsPorts {
   /** Returns the reason the other members permanently reject this node, or null if they accept it. */
   readonly exclusion: () => Exclusion | null;
   /** The reasons why other members are not connected. */
-  readonly troubles: () => readonly Trouble[];
+  readonly connectionProblems: () => readonly ConnectionProblem[];
 }
 
 /** The interval, in milliseconds, at which this node checks whether a cluster change has taken effect after the response to it was lost. */
-const lookEveryMs = 50;
+const pollIntervalMs = 50;
 /** The error codes that a request fails with when there is no leader. */
-const withoutLeader = ['no-leader', 'leadership-lost'];
+const noLeaderCodes = ['no-leader', 'leadership-lost'];
 
 /** Sends this node's user requests to the cluster, retrying as needed. */
-export class Requests {
-  readonly #ports: RequestsPorts;
-  readonly #leaders: LeaderWait;
+export class RequestRunner {
+  readonly #ports: RequestRunnerPorts;
+  readonly #retryGate: LeaderRetryGate;
   /** Callers waiting for this node to observe a requested change, or for all in-flight requests to finish. */
   readonly #waiters: Waiters;
   /** The number of requests that have been passed to the driver but not yet answered. */
-  #attempts = 0;
-  #ended: RaftError | null = null;
+  #inFlight = 0;
+  #endError: RaftError | null = null;
 
-  constructor(ports: RequestsPorts) {
+  constructor(ports: RequestRunnerPorts) {
     this.#ports = ports;
-    this.#leaders = new LeaderWait(ports.clock);
+    this.#retryGate = new LeaderRetryGate(ports.clock);
     this.#waiters = new Waiters(ports.clock);
   }
 
-  stepped(before: State, after: State): void {
+  onStep(before: State, after: State): void {
     this.#waiters.check();
-    this.#leaders.stepped(before, after);
+    this.#retryGate.onStep(before, after);
   }
 
   /** Immediately retries all requests that are waiting for a leader. */
   retryNow(): void {
-    this.#leaders.served();
+    this.#retryGate.onSuccess();
   }
 
   /** Fails all waiting requests with this error, because the node has stopped. */
   end(error: RaftError): void {
-    this.#ended = error;
+    this.#endError = error;
     this.#waiters.check();
-    this.#leaders.end();
+    this.#retryGate.end();
   }
 
-  /** Sends a request to the leader, retrying while there is none. See `retried`. */
-  ask(request: Request, options: RequestOptions): Promise<Place> {
+  /** Sends a request to the leader, retrying while there is none. See `withRetries`. */
+  submit(request: Request, options: RequestOptions): Promise<LogPosition> {
     const { timeoutMs, isIdempotent } = options;
-    const isRepeated = isIdempotent && request.type === 'broadcast';
-    const sized = isRepeated ? { timeoutMs, isIdempotent, payloadBytes: request.payload.length } : options;
-    return this.#retried(sized, (leftMs) => this.#attempt(request, leftMs));
+    const mayBeResent = isIdempotent && request.type === 'broadcast';
+    const retryOptions = mayBeResent ? { timeoutMs, isIdempotent, payloadBytes: request.payload.length } : options;
+    return this.#withRetries(retryOptions, (remainingMs) => this.#attempt(request, remainingMs));
   }
 
-  read(timeoutMs: number): Promise<Place> {
-    return this.#retried({ timeoutMs, isIdempotent: true }, (leftMs) =>
-      promised<Place>(this.#ports.clock, (done) => this.#ports.driver().readBarrier(leftMs, done)),
+  read(timeoutMs: number): Promise<LogPosition> {
+    return this.#withRetries({ timeoutMs, isIdempotent: true }, (remainingMs) =>
+      toPromise<LogPosition>(this.#ports.clock, (done) => this.#ports.driver().readBarrier(remainingMs, done)),
     );
   }
 
   /**
-   * Requests a cluster change by calling `ask`. Resolves as soon as this node's own state shows the change, without waiting for the response, which
+   * Requests a cluster change by calling `submit`. Resolves as soon as this node's own state shows the change, without waiting for the response, which
    * may be lost.
    *
    * If the state showed the desired result even before the request, that proves nothing, because the state may be stale. In that case, this waits for
    * a successful response.
    */
-  async reach(goal: Goal, timeoutMs: number, ask: () => Promise<unknown>): Promise<void> {
-    let answer: 'none' | 'done' | { readonly error: unknown } = 'none';
-    const answered = (outcome: typeof answer): void => {
-      answer = outcome;
+  async waitForGoal(goal: ClusterGoal, timeoutMs: number, submit: () => Promise<unknown>): Promise<void> {
+    let response: 'none' | 'done' | { readonly error: unknown } = 'none';
+    const onResponse = (outcome: typeof response): void => {
+      response = outcome;
       this.#waiters.check();
     };
     let wasReached = this.#isReached(goal);
-    const look = (): true | null => {
-      if (this.#ended !== null) throw this.#ended;
-      if (typeof answer === 'object') throw answer.error;
+    const poll = (): true | null => {
+      if (this.#endError !== null) throw this.#endError;
+      if (typeof response === 'object') throw response.error;
       const isReached = this.#isReached(goal);
       const isNew = isReached && !wasReached;
       wasReached = isReached;
-      return isNew || (answer === 'done' && (isReached || goal.isProvedByAnswer)) || null;
+      return isNew || (response === 'done' && (isReached || goal.isProvedByReply)) || null;
     };
-    const late = () => {
-      throw new RaftError('timeout', `${goal.missed} within ${timeoutMs} ms`, false);
+    const onTimeout = () => {
+      throw new RaftError('timeout', `${goal.timeoutMessage} within ${timeoutMs} ms`, false);
     };
-    const reached = this.#waiters.until(look, { timeoutMs, late });
-    ask().then(
-      () => answered('done'),
-      (error: unknown) => answered({ error }),
+    const reached = this.#waiters.until(poll, { timeoutMs, onTimeout });
+    submit().then(
+      () => onResponse('done'),
+      (error: unknown) => onResponse({ error }),
     );
     await reached;
   }
@@ -115,51 +115,54 @@ export class Requests {
    * - If a later leader could still complete it, the node looks again, until the timeout expires.
    * - Otherwise, the call rejects with the original error.
    */
-  async askFor(goal: Goal, request: Request, options: RequestOptions): Promise<void> {
+  async submitChange(goal: ClusterGoal, request: Request, options: RequestOptions): Promise<void> {
     const { clock } = this.#ports;
-    const endMs = nowMs(clock) + options.timeoutMs;
+    const deadlineMs = nowMs(clock) + options.timeoutMs;
     try {
-      await this.ask(request, options);
+      await this.submit(request, options);
     } catch (error) {
       if (!(error instanceof RaftError) || error.definite) throw error;
       for (;;) {
-        const leftMs = endMs - nowMs(clock);
-        const isCurrent = leftMs > 0 && (await this.read(leftMs).then(always, never));
+        const remainingMs = deadlineMs - nowMs(clock);
+        const isCurrent = remainingMs > 0 && (await this.read(remainingMs).then(always, never));
         const state = isCurrent ? this.#ports.state() : null;
         if (state !== null && goal.isReached(state)) return;
-        if (state === null || !goal.isOpen(state)) throw error;
-        await sleep(clock, lookEveryMs);
+        if (state === null || !goal.isInProgress(state)) throw error;
+        await sleep(clock, pollIntervalMs);
       }
     }
   }
 
   /** Fails the requests that are waiting for a leader. Resolves once all other requests have been answered or the timeout expires. */
-  async finish(timeoutMs: number): Promise<void> {
-    this.#leaders.end();
-    await this.#waiters.until(() => this.#attempts === 0 || null, { timeoutMs, late: () => true });
+  async drain(timeoutMs: number): Promise<void> {
+    this.#retryGate.end();
+    await this.#waiters.until(() => this.#inFlight === 0 || null, { timeoutMs, onTimeout: () => true });
   }
 
-  #isReached(goal: Goal): boolean {
+  #isReached(goal: ClusterGoal): boolean {
     const state = this.#ports.state();
     return state !== null && goal.isReached(state);
   }
 
-  async #retried(options: RequestOptions, attempt: (leftMs: number) => Promise<Place>): Promise<Place> {
+  async #withRetries(
+    options: RequestOptions,
+    attempt: (remainingMs: number) => Promise<LogPosition>,
+  ): Promise<LogPosition> {
     // Fail immediately if the node is not running. The call is made only because it throws in that case.
     this.#ports.driver();
-    return await retried(this.#ports.clock, this.#leaders, options, (leftMs) =>
-      this.#counted(() => attempt(leftMs).catch((error: unknown) => this.#explain(error))),
-    ).catch((error: unknown) => this.#blame(error));
+    return await withRetries(this.#ports.clock, this.#retryGate, options, (remainingMs) =>
+      this.#trackInFlight(() => attempt(remainingMs).catch((error: unknown) => this.#rethrowIfExcluded(error))),
+    ).catch((error: unknown) => this.#rethrowWithProblems(error));
   }
 
   /**
    * Makes one attempt at a request. If the attempt fails for a session message, this node looks up the message's sequence number in its own copy of
    * the session. If the message was delivered after all, the attempt succeeds with that position.
    */
-  async #attempt(request: Request, leftMs: number): Promise<Place> {
+  async #attempt(request: Request, remainingMs: number): Promise<LogPosition> {
     const { clock, driver } = this.#ports;
     try {
-      return await promised<Place>(clock, (done) => driver().request(request, leftMs, done));
+      return await toPromise<LogPosition>(clock, (done) => driver().request(request, remainingMs, done));
     } catch (error) {
       const stamp = request.type === 'broadcast' ? request.stamp : null;
       const state = this.#ports.state();
@@ -171,11 +174,11 @@ export class Requests {
 
   /**
    * Rethrows the error from a failed attempt. If the attempt found no leader and the other members permanently refuse this node, throws an error that
-   * explains the refusal instead. That error is not retried, because this node will never find a leader.
+   * explains the rejection instead. That error is not retried, because this node will never find a leader.
    */
-  #explain(error: unknown): never {
+  #rethrowIfExcluded(error: unknown): never {
     const exclusion = this.#ports.exclusion();
-    if (!(error instanceof RaftError) || !withoutLeader.includes(error.code) || exclusion === null) throw error;
+    if (!(error instanceof RaftError) || !noLeaderCodes.includes(error.code) || exclusion === null) throw error;
     throw exclusionError(exclusion, error.definite);
   }
 
@@ -183,24 +186,24 @@ export class Requests {
    * Throws a request's final error. If this node still knows of no leader, the error also lists the disconnected members and why they are
    * disconnected.
    */
-  #blame(error: unknown): never {
+  #rethrowWithProblems(error: unknown): never {
     const state = this.#ports.state();
-    const troubles = state === null || leaderOf(state) !== null ? [] : this.#ports.troubles();
-    const isLate = error instanceof RaftError && [...withoutLeader, 'timeout'].includes(error.code);
-    if (!isLate || troubles.length === 0) throw error;
+    const problems = state === null || leaderOf(state) !== null ? [] : this.#ports.connectionProblems();
+    const isUnavailable = error instanceof RaftError && [...noLeaderCodes, 'timeout'].includes(error.code);
+    if (!isUnavailable || problems.length === 0) throw error;
     const { code, message, definite } = error;
-    const remedies = new Set(troubles.map(({ remedy }) => remedy ?? 'See the notices of this node.'));
-    const what = troubles.map((trouble) => trouble.what).join(', and ');
-    throw new RaftError(code, `${message}; this node ${what}`, definite, { remedy: [...remedies].join(' ') });
+    const remedies = new Set(problems.map(({ remedy }) => remedy ?? 'See the notices of this node.'));
+    const details = problems.map((problem) => problem.message).join(', and ');
+    throw new RaftError(code, `${message}; this node ${details}`, definite, { remedy: [...remedies].join(' ') });
   }
 
-  async #counted(attempt: () => Promise<Place>): Promise<Place> {
-    this.#attempts++;
+  async #trackInFlight(attempt: () => Promise<LogPosition>): Promise<LogPosition> {
+    this.#inFlight++;
     try {
       return await attempt();
     } finally {
-      this.#attempts--;
-      if (this.#attempts === 0) this.#waiters.check();
+      this.#inFlight--;
+      if (this.#inFlight === 0) this.#waiters.check();
     }
   }
 }

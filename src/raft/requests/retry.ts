@@ -2,25 +2,25 @@ import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { RaftError } from '../errors.ts';
 
 /** The error codes worth retrying, because a new leader will soon be elected or the load will drop. */
-const transient = ['no-leader', 'not-leader', 'leadership-lost', 'transferring', 'leader-too-new', 'overloaded'];
+const transientCodes = ['no-leader', 'not-leader', 'leadership-lost', 'transferring', 'leader-too-new', 'overloaded'];
 
 /** Holds back requests that found no leader until a retry might succeed. */
-export interface Pause {
+export interface RetryGate {
   /**
    * Returns a counter that increases whenever the leader status changes, for example after an election. A request reads it before each attempt and
-   * passes it to `after`, so that a change during the attempt is not missed.
+   * passes it to `waitForChange`, so that a change during the attempt is not missed.
    */
-  mark(): number;
+  generation(): number;
   /**
-   * Resolves when a retry might succeed, for example because a new leader has been elected since `mark` was read. Also resolves when the timeout
+   * Resolves when a retry might succeed, for example because a new leader has been elected since `generation` was read. Also resolves when the timeout
    * expires.
    */
-  after(mark: number, timeoutMs: number): Promise<void>;
+  waitForChange(generation: number, timeoutMs: number): Promise<void>;
   /**
    * Reports that a retried request has succeeded. The cluster is evidently serving requests again, so all other waiting requests are retried
    * immediately.
    */
-  served(): void;
+  onSuccess(): void;
 }
 
 export interface RequestOptions {
@@ -42,43 +42,43 @@ const slowLinkBytesPerMs = 250;
  *
  * When time runs out, rejects with the last error if no attempt could have taken effect, and with `timeout` otherwise.
  */
-export async function retried<T>(
+export async function withRetries<T>(
   clock: Clock,
-  pause: Pause,
+  gate: RetryGate,
   { timeoutMs, isIdempotent, payloadBytes = 0 }: RequestOptions,
-  attempt: (leftMs: number) => Promise<T>,
+  attempt: (remainingMs: number) => Promise<T>,
 ): Promise<T> {
-  const endMs = nowMs(clock) + timeoutMs;
-  let mostMs = isIdempotent ? firstAttemptMs + Math.floor(payloadBytes / slowLinkBytesPerMs) : timeoutMs;
-  let uncertain = false;
+  const deadlineMs = nowMs(clock) + timeoutMs;
+  let attemptTimeoutMs = isIdempotent ? firstAttemptMs + Math.floor(payloadBytes / slowLinkBytesPerMs) : timeoutMs;
+  let isIndefinite = false;
   let hasWaited = false;
   for (;;) {
-    const mark = pause.mark();
+    const generation = gate.generation();
     try {
-      const result = await attempt(Math.max(0, Math.min(mostMs, endMs - nowMs(clock))));
-      if (hasWaited) pause.served();
+      const result = await attempt(Math.max(0, Math.min(attemptTimeoutMs, deadlineMs - nowMs(clock))));
+      if (hasWaited) gate.onSuccess();
       return result;
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
-      const isSilent = isIdempotent && error.code === 'timeout';
-      if (isSilent) mostMs *= 2;
+      const timedOut = isIdempotent && error.code === 'timeout';
+      if (timedOut) attemptTimeoutMs *= 2;
       // Give up on an error that is not worth retrying. If an earlier attempt may have taken effect, mark the error as indefinite, even if this
       // attempt had no effect.
-      if (!isSilent && !transient.includes(error.code)) {
-        throw uncertain ? error.indefinite() : error;
+      if (!timedOut && !transientCodes.includes(error.code)) {
+        throw isIndefinite ? error.toIndefinite() : error;
       }
-      if (!error.definite && !isIdempotent) throw error.code === 'timeout' ? timeoutAfter(timeoutMs, error) : error;
-      uncertain ||= !error.definite;
+      if (!error.definite && !isIdempotent) throw error.code === 'timeout' ? timeoutError(timeoutMs, error) : error;
+      isIndefinite ||= !error.definite;
       hasWaited = true;
-      const leftMs = endMs - nowMs(clock);
-      if (!isSilent && leftMs > 0) await pause.after(mark, leftMs);
+      const remainingMs = deadlineMs - nowMs(clock);
+      if (!timedOut && remainingMs > 0) await gate.waitForChange(generation, remainingMs);
       // Check the deadline again after waiting. It may have passed even if the wait ended early, for example because the process was suspended.
-      if (nowMs(clock) >= endMs) throw uncertain ? timeoutAfter(timeoutMs, error) : error;
+      if (nowMs(clock) >= deadlineMs) throw isIndefinite ? timeoutError(timeoutMs, error) : error;
     }
   }
 }
 
-function timeoutAfter(timeoutMs: number, { code, message }: RaftError): RaftError {
-  const why = code === 'timeout' ? 'there was no answer' : message;
-  return new RaftError('timeout', `not done within ${Math.round(timeoutMs)} ms: ${why}`, false);
+function timeoutError(timeoutMs: number, { code, message }: RaftError): RaftError {
+  const reason = code === 'timeout' ? 'no response' : message;
+  return new RaftError('timeout', `request timed out after ${Math.round(timeoutMs)} ms: ${reason}`, false);
 }

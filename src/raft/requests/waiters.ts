@@ -1,9 +1,9 @@
 import type { Clock, Timer } from '../../base/ports/clock.ts';
 
-export interface TimeLimit<T> {
+export interface WaitTimeout<T> {
   readonly timeoutMs: number;
   /** Called when the timeout expires. The wait resolves to its return value, or rejects with the error it throws. */
-  readonly late: () => T;
+  readonly onTimeout: () => T;
 }
 
 /** The callers waiting for a condition on this node, oldest first. */
@@ -20,35 +20,35 @@ export class Waiters {
     return this.#waiting.size;
   }
 
-  /** Resolves to the first non-null result of `look`. Calls `look` immediately, and again on every call to `check`. */
-  until<T>(look: () => T | null, limit: TimeLimit<T> | null = null): Promise<T> {
+  /** Resolves to the first non-null result of `poll`. Calls `poll` immediately, and again on every call to `check`. */
+  until<T>(poll: () => T | null, limit: WaitTimeout<T> | null = null): Promise<T> {
     return this.#clock.promise((resolve, reject) => {
       let timer: Timer | null = null;
-      const endWith = (find: () => T | null): void => {
+      const settleWith = (find: () => T | null): void => {
         try {
-          const found = find();
-          if (found === null) return;
-          resolve(found);
+          const result = find();
+          if (result === null) return;
+          resolve(result);
         } catch (error) {
           reject(error);
         }
         timer?.cancel();
         this.#waiting.delete(attempt);
       };
-      const attempt = (): void => endWith(look);
+      const attempt = (): void => settleWith(poll);
       this.#waiting.add(attempt);
       attempt();
       if (limit === null || !this.#waiting.has(attempt)) return;
-      timer = this.#clock.setTimer(Math.max(0, limit.timeoutMs), () => endWith(limit.late));
+      timer = this.#clock.setTimer(Math.max(0, limit.timeoutMs), () => settleWith(limit.onTimeout));
     });
   }
 
-  /** Calls the `look` function of each waiting caller, oldest first, for up to `most` callers. */
-  check(most = Number.POSITIVE_INFINITY): void {
-    let left = most;
+  /** Calls the `poll` function of each waiting caller, oldest first, for up to `maxCount` callers. */
+  check(maxCount = Number.POSITIVE_INFINITY): void {
+    let remaining = maxCount;
     for (const attempt of this.#waiting) {
-      if (left <= 0) return;
-      left--;
+      if (remaining <= 0) return;
+      remaining--;
       attempt();
     }
   }

@@ -5,11 +5,11 @@ import { directoryIds, type KnownCluster } from '../codec/directories.ts';
 import { configuration } from '../codec/entries.ts';
 import type { Configuration, NodeId } from '../protocol/messages.ts';
 import type { Directory } from './directory.ts';
-import { bootFile, logFile, openedFile, sealedFile } from './file-format.ts';
-import { identityOfStart, newId, readIdentity, storeIdentity } from './identity.ts';
+import { bootFile, decodeFile, encodeFile, logFile } from './file-format.ts';
+import { newId, nextIdentity, readIdentity, storeIdentity } from './identity.ts';
 import { readLog } from './log-replay.ts';
 import { manifestName } from './manifest.ts';
-import { makeSegment, segmentNumbers } from './segments.ts';
+import { createSegment, segmentNumbers } from './segments.ts';
 import { snapshotIndices } from './snapshot-files.ts';
 
 /** The node and the cluster that a directory belongs to. The owner never changes. */
@@ -19,94 +19,104 @@ export interface DirectoryOwner {
 }
 
 /** The placeholder owner of a backup. A backup belongs to a cluster but not to any of its nodes. */
-export const nobody = { id: '' };
+export const backupOwner = { id: '' };
 
-export interface Boot {
+export interface BootInfo {
   /** The number of times the node has started, including this time. */
   readonly count: number;
   /** The cluster's initial members, as of the node's first start. Empty if the node joined an existing cluster. */
-  readonly founders: Configuration;
+  readonly initialMembers: Configuration;
   /** A random ID assigned when the directory was created. Peers use it to detect a node that has lost its directory. */
   readonly directoryId: number;
   /**
-   * The random IDs of the node's most recent starts, ending with the current one. Each start generates a new ID. An older copy of the directory lacks
+   * The random IDs of the node's most recent incarnations, ending with the current one. Each start generates a new ID. An older copy of the directory lacks
    * the latest ID, which is how peers recognize it as a copy.
    */
-  readonly startIds: readonly number[];
+  readonly incarnationIds: readonly number[];
   readonly cluster: KnownCluster;
 }
 
 /** The contents of the `boot` file. */
-export interface BootRecord extends Pick<Boot, 'count' | 'founders' | 'directoryId'> {
+export interface BootRecord extends Pick<BootInfo, 'count' | 'initialMembers' | 'directoryId'> {
   /** The directory ID of every member that this node has ever been connected to. */
-  readonly metDirectories: ReadonlyMap<NodeId, number>;
+  readonly peerDirectoryIds: ReadonlyMap<NodeId, number>;
 }
 
 /**
  * Increments the node's boot count in the `boot` file, which has this layout:
  *
- *   preamble | checksum of the rest (u32) | node id | cluster id | count (u53) | founders (configuration)
- *   | directoryId (u53) | number of met directories (u32) | node id and directoryId (u53) of each
+ *   preamble | checksum of the rest (u32) | node id | cluster id | count (u53) | initial members (configuration)
+ *   | directoryId (u53) | number of peer directories (u32) | node id and directoryId (u53) of each
  *
- * No two starts get the same count, because the caller holds the directory lock and the file is durable before this function resolves. The founders
- * from the first start are preserved, because a majority of a different set of founders could form a second cluster. The file is replaced with an
+ * No two starts get the same count, because the caller holds the directory lock and the file is durable before this function resolves. The initial members
+ * from the first start are preserved, because a majority of a different set of initial members could form a second cluster. The file is replaced with an
  * atomic rename, so a crash leaves either the old or the new version.
  *
  * The log is created before this file, so a directory that has a boot record but no log has lost its log.
  */
-export async function countBoot(
+export async function recordBoot(
   directory: Directory,
   owner: DirectoryOwner,
-  founders: Configuration,
+  initialMembers: Configuration,
   random: Random,
-): Promise<Boot> {
-  const before = await readBoot(directory);
-  if (before !== null) checkOwner(directory.path, before.owner, owner);
+): Promise<BootInfo> {
+  const previous = await readBoot(directory);
+  if (previous !== null) checkOwner(directory.path, previous.owner, owner);
   const names = await directory.names();
-  if (before === null) await beginLog(directory, names);
+  if (previous === null) await createEmptyLog(directory, names);
   else if (segmentNumbers(names).length === 0) {
-    throw logFile.damaged(directory.path, 0, `has no log, although its node was started ${before.count} times`);
+    throw logFile.corruptionError(
+      directory.path,
+      0,
+      `has no log, although its node was started ${previous.count} times`,
+    );
   }
   const record = {
-    count: (before?.count ?? 0) + 1,
-    founders: before?.founders ?? founders,
-    directoryId: before?.directoryId ?? newId(random),
-    metDirectories: before?.metDirectories ?? new Map<NodeId, number>(),
+    count: (previous?.count ?? 0) + 1,
+    initialMembers: previous?.initialMembers ?? initialMembers,
+    directoryId: previous?.directoryId ?? newId(random),
+    peerDirectoryIds: previous?.peerDirectoryIds ?? new Map<NodeId, number>(),
   };
   await storeBoot(directory, owner, record);
-  const identity = identityOfStart(record.count, await readIdentity(directory), random);
+  const identity = nextIdentity(record.count, await readIdentity(directory), random);
   await storeIdentity(directory, identity);
-  const { startIds, logId, metStarts } = identity;
-  const met = Array.from(
-    record.metDirectories,
-    ([id, theirs]) => [id, { directoryId: theirs, start: metStarts.get(id) ?? null }] as const,
+  const { incarnationIds, logId, peerIncarnations } = identity;
+  const peers = Array.from(
+    record.peerDirectoryIds,
+    ([id, peerDirectoryId]) => [id, { directoryId: peerDirectoryId, start: peerIncarnations.get(id) ?? null }] as const,
   );
-  return { ...record, startIds, cluster: { logId, met: new Map(met) } };
+  return { ...record, incarnationIds, cluster: { logId, peers: new Map(peers) } };
 }
 
 /**
- * Persists the cluster's log ID, and the directory ID and latest start of each member that this node has met. `before` is the state currently on
+ * Persists the cluster's log ID, and the directory ID and latest incarnation of each member that this node has seen. `previous` is the state currently on
  * disk. It is used to avoid rewriting the `boot` file if nothing in it has changed.
  */
 export async function storeCluster(
   directory: Directory,
   owner: DirectoryOwner,
-  before: Boot,
+  previous: BootInfo,
   cluster: KnownCluster,
 ): Promise<void> {
-  const { count, startIds } = before;
-  const metStarts = Array.from(cluster.met).flatMap(([id, { start }]) =>
-    start === null ? [] : [[id, start] as const],
+  const { count, incarnationIds } = previous;
+  const peerIncarnations = Array.from(cluster.peers).flatMap(([id, { start: incarnation }]) =>
+    incarnation === null ? [] : [[id, incarnation] as const],
   );
-  await storeIdentity(directory, { count, startIds, logId: cluster.logId, metStarts: new Map(metStarts) });
-  const [old, metDirectories] = [directoriesOf(before.cluster), directoriesOf(cluster)];
+  await storeIdentity(directory, {
+    count,
+    incarnationIds,
+    logId: cluster.logId,
+    peerIncarnations: new Map(peerIncarnations),
+  });
+  const [old, peerDirectoryIds] = [directoryIdsOf(previous.cluster), directoryIdsOf(cluster)];
   const isSame =
-    old.size === metDirectories.size && [...old].every(([id, theirs]) => metDirectories.get(id) === theirs);
-  if (!isSame) await storeBoot(directory, owner, { ...before, metDirectories });
+    old.size === peerDirectoryIds.size &&
+    [...old].every(([id, peerDirectoryId]) => peerDirectoryIds.get(id) === peerDirectoryId);
+  if (!isSame) await storeBoot(directory, owner, { ...previous, peerDirectoryIds });
 }
 
-function directoriesOf({ met }: KnownCluster): ReadonlyMap<NodeId, number> {
-  return new Map([...met].map(([id, { directoryId }]) => [id, directoryId]));
+function directoryIdsOf({ peers }: KnownCluster): ReadonlyMap<NodeId, number> {
+  return new Map([...peers].map(([id, { directoryId }]) => [id, directoryId]));
 }
 
 /** Replaces the boot record without incrementing the boot count. */
@@ -116,38 +126,38 @@ export async function storeBoot(directory: Directory, owner: DirectoryOwner, boo
 
 /** Reads the `boot` file. Returns null if it does not exist. */
 export async function readBoot(directory: Directory): Promise<(BootRecord & { owner: DirectoryOwner }) | null> {
-  const found = await directory.read('boot');
-  return found === null ? null : bootIn(directory.pathOf('boot'), found);
+  const bytes = await directory.read('boot');
+  return bytes === null ? null : decodeBoot(directory.pathOf('boot'), bytes);
 }
 
 function encode(
   { id, clusterId }: DirectoryOwner,
-  { count, founders, directoryId, metDirectories }: BootRecord,
+  { count, initialMembers, directoryId, peerDirectoryIds }: BootRecord,
 ): Uint8Array {
   const content = new ByteWriter().string(id).string(clusterId).u53(count);
-  configuration.write(content, founders);
-  directoryIds.write(content.u53(directoryId), metDirectories);
-  return sealedFile(bootFile, content);
+  configuration.write(content, initialMembers);
+  directoryIds.write(content.u53(directoryId), peerDirectoryIds);
+  return encodeFile(bootFile, content);
 }
 
 /** Decodes the contents of the `boot` file. Throws `corrupt-boot` if it is corrupt. */
-export function bootIn(path: string, bytes: Uint8Array): BootRecord & { owner: DirectoryOwner } {
-  return openedFile(bootFile, path, bytes, (reader) => {
+export function decodeBoot(path: string, bytes: Uint8Array): BootRecord & { owner: DirectoryOwner } {
+  return decodeFile(bootFile, path, bytes, (reader) => {
     const owner = { id: reader.string(), clusterId: reader.string() };
     const count = reader.u53();
-    const founders = configuration.read(reader);
+    const initialMembers = configuration.read(reader);
     const directoryId = reader.u53();
-    return { owner, count, founders, directoryId, metDirectories: directoryIds.read(reader) };
+    return { owner, count, initialMembers, directoryId, peerDirectoryIds: directoryIds.read(reader) };
   });
 }
 
 /** Throws if the directory is a backup, complete or not. It needs no lock, which would leave a file in the backup. */
-export async function refuseBackup(directory: Directory): Promise<void> {
+export async function assertNotBackup(directory: Directory): Promise<void> {
   const owner = (await readBoot(directory))?.owner;
-  if (owner?.id !== nobody.id && (await directory.read(manifestName)) === null) return;
-  const what = owner === undefined ? 'an incomplete backup' : `a backup of the cluster ${owner.clusterId}`;
-  throw new ChaosError('wrong-directory', `${directory.path} is ${what}`, {
-    remedy: 'Begin a new cluster with it by `recoverCluster`, which copies it to the directory of a node.',
+  if (owner?.id !== backupOwner.id && (await directory.read(manifestName)) === null) return;
+  const description = owner === undefined ? 'an incomplete backup' : `a backup of the cluster ${owner.clusterId}`;
+  throw new ChaosError('wrong-directory', `${directory.path} is ${description}`, {
+    remedy: 'Call `recoverCluster` to restore it into the data directory of a new cluster.',
   });
 }
 
@@ -155,12 +165,12 @@ export async function refuseBackup(directory: Directory): Promise<void> {
  * Throws if the directory belongs to another node or cluster. Using it could make this node vote twice in a term or deliver another cluster's
  * messages.
  */
-function checkOwner(directory: string, found: DirectoryOwner, { id, clusterId }: DirectoryOwner): void {
-  if (found.id === id && found.clusterId === clusterId) return;
-  const whose = `is the directory of node ${found.id} of the cluster ${found.clusterId}`;
-  throw new ChaosError('wrong-directory', `${directory} ${whose}, not of ${id} of ${clusterId}`, {
+function checkOwner(directory: string, actual: DirectoryOwner, { id, clusterId }: DirectoryOwner): void {
+  if (actual.id === id && actual.clusterId === clusterId) return;
+  const ownership = `is the directory of node ${actual.id} of the cluster ${actual.clusterId}`;
+  throw new ChaosError('wrong-directory', `${directory} ${ownership}, not of ${id} of ${clusterId}`, {
     remedy:
-      'Give every node a directory of its own, and start this one under its own name. A node cannot change its name: let one with the new name join on an empty directory, and remove the old one from the members.',
+      'Use a separate data directory for each node. A node cannot be renamed: add a new member with an empty directory, and remove the old one.',
   });
 }
 
@@ -168,14 +178,15 @@ function checkOwner(directory: string, found: DirectoryOwner, { id, clusterId }:
  * Creates an empty log, unless an interrupted first start already did. Throws if there are entries or a snapshot, because then the boot record
  * was lost, or a backup or recovery was interrupted.
  */
-async function beginLog(directory: Directory, names: readonly string[]): Promise<void> {
-  const missingBeside = (what: string) => bootFile.damaged(directory.pathOf('boot'), 0, `is missing beside ${what}`);
-  if (snapshotIndices(names).length > 0) throw missingBeside('a snapshot');
+async function createEmptyLog(directory: Directory, names: readonly string[]): Promise<void> {
+  const missingBootError = (description: string) =>
+    bootFile.corruptionError(directory.pathOf('boot'), 0, `is missing, but the directory contains ${description}`);
+  if (snapshotIndices(names).length > 0) throw missingBootError('a snapshot');
   if (segmentNumbers(names).length > 0) {
     const { lastGroup } = await readLog(directory, names);
-    if (lastGroup !== 0) throw missingBeside('a log');
+    if (lastGroup !== 0) throw missingBootError('a log');
     return;
   }
-  const { file } = await makeSegment(directory, 1);
+  const { file } = await createSegment(directory, 1);
   await file.close();
 }

@@ -2,13 +2,13 @@ import { ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { type Clock, cancellableSleep, nowMs } from '../../base/ports/clock.ts';
 import type { Directory } from './directory.ts';
-import { logFile, markFile, openedFile, sealedFile } from './file-format.ts';
-import type { LogPlace } from './fragments.ts';
+import { decodeFile, encodeFile, logFile, markFile } from './file-format.ts';
+import type { SegmentOffset } from './fragments.ts';
 import type { LogReplay } from './log-replay.ts';
 import { segmentNameOf } from './segments.ts';
 
 /** The name sorts before those of the segments, so a tool that copies files in order does not copy a mark that is ahead of the log. */
-export const markName = 'durable';
+export const markFileName = 'durable';
 
 /** The rate limit of the mark: a burst of `maxBurst` writes, then one per `intervalMs`. One write per group would slow down a busy log. */
 const intervalMs = 50;
@@ -25,17 +25,17 @@ export type DurableMark = Awaited<ReturnType<typeof openMark>>;
  * ignored: an old, torn or missing mark only detects less, and the log's own writes report a failing disk.
  */
 export async function openMark(clock: Clock, directory: Directory) {
-  const file = await directory.open(markName);
+  const file = await directory.open(markFileName);
   const pause = cancellableSleep(clock);
-  let pending: LogPlace | null = null;
+  let pending: SegmentOffset | null = null;
   let writing: Promise<void> | null = null;
   let nextWriteMs = Number.NEGATIVE_INFINITY;
   const writePending = async (): Promise<void> => {
     while (pending !== null) {
-      const atMs = nowMs(clock);
-      nextWriteMs = Math.max(nextWriteMs, atMs - maxBurst * intervalMs) + intervalMs;
-      if (nextWriteMs > atMs) await pause.sleep(nextWriteMs - atMs);
-      const bytes = sealedFile(markFile, new ByteWriter(16).u53(pending.segment).u53(pending.offset));
+      const timeMs = nowMs(clock);
+      nextWriteMs = Math.max(nextWriteMs, timeMs - maxBurst * intervalMs) + intervalMs;
+      if (nextWriteMs > timeMs) await pause.sleep(nextWriteMs - timeMs);
+      const bytes = encodeFile(markFile, new ByteWriter(16).u53(pending.segment).u53(pending.offset));
       pending = null;
       await file.write(0, bytes).catch(() => undefined);
     }
@@ -43,7 +43,7 @@ export async function openMark(clock: Clock, directory: Directory) {
   };
   return {
     /** Records that the log is synced up to `end`. */
-    advance: (end: LogPlace): void => {
+    advance: (end: SegmentOffset): void => {
       pending = end;
       writing ??= writePending();
     },
@@ -57,10 +57,10 @@ export async function openMark(clock: Clock, directory: Directory) {
 }
 
 /** Returns the position up to which the log was synced, or null if the mark is missing or torn. */
-export async function readMark(directory: Directory): Promise<LogPlace | null> {
-  const bytes = await directory.read(markName);
+export async function readMark(directory: Directory): Promise<SegmentOffset | null> {
+  const bytes = await directory.read(markFileName);
   try {
-    return bytes && openedFile(markFile, markName, bytes, (mark) => ({ segment: mark.u53(), offset: mark.u53() }));
+    return bytes && decodeFile(markFile, markFileName, bytes, (mark) => ({ segment: mark.u53(), offset: mark.u53() }));
   } catch (error) {
     if (error instanceof ChaosError) return null;
     throw error;
@@ -68,10 +68,10 @@ export async function readMark(directory: Directory): Promise<LogPlace | null> {
 }
 
 /** Throws `corrupt-log` if the log ends before the mark. Compaction may have deleted the marked segment, but only in favor of later ones. */
-export function checkMark(directory: Directory, { segment, offset }: LogPlace, { segments }: LogReplay): void {
-  const found = segments.find(({ number }) => number >= segment);
-  if (found !== undefined && (found.number > segment || found.end >= offset)) return;
-  const what = found === undefined ? 'is missing' : `has lost at least ${offset - found.end} bytes`;
+export function checkMark(directory: Directory, { segment, offset }: SegmentOffset, { segments }: LogReplay): void {
+  const marked = segments.find(({ number }) => number >= segment);
+  if (marked !== undefined && (marked.number > segment || marked.end >= offset)) return;
+  const problem = marked === undefined ? 'is missing' : `has lost at least ${offset - marked.end} bytes`;
   const path = directory.pathOf(segmentNameOf(segment));
-  throw logFile.damaged(path, found?.end ?? 0, `${what}, although it was synced up to offset ${offset}`);
+  throw logFile.corruptionError(path, marked?.end ?? 0, `${problem}, although it was synced up to offset ${offset}`);
 }

@@ -1,4 +1,4 @@
-import { putU32, u32At } from '../../base/bytes.ts';
+import { readU32, writeU32 } from '../../base/bytes.ts';
 import { checksum } from '../checksum.ts';
 
 /**
@@ -20,52 +20,53 @@ import { checksum } from '../checksum.ts';
 export const sectorBytes = 512;
 const fragmentHeaderBytes = 16;
 
-const beginsFlag = 1;
-const endsFlag = 2;
+const firstFragmentFlag = 1;
+const lastFragmentFlag = 2;
 
-export interface LogPlace {
+export interface SegmentOffset {
   readonly segment: number;
   readonly offset: number;
 }
 
 /** Splits a record into fragments. `segment` and `offset` specify where they will be written. The record must not be empty. */
-export function fragmented(record: Uint8Array, { segment, offset }: LogPlace, number: number): Uint8Array {
+export function encodeFragments(record: Uint8Array, { segment, offset }: SegmentOffset, number: number): Uint8Array {
   const bytes = new Uint8Array(fragmentedLength(record.length, offset));
-  let at = roomAt(offset) > fragmentHeaderBytes ? 0 : roomAt(offset);
-  for (let taken = 0; taken < record.length; ) {
-    const dataLength = Math.min(record.length - taken, roomAt(offset + at) - fragmentHeaderBytes);
-    bytes.set(record.subarray(taken, taken + dataLength), at + fragmentHeaderBytes);
-    putU32(bytes, at + 4, checksum(record, taken, taken + dataLength));
-    putU32(bytes, at + 8, number);
-    bytes[at + 12] = dataLength;
-    bytes[at + 13] = dataLength >>> 8;
-    bytes[at + 14] = (taken === 0 ? beginsFlag : 0) | (taken + dataLength === record.length ? endsFlag : 0);
-    bytes[at + 15] = 1;
-    putU32(bytes, at, headerSum(bytes, at, segment, offset + at));
-    taken += dataLength;
-    at += fragmentHeaderBytes + dataLength;
+  let position = bytesLeftInSector(offset) > fragmentHeaderBytes ? 0 : bytesLeftInSector(offset);
+  for (let consumed = 0; consumed < record.length; ) {
+    const dataLength = Math.min(record.length - consumed, bytesLeftInSector(offset + position) - fragmentHeaderBytes);
+    bytes.set(record.subarray(consumed, consumed + dataLength), position + fragmentHeaderBytes);
+    writeU32(bytes, position + 4, checksum(record, consumed, consumed + dataLength));
+    writeU32(bytes, position + 8, number);
+    bytes[position + 12] = dataLength;
+    bytes[position + 13] = dataLength >>> 8;
+    bytes[position + 14] =
+      (consumed === 0 ? firstFragmentFlag : 0) | (consumed + dataLength === record.length ? lastFragmentFlag : 0);
+    bytes[position + 15] = 1;
+    writeU32(bytes, position, headerChecksum(bytes, position, segment, offset + position));
+    consumed += dataLength;
+    position += fragmentHeaderBytes + dataLength;
   }
   return bytes;
 }
 
 function fragmentedLength(recordLength: number, offset: number): number {
-  const room = roomAt(offset);
-  const first = Math.min(recordLength, Math.max(0, room - fragmentHeaderBytes));
+  const freeBytes = bytesLeftInSector(offset);
+  const first = Math.min(recordLength, Math.max(0, freeBytes - fragmentHeaderBytes));
   const rest = recordLength - first;
-  const begun = first > 0 ? fragmentHeaderBytes + first : room;
-  return begun + rest + fragmentHeaderBytes * Math.ceil(rest / (sectorBytes - fragmentHeaderBytes));
+  const firstBytes = first > 0 ? fragmentHeaderBytes + first : freeBytes;
+  return firstBytes + rest + fragmentHeaderBytes * Math.ceil(rest / (sectorBytes - fragmentHeaderBytes));
 }
 
 /** The number of bytes from `offset` to the end of its sector. */
-function roomAt(offset: number): number {
+function bytesLeftInSector(offset: number): number {
   return sectorBytes - (offset % sectorBytes);
 }
 
-function headerSum(bytes: Uint8Array, at: number, segment: number, offset: number): number {
+function headerChecksum(bytes: Uint8Array, position: number, segment: number, offset: number): number {
   // Mix the fragment's location into its checksum, so that a fragment in the wrong place fails the check. No two offsets in a segment produce the
   // same value, because multiplication by an odd number is invertible modulo 2^32.
-  const place = Math.imul(segment, 0x9e3779b1) ^ Math.imul(offset, 0x85ebca6b);
-  return (checksum(bytes, at + 4, at + fragmentHeaderBytes) ^ place) >>> 0;
+  const locationHash = Math.imul(segment, 0x9e3779b1) ^ Math.imul(offset, 0x85ebca6b);
+  return (checksum(bytes, position + 4, position + fragmentHeaderBytes) ^ locationHash) >>> 0;
 }
 
 /** Reads a log segment one fragment at a time. The fields describe the fragment most recently read by `next`. */
@@ -78,10 +79,10 @@ export class FragmentReader {
   dataStart = 0;
   dataEnd = 0;
   number = 0;
-  begins = false;
-  ends = false;
+  isFirst = false;
+  isLast = false;
 
-  constructor(file: Uint8Array, { segment, offset }: LogPlace) {
+  constructor(file: Uint8Array, { segment, offset }: SegmentOffset) {
     this.file = file;
     this.#segment = segment;
     this.position = offset;
@@ -98,38 +99,41 @@ export class FragmentReader {
   next(): 'fragment' | 'torn' | 'cut' | 'end' | 'damaged' {
     const { file } = this;
     this.start = this.position;
-    if (roomAt(this.start) <= fragmentHeaderBytes) {
-      const end = Math.min(file.length, this.start + roomAt(this.start));
+    if (bytesLeftInSector(this.start) <= fragmentHeaderBytes) {
+      const end = Math.min(file.length, this.start + bytesLeftInSector(this.start));
       if (!isZeros(file, this.start, end)) return 'damaged';
       this.start = end;
     }
-    const at = this.start;
-    if (at === file.length) return 'end';
-    const sectorEnd = at + roomAt(at);
+    const position = this.start;
+    if (position === file.length) return 'end';
+    const sectorEnd = position + bytesLeftInSector(position);
     const end = Math.min(file.length, sectorEnd);
-    if (end - at < fragmentHeaderBytes) return 'torn';
-    if (u32At(file, at) !== headerSum(file, at, this.#segment, at) || file[at + 15] !== 1) {
-      return isZeros(file, at, end) ? 'torn' : 'damaged';
+    if (end - position < fragmentHeaderBytes) return 'torn';
+    if (
+      readU32(file, position) !== headerChecksum(file, position, this.#segment, position) ||
+      file[position + 15] !== 1
+    ) {
+      return isZeros(file, position, end) ? 'torn' : 'damaged';
     }
-    this.dataStart = at + fragmentHeaderBytes;
-    this.dataEnd = this.dataStart + (file[at + 12] as number) + 256 * (file[at + 13] as number);
-    this.number = u32At(file, at + 8);
-    this.begins = ((file[at + 14] as number) & beginsFlag) !== 0;
-    this.ends = ((file[at + 14] as number) & endsFlag) !== 0;
+    this.dataStart = position + fragmentHeaderBytes;
+    this.dataEnd = this.dataStart + (file[position + 12] as number) + 256 * (file[position + 13] as number);
+    this.number = readU32(file, position + 8);
+    this.isFirst = ((file[position + 14] as number) & firstFragmentFlag) !== 0;
+    this.isLast = ((file[position + 14] as number) & lastFragmentFlag) !== 0;
     if (this.dataEnd > sectorEnd) return 'damaged';
     if (this.dataEnd > file.length) return 'cut';
-    if (u32At(file, at + 4) !== checksum(file, this.dataStart, this.dataEnd)) return 'damaged';
+    if (readU32(file, position + 4) !== checksum(file, this.dataStart, this.dataEnd)) return 'damaged';
     this.position = this.dataEnd;
     return 'fragment';
   }
 
   /** Skips to the next sector. */
   skipSector(): void {
-    this.position = Math.min(this.file.length, this.start + roomAt(this.start));
+    this.position = Math.min(this.file.length, this.start + bytesLeftInSector(this.start));
   }
 }
 
 function isZeros(bytes: Uint8Array, start: number, end: number): boolean {
-  for (let at = start; at < end; at++) if (bytes[at] !== 0) return false;
+  for (let position = start; position < end; position++) if (bytes[position] !== 0) return false;
   return true;
 }

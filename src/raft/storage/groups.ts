@@ -11,9 +11,9 @@ import type { LogStart } from '../protocol/state.ts';
  *
  *   flags (u8) | optional checkpoint | writes, to the end of the record
  */
-export interface Group {
+export interface WriteGroup {
   /** Whether this is the last group in its segment. If so, the log continues in the next segment, which already exists. */
-  readonly seals: boolean;
+  readonly sealsSegment: boolean;
   /**
    * The term, vote and last log index just before this group. Only the first group in each segment has this checkpoint. It lets replay start at that
    * segment once the earlier ones have been deleted.
@@ -51,12 +51,12 @@ const sealsFlag = 1;
 const checkpointFlag = 2;
 
 /** The size, in bytes, at which a write group is full. Further writes go into the next group. The limit bounds a group's memory use and sync time. */
-const longGroupBytes = 1024 * 1024;
+const maxGroupBytes = 1024 * 1024;
 
 const groupWriter = new ByteWriter(64 * 1024);
 
 /**
- * Encodes a prefix of these writes as a group, stopping once the group reaches `longGroupBytes`. `count` is the number of writes included. `writes`
+ * Encodes a prefix of these writes as a group, stopping once the group reaches `maxGroupBytes`. `count` is the number of writes included. `writes`
  * must not be empty.
  */
 export function encodeGroup(
@@ -69,7 +69,7 @@ export function encodeGroup(
   for (const write of writes) {
     writeCodec.write(writer, write);
     count += 1;
-    if (writer.length >= longGroupBytes) break;
+    if (writer.length >= maxGroupBytes) break;
   }
   return { bytes: writer.finish(), count };
 }
@@ -79,12 +79,12 @@ export function sealGroup(group: Uint8Array): void {
 }
 
 /** Decodes a group produced by `encodeGroup`. Payloads are views into `bytes`. Throws `malformed` if the bytes are not a valid group. */
-export function decodeGroup(bytes: Uint8Array): Group {
+export function decodeGroup(bytes: Uint8Array): WriteGroup {
   const reader = new ByteReader(bytes);
   const flags = reader.u8();
-  if (flags > (sealsFlag | checkpointFlag)) throw new ChaosError('malformed', `flags ${flags} of a group`);
+  if (flags > (sealsFlag | checkpointFlag)) throw new ChaosError('malformed', `invalid write group flags ${flags}`);
   const checkpoint = (flags & checkpointFlag) === 0 ? null : checkpointCodec.read(reader);
   const writes: LoggedWrite[] = [];
   while (reader.remaining > 0) writes.push(writeCodec.read(reader));
-  return { seals: (flags & sealsFlag) !== 0, checkpoint, writes };
+  return { sealsSegment: (flags & sealsFlag) !== 0, checkpoint, writes };
 }

@@ -2,14 +2,14 @@ import { ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { Entry, NodeId, SnapshotMeta } from '../protocol/messages.ts';
 import type { LogStart } from '../protocol/state.ts';
-import { Coverage } from './coverage.ts';
+import { SegmentCoverage } from './coverage.ts';
 import type { Directory } from './directory.ts';
 import { logFile } from './file-format.ts';
 import { FragmentReader } from './fragments.ts';
-import { type Checkpoint, decodeGroup, type Group, type LoggedWrite } from './groups.ts';
+import { type Checkpoint, decodeGroup, type LoggedWrite, type WriteGroup } from './groups.ts';
 import {
   checkSegmentHeader,
-  makeSegment,
+  createSegment,
   type OpenSegment,
   segmentHeaderBytes,
   segmentNameOf,
@@ -42,7 +42,7 @@ const groupWriter = new ByteWriter(64 * 1024);
 export class LogReplay {
   image = new LogImage();
   readonly segments: ReplayedSegment[] = [];
-  readonly coverage = new Coverage();
+  readonly coverage = new SegmentCoverage();
   /**
    * The sequence number of the last group read so far, modulo 2^32. It is null before the first group if earlier segments have been deleted, because
    * the numbering could then start anywhere.
@@ -59,23 +59,24 @@ export class LogReplay {
       bytes !== null;
       bytes = sealed ? null : this.#nextGroup(reader, path)
     ) {
-      const group = decoded(bytes, path, end);
+      const group = decodeGroupOrThrow(bytes, path, end);
       this.#apply(group, { number, path, end });
-      sealed = group.seals;
+      sealed = group.sealsSegment;
       start = end;
       end = reader.position;
     }
     const last = start === 0 ? null : { start, bytes: file.slice(start, end) };
-    this.#follow({ number, path, end, tornBytes: file.length - end, last, sealed });
+    this.#appendSegment({ number, path, end, tornBytes: file.length - end, last, sealed });
   }
 
   /** Throws if the first or the last segment of the log is missing. */
   finish(): void {
     const [first, last] = [this.segments[0], this.segments.at(-1)];
     if (first !== undefined && first.last === null && first.number > 1) {
-      throw logFile.damaged(first.path, first.end, 'has no record, and the segment before it is missing');
+      throw logFile.corruptionError(first.path, first.end, 'has no record, and the segment before it is missing');
     }
-    if (last?.sealed) throw logFile.damaged(last.path, last.end, 'continues in a next segment, which is missing');
+    if (last?.sealed)
+      throw logFile.corruptionError(last.path, last.end, 'continues in a next segment, which is missing');
   }
 
   /** The bytes of the next complete group, or null. */
@@ -83,56 +84,60 @@ export class LogReplay {
     const expected = this.lastGroup === null ? null : (this.lastGroup + 1) >>> 0;
     groupWriter.clear();
     for (;;) {
-      const found = reader.next();
-      switch (found) {
+      const fragmentStatus = reader.next();
+      switch (fragmentStatus) {
         case 'damaged':
-          throw damaged(reader, path);
+          throw checksumError(reader, path);
         case 'torn':
         case 'cut':
-          checkTail(reader, path, expected, found);
+          checkTail(reader, path, expected, fragmentStatus);
           return null;
         case 'end':
           return null;
         case 'fragment':
       }
-      if (reader.number !== (expected ?? reader.number) || reader.begins !== (groupWriter.length === 0)) {
-        throw logFile.damaged(path, reader.start, `has a fragment of record ${reader.number} out of order`);
+      if (reader.number !== (expected ?? reader.number) || reader.isFirst !== (groupWriter.length === 0)) {
+        throw logFile.corruptionError(path, reader.start, `has a fragment of record ${reader.number} out of order`);
       }
       groupWriter.raw(reader.file.subarray(reader.dataStart, reader.dataEnd));
-      if (reader.ends) {
+      if (reader.isLast) {
         this.lastGroup = reader.number;
         return groupWriter.finish();
       }
     }
   }
 
-  #apply({ checkpoint, writes }: Group, at: Pick<ReplayedSegment, 'number' | 'path' | 'end'>): void {
-    if ((checkpoint !== null) !== (at.end === segmentHeaderBytes)) {
-      throw logFile.damaged(at.path, at.end, 'must have a checkpoint in its first record and in no other');
+  #apply({ checkpoint, writes }: WriteGroup, location: Pick<ReplayedSegment, 'number' | 'path' | 'end'>): void {
+    if ((checkpoint !== null) !== (location.end === segmentHeaderBytes)) {
+      throw logFile.corruptionError(
+        location.path,
+        location.end,
+        'must have a checkpoint in its first record and in no other',
+      );
     }
     if (checkpoint !== null) {
       if (this.segments.length === 0) this.image = LogImage.after(checkpoint);
-      else if (!this.image.isAt(checkpoint)) {
-        throw logFile.damaged(at.path, at.end, 'does not continue the segment before it');
+      else if (!this.image.matches(checkpoint)) {
+        throw logFile.corruptionError(location.path, location.end, 'does not continue the segment before it');
       }
-      this.coverage.begin(at.number, checkpoint);
+      this.coverage.addSegment(location.number, checkpoint);
     }
     for (const write of writes) {
       this.image.apply(write);
-      this.coverage.note(write);
+      this.coverage.recordWrite(write);
     }
   }
 
-  #follow(segment: ReplayedSegment): void {
-    const before = this.segments.at(-1);
+  #appendSegment(segment: ReplayedSegment): void {
+    const previousSegment = this.segments.at(-1);
     if (segment.sealed && segment.tornBytes > 0) {
-      throw logFile.damaged(segment.path, segment.end, 'has bytes after its last record');
+      throw logFile.corruptionError(segment.path, segment.end, 'has bytes after its last record');
     }
     // A segment that is followed by another must normally be sealed, that is, end with a group marked as its last. The exception is an empty next
     // segment, which is created ahead of time.
-    const isReady = segment.last === null && segment.tornBytes === 0 && before?.last !== null;
-    if (before !== undefined && !before.sealed && !isReady) {
-      throw logFile.damaged(before.path, before.end, 'ends before the next segment begins');
+    const isPreallocated = segment.last === null && segment.tornBytes === 0 && previousSegment?.last !== null;
+    if (previousSegment !== undefined && !previousSegment.sealed && !isPreallocated) {
+      throw logFile.corruptionError(previousSegment.path, previousSegment.end, 'ends before the next segment begins');
     }
     this.segments.push(segment);
   }
@@ -140,26 +145,30 @@ export class LogReplay {
 
 /** Checks the rest of a segment after a torn fragment. Only fragments of the same group may follow, and they may be torn as well. */
 function checkTail(reader: FragmentReader, path: string, group: number | null, first: 'torn' | 'cut'): void {
-  for (let found: ReturnType<FragmentReader['next']> = first; found !== 'end'; found = reader.next()) {
-    if (found === 'damaged') throw damaged(reader, path);
-    if (found === 'torn') reader.skipSector();
+  for (
+    let fragmentStatus: ReturnType<FragmentReader['next']> = first;
+    fragmentStatus !== 'end';
+    fragmentStatus = reader.next()
+  ) {
+    if (fragmentStatus === 'damaged') throw checksumError(reader, path);
+    if (fragmentStatus === 'torn') reader.skipSector();
     else if (reader.number !== (group ?? reader.number)) {
-      throw logFile.damaged(path, reader.start, 'has a record after a torn one');
+      throw logFile.corruptionError(path, reader.start, 'has a record after a torn write');
     }
-    if (found === 'cut') return;
+    if (fragmentStatus === 'cut') return;
   }
 }
 
-function damaged(reader: FragmentReader, path: string): ChaosError {
-  return logFile.damaged(path, reader.start, 'has a wrong checksum');
+function checksumError(reader: FragmentReader, path: string): ChaosError {
+  return logFile.corruptionError(path, reader.start, 'has a checksum mismatch');
 }
 
-function decoded(bytes: Uint8Array, path: string, offset: number): Group {
+function decodeGroupOrThrow(bytes: Uint8Array, path: string, offset: number): WriteGroup {
   try {
     return decodeGroup(bytes);
   } catch (error) {
     if (!(error instanceof ChaosError)) throw error;
-    throw logFile.damaged(path, offset, `has an unreadable record: ${error.message}`);
+    throw logFile.corruptionError(path, offset, `has an unreadable record: ${error.message}`);
   }
 }
 
@@ -184,7 +193,7 @@ class LogImage {
     return { term: this.term, votedFor: this.votedFor, lastIndex: this.start.index + this.entries.length };
   }
 
-  isAt({ term, votedFor, lastIndex }: Checkpoint): boolean {
+  matches({ term, votedFor, lastIndex }: Checkpoint): boolean {
     return term === this.term && votedFor === this.votedFor && lastIndex === this.checkpoint.lastIndex;
   }
 
@@ -203,11 +212,11 @@ class LogImage {
    */
   entriesAfter(snapshot: SnapshotMeta | null): Entry[] | 'stale' | 'gap' {
     const { index, term } = snapshot ?? { index: 0, term: 0 };
-    const place = index - this.start.index;
-    const own = place === 0 ? this.start.term : this.entries[place - 1]?.term;
-    if (place < 0 || own === null) return 'gap';
-    if (own !== term) return 'stale';
-    return place === 0 ? this.entries : this.entries.slice(place);
+    const offset = index - this.start.index;
+    const localTerm = offset === 0 ? this.start.term : this.entries[offset - 1]?.term;
+    if (offset < 0 || localTerm === null) return 'gap';
+    if (localTerm !== term) return 'stale';
+    return offset === 0 ? this.entries : this.entries.slice(offset);
   }
 
   #restart(after: LogStart): void {
@@ -216,9 +225,9 @@ class LogImage {
   }
 
   #truncate(from: number): void {
-    const kept = from - 1 - this.start.index;
-    this.entries.length = Math.min(this.entries.length, Math.max(0, kept));
-    if (kept < 0) this.start = { index: from - 1, term: null };
+    const retainedCount = from - 1 - this.start.index;
+    this.entries.length = Math.min(this.entries.length, Math.max(0, retainedCount));
+    if (retainedCount < 0) this.start = { index: from - 1, term: null };
   }
 }
 
@@ -234,19 +243,19 @@ export interface ResumedLog {
  * Returns the segment numbers that make up the log: the highest one and all consecutive numbers below it. For example, segments 2, 5, 6 and 7 yield
  * 5, 6 and 7. Segments before a gap had already been deleted, but a power failure can undo a deletion.
  */
-export function newestRun(names: readonly string[]): number[] {
+export function liveSegmentNumbers(names: readonly string[]): number[] {
   const numbers = segmentNumbers(names);
-  const first = numbers.findLastIndex((number, at) => number !== (numbers[at - 1] ?? Number.NaN) + 1);
+  const first = numbers.findLastIndex((number, index) => number !== (numbers[index - 1] ?? Number.NaN) + 1);
   return numbers.slice(Math.max(0, first));
 }
 
 export async function readLog(directory: Directory, names: readonly string[]): Promise<LogReplay> {
   const replay = new LogReplay();
-  for (const number of newestRun(names)) {
+  for (const number of liveSegmentNumbers(names)) {
     const name = segmentNameOf(number);
     const path = directory.pathOf(name);
     const file = await directory.read(name);
-    if (file === null) throw logFile.damaged(path, 0, 'disappeared while the log was read');
+    if (file === null) throw logFile.corruptionError(path, 0, 'disappeared while the log was read');
     replay.add(number, path, file);
   }
   replay.finish();
@@ -264,23 +273,23 @@ export async function readLog(directory: Directory, names: readonly string[]): P
 export async function resumeLog(directory: Directory, { segments, lastGroup }: LogReplay): Promise<ResumedLog> {
   const nextGroup = ((lastGroup ?? 0) + 1) >>> 0;
   const last = segments.at(-1);
-  if (last === undefined) return { current: await makeSegment(directory, 1), next: null, nextGroup };
+  if (last === undefined) return { current: await createSegment(directory, 1), next: null, nextGroup };
 
-  const settled = async (segment: LogReplay['segments'][number]): Promise<OpenSegment> => {
+  const reopen = async (segment: LogReplay['segments'][number]): Promise<OpenSegment> => {
     const { number, end } = segment;
     const file = await directory.open(segmentNameOf(number));
-    return await file.orClosed(async () => {
+    return await file.closeOnError(async () => {
       await file.truncate(end);
       if (segment.last !== null) await file.write(segment.last.start, segment.last.bytes);
       await file.sync();
       return { number, file, end };
     });
   };
-  const before = last.last === null ? segments.at(-2) : undefined;
-  if (before === undefined) return { current: await settled(last), next: null, nextGroup };
-  const previous = await settled(before);
-  const empty = await previous.file.orClosed(() => settled(last));
-  if (!before.sealed) return { current: previous, next: empty, nextGroup };
+  const previousSegment = last.last === null ? segments.at(-2) : undefined;
+  if (previousSegment === undefined) return { current: await reopen(last), next: null, nextGroup };
+  const previous = await reopen(previousSegment);
+  const empty = await previous.file.closeOnError(() => reopen(last));
+  if (!previousSegment.sealed) return { current: previous, next: empty, nextGroup };
   await previous.file.close();
   return { current: empty, next: null, nextGroup };
 }

@@ -3,7 +3,7 @@ import { ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { list, record, text, u53 } from '../codec/values.ts';
 import type { Directory } from './directory.ts';
-import { type FileKind, openedFile, sealedFile } from './file-format.ts';
+import { decodeFile, encodeFile, type FileKind } from './file-format.ts';
 
 export const manifestName = 'backup-manifest';
 
@@ -20,13 +20,17 @@ export interface Manifest {
   readonly files: readonly FileSummary[];
 }
 
-const readBytes = 1024 * 1024;
+const readChunkBytes = 1024 * 1024;
 const summaries = list(record<FileSummary>((take) => ({ name: take(text), bytes: take(u53), sha256: take(text) })));
 const manifest = record<Manifest>((take) => ({ lastTerm: take(u53), lastIndex: take(u53), files: take(summaries) }));
-const manifestFile: FileKind = { magic: 'RAFTBACK', version: 1, damaged: (path, _, what) => corruptBackup(path, what) };
+const manifestFile: FileKind = {
+  magic: 'RAFTBACK',
+  version: 1,
+  corruptionError: (path, _, problem) => corruptBackupError(path, problem),
+};
 
-export function corruptBackup(path: string, what: string): ChaosError {
-  return new ChaosError('corrupt-backup', `${path} ${what}`, {
+export function corruptBackupError(path: string, problem: string): ChaosError {
+  return new ChaosError('corrupt-backup', `${path} ${problem}`, {
     remedy: 'Copy the whole backup again into an empty directory, or use another backup.',
   });
 }
@@ -34,30 +38,31 @@ export function corruptBackup(path: string, what: string): ChaosError {
 /** Completes a backup by listing all its files. */
 export async function storeManifest(backup: Directory, last: Omit<Manifest, 'files'>): Promise<void> {
   const files: FileSummary[] = [];
-  for (const name of await backup.dataNames()) files.push(await summarize(backup, name));
+  for (const name of await backup.listDataFiles()) files.push(await summarize(backup, name));
   const content = new ByteWriter();
   manifest.write(content, { ...last, files });
-  await backup.replace(manifestName, sealedFile(manifestFile, content));
+  await backup.replace(manifestName, encodeFile(manifestFile, content));
 }
 
 /** Returns the directory's manifest, or null if it has none. Throws `corrupt-backup` if a file is missing, changed or not listed. */
 export async function verifyManifest(backup: Directory): Promise<Manifest | null> {
   const stored = await backup.read(manifestName);
   if (stored === null) return null;
-  const found = openedFile(manifestFile, backup.pathOf(manifestName), stored, (reader) => manifest.read(reader));
-  const names = await backup.dataNames();
-  for (const { name, bytes, sha256 } of found.files) {
+  const decoded = decodeFile(manifestFile, backup.pathOf(manifestName), stored, (reader) => manifest.read(reader));
+  const names = await backup.listDataFiles();
+  for (const { name, bytes, sha256 } of decoded.files) {
     const path = backup.pathOf(name);
-    if (!names.includes(name)) throw corruptBackup(path, 'is missing from the backup');
+    if (!names.includes(name)) throw corruptBackupError(path, 'is missing from the backup');
     const actual = await summarize(backup, name);
-    if (actual.bytes !== bytes) throw corruptBackup(path, `has ${actual.bytes} bytes, but was backed up with ${bytes}`);
-    if (actual.sha256 !== sha256) throw corruptBackup(path, 'has changed since the backup: its checksum differs');
+    if (actual.bytes !== bytes)
+      throw corruptBackupError(path, `has ${actual.bytes} bytes, but was backed up with ${bytes}`);
+    if (actual.sha256 !== sha256) throw corruptBackupError(path, 'has changed since the backup: its checksum differs');
   }
   const stray = names.find(
-    (name) => name !== manifestName && name !== 'lost+found' && !found.files.some((file) => file.name === name),
+    (name) => name !== manifestName && name !== 'lost+found' && !decoded.files.some((file) => file.name === name),
   );
-  if (stray !== undefined) throw corruptBackup(backup.pathOf(stray), 'does not belong to the backup');
-  return found;
+  if (stray !== undefined) throw corruptBackupError(backup.pathOf(stray), 'does not belong to the backup');
+  return decoded;
 }
 
 /** Uses SHA-256, because a CRC of a whole file does not change when a block is replaced together with its own trailing CRC. */
@@ -66,10 +71,10 @@ async function summarize(directory: Directory, name: string): Promise<FileSummar
   const hash = createHash('sha256');
   let bytes = 0;
   for (let isLast = false; !isLast; ) {
-    const chunk = await file.orClosed(() => file.read(bytes, readBytes));
+    const chunk = await file.closeOnError(() => file.read(bytes, readChunkBytes));
     hash.update(chunk);
     bytes += chunk.length;
-    isLast = chunk.length < readBytes;
+    isLast = chunk.length < readChunkBytes;
   }
   await file.close();
   return { name, bytes, sha256: hash.digest('hex') };

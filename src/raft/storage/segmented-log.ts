@@ -1,15 +1,15 @@
 import { assert } from '../../base/assert.ts';
 import { asChaosError, type ChaosError, type Outcome } from '../../base/errors.ts';
 import type { Write } from '../protocol/events.ts';
-import type { Coverage } from './coverage.ts';
+import type { SegmentCoverage } from './coverage.ts';
 import type { Directory } from './directory.ts';
 import type { DurableMark } from './durable-mark.ts';
-import { fragmented } from './fragments.ts';
+import { encodeFragments } from './fragments.ts';
 import { type Checkpoint, encodeGroup, sealGroup } from './groups.ts';
+import type { JobQueue } from './job-queue.ts';
 import type { LogReplay, ResumedLog } from './log-replay.ts';
-import { makeSegment, type OpenSegment, segmentHeaderBytes, segmentNameOf } from './segments.ts';
+import { createSegment, type OpenSegment, segmentHeaderBytes, segmentNameOf } from './segments.ts';
 import type { StorageEvents } from './storage.ts';
-import type { Work } from './work.ts';
 
 export interface OpenedLog {
   readonly replay: LogReplay;
@@ -30,31 +30,31 @@ export interface OpenedLog {
 export class SegmentedLog {
   readonly #directory: Directory;
   readonly #segmentBytes: number;
-  readonly #work: Work;
+  readonly #jobs: JobQueue;
   readonly #events: StorageEvents;
-  readonly #coverage: Coverage;
+  readonly #coverage: SegmentCoverage;
   readonly #mark: DurableMark;
   #current: OpenSegment;
   #next: OpenSegment | null;
-  #making = false;
+  #isCreatingSegment = false;
   #nextGroup: number;
   /** The state of the log after all groups so far, including the one currently being written. */
-  #reached: Checkpoint;
+  #checkpoint: Checkpoint;
   #waiting: Write[] = [];
   #busy = false;
   #stopped = false;
 
-  constructor(directory: Directory, segmentBytes: number, found: OpenedLog, work: Work, events: StorageEvents) {
+  constructor(directory: Directory, segmentBytes: number, opened: OpenedLog, jobs: JobQueue, events: StorageEvents) {
     this.#directory = directory;
     this.#segmentBytes = segmentBytes;
-    this.#work = work;
+    this.#jobs = jobs;
     this.#events = events;
-    this.#coverage = found.replay.coverage;
-    this.#reached = found.replay.image.checkpoint;
-    this.#current = found.resumed.current;
-    this.#next = found.resumed.next;
-    this.#nextGroup = found.resumed.nextGroup;
-    this.#mark = found.mark;
+    this.#coverage = opened.replay.coverage;
+    this.#checkpoint = opened.replay.image.checkpoint;
+    this.#current = opened.resumed.current;
+    this.#next = opened.resumed.next;
+    this.#nextGroup = opened.resumed.nextGroup;
+    this.#mark = opened.mark;
     this.#mark.advance({ segment: this.#current.number, offset: this.#current.end });
   }
 
@@ -86,32 +86,32 @@ export class SegmentedLog {
   #commitGroup(): void {
     if (this.#waiting.length === 0 || this.#stopped) return;
     const current = this.#current;
-    const checkpoint = current.end === segmentHeaderBytes ? this.#reached : null;
+    const checkpoint = current.end === segmentHeaderBytes ? this.#checkpoint : null;
     const { bytes: group, count } = encodeGroup(this.#waiting, checkpoint);
     const writes = this.#waiting.splice(0, count);
     const seals = this.#next !== null && current.end + group.length >= this.#segmentBytes;
     if (seals) sealGroup(group);
-    for (const write of writes) this.#reached = reachedBy(this.#reached, write);
-    const place = { segment: current.number, offset: current.end };
-    const bytes = fragmented(group, place, this.#nextGroup);
+    for (const write of writes) this.#checkpoint = advanceCheckpoint(this.#checkpoint, write);
+    const location = { segment: current.number, offset: current.end };
+    const bytes = encodeFragments(group, location, this.#nextGroup);
     this.#busy = true;
-    const finish = this.#work.begin();
+    const finish = this.#jobs.begin();
     const succeeded = (outcome: Outcome<void>): boolean => {
       if (!outcome.ok) this.#fail(outcome.error);
       if (this.#stopped) finish();
       return !this.#stopped;
     };
-    current.file.port.writeDurably(current.end, bytes, (written) => {
-      if (!succeeded(written)) return;
-      if (checkpoint !== null) this.#coverage.begin(current.number, checkpoint);
-      for (const write of writes) this.#coverage.note(write);
+    current.file.port.writeDurably(current.end, bytes, (writeResult) => {
+      if (!succeeded(writeResult)) return;
+      if (checkpoint !== null) this.#coverage.addSegment(current.number, checkpoint);
+      for (const write of writes) this.#coverage.recordWrite(write);
       current.end += bytes.length;
       this.#mark.advance({ segment: current.number, offset: current.end });
       this.#nextGroup = (this.#nextGroup + 1) >>> 0;
       if (seals) this.#switchSegment();
       this.#prepareNextSegment();
       this.#busy = false;
-      this.#events.durable((writes.at(-1) as Write).write);
+      this.#events.onDurable((writes.at(-1) as Write).write);
       if (!this.#busy) this.#commitGroup();
       finish();
     });
@@ -119,9 +119,9 @@ export class SegmentedLog {
 
   #switchSegment(): void {
     assert(this.#next !== null, 'a segment is sealed only when the next one exists');
-    const finish = this.#work.begin();
-    this.#current.file.port.close((closed) => {
-      if (!closed.ok) this.#fail(closed.error);
+    const finish = this.#jobs.begin();
+    this.#current.file.port.close((closeResult) => {
+      if (!closeResult.ok) this.#fail(closeResult.error);
       finish();
     });
     this.#current = this.#next;
@@ -131,12 +131,13 @@ export class SegmentedLog {
   #prepareNextSegment(): void {
     const { end } = this.#current;
     // Only the last segment may be empty, and the header alone fills half of a small one.
-    if (this.#next !== null || this.#making || end < this.#segmentBytes / 2 || end === segmentHeaderBytes) return;
-    this.#making = true;
-    const finish = this.#work.begin();
-    makeSegment(this.#directory, this.#current.number + 1).then(
+    if (this.#next !== null || this.#isCreatingSegment || end < this.#segmentBytes / 2 || end === segmentHeaderBytes)
+      return;
+    this.#isCreatingSegment = true;
+    const finish = this.#jobs.begin();
+    createSegment(this.#directory, this.#current.number + 1).then(
       (segment) => {
-        this.#making = false;
+        this.#isCreatingSegment = false;
         this.#next = segment;
         finish();
       },
@@ -150,14 +151,14 @@ export class SegmentedLog {
   #fail(error: ChaosError): void {
     if (this.#stopped) return;
     this.#stopped = true;
-    this.#events.failed(error);
+    this.#events.onFailure(error);
   }
 }
 
-function reachedBy(
+function advanceCheckpoint(
   { lastIndex }: Checkpoint,
   { term, votedFor, restartAfter, truncateFrom, entries }: Write,
 ): Checkpoint {
-  const kept = truncateFrom !== null ? truncateFrom - 1 : (restartAfter?.index ?? lastIndex);
-  return { term, votedFor, lastIndex: kept + entries.length };
+  const lastRetained = truncateFrom !== null ? truncateFrom - 1 : (restartAfter?.index ?? lastIndex);
+  return { term, votedFor, lastIndex: lastRetained + entries.length };
 }

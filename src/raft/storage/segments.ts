@@ -1,4 +1,4 @@
-import { ByteWriter, putU32 } from '../../base/bytes.ts';
+import { ByteWriter, writeU32 } from '../../base/bytes.ts';
 import { checksum } from '../checksum.ts';
 import type { Directory, OpenFile } from './directory.ts';
 import { checkPreamble, logFile, preambleBytes, writePreamble } from './file-format.ts';
@@ -14,9 +14,9 @@ import { sectorBytes } from './fragments.ts';
 export const segmentHeaderBytes = sectorBytes;
 
 /** The temporary file name used for a segment until its header is durable. */
-export const segmentDraftName = 'log-draft.tmp';
+export const segmentTempName = 'log-draft.tmp';
 
-const segmentName = /^log-([0-9]{8,})\.wal$/;
+const segmentNamePattern = /^log-([0-9]{8,})\.wal$/;
 
 export interface OpenSegment {
   readonly number: number;
@@ -31,20 +31,20 @@ export function segmentNameOf(number: number): string {
 
 /** Extracts the segment numbers from a directory listing, in ascending order. */
 export function segmentNumbers(names: readonly string[]): number[] {
-  return names.flatMap((name) => segmentName.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => a - b);
+  return names.flatMap((name) => segmentNamePattern.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => a - b);
 }
 
 /** Creates an empty segment and makes it durable. */
-export async function makeSegment(directory: Directory, number: number): Promise<OpenSegment> {
-  const file = await directory.create(segmentDraftName, segmentHeader(number));
-  await file.orClosed(() => directory.rename(segmentDraftName, segmentNameOf(number)));
+export async function createSegment(directory: Directory, number: number): Promise<OpenSegment> {
+  const file = await directory.create(segmentTempName, segmentHeader(number));
+  await file.closeOnError(() => directory.rename(segmentTempName, segmentNameOf(number)));
   return { number, file, end: segmentHeaderBytes };
 }
 
 export function checkSegmentHeader(path: string, number: number, file: Uint8Array): void {
   checkPreamble(logFile, path, file);
-  if (segmentHeader(number).some((byte, at) => file[at] !== byte)) {
-    throw logFile.damaged(path, 0, `does not have the header of segment ${number}`);
+  if (segmentHeader(number).some((byte, index) => file[index] !== byte)) {
+    throw logFile.corruptionError(path, 0, `does not have the header of segment ${number}`);
   }
 }
 
@@ -54,6 +54,6 @@ function segmentHeader(number: number): Uint8Array {
   writer.u53(number).u32(0);
   const header = new Uint8Array(segmentHeaderBytes);
   header.set(writer.finish());
-  putU32(header, preambleBytes + 8, checksum(header, preambleBytes, preambleBytes + 8));
+  writeU32(header, preambleBytes + 8, checksum(header, preambleBytes, preambleBytes + 8));
   return header;
 }

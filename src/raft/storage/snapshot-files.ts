@@ -3,17 +3,17 @@ import type { SnapshotMeta } from '../protocol/messages.ts';
 import type { Directory } from './directory.ts';
 import { SnapshotReader } from './snapshot-format.ts';
 import { SnapshotWriter } from './snapshot-writer.ts';
-import type { SnapshotPiece, StoredPiece } from './storage.ts';
+import type { SnapshotChunk, SnapshotChunkWrite } from './storage.ts';
 
 /** The temporary file names used for snapshots until they are complete and durable. */
-const draftNames = { taken: 'snapshot-taken.tmp', received: 'snapshot-received.tmp' } as const;
-export const snapshotDraftNames: readonly string[] = Object.values(draftNames);
+const tempNames = { taken: 'snapshot-taken.tmp', received: 'snapshot-received.tmp' } as const;
+export const snapshotTempNames: readonly string[] = Object.values(tempNames);
 
 /** Whether a snapshot was taken by this node or received from the leader. */
-export type SnapshotOrigin = keyof typeof draftNames;
+export type SnapshotOrigin = keyof typeof tempNames;
 
-const snapshotName = /^snapshot-([0-9]+)\.snap$/;
-const keptSnapshots = 2;
+const snapshotNamePattern = /^snapshot-([0-9]+)\.snap$/;
+const maxSnapshots = 2;
 
 /**
  * Manages the `snapshot-<index>.snap` files in a directory. A file gets its final name only after it is complete and durable. Calls must not overlap,
@@ -24,7 +24,7 @@ export class SnapshotFiles {
   readonly #chunkBytes: number;
   /** The indices of the complete snapshots, newest first. */
   #indices: number[] = [];
-  readonly #drafts = new Map<SnapshotOrigin, SnapshotWriter>();
+  readonly #writers = new Map<SnapshotOrigin, SnapshotWriter>();
 
   constructor(directory: Directory, chunkBytes: number) {
     this.#directory = directory;
@@ -39,35 +39,35 @@ export class SnapshotFiles {
     this.#indices = snapshotIndices(names);
     const newest = this.#indices[0];
     if (newest === undefined) return null;
-    return await this.#reading(newest, async (reader) => {
+    return await this.#withReader(newest, async (reader) => {
       await reader.check();
       return reader.snapshot;
     });
   }
 
-  async store(origin: SnapshotOrigin, { snapshot, offset, data, last }: StoredPiece): Promise<void> {
-    const name = draftNames[origin];
+  async store(origin: SnapshotOrigin, { snapshot, offset, data, last }: SnapshotChunkWrite): Promise<void> {
+    const name = tempNames[origin];
     if (offset === 0) {
-      await this.#drafts.get(origin)?.close();
-      this.#drafts.delete(origin);
-      this.#drafts.set(origin, await SnapshotWriter.open(this.#directory, name, snapshot, this.#chunkBytes));
+      await this.#writers.get(origin)?.close();
+      this.#writers.delete(origin);
+      this.#writers.set(origin, await SnapshotWriter.open(this.#directory, name, snapshot, this.#chunkBytes));
     }
-    const draft = this.#drafts.get(origin);
-    assert(draft?.dataBytes === offset, () => `the piece at ${offset} continues the ones before it`);
-    await draft.write(data);
+    const writer = this.#writers.get(origin);
+    assert(writer?.dataBytes === offset, () => `the chunk at offset ${offset} follows the previous chunk`);
+    await writer.write(data);
     if (!last) return;
-    this.#drafts.delete(origin);
-    await this.#finish(draft, name, snapshot.index);
+    this.#writers.delete(origin);
+    await this.#finish(writer, name, snapshot.index);
   }
 
-  async read(index: number, offset: number, maxBytes: number): Promise<SnapshotPiece | null> {
+  async read(index: number, offset: number, maxBytes: number): Promise<SnapshotChunk | null> {
     if (!this.#indices.includes(index)) return null;
-    return await this.#reading(index, (reader) => reader.read(offset, maxBytes));
+    return await this.#withReader(index, (reader) => reader.read(offset, maxBytes));
   }
 
   /** Deletes all but the two newest snapshots. */
   async prune(): Promise<void> {
-    for (const index of this.#indices.splice(keptSnapshots)) await this.#directory.remove(nameOf(index));
+    for (const index of this.#indices.splice(maxSnapshots)) await this.#directory.remove(snapshotFileName(index));
   }
 
   get newestIndex(): number {
@@ -75,17 +75,17 @@ export class SnapshotFiles {
   }
 
   async close(): Promise<void> {
-    for (const draft of this.#drafts.values()) await draft.close();
+    for (const writer of this.#writers.values()) await writer.close();
   }
 
-  async #finish(draft: SnapshotWriter, name: string, index: number): Promise<void> {
-    await draft.finish();
-    await this.#directory.rename(name, nameOf(index));
+  async #finish(writer: SnapshotWriter, name: string, index: number): Promise<void> {
+    await writer.finish();
+    await this.#directory.rename(name, snapshotFileName(index));
     this.#indices = [...new Set([index, ...this.#indices])].sort((a, b) => b - a);
   }
 
-  async #reading<T>(index: number, use: (reader: SnapshotReader) => Promise<T>): Promise<T> {
-    const reader = await SnapshotReader.open(this.#directory, nameOf(index), index);
+  async #withReader<T>(index: number, use: (reader: SnapshotReader) => Promise<T>): Promise<T> {
+    const reader = await SnapshotReader.open(this.#directory, snapshotFileName(index), index);
     try {
       return await use(reader);
     } finally {
@@ -96,9 +96,9 @@ export class SnapshotFiles {
 
 /** Extracts the snapshot indices from a directory listing, newest first. */
 export function snapshotIndices(names: readonly string[]): number[] {
-  return names.flatMap((name) => snapshotName.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => b - a);
+  return names.flatMap((name) => snapshotNamePattern.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => b - a);
 }
 
-function nameOf(index: number): string {
+function snapshotFileName(index: number): string {
   return `snapshot-${index}.snap`;
 }

@@ -1,17 +1,17 @@
-import { joined } from '../../base/bytes.ts';
+import { concatBytes } from '../../base/bytes.ts';
 import type { SnapshotMeta } from '../protocol/messages.ts';
 import type { Directory, OpenFile } from './directory.ts';
-import { encodeHead, type SnapshotHead, sealChunk, sumBytes } from './snapshot-format.ts';
+import { checksumBytes, encodeHeader, type SnapshotHeader, sealChunk } from './snapshot-format.ts';
 
 /** A snapshot file is written and synced in batches of this many bytes. A single sync at the end would stall log writes for too long. */
-const writtenBytes = 1024 * 1024;
+const syncBatchBytes = 1024 * 1024;
 
-/** Writes a snapshot file. The head is written last because it contains the data length. */
+/** Writes a snapshot file. The header is written last because it contains the data length. */
 export class SnapshotWriter {
   readonly #file: OpenFile;
   readonly #snapshot: SnapshotMeta;
   readonly #chunkBytes: number;
-  readonly #headBytes: number;
+  readonly #headerBytes: number;
   /** Full chunks that have not yet been written to the file. */
   #chunks: Uint8Array[] = [];
   #writtenChunks = 0;
@@ -23,8 +23,8 @@ export class SnapshotWriter {
     this.#file = file;
     this.#snapshot = snapshot;
     this.#chunkBytes = chunkBytes;
-    this.#headBytes = encodeHead(this.#head()).length;
-    this.#partial = new Uint8Array(sumBytes + chunkBytes);
+    this.#headerBytes = encodeHeader(this.#header()).length;
+    this.#partial = new Uint8Array(checksumBytes + chunkBytes);
   }
 
   static async open(
@@ -34,7 +34,7 @@ export class SnapshotWriter {
     chunkBytes: number,
   ): Promise<SnapshotWriter> {
     const file = await directory.open(name);
-    await file.orClosed(() => file.truncate(0));
+    await file.closeOnError(() => file.truncate(0));
     return new SnapshotWriter(file, snapshot, chunkBytes);
   }
 
@@ -43,14 +43,14 @@ export class SnapshotWriter {
   }
 
   async write(data: Uint8Array): Promise<void> {
-    for (let taken = 0; taken < data.length; ) {
-      const part = data.subarray(taken, taken + this.#chunkBytes - this.#partialBytes);
-      this.#partial.set(part, sumBytes + this.#partialBytes);
+    for (let consumed = 0; consumed < data.length; ) {
+      const part = data.subarray(consumed, consumed + this.#chunkBytes - this.#partialBytes);
+      this.#partial.set(part, checksumBytes + this.#partialBytes);
       this.#partialBytes += part.length;
-      taken += part.length;
+      consumed += part.length;
       if (this.#partialBytes < this.#chunkBytes) return;
       this.#finishChunk();
-      if (this.#chunks.length * this.#chunkBytes < writtenBytes) continue;
+      if (this.#chunks.length * this.#chunkBytes < syncBatchBytes) continue;
       const [position, bytes] = this.#takeChunks();
       await this.#file.writeDurably(position, bytes);
     }
@@ -58,10 +58,10 @@ export class SnapshotWriter {
 
   /** Completes the file, makes it durable and closes it. */
   async finish(): Promise<void> {
-    const head = encodeHead(this.#head());
+    const header = encodeHeader(this.#header());
     if (this.#partialBytes > 0) this.#finishChunk();
     if (this.#chunks.length > 0) await this.#file.write(...this.#takeChunks());
-    await this.#file.write(0, head);
+    await this.#file.write(0, header);
     await this.#file.sync();
     await this.close();
   }
@@ -71,21 +71,21 @@ export class SnapshotWriter {
   }
 
   #finishChunk(): void {
-    const chunk = this.#partial.subarray(0, sumBytes + this.#partialBytes);
+    const chunk = this.#partial.subarray(0, checksumBytes + this.#partialBytes);
     sealChunk(chunk, this.#writtenChunks + this.#chunks.length);
     this.#chunks.push(chunk);
-    this.#partial = new Uint8Array(sumBytes + this.#chunkBytes);
+    this.#partial = new Uint8Array(checksumBytes + this.#chunkBytes);
     this.#partialBytes = 0;
   }
 
   /** Dequeues all full chunks. Returns their file offset and their bytes. */
   #takeChunks(): [position: number, bytes: Uint8Array] {
-    const position = this.#headBytes + this.#writtenChunks * (sumBytes + this.#chunkBytes);
+    const position = this.#headerBytes + this.#writtenChunks * (checksumBytes + this.#chunkBytes);
     this.#writtenChunks += this.#chunks.length;
-    return [position, joined(this.#chunks.splice(0))];
+    return [position, concatBytes(this.#chunks.splice(0))];
   }
 
-  #head(): SnapshotHead {
+  #header(): SnapshotHeader {
     return { snapshot: this.#snapshot, dataBytes: this.dataBytes, chunkBytes: this.#chunkBytes };
   }
 }

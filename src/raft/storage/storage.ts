@@ -6,31 +6,31 @@ import type { DurableState } from '../protocol/state.ts';
 /** The port for durable state: term, vote, log and snapshots. */
 export interface Storage {
   /** Locks the storage and reads its contents. Called once, before any other method. */
-  open(events: StorageEvents, done: Callback<Recovered>): void;
+  open(events: StorageEvents, done: Callback<RecoveredState>): void;
   /** Appends a write. Writes become durable in order, as reported by `StorageEvents.durable`. */
   append(write: Write): void;
   /**
-   * Stores a piece of a snapshot taken by this node. Pieces arrive in order, and offset 0 starts a new snapshot. Once `done` is called, the caller
-   * may reuse the buffer. For the last piece, `done` also signals that the snapshot is durable, so the log entries it covers may be deleted. The two
+   * Stores a chunk of a snapshot taken by this node. Chunks arrive in order, and offset 0 starts a new snapshot. Once `done` is called, the caller
+   * may reuse the buffer. For the last chunk, `done` also signals that the snapshot is durable, so the log entries it covers may be deleted. The two
    * newest snapshots are kept.
    */
-  saveSnapshot(piece: StoredPiece, done: Callback<void>): void;
+  saveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void;
   /** Like `saveSnapshot`, but for a snapshot received from the leader. The two may run concurrently. */
-  receiveSnapshot(piece: StoredPiece, done: Callback<void>): void;
-  /** Reads a piece of the snapshot with the given index. The result is null if no such snapshot is stored. */
-  readSnapshot(index: number, offset: number, maxBytes: number, done: Callback<SnapshotPiece | null>): void;
+  receiveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void;
+  /** Reads a chunk of the snapshot with the given index. The result is null if no such snapshot is stored. */
+  readSnapshot(index: number, offset: number, maxBytes: number, done: Callback<SnapshotChunk | null>): void;
   /** Unlocks the storage. */
   close(done: Callback<void>): void;
 }
 
-export interface StoredPiece {
+export interface SnapshotChunkWrite {
   readonly snapshot: SnapshotMeta;
   readonly offset: number;
   readonly data: Uint8Array;
   readonly last: boolean;
 }
 
-export interface SnapshotPiece {
+export interface SnapshotChunk {
   readonly data: Uint8Array;
   readonly last: boolean;
 }
@@ -39,12 +39,12 @@ export interface StorageEvents {
   /**
    * Reports that all writes up to and including this one are durable. Writes that are synced together produce a single call, for the last of them.
    */
-  durable(write: number): void;
+  onDurable(write: number): void;
   /** Reports that no further write will become durable, so the node must stop. */
-  failed(error: ChaosError): void;
+  onFailure(error: ChaosError): void;
 }
 
-export interface Recovered {
+export interface RecoveredState {
   /**
    * The state read from disk. Its log starts after the snapshot. If the node crashed after storing a snapshot from the leader, the old log might not
    * contain the snapshot's last entry. In that case, the old log is discarded.

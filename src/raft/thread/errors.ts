@@ -2,7 +2,7 @@ import { ChaosError } from '../../base/errors.ts';
 import { RaftError } from '../errors.ts';
 
 /** An error in a form that can be sent between threads. Copying an error object directly would lose its class and fields. */
-export interface ErrorData {
+export interface SerializedError {
   readonly code: string;
   readonly message: string;
   readonly remedy: string | undefined;
@@ -11,23 +11,29 @@ export interface ErrorData {
   readonly request: { readonly definite: boolean; readonly position: number | null } | null;
 }
 
-export function dataOfError(error: ChaosError): ErrorData {
+export function serializeError(error: ChaosError): SerializedError {
   const { code, message, remedy, cause } = error;
   const request = error instanceof RaftError ? { definite: error.definite, position: error.position } : null;
-  return { code, message, remedy, request, cause: cause instanceof ChaosError ? dataOfError(cause) : cloned(cause) };
+  return {
+    code,
+    message,
+    remedy,
+    request,
+    cause: cause instanceof ChaosError ? serializeError(cause) : cloneCause(cause),
+  };
 }
 
-export function errorOfData({ code, message, remedy, cause, request }: ErrorData): ChaosError {
+export function deserializeError({ code, message, remedy, cause, request }: SerializedError): ChaosError {
   const options = {
     ...(remedy === undefined ? {} : { remedy }),
-    cause: isErrorData(cause) ? errorOfData(cause) : cause,
+    cause: isSerializedError(cause) ? deserializeError(cause) : cause,
   };
   if (request === null) return new ChaosError(code, message, options);
   const { definite, position } = request;
   return new RaftError(code, message, definite, { ...options, ...(position === null ? {} : { position }) });
 }
 
-function isErrorData(cause: unknown): cause is ErrorData {
+function isSerializedError(cause: unknown): cause is SerializedError {
   return typeof cause === 'object' && cause !== null && 'request' in cause;
 }
 
@@ -35,7 +41,7 @@ function isErrorData(cause: unknown): cause is ErrorData {
  * Clones an error's cause so that it can be sent to the other thread. Falls back to the cause's string form if it contains something that cannot be
  * cloned, such as a function.
  */
-function cloned(cause: unknown): unknown {
+function cloneCause(cause: unknown): unknown {
   try {
     return structuredClone(cause);
   } catch {

@@ -6,32 +6,32 @@ import { present } from '../../base/assert.ts';
 import { asChaosError, failure, success } from '../../base/errors.ts';
 import type { Application } from '../driver/application-queue.ts';
 import type { DriverTrace } from '../driver/driver-ports.ts';
-import type { Place } from '../driver/waiting-requests.ts';
+import type { LogPosition } from '../driver/pending-calls.ts';
 import { LocalMember } from '../local-member.ts';
 import type { ProtocolHooks } from '../member.ts';
-import { realWorld } from '../real-world.ts';
+import { realEnvironment } from '../real-environment.ts';
 import type { RequestOptions } from '../requests/retry.ts';
-import { dataOfError, errorOfData } from './errors.ts';
-import type { MemberThreadData, ToApplication, ToMember, View } from './messages.ts';
+import { ChunkStreams } from './chunk-streams.ts';
+import { deserializeError, serializeError } from './errors.ts';
+import type { MemberCommand, MemberMessage, MemberThreadData, MemberView } from './messages.ts';
 import { Outbox } from './outbox.ts';
-import { PieceStreams } from './pieces.ts';
 
 /**
  * The maximum staleness of `status` and `metrics` in the application thread, in milliseconds. They also precede every batch of messages, so they are
  * never older than a response, delivery or notice that the application has seen.
  */
-const viewEveryMs = 20;
+const viewIntervalMs = 20;
 /**
  * How long the application's event loop may be blocked before this node hands leadership to another node, in milliseconds. Work that runs only on the
  * leader would otherwise be stalled for the whole cluster.
  */
-const longestSleepMs = 5000;
+const maxBlockedMs = 5000;
 
 const port = present(parentPort, 'this module runs in a thread');
 const { settings, hooks, stored } = workerData as MemberThreadData;
 // Flush only after all microtasks in this event loop turn have run, because they may add more items.
-const outbox = new Outbox<ToApplication>(port, (flush) => queueMicrotask(() => process.nextTick(flush)), currentView);
-const streams = new PieceStreams(outbox);
+const outbox = new Outbox<MemberMessage>(port, (flush) => queueMicrotask(() => process.nextTick(flush)), currentView);
+const streams = new ChunkStreams(outbox);
 let lastStream = 0;
 
 /**
@@ -42,10 +42,10 @@ class RemoteApplication implements Application {
   readonly #restoring = new Map<number, () => void>();
   #position = 0;
   /** The highest message position that this thread has reported in an answer to a request. */
-  #answered = 0;
+  #repliedPosition = 0;
 
-  answered(position: number): void {
-    this.#answered = Math.max(this.#answered, position);
+  onReplied(position: number): void {
+    this.#repliedPosition = Math.max(this.#repliedPosition, position);
   }
 
   deliver(deliveries: Parameters<Application['deliver']>[0]): number {
@@ -56,8 +56,8 @@ class RemoteApplication implements Application {
     const message = { type: 'deliver', position: first.position, indices, payloads } as const;
     // Deliveries can normally wait a few milliseconds to be batched. But if a request has already been answered with a position that the application
     // has not received, its caller is blocked on this delivery, so send it immediately.
-    if (this.#answered > this.#position) outbox.add(message);
-    else outbox.addCalmly(message);
+    if (this.#repliedPosition > this.#position) outbox.add(message);
+    else outbox.addDeferred(message);
     this.#position = first.position + deliveries.length - 1;
     return deliveries.length;
   }
@@ -66,32 +66,32 @@ class RemoteApplication implements Application {
   snapshot(): AsyncIterable<Uint8Array> {
     const stream = ++lastStream;
     outbox.add({ type: 'snapshot', stream });
-    return streams.take(stream);
+    return streams.read(stream);
   }
 
   restore(): never {
-    throw new Error('`restoreFrom` takes its place');
+    throw new Error('not supported: use `restoreFrom`');
   }
 
-  restoreFrom = async (pieces: AsyncIterable<Uint8Array>, position: number): Promise<void> => {
+  restoreFrom = async (chunks: AsyncIterable<Uint8Array>, position: number): Promise<void> => {
     this.#position = position;
     const stream = ++lastStream;
-    streams.offer(stream, pieces);
+    streams.offer(stream, chunks);
     await new Promise<void>((resolve) => {
       this.#restoring.set(stream, resolve);
       outbox.add({ type: 'restore', position, stream });
     });
   };
 
-  restored(stream: number): void {
+  onRestored(stream: number): void {
     this.#restoring.get(stream)?.();
     this.#restoring.delete(stream);
   }
 }
 
-let status: View['status'] = null;
+let status: MemberView['status'] = null;
 
-function currentView(): ToApplication {
+function currentView(): MemberMessage {
   const metrics = member.metrics();
   // A stopped node keeps its last status, because the batch may have deliveries before its `ended`.
   if (metrics.up === 1) status = member.status();
@@ -99,101 +99,104 @@ function currentView(): ToApplication {
 }
 
 const application = new RemoteApplication();
-const { ports, ...world } = realWorld(settings.tls, settings.path);
+const { ports, ...environment } = realEnvironment(settings.tls, settings.path);
 const custom: ProtocolHooks = hooks === null ? {} : (await import(hooks.module)).createHooks(hooks.data, ports.clock);
 
 function trace(boot: number): DriverTrace {
   const observer = custom.trace?.(boot);
   return {
-    stepped: (before, after, events, effects) => {
-      outbox.flushWithin(viewEveryMs);
-      observer?.stepped(before, after, events, effects);
+    onStep: (before, after, events, effects) => {
+      outbox.flushWithin(viewIntervalMs);
+      observer?.onStep(before, after, events, effects);
     },
-    message: (...args) => observer?.message(...args),
+    onMessage: (...args) => observer?.onMessage(...args),
   };
 }
 
-const member = new LocalMember(settings, { ...world, ports: { ...ports, ...custom, trace } }, application, {
-  noticed: (what, code, count) => outbox.add({ type: 'noticed', what, code, count }),
-  leaderChanged: (change) => outbox.add({ type: 'leader-changed', change }),
-  dropped: (index) => outbox.add({ type: 'dropped', index }),
-  ended: (error) => outbox.add({ type: 'ended', error: dataOfError(error) }),
-  failed: (error) => outbox.add({ type: 'failed', error: dataOfError(error) }),
+const member = new LocalMember(settings, { ...environment, ports: { ...ports, ...custom, trace } }, application, {
+  onNotice: (message, code, count) => outbox.add({ type: 'notice', message, code, count }),
+  onLeaderChange: (change) => outbox.add({ type: 'leader-changed', change }),
+  onCompacted: (index) => outbox.add({ type: 'compacted', index }),
+  onStopped: (error) => outbox.add({ type: 'stopped', error: serializeError(error) }),
+  onFailure: (error) => outbox.add({ type: 'failed', error: serializeError(error) }),
 });
 
-function refuse(call: number, error: unknown): void {
-  outbox.add({ type: 'refused', call, error: dataOfError(asChaosError(error, 'the thread of a Raft node')) });
+function sendError(call: number, error: unknown): void {
+  outbox.add({ type: 'rejected', call, error: serializeError(asChaosError(error, 'Raft worker thread')) });
 }
 
-function answer(call: number, asked: Promise<Place>): void {
-  asked.then(
+function sendPosition(call: number, result: Promise<LogPosition>): void {
+  result.then(
     ({ index, position }) => {
-      application.answered(position);
+      application.onReplied(position);
       const { last } = outbox;
-      if (last?.type !== 'placed') {
-        outbox.add({ type: 'placed', calls: [call], places: [index, position] });
+      if (last?.type !== 'committed') {
+        outbox.add({ type: 'committed', calls: [call], positions: [index, position] });
         return;
       }
       last.calls.push(call);
-      last.places.push(index, position);
+      last.positions.push(index, position);
     },
-    (error) => refuse(call, error),
+    (error) => sendError(call, error),
   );
 }
 
-function call({ call, method, parameters }: ToMember & { readonly type: 'call' }): void {
-  if (method === 'ask' || method === 'read') {
-    answer(call, (member[method] as (...all: readonly unknown[]) => Promise<Place>)(...parameters));
+function call({ call, method, parameters }: MemberCommand & { readonly type: 'call' }): void {
+  if (method === 'submit' || method === 'read') {
+    sendPosition(call, (member[method] as (...args: readonly unknown[]) => Promise<LogPosition>)(...parameters));
     return;
   }
-  const carriedOut =
+  const completion =
     method === 'start'
       ? member.start(() => stored)
-      : (member[method] as (...all: readonly unknown[]) => Promise<unknown>)(...parameters);
-  carriedOut.then(
+      : (member[method] as (...args: readonly unknown[]) => Promise<unknown>)(...parameters);
+  completion.then(
     (result) => outbox.add({ type: 'done', call, result }),
-    (error) => refuse(call, error),
+    (error) => sendError(call, error),
   );
 }
 
 /** When the outstanding liveness probe was sent to the application's event loop; null if no probe is outstanding. */
-let askedMs: number | null = null;
+let pingSentMs: number | null = null;
 
 setInterval(() => {
-  if (askedMs === null) {
-    askedMs = performance.now();
-    outbox.add({ type: 'are-you-awake' });
-  } else if (performance.now() - askedMs > longestSleepMs) {
-    void member.handOver();
+  if (pingSentMs === null) {
+    pingSentMs = performance.now();
+    outbox.add({ type: 'ping' });
+  } else if (performance.now() - pingSentMs > maxBlockedMs) {
+    void member.stepDown();
   }
 }, 1000).unref();
 
-port.on('message', (messages: readonly ToMember[]) => {
+port.on('message', (messages: readonly MemberCommand[]) => {
   for (const message of messages) {
     switch (message.type) {
       case 'broadcast':
-        for (const [at, payload] of message.payloads.entries()) {
-          const options: RequestOptions = { timeoutMs: message.timeoutsMs[at] as number, isIdempotent: false };
-          answer(message.calls[at] as number, member.ask({ type: 'broadcast', payload, stamp: null }, options));
+        for (const [index, payload] of message.payloads.entries()) {
+          const options: RequestOptions = { timeoutMs: message.timeoutsMs[index] as number, isIdempotent: false };
+          sendPosition(
+            message.calls[index] as number,
+            member.submit({ type: 'broadcast', payload, stamp: null }, options),
+          );
         }
         break;
       case 'call':
         call(message);
         break;
       case 'restored':
-        application.restored(message.stream);
+        application.onRestored(message.stream);
         break;
       case 'certificates':
-        member.keepCertificates(success(message.tls));
+        member.reloadCertificates(success(message.tls));
         break;
-      case 'no-certificates':
-        member.keepCertificates(failure(errorOfData(message.error)));
+      case 'certificate-error':
+        member.reloadCertificates(failure(deserializeError(message.error)));
         break;
-      case 'awake':
-        askedMs = null;
+      case 'pong':
+        pingSentMs = null;
         break;
       default:
-        streams.received(message);
+        streams.onMessage(message);
     }
   }
 });

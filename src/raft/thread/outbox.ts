@@ -1,7 +1,7 @@
 import type { MessagePort, Worker } from 'node:worker_threads';
-import { lengthOf } from '../../base/bytes.ts';
+import { totalLength } from '../../base/bytes.ts';
 
-const calmMs = 5;
+const batchDelayMs = 5;
 
 /**
  * Sends items to the other thread in order. All items added in one event loop turn are batched into a single message, because every message wakes the
@@ -42,9 +42,9 @@ export class Outbox<Item extends object> {
   }
 
   /** Adds a non-urgent item. It is sent with the next urgent item or 5 ms after the previous message, whichever comes first. */
-  addCalmly(item: Item): void {
+  addDeferred(item: Item): void {
     this.#items.push(item);
-    this.flushWithin(this.#sentMs + calmMs - performance.now());
+    this.flushWithin(this.#sentMs + batchDelayMs - performance.now());
   }
 
   /** Sends a batch within `delayMs`, even if it has only its header. With 0 or less, it is sent at the end of this event loop turn. */
@@ -79,7 +79,7 @@ function hasPayloads(item: object): item is WithPayloads {
 
 /** Copies an item's payloads into a single buffer. */
 function pack(item: WithPayloads): ArrayBuffer {
-  const buffer = new ArrayBuffer(lengthOf(item.payloads));
+  const buffer = new ArrayBuffer(totalLength(item.payloads));
   let end = 0;
   item.payloads = item.payloads.map((payload) => {
     const copy = new Uint8Array(buffer, end, payload.length);

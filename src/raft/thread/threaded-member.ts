@@ -4,34 +4,36 @@ import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import type { TlsOptions } from '../../base/ports/network.ts';
 import { builtModule } from '../../base/real/built-module.ts';
 import type { StoredPosition } from '../config.ts';
-import type { CheckedConfig } from '../config-checks.ts';
+import type { ResolvedRaftConfig } from '../config-validation.ts';
 import { ApplicationQueue } from '../driver/application-queue.ts';
-import type { Place } from '../driver/waiting-requests.ts';
-import { brokenInvariant, type RaftError, stoppedError } from '../errors.ts';
+import type { LogPosition } from '../driver/pending-calls.ts';
+import { invariantError, type RaftError, stoppedError } from '../errors.ts';
 import type { LocalApplication } from '../local-application.ts';
-import { type MemberEvents, type MemberPort, notStarted, startedTwice } from '../local-member.ts';
+import { alreadyStartedError, type MemberEvents, type MemberPort, notStartedError } from '../local-member.ts';
 import type { ThreadHooks } from '../member.ts';
-import { type MemberMetrics, Meter } from '../metrics.ts';
+import { type MemberMetrics, MetricsCollector } from '../metrics.ts';
 import type { Configuration, NodeId, Request } from '../protocol/messages.ts';
 import type { Recovery } from '../recovery.ts';
 import type { RequestOptions } from '../requests/retry.ts';
-import { dataOfError, errorOfData } from './errors.ts';
-import type { MemberThreadData, Method, ToApplication, ToMember, View } from './messages.ts';
+import { ChunkStreams } from './chunk-streams.ts';
+import { deserializeError, serializeError } from './errors.ts';
+import type { MemberCommand, MemberMessage, MemberMethod, MemberThreadData, MemberView } from './messages.ts';
 import { Outbox } from './outbox.ts';
-import { PieceStreams } from './pieces.ts';
 
-interface Call {
+interface PendingCall {
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: ChaosError) => void;
   /** The time at which the request times out. */
-  readonly endMs: number;
+  readonly deadlineMs: number;
 }
 
-const beforeStart: View = {
+const initialView: MemberView = {
   status: null,
-  metrics: new Meter().metrics({
-    ...{ isUp: false, state: null, snapshots: null },
-    disk: { writes: 0, writesMs: 0, waitingMs: 0 },
+  metrics: new MetricsCollector().collect({
+    isUp: false,
+    state: null,
+    snapshots: null,
+    disk: { writes: 0, writesMs: 0, oldestCallAgeMs: 0 },
   }),
 };
 
@@ -40,25 +42,25 @@ const beforeStart: View = {
  * state machine and the callers remain in the application thread.
  */
 export class ThreadedMember implements MemberPort {
-  readonly #settings: CheckedConfig;
+  readonly #settings: ResolvedRaftConfig;
   readonly #hooks: ThreadHooks | null;
   readonly #clock: Clock;
   readonly #application: LocalApplication<unknown>;
   readonly #events: MemberEvents;
   readonly #queue: ApplicationQueue;
-  readonly #outbox: Outbox<ToMember>;
-  readonly #streams: PieceStreams;
-  readonly #calls = new Map<number, Call>();
+  readonly #outbox: Outbox<MemberCommand>;
+  readonly #streams: ChunkStreams;
+  readonly #calls = new Map<number, PendingCall>();
   #lastCall = 0;
   #thread: Worker | null = null;
-  #view = beforeStart;
+  #view = initialView;
   /** The position of the last message received from the member thread. */
-  #received = 0;
+  #receivedPosition = 0;
   /** The error that all further calls fail with; null until the node has stopped. */
-  #ended: RaftError | null = null;
+  #endError: RaftError | null = null;
 
   constructor(
-    settings: CheckedConfig,
+    settings: ResolvedRaftConfig,
     hooks: ThreadHooks | null,
     clock: Clock,
     application: LocalApplication<unknown>,
@@ -69,33 +71,33 @@ export class ThreadedMember implements MemberPort {
     this.#clock = clock;
     this.#application = application;
     this.#events = events;
-    this.#queue = new ApplicationQueue(application, clock, (act) => this.#guarded(act));
+    this.#queue = new ApplicationQueue(application, clock, (task) => this.#runGuarded(task));
     const port = { postMessage: (items: unknown, buffers: ArrayBuffer[]) => this.#thread?.postMessage(items, buffers) };
     this.#outbox = new Outbox(port as Worker, setImmediate);
-    this.#streams = new PieceStreams(this.#outbox);
+    this.#streams = new ChunkStreams(this.#outbox);
   }
 
-  async start(begin: () => StoredPosition): Promise<void> {
-    if (this.#thread !== null || this.#ended !== null) throw startedTwice();
+  async start(loadStoredPosition: () => StoredPosition): Promise<void> {
+    if (this.#thread !== null || this.#endError !== null) throw alreadyStartedError();
     try {
-      this.#thread = this.#newThread({ settings: this.#settings, hooks: this.#hooks, stored: begin() });
+      this.#thread = this.#spawnThread({ settings: this.#settings, hooks: this.#hooks, stored: loadStoredPosition() });
       await this.#call('start', []);
     } catch (error) {
-      this.#end(stoppedError(asChaosError(error, 'start'), true));
+      this.#markStopped(stoppedError(asChaosError(error, 'start'), true));
       await this.#thread?.terminate();
       throw error;
     }
   }
 
-  running(): void {
+  assertRunning(): void {
     this.status();
   }
 
-  ask(request: Request, options: RequestOptions): Promise<Place> {
+  submit(request: Request, options: RequestOptions): Promise<LogPosition> {
     const { timeoutMs, isIdempotent } = options;
-    const isPlain = request.type === 'broadcast' && request.stamp === null && request.ofTerm === undefined;
-    if (!isPlain || isIdempotent) return this.#call('ask', [request, options], timeoutMs);
-    return this.#asked(timeoutMs, (call) => {
+    const isPlain = request.type === 'broadcast' && request.stamp === null && request.leaderTerm === undefined;
+    if (!isPlain || isIdempotent) return this.#call('submit', [request, options], timeoutMs);
+    return this.#sendIfRunning(timeoutMs, (call) => {
       const { last } = this.#outbox;
       if (last?.type === 'broadcast') {
         last.calls.push(call);
@@ -107,7 +109,7 @@ export class ThreadedMember implements MemberPort {
     });
   }
 
-  read(timeoutMs: number): Promise<Place> {
+  read(timeoutMs: number): Promise<LogPosition> {
     return this.#call('read', [timeoutMs], timeoutMs);
   }
 
@@ -123,10 +125,10 @@ export class ThreadedMember implements MemberPort {
     await this.#call('changeMembership', [members, timeoutMs]);
   }
 
-  status(): NonNullable<View['status']> {
+  status(): NonNullable<MemberView['status']> {
     const { status } = this.#view;
-    if (this.#ended !== null) throw this.#ended;
-    if (status === null) throw notStarted();
+    if (this.#endError !== null) throw this.#endError;
+    if (status === null) throw notStartedError();
     return status;
   }
 
@@ -134,16 +136,16 @@ export class ThreadedMember implements MemberPort {
     return this.#view.metrics;
   }
 
-  keepCertificates(read: Outcome<TlsOptions>): void {
-    if (read.ok) this.#outbox.add({ type: 'certificates', tls: read.value });
-    else this.#outbox.add({ type: 'no-certificates', error: dataOfError(read.error) });
+  reloadCertificates(loaded: Outcome<TlsOptions>): void {
+    if (loaded.ok) this.#outbox.add({ type: 'certificates', tls: loaded.value });
+    else this.#outbox.add({ type: 'certificate-error', error: serializeError(loaded.error) });
   }
 
-  async stop(handOver: boolean): Promise<void> {
+  async stop(graceful: boolean): Promise<void> {
     const thread = this.#thread;
     if (thread !== null) {
-      const stop = (call: number) => this.#outbox.add({ type: 'call', call, method: 'stop', parameters: [handOver] });
-      await this.#answerTo(stop).catch((error: unknown) => {
+      const stop = (call: number) => this.#outbox.add({ type: 'call', call, method: 'stop', parameters: [graceful] });
+      await this.#sendCall(stop).catch((error: unknown) => {
         // The disk is hung. The member thread will exit as soon as the disk responds, but must not keep the process alive in the meantime.
         if (error instanceof ChaosError && error.code === 'hanging-disk') {
           thread.unref();
@@ -152,175 +154,174 @@ export class ThreadedMember implements MemberPort {
       });
       await thread.terminate();
     }
-    this.#end(stoppedError(null, true));
+    this.#markStopped(stoppedError(null, true));
   }
 
-  #newThread(data: MemberThreadData): Worker {
+  #spawnThread(data: MemberThreadData): Worker {
     const module = new URL(builtModule(new URL(threadModule, import.meta.url).href));
     // The member thread does not need the program's command-line options, such as loaders.
     const thread = new Worker(module, { workerData: data, execArgv: [] });
-    thread.on('message', (messages: readonly ToApplication[]) => {
-      for (const message of messages) this.#take(message);
+    thread.on('message', (messages: readonly MemberMessage[]) => {
+      for (const message of messages) this.#onMessage(message);
     });
-    thread.on('error', (error) => this.#fail(brokenThread(error)));
+    thread.on('error', (error) => this.#fail(threadFailedError(error)));
     thread.on('exit', () => {
-      this.#fail(brokenThread(new Error('it has ended by itself')));
-      this.#refuseAll(stoppedError(null, false));
+      this.#fail(threadFailedError(new Error('it exited unexpectedly')));
+      this.#rejectAll(stoppedError(null, false));
       this.#thread = null;
     });
     return thread;
   }
 
-  #take(message: ToApplication): void {
+  #onMessage(message: MemberMessage): void {
     switch (message.type) {
       case 'deliver': {
         const { position, indices, payloads } = message;
-        const deliveries = indices.map((index, at) => ({
+        const deliveries = indices.map((index, offset) => ({
           index,
-          position: position + at,
-          payload: payloads[at] as Uint8Array,
+          position: position + offset,
+          payload: payloads[offset] as Uint8Array,
         }));
-        this.#received = position + indices.length - 1;
-        this.#guarded(() => this.#queue.deliver(deliveries));
+        this.#receivedPosition = position + indices.length - 1;
+        this.#runGuarded(() => this.#queue.deliver(deliveries));
         return;
       }
-      case 'placed':
-        for (const [at, call] of message.calls.entries()) {
-          const [index, position] = message.places.slice(2 * at, 2 * at + 2) as [number, number];
-          this.#placed(call, { index, position });
+      case 'committed':
+        for (const [offset, call] of message.calls.entries()) {
+          const [index, position] = message.positions.slice(2 * offset, 2 * offset + 2) as [number, number];
+          this.#resolveWithPosition(call, { index, position });
         }
         return;
       case 'done':
-        this.#taken(message.call)?.resolve(message.result);
+        this.#takeCall(message.call)?.resolve(message.result);
         return;
-      case 'refused':
-        this.#taken(message.call)?.reject(errorOfData(message.error));
+      case 'rejected':
+        this.#takeCall(message.call)?.reject(deserializeError(message.error));
         return;
       case 'snapshot':
-        this.#queue.inOrder(() => this.#guarded(() => this.#offerSnapshot(message.stream)));
+        this.#queue.enqueue(() => this.#runGuarded(() => this.#offerSnapshot(message.stream)));
         return;
       case 'restore':
         this.#restore(message);
         return;
-      case 'dropped':
-        this.#queue.inOrder(() => this.#events.dropped(message.index));
+      case 'compacted':
+        this.#queue.enqueue(() => this.#events.onCompacted(message.index));
         return;
-      case 'noticed':
-        this.#events.noticed(message.what, message.code, message.count);
+      case 'notice':
+        this.#events.onNotice(message.message, message.code, message.count);
         return;
       case 'leader-changed':
-        this.#events.leaderChanged(message.change);
+        this.#events.onLeaderChange(message.change);
         return;
       case 'view':
         this.#view = message.view;
         return;
-      case 'ended':
-        this.#end(errorOfData(message.error) as RaftError);
+      case 'stopped':
+        this.#markStopped(deserializeError(message.error) as RaftError);
         return;
       case 'failed':
-        this.#events.failed(errorOfData(message.error));
+        this.#events.onFailure(deserializeError(message.error));
         void this.stop(false).catch(() => {});
         return;
-      case 'are-you-awake':
-        this.#outbox.add({ type: 'awake' });
+      case 'ping':
+        this.#outbox.add({ type: 'pong' });
         return;
       default:
-        this.#streams.received(message);
+        this.#streams.onMessage(message);
     }
   }
 
   #offerSnapshot(stream: number): void {
     const state = this.#application.snapshot();
-    this.#streams.offer(stream, state instanceof Uint8Array ? whole(state) : state);
+    this.#streams.offer(stream, state instanceof Uint8Array ? singleChunk(state) : state);
   }
 
-  #restore({ position, stream }: ToApplication & { readonly type: 'restore' }): void {
-    const pieces = this.#streams.take(stream);
-    this.#received = position;
-    this.#guarded(() => this.#queue.restore(position, pieces, () => this.#outbox.add({ type: 'restored', stream })));
+  #restore({ position, stream }: MemberMessage & { readonly type: 'restore' }): void {
+    const chunks = this.#streams.read(stream);
+    this.#receivedPosition = position;
+    this.#runGuarded(() => this.#queue.restore(position, chunks, () => this.#outbox.add({ type: 'restored', stream })));
   }
 
   /**
    * Resolves a request with its log index and position. First waits for the application to apply all messages that arrived before this answer,
    * because the caller expects to see their effects.
    */
-  #placed(call: number, place: Place): void {
-    const taken = this.#taken(call);
-    if (taken === undefined) return;
-    if (this.#application.position >= this.#received) {
-      taken.resolve(place);
+  #resolveWithPosition(call: number, result: LogPosition): void {
+    const pending = this.#takeCall(call);
+    if (pending === undefined) return;
+    if (this.#application.position >= this.#receivedPosition) {
+      pending.resolve(result);
       return;
     }
-    const leftMs = Math.max(0, taken.endMs - nowMs(this.#clock));
-    this.#application.applied(this.#received, leftMs).then(
-      () => taken.resolve(place),
+    const remainingMs = Math.max(0, pending.deadlineMs - nowMs(this.#clock));
+    this.#application.waitUntilApplied(this.#receivedPosition, remainingMs).then(
+      () => pending.resolve(result),
       // The request succeeded in the cluster, and only the wait for the application to catch up has failed. Mark the error as indefinite, so that the
       // caller does not assume that the request had no effect.
-      (error: RaftError) => taken.reject(error.indefinite()),
+      (error: RaftError) => pending.reject(error.toIndefinite()),
     );
   }
 
-  #call<Result>(method: Method, parameters: readonly unknown[], timeoutMs = 0): Promise<Result> {
-    return this.#asked(timeoutMs, (call) => this.#outbox.add({ type: 'call', call, method, parameters }));
+  #call<Result>(method: MemberMethod, parameters: readonly unknown[], timeoutMs = 0): Promise<Result> {
+    return this.#sendIfRunning(timeoutMs, (call) => this.#outbox.add({ type: 'call', call, method, parameters }));
   }
 
-  async #asked<Result>(timeoutMs: number, ask: (call: number) => void): Promise<Result> {
-    if (this.#ended !== null) throw this.#ended;
-    if (this.#thread === null) throw notStarted();
-    return await this.#answerTo(ask, timeoutMs);
+  async #sendIfRunning<Result>(timeoutMs: number, send: (call: number) => void): Promise<Result> {
+    if (this.#endError !== null) throw this.#endError;
+    if (this.#thread === null) throw notStartedError();
+    return await this.#sendCall(send, timeoutMs);
   }
 
-  #answerTo<Result>(ask: (call: number) => void, timeoutMs = 0): Promise<Result> {
+  #sendCall<Result>(send: (call: number) => void, timeoutMs = 0): Promise<Result> {
     return new Promise<unknown>((resolve, reject) => {
       const call = ++this.#lastCall;
-      this.#calls.set(call, { resolve, reject, endMs: nowMs(this.#clock) + timeoutMs });
-      ask(call);
+      this.#calls.set(call, { resolve, reject, deadlineMs: nowMs(this.#clock) + timeoutMs });
+      send(call);
     }) as Promise<Result>;
   }
 
-  #taken(call: number): Call | undefined {
-    const taken = this.#calls.get(call);
+  #takeCall(call: number): PendingCall | undefined {
+    const pending = this.#calls.get(call);
     this.#calls.delete(call);
-    return taken;
+    return pending;
   }
 
-  #refuseAll(error: RaftError): void {
+  #rejectAll(error: RaftError): void {
     for (const { reject } of this.#calls.values()) reject(error);
     this.#calls.clear();
   }
 
-  /** Runs `act`, which calls into the application. If `act` throws, the node fails. */
-  #guarded(act: () => void): void {
-    if (this.#ended !== null) return;
+  /** Runs `task`, which calls into the application. If `task` throws, the node fails. */
+  #runGuarded(task: () => void): void {
+    if (this.#endError !== null) return;
     try {
-      act();
+      task();
     } catch (error) {
-      this.#fail(error instanceof ChaosError ? error : brokenInvariant(error));
+      this.#fail(error instanceof ChaosError ? error : invariantError(error));
     }
   }
 
   #fail(error: ChaosError): void {
-    if (this.#ended !== null) return;
-    this.#end(stoppedError(error, true));
-    this.#refuseAll(stoppedError(error, false));
-    this.#events.failed(error);
+    if (this.#endError !== null) return;
+    this.#markStopped(stoppedError(error, true));
+    this.#rejectAll(stoppedError(error, false));
+    this.#events.onFailure(error);
     void this.stop(false).catch(() => {});
   }
 
-  #end(error: RaftError): void {
-    this.#ended ??= error;
-    this.#events.ended(this.#ended);
+  #markStopped(error: RaftError): void {
+    this.#endError ??= error;
+    this.#events.onStopped(this.#endError);
   }
 }
 
-async function* whole(state: Uint8Array): AsyncGenerator<Uint8Array> {
+async function* singleChunk(state: Uint8Array): AsyncGenerator<Uint8Array> {
   yield state;
 }
 
-function brokenThread(error: Error): ChaosError {
-  return new ChaosError('broken-thread', `the thread of the node has failed: ${error.message}`, {
-    remedy:
-      'Start the node again. If the module of the thread is missing, because a bundler has left it out, leave out `thread`.',
+function threadFailedError(error: Error): ChaosError {
+  return new ChaosError('thread-failed', `the Raft worker thread failed: ${error.message}`, {
+    remedy: 'Restart the node. If a bundler dropped the worker module, disable `thread`.',
     cause: error,
   });
 }

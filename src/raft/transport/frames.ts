@@ -1,12 +1,12 @@
 import { assert } from '../../base/assert.ts';
-import { ByteReader, ByteWriter, putU32, u32At } from '../../base/bytes.ts';
+import { ByteReader, ByteWriter, readU32, writeU32 } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { checksum } from '../checksum.ts';
-import { directoryIds, nodeStart } from '../codec/directories.ts';
+import { directoryIds, incarnation } from '../codec/directories.ts';
 import { message } from '../codec/messages.ts';
-import { type Codec, flag, list, oneOf, optional, text, u53 } from '../codec/values.ts';
+import { type Codec, flag, list, oneOf, optional, record, text, u53 } from '../codec/values.ts';
 import type { Message, NodeId } from '../protocol/messages.ts';
-import type { Greeting } from './roster.ts';
+import type { Hello } from './roster.ts';
 
 /** The version of the peer protocol. Any change to a frame or message requires a new version. Other versions are refused. */
 export const protocolVersion = 3;
@@ -29,7 +29,7 @@ export const protocolVersion = 3;
  * So that any two versions can recognize each other, `hello` and `understands` must start with the same fields in all versions.
  */
 export type Frame =
-  | ({ readonly kind: 'hello'; readonly version: number } & Greeting)
+  | ({ readonly kind: 'hello'; readonly version: number } & Hello)
   | { readonly kind: 'message'; readonly number: number; readonly message: Message }
   | { readonly kind: 'ping'; readonly sequence: number }
   /** `fragments` says how much of the last fragmented frame has arrived, so that a new connection can continue it. */
@@ -50,62 +50,58 @@ export interface FragmentPosition {
   readonly offset: number;
 }
 
-/** The directory ids of a node and of the members it has met. */
+/** The directory ids of a node and of the members it has seen. */
 export interface KnownDirectories {
   readonly directoryId: number;
-  readonly ofOthers: ReadonlyMap<NodeId, number>;
+  readonly peerDirectoryIds: ReadonlyMap<NodeId, number>;
 }
 
 export const headerBytes = 8;
 
 const u32: Codec<number> = {
-  leastBytes: 4,
+  minBytes: 4,
   write: (writer, value) => void writer.u32(value),
   read: (reader) => reader.u32(),
 };
 
-const fragmentPosition: Codec<FragmentPosition> = {
-  leastBytes: 2 * u53.leastBytes,
-  write: (writer, { stream, offset }) => void writer.u53(stream).u53(offset),
-  read: (reader) => ({ stream: reader.u53(), offset: reader.u53() }),
-};
+const fragmentPosition = record<FragmentPosition>((field) => ({ stream: field(u53), offset: field(u53) }));
 
 const toDirectoryId = optional(u53);
-const startIds = list(u53);
-const toStart = optional(nodeStart);
+const incarnationIds = list(u53);
+const toIncarnation = optional(incarnation);
 const logId = optional(u53);
 const clientAddress = optional(text);
 const fragments = optional(fragmentPosition);
 
 const frameCodec = oneOf<Frame, 'kind'>('kind', {
-  hello: (take) => ({
+  hello: (field) => ({
     kind: 'hello',
-    version: take(u32),
-    clusterId: take(text),
-    from: take(text),
-    to: take(text),
-    boot: take(u53),
-    address: take(text),
-    configurationIndex: take(u53),
-    directoryId: take(u53),
-    toDirectoryId: take(toDirectoryId),
-    startIds: take(startIds),
-    toStart: take(toStart),
-    logId: take(logId),
-    clientAddress: take(clientAddress),
+    version: field(u32),
+    clusterId: field(text),
+    from: field(text),
+    to: field(text),
+    boot: field(u53),
+    address: field(text),
+    configurationIndex: field(u53),
+    directoryId: field(u53),
+    toDirectoryId: field(toDirectoryId),
+    incarnationIds: field(incarnationIds),
+    toIncarnation: field(toIncarnation),
+    logId: field(logId),
+    clientAddress: field(clientAddress),
   }),
-  message: (take) => ({ kind: 'message', number: take(u53), message: take(message) }),
-  ping: (take) => ({ kind: 'ping', sequence: take(u53) }),
-  pong: (take) => ({
+  message: (field) => ({ kind: 'message', number: field(u53), message: field(message) }),
+  ping: (field) => ({ kind: 'ping', sequence: field(u53) }),
+  pong: (field) => ({
     kind: 'pong',
-    directoryId: take(u53),
-    ofOthers: take(directoryIds),
-    sequence: take(u53),
-    fragments: take(fragments),
+    directoryId: field(u53),
+    peerDirectoryIds: field(directoryIds),
+    sequence: field(u53),
+    fragments: field(fragments),
   }),
-  refused: (take) => ({ kind: 'refused', reason: take(text), isRemoved: take(flag) }),
-  understands: (take) => ({ kind: 'understands', newest: take(u32) }),
-  fragment: (take) => ({ kind: 'fragment', stream: take(u53), offset: take(u53), bytes: take(u32) }),
+  refused: (field) => ({ kind: 'refused', reason: field(text), isRemoved: field(flag) }),
+  understands: (field) => ({ kind: 'understands', newest: field(u32) }),
+  fragment: (field) => ({ kind: 'fragment', stream: field(u53), offset: field(u53), bytes: field(u32) }),
 });
 
 const frameWriter = new ByteWriter(64 * 1024);
@@ -114,92 +110,92 @@ export function encodeFrame(frame: Frame): Uint8Array {
   const writer = frameWriter.clear().u32(0).u32(0);
   frameCodec.write(writer, frame);
   const bytes = writer.finish();
-  putU32(bytes, 0, bytes.length - headerBytes);
-  putU32(bytes, 4, checksum(bytes, headerBytes));
+  writeU32(bytes, 0, bytes.length - headerBytes);
+  writeU32(bytes, 4, checksum(bytes, headerBytes));
   return bytes;
 }
 
 /**
- * Extracts frames from a byte stream that arrives in pieces. After each `push`, call `next` until it returns null. `next` throws `malformed` for a
- * corrupt or oversized frame, and `newer-version` for a greeting in a newer protocol version. After either error, the rest of the stream is unusable.
+ * Extracts frames from a byte stream that arrives in chunks. After each `push`, call `next` until it returns null. `next` throws `malformed` for a
+ * corrupt or oversized frame, and `newer-version` for a hello in a newer protocol version. After either error, the rest of the stream is unusable.
  *
- * Frames hold views into the pieces. A frame is copied only if it spans several pieces.
+ * Frames hold views into the chunks. A frame is copied only if it spans several chunks.
  */
 export class FrameReader {
   /** The maximum length of a frame body. It may be changed between frames. */
   maxBodyBytes: number;
-  #piece: Uint8Array = nothing;
-  #at = 0;
-  /** Buffers the start of a frame that spans several pieces. Only the first `#begunBytes` bytes are valid. */
-  #begun: Uint8Array = nothing;
-  #begunBytes = 0;
+  #chunk: Uint8Array = noBytes;
+  #offset = 0;
+  /** Buffers the start of a frame that spans several chunks. Only the first `#partialBytes` bytes are valid. */
+  #partial: Uint8Array = noBytes;
+  #partialBytes = 0;
 
   constructor(maxBodyBytes: number) {
     this.maxBodyBytes = maxBodyBytes;
   }
 
   /** Whether a frame has arrived only in part. */
-  get isWithinFrame(): boolean {
-    return this.#begunBytes > 0;
+  get hasPartialFrame(): boolean {
+    return this.#partialBytes > 0;
   }
 
-  push(piece: Uint8Array): void {
-    assert(this.#at === this.#piece.length, 'all frames of a piece are taken before the next piece');
-    this.#piece = piece;
-    this.#at = 0;
+  push(chunk: Uint8Array): void {
+    assert(this.#offset === this.#chunk.length, 'all frames of a chunk are read before the next chunk is pushed');
+    this.#chunk = chunk;
+    this.#offset = 0;
   }
 
   /** Returns the next complete frame, or null if more bytes are needed. */
   next(): Frame | null {
-    if (this.#begunBytes > 0) return this.#nextInPieces();
-    const [bytes, start] = [this.#piece, this.#at];
-    const left = bytes.length - start;
-    if (left === 0) return null;
-    const length = left < headerBytes ? headerBytes : this.#lengthAt(bytes, start);
-    if (left < length) {
-      this.#keepRest(length);
+    if (this.#partialBytes > 0) return this.#continuePartialFrame();
+    const [bytes, start] = [this.#chunk, this.#offset];
+    const remaining = bytes.length - start;
+    if (remaining === 0) return null;
+    const length = remaining < headerBytes ? headerBytes : this.#lengthAt(bytes, start);
+    if (remaining < length) {
+      this.#bufferUpTo(length);
       return null;
     }
-    this.#at += length;
+    this.#offset += length;
     return decodeFrame(bytes, start, start + length);
   }
 
-  /** Removes up to `maxBytes` that follow the last frame from the current piece. */
-  raw(maxBytes: number): Uint8Array {
-    const bytes = this.#piece.subarray(this.#at, this.#at + maxBytes);
-    this.#at += bytes.length;
+  /** Removes up to `maxBytes` that follow the last frame from the current chunk. */
+  readRaw(maxBytes: number): Uint8Array {
+    const bytes = this.#chunk.subarray(this.#offset, this.#offset + maxBytes);
+    this.#offset += bytes.length;
     return bytes;
   }
 
-  #nextInPieces(): Frame | null {
-    if (this.#begunBytes < headerBytes) this.#keepRest(headerBytes);
-    if (this.#begunBytes < headerBytes) return null;
-    const length = this.#lengthAt(this.#begun, 0);
-    this.#keepRest(length);
-    if (this.#begunBytes < length) return null;
-    const bytes = this.#begun;
-    this.#begun = nothing;
-    this.#begunBytes = 0;
+  #continuePartialFrame(): Frame | null {
+    if (this.#partialBytes < headerBytes) this.#bufferUpTo(headerBytes);
+    if (this.#partialBytes < headerBytes) return null;
+    const length = this.#lengthAt(this.#partial, 0);
+    this.#bufferUpTo(length);
+    if (this.#partialBytes < length) return null;
+    const bytes = this.#partial;
+    this.#partial = noBytes;
+    this.#partialBytes = 0;
     return decodeFrame(bytes, 0, length);
   }
 
-  /** Appends bytes from the current piece to the buffered partial frame, until the buffer holds `length` bytes or the piece is used up. */
-  #keepRest(length: number): void {
-    const rest = this.#piece.subarray(this.#at, this.#at + length - this.#begunBytes);
-    const bytes = this.#begunBytes + rest.length;
-    if (bytes > this.#begun.length) {
-      const before = this.#begun.subarray(0, this.#begunBytes);
-      this.#begun = new Uint8Array(Math.min(length, mostRoom * bytes));
-      this.#begun.set(before);
+  /** Appends bytes from the current chunk to the buffered partial frame, until the buffer holds `length` bytes or the chunk is used up. */
+  #bufferUpTo(length: number): void {
+    const rest = this.#chunk.subarray(this.#offset, this.#offset + length - this.#partialBytes);
+    const bytes = this.#partialBytes + rest.length;
+    if (bytes > this.#partial.length) {
+      const before = this.#partial.subarray(0, this.#partialBytes);
+      this.#partial = new Uint8Array(Math.min(length, maxBufferGrowth * bytes));
+      this.#partial.set(before);
     }
-    this.#begun.set(rest, this.#begunBytes);
-    this.#begunBytes = bytes;
-    this.#at += rest.length;
+    this.#partial.set(rest, this.#partialBytes);
+    this.#partialBytes = bytes;
+    this.#offset += rest.length;
   }
 
   #lengthAt(bytes: Uint8Array, start: number): number {
-    const length = u32At(bytes, start);
-    if (length === 0 || length > this.maxBodyBytes) throw new ChaosError('malformed', `a frame of ${length} bytes`);
+    const length = readU32(bytes, start);
+    if (length === 0 || length > this.maxBodyBytes) throw new ChaosError('malformed', `invalid frame length ${length}`);
     return headerBytes + length;
   }
 }
@@ -208,19 +204,19 @@ export class FrameReader {
  * The buffer for a partial frame is at most this many times as large as the bytes received so far. A peer therefore cannot cause a large allocation
  * just by sending a header with a bogus length.
  */
-const mostRoom = 8;
+const maxBufferGrowth = 8;
 
-const nothing = new Uint8Array(0);
+const noBytes = new Uint8Array(0);
 
 const helloKind = 0;
 
 function decodeFrame(bytes: Uint8Array, start: number, end: number): Frame {
   const body = start + headerBytes;
-  if (checksum(bytes, body, end) !== u32At(bytes, start + 4)) {
-    throw new ChaosError('malformed', 'a frame with a wrong checksum');
+  if (checksum(bytes, body, end) !== readU32(bytes, start + 4)) {
+    throw new ChaosError('malformed', 'frame checksum mismatch');
   }
   const reader = new ByteReader(bytes, body, end);
-  if (bytes[body] === helloKind && reader.remaining > 4) checkVersion(u32At(bytes, body + 1));
+  if (bytes[body] === helloKind && reader.remaining > 4) checkVersion(readU32(bytes, body + 1));
   const frame = frameCodec.read(reader);
   reader.finish();
   return frame;

@@ -1,11 +1,11 @@
 import { ChaosError } from '../../base/errors.ts';
 import { type Clock, nowMs, type Timer } from '../../base/ports/clock.ts';
 import type { Connection } from '../../base/ports/network.ts';
-import type { NoticeCode, Refusal } from '../notices.ts';
+import type { ConnectionRejection, NoticeCode } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
 import { encodeFrame, type Frame, FrameReader, type KnownDirectories, protocolVersion } from './frames.ts';
-import { greetingTimeoutMs, maxFrameBytes, maxGreetingBytes, maxUnreadAnswerBytes, pingIntervalMs } from './limits.ts';
-import { type Greeting, shownName } from './roster.ts';
+import { handshakeTimeoutMs, maxFrameBytes, maxHelloBytes, maxUnreadReplyBytes, pingIntervalMs } from './limits.ts';
+import { formatName, type Hello } from './roster.ts';
 
 /** The frame that is arriving from a node in fragments. It outlives a connection. `offset` is that of the next fragment. */
 export interface Reassembly {
@@ -15,27 +15,27 @@ export interface Reassembly {
 export interface InboundEvents {
   reassembly(connection: InboundConnection): Reassembly;
   /**
-   * Decides whether to accept a node that has sent its greeting. If this method returns no refusal, the implementation must call `accept` once the
+   * Decides whether to accept a node that has sent its hello. If this method returns no rejection, the implementation must call `accept` once the
    * node is allowed to send messages.
    */
-  introduced(greeting: Greeting, connection: InboundConnection): Refusal | null;
-  received(frame: Frame & { kind: 'message' }, connection: InboundConnection): void;
-  /** Returns the directory ids of this node and the other members, for inclusion in replies to greetings and pings. */
+  onHello(hello: Hello, connection: InboundConnection): ConnectionRejection | null;
+  onMessage(frame: Frame & { kind: 'message' }, connection: InboundConnection): void;
+  /** Returns the directory ids of this node and the other members, for inclusion in replies to hello frames and pings. */
   directories(): KnownDirectories;
-  noticed(what: string, code: NoticeCode): void;
+  onNotice(message: string, code: NoticeCode): void;
   /** Called when the connection closes, regardless of which side closed it. */
-  ended(connection: InboundConnection): void;
+  onClose(connection: InboundConnection): void;
 }
 
-const understood: Frame = { kind: 'understands', newest: protocolVersion };
+const versionFrame: Frame = { kind: 'understands', newest: protocolVersion };
 
 /** A connection opened by another node. It is closed on a malformed or unexpected frame. */
 export class InboundConnection {
   readonly #clock: Clock;
   readonly #connection: Connection;
   readonly #events: InboundEvents;
-  readonly #reader = new FrameReader(maxGreetingBytes);
-  readonly #greetingTimer: Timer;
+  readonly #reader = new FrameReader(maxHelloBytes);
+  readonly #handshakeTimer: Timer;
   #from: NodeId | null = null;
   #isAccepted = false;
   #ended = false;
@@ -43,14 +43,14 @@ export class InboundConnection {
   #fragment = { stream: 0, offset: 0, bytes: 0 };
   #pingSequence = 0;
   #isPongDue = false;
-  #pongMs = 0;
+  #lastPongMs = 0;
 
   constructor(clock: Clock, connection: Connection, events: InboundEvents) {
     this.#clock = clock;
     this.#connection = connection;
     this.#events = events;
-    this.#greetingTimer = clock.setTimer(greetingTimeoutMs, () =>
-      this.#reject('a connection that does not say hello', 'no-greeting'),
+    this.#handshakeTimer = clock.setTimer(handshakeTimeoutMs, () =>
+      this.#reject('a connection that did not complete the handshake', 'handshake-timeout'),
     );
     connection.observe({
       opened: () => {},
@@ -63,7 +63,7 @@ export class InboundConnection {
     return this.#connection.remoteHost ?? 'an unknown host';
   }
 
-  /** The remote node's id; null until that node has introduced itself. */
+  /** The remote node's id; null until that node has sent its hello. */
   get from(): NodeId | null {
     return this.#from;
   }
@@ -77,12 +77,12 @@ export class InboundConnection {
   accept(): void {
     if (this.#ended) return;
     this.#isAccepted = true;
-    this.#answer();
+    this.#sendPong();
   }
 
-  /** Sends the refusal reason to the other node and closes the connection. */
-  refuse({ code, who }: Refusal): void {
-    this.#write({ kind: 'refused', reason: who, isRemoved: code === 'former-member' });
+  /** Sends the rejection reason to the other node and closes the connection. */
+  sendRejection({ code, description }: ConnectionRejection): void {
+    this.#write({ kind: 'refused', reason: description, isRemoved: code === 'former-member' });
     this.close();
   }
 
@@ -90,27 +90,27 @@ export class InboundConnection {
     if (this.#ended) return;
     this.#reader.push(bytes);
     while (this.#readFragment()) {
-      const frame = this.#next(this.#reader);
+      const frame = this.#nextFrame(this.#reader);
       if (frame === null) break;
       this.#onFrame(frame);
     }
     // Bytes that arrive prove that the connection is alive, even if the next ping is still behind a large frame.
     if (
-      (this.#fragment.bytes > 0 || this.#reader.isWithinFrame) &&
-      nowMs(this.#clock) - this.#pongMs > 2 * pingIntervalMs
+      (this.#fragment.bytes > 0 || this.#reader.hasPartialFrame) &&
+      nowMs(this.#clock) - this.#lastPongMs > 2 * pingIntervalMs
     )
-      this.#answerSoon();
+      this.#schedulePong();
   }
 
-  #next(reader: FrameReader): Frame | null {
+  #nextFrame(reader: FrameReader): Frame | null {
     if (this.#ended) return null;
     try {
       return reader.next();
     } catch (error) {
       if (!(error instanceof ChaosError)) throw error;
-      if (error.code !== 'newer-version') this.#reject(`a broken frame: ${error.message}`);
+      if (error.code !== 'newer-version') this.#reject(`a malformed frame: ${error.message}`);
       else {
-        this.#write(understood);
+        this.#write(versionFrame);
         this.close();
       }
       return null;
@@ -118,13 +118,13 @@ export class InboundConnection {
   }
 
   #onFrame(frame: Frame): void {
-    if (this.#from === null) this.#onFirst(frame);
-    else if (frame.kind === 'message') this.#events.received(frame, this);
+    if (this.#from === null) this.#onFirstFrame(frame);
+    else if (frame.kind === 'message') this.#events.onMessage(frame, this);
     else if (frame.kind === 'fragment') this.#fragment = frame;
     else if (frame.kind === 'ping') {
       this.#pingSequence = Math.max(this.#pingSequence, frame.sequence);
-      this.#answerSoon();
-    } else this.#reject(`${shownName(this.#from)}, which sent an unexpected ${frame.kind}`);
+      this.#schedulePong();
+    } else this.#reject(`${formatName(this.#from)}, which sent an unexpected ${frame.kind}`);
   }
 
   /**
@@ -133,7 +133,7 @@ export class InboundConnection {
   #readFragment(): boolean {
     const { stream, offset, bytes } = this.#fragment;
     if (bytes === 0) return true;
-    const data = this.#reader.raw(bytes);
+    const data = this.#reader.readRaw(bytes);
     this.#fragment = { stream, offset: offset + data.length, bytes: bytes - data.length };
     const reassembly = this.#events.reassembly(this);
     if (offset === 0 && stream > (reassembly.current?.stream ?? 0)) {
@@ -143,8 +143,8 @@ export class InboundConnection {
     if (current?.stream === stream && current.offset === offset) {
       current.offset += data.length;
       current.reader.push(data);
-      for (let frame = this.#next(current.reader); frame !== null; frame = this.#next(current.reader)) {
-        if (frame.kind === 'message') this.#events.received(frame, this);
+      for (let frame = this.#nextFrame(current.reader); frame !== null; frame = this.#nextFrame(current.reader)) {
+        if (frame.kind === 'message') this.#events.onMessage(frame, this);
         else this.#reject(`a ${frame.kind} in fragments`);
       }
       // After a malformed frame the reader is unusable.
@@ -153,47 +153,47 @@ export class InboundConnection {
     return data.length === bytes;
   }
 
-  #onFirst(frame: Frame): void {
+  #onFirstFrame(frame: Frame): void {
     if (frame.kind !== 'hello') {
       this.#reject(`a ${frame.kind} before hello`);
       return;
     }
-    const { kind, version, ...greeting } = frame;
-    this.#write(understood);
-    const refusal = this.#foreignCertificate(frame.from) ?? this.#events.introduced(greeting, this);
-    if (refusal !== null) {
-      this.#events.noticed(`refused ${refusal.who}`, refusal.code);
-      this.refuse(refusal);
+    const { kind, version, ...hello } = frame;
+    this.#write(versionFrame);
+    const rejection = this.#checkCertificate(frame.from) ?? this.#events.onHello(hello, this);
+    if (rejection !== null) {
+      this.#events.onNotice(`refused ${rejection.description}`, rejection.code);
+      this.sendRejection(rejection);
       return;
     }
     this.#from = frame.from;
-    this.#greetingTimer.cancel();
+    this.#handshakeTimer.cancel();
     this.#reader.maxBodyBytes = maxFrameBytes;
   }
 
-  #foreignCertificate(from: NodeId): Refusal | null {
+  #checkCertificate(from: NodeId): ConnectionRejection | null {
     const { peerNames } = this.#connection;
     if (peerNames === null || peerNames.includes(from)) return null;
     return {
       code: 'untrusted',
-      who: `${shownName(from)}, whose certificate is of ${peerNames.map(shownName).join(', ')}`,
+      description: `${formatName(from)}, whose certificate is of ${peerNames.map(formatName).join(', ')}`,
     };
   }
 
   /** Answers all pings of this event loop turn with one pong. */
-  #answerSoon(): void {
+  #schedulePong(): void {
     if (this.#isPongDue || !this.#isAccepted) return;
     this.#isPongDue = true;
     this.#clock.soon(() => {
       this.#isPongDue = false;
-      if (!this.#ended) this.#answer();
+      if (!this.#ended) this.#sendPong();
     });
   }
 
-  #answer(): void {
-    this.#pongMs = nowMs(this.#clock);
-    if (this.#connection.bufferedBytes > maxUnreadAnswerBytes) {
-      this.#reject(`${shownName(this.#from ?? '')}, which does not read its answers`);
+  #sendPong(): void {
+    this.#lastPongMs = nowMs(this.#clock);
+    if (this.#connection.bufferedBytes > maxUnreadReplyBytes) {
+      this.#reject(`${formatName(this.#from ?? '')}, which does not read its replies`);
       return;
     }
     const fragments = this.#events.reassembly(this).current;
@@ -204,15 +204,15 @@ export class InboundConnection {
     if (!this.#ended) this.#connection.write(encodeFrame(frame));
   }
 
-  #reject(who: string, code: NoticeCode = 'bad-connection'): void {
-    this.#events.noticed(`refused ${who}`, code);
+  #reject(description: string, code: NoticeCode = 'bad-connection'): void {
+    this.#events.onNotice(`refused ${description}`, code);
     this.close();
   }
 
   #end(): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#greetingTimer.cancel();
-    this.#events.ended(this);
+    this.#handshakeTimer.cancel();
+    this.#events.onClose(this);
   }
 }

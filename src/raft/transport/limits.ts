@@ -8,29 +8,29 @@ const MiB = 1024 * KiB;
 /** The maximum length of a frame body. */
 export const maxFrameBytes = 16 * MiB;
 /** The maximum length of the first frame on a connection. */
-export const maxGreetingBytes = 8 * KiB;
-/** The maximum length of a reply to a greeting or ping. Such a reply contains the directory ids of all members. */
-export const maxAnswerBytes = MiB;
+export const maxHelloBytes = 8 * KiB;
+/** The maximum length of a reply to a hello or ping. Such a reply contains the directory ids of all members. */
+export const maxReplyBytes = MiB;
 
 /** The maximum total size of the frames queued for one peer. Further messages are dropped. Urgent messages are counted separately. */
-export const maxWaitingBytes = 8 * MiB;
+export const maxQueuedBytes = 8 * MiB;
 /** The maximum total size of the replies that a peer may leave unread before its connection is closed. */
-export const maxUnreadAnswerBytes = 64 * KiB;
+export const maxUnreadReplyBytes = 64 * KiB;
 
 /**
- * The maximum number of connections that have not yet sent a greeting. Above this limit, the oldest one from the host with the most such connections
+ * The maximum number of connections that have not yet sent a hello. Above this limit, the oldest one from the host with the most such connections
  * is closed.
  */
-export const maxUnidentified = 256;
+export const maxPendingHandshakes = 256;
 /** The maximum number of non-members that this node remembers. Above this limit, the oldest is evicted. */
 export const maxUnknownNodes = 16;
 /** The maximum number of unverified directory ids that this node remembers for other nodes. Above this limit, the oldest is evicted. */
-export const maxClaims = 256;
+export const maxUnverifiedIds = 256;
 
-export const greetingTimeoutMs = 5000;
+export const handshakeTimeoutMs = 5000;
 export const pingIntervalMs = 250;
 /** How long a peer may be disconnected before a notice is issued, in milliseconds. Most restarts finish sooner. */
-export const outageMs = 5000;
+export const outageNoticeMs = 5000;
 
 export interface LinkTimeouts {
   /**
@@ -39,31 +39,31 @@ export interface LinkTimeouts {
    */
   readonly connectMs: number;
   /** How long a connection may go without a reply before it is closed. */
-  readonly silenceMs: number;
+  readonly idleMs: number;
   /** How long large messages may delay a heartbeat in the queues of the network. */
   readonly queueDelayMs: number;
 }
 
 /** Derives the peer connection timeouts from the election timeouts, which reflect how far apart and how slow the nodes are. */
-export function linkTimeouts([shortestMs, longestMs]: Timing['electionTimeoutMs']): LinkTimeouts {
+export function linkTimeouts([minElectionMs, maxElectionMs]: Timing['electionTimeoutMs']): LinkTimeouts {
   const maxMs = 10_000;
   return {
-    connectMs: Math.min(maxMs, Math.max(500, longestMs)),
-    silenceMs: Math.min(maxMs, Math.max(1000, shortestMs)),
-    queueDelayMs: shortestMs / 6,
+    connectMs: Math.min(maxMs, Math.max(500, maxElectionMs)),
+    idleMs: Math.min(maxMs, Math.max(1000, minElectionMs)),
+    queueDelayMs: minElectionMs / 6,
   };
 }
 /**
- * After a greeting from a node, greetings from that node with a lower boot count are refused for this many milliseconds. They are probably delayed
- * greetings from before the node restarted.
+ * After a hello from a node, hello frames from that node with a lower boot count are refused for this many milliseconds. They are probably delayed
+ * hello frames from before the node restarted.
  */
-export const earlierLifeMs = 5000;
+export const staleHelloWindowMs = 5000;
 /** The time allowed for sending queued messages to a peer that was removed from the cluster, in milliseconds. */
-export const farewellTimeoutMs = 2000;
+export const drainTimeoutMs = 2000;
 
 /** The initial delay before reconnecting to a peer, in milliseconds. The delay doubles after each failure. */
 export const reconnectDelayMs = 100;
 /** The maximum reconnect delay for an unresponsive peer, in milliseconds. It is short so that nodes reconnect quickly after a partition heals. */
 export const maxReconnectDelayMs = 400;
 /** The maximum reconnect delay for a peer that has refused this node, in milliseconds. */
-export const maxRefusedDelayMs = 5000;
+export const maxRejectedDelayMs = 5000;

@@ -1,5 +1,5 @@
 /** How many message numbers are remembered per sender to detect duplicates. */
-export const windowNumbers = 1024;
+export const windowSize = 1024;
 
 /**
  * Detects duplicate messages from one sender, like the IPsec anti-replay window (RFC 4303, section 3.4.3). Message numbers start at 1 and may arrive
@@ -8,14 +8,14 @@ export const windowNumbers = 1024;
  */
 export class ReplayWindow {
   /** Slot `i` holds the last number received that is congruent to `i` modulo 1024, or 0 if there is none. */
-  readonly #received = new Float64Array(windowNumbers);
+  readonly #received = new Float64Array(windowSize);
   #highest = 0;
 
   /** Records the number and returns true if it is new. */
-  take(number: number): boolean {
-    const place = number % windowNumbers;
-    if (number <= this.#highest - windowNumbers || this.#received[place] === number) return false;
-    this.#received[place] = number;
+  accept(number: number): boolean {
+    const slot = number % windowSize;
+    if (number <= this.#highest - windowSize || this.#received[slot] === number) return false;
+    this.#received[slot] = number;
     if (number > this.#highest) this.#highest = number;
     return true;
   }

@@ -1,11 +1,11 @@
 import { parseAddress } from '../../base/ports/network.ts';
-import type { NodeStart } from '../codec/directories.ts';
-import type { Refusal } from '../notices.ts';
+import type { Incarnation } from '../codec/directories.ts';
+import type { ConnectionRejection } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
-import { earlierLifeMs, maxUnknownNodes } from './limits.ts';
+import { maxUnknownNodes, staleHelloWindowMs } from './limits.ts';
 import type { Peer } from './transport.ts';
 
-export interface Introduction {
+export interface NodeInfo {
   readonly clusterId: string;
   readonly from: NodeId;
   readonly to: NodeId;
@@ -20,46 +20,46 @@ export interface Introduction {
 }
 
 /** The first frame on a connection. */
-export interface Greeting extends Introduction {
+export interface Hello extends NodeInfo {
   readonly directoryId: number;
   /** The receiver's directory id, if the sender knows it. */
   readonly toDirectoryId: number | null;
-  /** The random ids of the sender's most recent starts. The last id belongs to the current start, which is number `boot`. */
-  readonly startIds: readonly number[];
+  /** The random ids of the sender's most recent incarnations. The last id belongs to the current start, which is number `boot`. */
+  readonly incarnationIds: readonly number[];
   /**
-   * The boot count and random id of the receiver's latest start, as the sender remembers it. The receiver uses it to detect that it is running on an
-   * old copy of its directory. Null if the sender has not met the receiver.
+   * The boot count and random id of the receiver's latest incarnation, as the sender remembers it. The receiver uses it to detect that it is running on an
+   * old copy of its directory. Null if the sender has not seen the receiver.
    */
-  readonly toStart: NodeStart | null;
+  readonly toIncarnation: Incarnation | null;
   /** The cluster's log id; null until the sender has committed an entry. */
   readonly logId: number | null;
 }
 
-/** The fields of an introduction that are the same for all receivers. */
-export type Self = Omit<Introduction, 'to' | 'configurationIndex'>;
+/** The fields of an hello that are the same for all receivers. */
+export type LocalNodeInfo = Omit<NodeInfo, 'to' | 'configurationIndex'>;
 
-interface Known {
-  readonly introduction: Introduction;
+interface AdmittedNode {
+  readonly info: NodeInfo;
   /**
    * Whether the sender has proven that it is a member, either by knowing this node's directory id or by having the directory id that this node
-   * remembers for it. See `MetDirectories`.
+   * remembers for it. See `PeerIdentities`.
    */
-  readonly isProved: boolean;
-  /** When the introduction was received. */
-  readonly atMs: number;
+  readonly isAuthenticated: boolean;
+  /** When the hello was received. */
+  readonly admittedMs: number;
 }
 
 /**
  * Decides which nodes may connect to this node:
  * - Members of the latest configuration that this node knows.
- * - Nodes that report a newer configuration and can prove that they are members (see `MetDirectories`). This node may have been down while they were
+ * - Nodes that report a newer configuration and can prove that they are members (see `PeerIdentities`). This node may have been down while they were
  *   added.
  * - While this node is waiting to join a cluster, the nodes listed in its `peers` setting. If that setting lists no other node, any node may connect.
  */
 export class Roster {
-  readonly #self: Self;
+  readonly #self: LocalNodeInfo;
   /** Other nodes' addresses from this node's settings. */
-  readonly #told: ReadonlyMap<NodeId, string>;
+  readonly #configuredAddresses: ReadonlyMap<NodeId, string>;
   /** The log index of the latest configuration; null while this node is waiting to join a cluster. */
   #configurationIndex: number | null = null;
   #peers: ReadonlyMap<NodeId, string> = new Map();
@@ -69,73 +69,74 @@ export class Roster {
    * A node that is no member has no recorded address, so it must assume that it is a copy.
    */
   #hasMoved = false;
-  /** The latest introduction from each accepted node, oldest first. */
-  readonly #introduced = new Map<NodeId, Known>();
+  /** The latest hello from each accepted node, oldest first. */
+  readonly #admitted = new Map<NodeId, AdmittedNode>();
 
-  constructor(self: Self, told: ReadonlyMap<NodeId, string>) {
+  constructor(self: LocalNodeInfo, configured: ReadonlyMap<NodeId, string>) {
     parseAddress(self.address);
     this.#self = self;
-    this.#told = told;
+    this.#configuredAddresses = configured;
   }
 
   setPeers(members: readonly Peer[], configurationIndex: number | null): void {
-    const { from: ownId, address: ownAddress } = this.#self;
+    const { from: localId, address: localAddress } = this.#self;
     const addresses = new Map(members.map(({ id, address }) => [id, address]));
-    this.#hasMoved = addresses.get(ownId) !== ownAddress;
-    addresses.delete(ownId);
+    this.#hasMoved = addresses.get(localId) !== localAddress;
+    addresses.delete(localId);
     this.#peers = addresses;
     this.#configurationIndex = configurationIndex;
-    this.#forgetUnknownNodes();
+    this.#evictUnknownNodes();
   }
 
-  introductionTo(to: NodeId): Introduction {
+  infoFor(to: NodeId): NodeInfo {
     return { ...this.#self, to, configurationIndex: this.#configurationIndex ?? 0 };
   }
 
-  /** Returns a refusal if the introduction is meant for a different node or cluster. */
-  misdirected({ clusterId, from, to }: Introduction): Refusal | null {
-    const { clusterId: ownCluster, from: ownId } = this.#self;
-    if (clusterId !== ownCluster) {
-      return { code: 'other-cluster', who: `a node of another cluster, ${shownName(clusterId)}` };
+  /** Returns a rejection if the hello is meant for a different node or cluster. */
+  checkRecipient({ clusterId, from, to }: NodeInfo): ConnectionRejection | null {
+    const { clusterId: localCluster, from: localId } = this.#self;
+    if (clusterId !== localCluster) {
+      return { code: 'cluster-mismatch', description: `a node of another cluster, ${formatName(clusterId)}` };
     }
-    if (to !== ownId) return { code: 'wrong-node', who: `${shownName(from)}, which looks for ${shownName(to)}` };
-    return from === ownId ? { code: 'wrong-node', who: `another node that says it is ${ownId}` } : null;
+    if (to !== localId)
+      return { code: 'wrong-node', description: `${formatName(from)}, which looks for ${formatName(to)}` };
+    return from === localId ? { code: 'wrong-node', description: `another node that says it is ${localId}` } : null;
   }
 
-  /** Returns a refusal if the node is not accepted. `isProved` is true if the introduction is proven to come from a member. */
-  refusalOfNew(introduction: Introduction, isProved: boolean, nowMs: number): Refusal | null {
-    const { from, boot } = introduction;
-    if (!this.#mayBeHeard({ introduction, isProved })) return unknownNode(from);
-    const known = this.#introduced.get(from);
-    // A greeting with a lower boot count than the previous one was probably delayed from before a restart. Refuse it, but only for a few seconds. The
+  /** Returns a rejection if the node is not accepted. `isAuthenticated` is true if the hello is proven to come from a member. */
+  checkNewNode(info: NodeInfo, isAuthenticated: boolean, nowMs: number): ConnectionRejection | null {
+    const { from, boot } = info;
+    if (!this.#isAllowed({ info, isAuthenticated })) return rejectUnknownNode(from);
+    const admitted = this.#admitted.get(from);
+    // A hello with a lower boot count than the previous one was probably delayed from before a restart. Refuse it, but only for a few seconds. The
     // higher count may have come from some other process using the node's name, which must not lock the real node out forever.
-    if (known !== undefined && known.introduction.boot > boot && nowMs - known.atMs < earlierLifeMs) {
-      return { code: 'earlier-life', who: `an earlier life of ${shownName(from)}` };
+    if (admitted !== undefined && admitted.info.boot > boot && nowMs - admitted.admittedMs < staleHelloWindowMs) {
+      return { code: 'stale-incarnation', description: `an earlier life of ${formatName(from)}` };
     }
     return null;
   }
 
   /** Remembers an accepted node. */
-  admit(introduction: Introduction, isProved: boolean, nowMs: number): void {
-    this.#introduced.delete(introduction.from);
-    this.#introduced.set(introduction.from, { introduction, isProved, atMs: nowMs });
-    this.#forgetUnknownNodes();
+  admit(info: NodeInfo, isAuthenticated: boolean, nowMs: number): void {
+    this.#admitted.delete(info.from);
+    this.#admitted.set(info.from, { info, isAuthenticated, admittedMs: nowMs });
+    this.#evictUnknownNodes();
   }
 
-  /** Returns a refusal if a previously accepted node is no longer accepted. */
-  refusalOf(from: NodeId): Refusal | null {
-    const known = this.#introduced.get(from);
-    return known !== undefined && this.#mayBeHeard(known) ? null : unknownNode(from);
+  /** Returns a rejection if a previously accepted node is no longer accepted. */
+  checkAdmittedNode(from: NodeId): ConnectionRejection | null {
+    const admitted = this.#admitted.get(from);
+    return admitted !== undefined && this.#isAllowed(admitted) ? null : rejectUnknownNode(from);
   }
 
-  remembers(id: NodeId): boolean {
-    return this.#introduced.has(id);
+  hasAdmitted(id: NodeId): boolean {
+    return this.#admitted.has(id);
   }
 
   /** Returns the address of a node's application, or null if it is unknown. */
   clientAddressOf(id: NodeId): string | null {
     if (id === this.#self.from) return this.#self.clientAddress;
-    return this.#introduced.get(id)?.introduction.clientAddress ?? null;
+    return this.#admitted.get(id)?.info.clientAddress ?? null;
   }
 
   isPeer(id: NodeId): boolean {
@@ -148,46 +149,50 @@ export class Roster {
 
   /** Returns a node's candidate addresses, most likely first. Empty if the node is not accepted. */
   addressesOf(id: NodeId): readonly string[] {
-    const known = this.#introduced.get(id);
-    const own = known !== undefined && this.#mayBeHeard(known) ? known.introduction.address : undefined;
+    const admitted = this.#admitted.get(id);
+    const advertised = admitted !== undefined && this.#isAllowed(admitted) ? admitted.info.address : undefined;
     const peer = this.#peers.get(id);
-    const told = peer === undefined ? undefined : this.#told.get(id);
-    const addresses = [this.#hasMoved && told !== undefined ? undefined : peer, told, own];
+    const configured = peer === undefined ? undefined : this.#configuredAddresses.get(id);
+    const addresses = [this.#hasMoved && configured !== undefined ? undefined : peer, configured, advertised];
     return [...new Set(addresses.filter((address) => address !== undefined))];
   }
 
   /** The addresses of all accepted nodes. */
   addresses(): ReadonlyMap<NodeId, readonly string[]> {
     const addresses = new Map<NodeId, readonly string[]>();
-    for (const id of [...this.#peers.keys(), ...this.#introduced.keys()]) {
-      const ofNode = this.addressesOf(id);
-      if (ofNode.length > 0) addresses.set(id, ofNode);
+    for (const id of [...this.#peers.keys(), ...this.#admitted.keys()]) {
+      const candidates = this.addressesOf(id);
+      if (candidates.length > 0) addresses.set(id, candidates);
     }
     return addresses;
   }
 
-  #mayBeHeard({ introduction: { from, configurationIndex }, isProved }: Omit<Known, 'atMs'>): boolean {
+  #isAllowed({ info: { from, configurationIndex }, isAuthenticated }: Omit<AdmittedNode, 'admittedMs'>): boolean {
     if (this.#peers.has(from)) return true;
     if (configurationIndex <= (this.#configurationIndex ?? 0)) return false;
-    return isProved || (this.#configurationIndex === null && (this.#told.size === 0 || this.#told.has(from)));
+    return (
+      isAuthenticated ||
+      (this.#configurationIndex === null &&
+        (this.#configuredAddresses.size === 0 || this.#configuredAddresses.has(from)))
+    );
   }
 
-  #forgetUnknownNodes(): void {
-    const unknown = [...this.#introduced.keys()].filter((id) => !this.#peers.has(id));
-    for (const id of unknown.slice(0, -maxUnknownNodes)) this.#introduced.delete(id);
+  #evictUnknownNodes(): void {
+    const unknown = [...this.#admitted.keys()].filter((id) => !this.#peers.has(id));
+    for (const id of unknown.slice(0, -maxUnknownNodes)) this.#admitted.delete(id);
   }
 }
 
-function unknownNode(id: NodeId): Refusal {
-  return { code: 'unknown-node', who: `${shownName(id)}, which is no member` };
+function rejectUnknownNode(id: NodeId): ConnectionRejection {
+  return { code: 'unknown-node', description: `${formatName(id)}, which is no member` };
 }
 
 /** Quotes a name for use in a notice, unless it is short and contains only safe characters. */
-export function shownName(name: string): string {
-  return /^[\w.:-]{1,64}$/.test(name) ? name : quoted(name);
+export function formatName(name: string): string {
+  return /^[\w.:-]{1,64}$/.test(name) ? name : quote(name);
 }
 
 /** Quotes text received from another node for use in a notice. */
-export function quoted(text: string): string {
+export function quote(text: string): string {
   return JSON.stringify(text.slice(0, 200));
 }

@@ -1,13 +1,13 @@
 import { present } from '../../base/assert.ts';
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { encodeFrame, type FragmentPosition } from './frames.ts';
-import { maxWaitingBytes, pingIntervalMs } from './limits.ts';
+import { maxQueuedBytes, pingIntervalMs } from './limits.ts';
 import { SendWindow } from './send-window.ts';
 
 /** The approximate maximum number of frames per `write` call. Each frame is passed as a separate argument, and the number of arguments in a call is limited. */
 const framesPerWrite = 1000;
 /** How long a link must be saturated before a notice is issued, in milliseconds. */
-const saturatedMs = 5000;
+const saturationNoticeMs = 5000;
 
 /** Frames that keep their order, and their total size. */
 interface Lane {
@@ -23,7 +23,7 @@ export class SendQueue {
   readonly #clock: Clock;
   readonly #queueDelayMs: number;
   readonly #nextStream: () => number;
-  readonly #saturated: (what: string) => void;
+  readonly #onSaturated: (message: string) => void;
   readonly #urgent: Lane = { frames: [], bytes: 0 };
   readonly #ordered: Lane = { frames: [], bytes: 0 };
   #window: SendWindow;
@@ -35,14 +35,14 @@ export class SendQueue {
   #tickBytes = 0;
 
   /**
-   * `nextStream` returns increasing numbers for the frames that are split. `saturated` is called with a description and a remedy, once for each period
+   * `nextStream` returns increasing numbers for the frames that are split. `onSaturated` is called with a description and a remedy, once for each period
    * in which the link is too slow for the data.
    */
-  constructor(clock: Clock, queueDelayMs: number, nextStream: () => number, saturated: (what: string) => void) {
+  constructor(clock: Clock, queueDelayMs: number, nextStream: () => number, onSaturated: (message: string) => void) {
     this.#clock = clock;
     this.#queueDelayMs = queueDelayMs;
     this.#nextStream = nextStream;
-    this.#saturated = saturated;
+    this.#onSaturated = onSaturated;
     this.#window = new SendWindow(queueDelayMs);
   }
 
@@ -72,7 +72,7 @@ export class SendQueue {
     const lane = isUrgent ? this.#urgent : this.#ordered;
     const waitingBytes = lane.bytes + bufferedBytes;
     // If nothing is queued, accept a frame of any length.
-    if (waitingBytes > 0 && waitingBytes + frame.length > maxWaitingBytes) return false;
+    if (waitingBytes > 0 && waitingBytes + frame.length > maxQueuedBytes) return false;
     lane.frames.push(frame);
     lane.bytes += frame.length;
     return true;
@@ -88,19 +88,19 @@ export class SendQueue {
     while (urgent.length > framesPerWrite) writes.push(urgent.splice(0, framesPerWrite));
     let batch = urgent.splice(0);
     this.#urgent.bytes = 0;
-    let taken = 0;
+    let sentFrames = 0;
     for (;;) {
       if (isPaced && this.#window.needsPing(isBacklogged)) {
         writes.push([...batch, this.#ping(isBacklogged)]);
         batch = [];
       }
-      if (taken === frames.length || (isPaced && this.#window.freeBytes <= 0)) break;
-      const frame = present(frames[taken], 'a frame is waiting');
+      if (sentFrames === frames.length || (isPaced && this.#window.freeBytes <= 0)) break;
+      const frame = present(frames[sentFrames], 'a frame is waiting');
       batch.push(...this.#nextPart(frame, isPaced && isBacklogged ? this.#window.fragmentBytes : frame.length));
-      if (this.#offset === 0) taken++;
+      if (this.#offset === 0) sentFrames++;
       if (batch.length >= framesPerWrite) writes.push(batch.splice(0));
     }
-    frames.splice(0, taken);
+    frames.splice(0, sentFrames);
     if (batch.length > 0) writes.push(batch);
     return writes;
   }
@@ -111,7 +111,7 @@ export class SendQueue {
     const bytes = Math.min(maxBytes, frame.length - offset);
     this.#offset = (offset + bytes) % frame.length;
     this.#ordered.bytes -= bytes;
-    this.#window.sent(bytes);
+    this.#window.onSent(bytes);
     if (bytes === frame.length) return [frame];
     if (offset === 0) this.#stream = this.#nextStream();
     return [
@@ -121,8 +121,8 @@ export class SendQueue {
   }
 
   /** Handles a pong. */
-  acknowledged(sequence: number): void {
-    this.#tickBytes += this.#window.pong(sequence, nowMs(this.#clock), this.#ordered.bytes > 0);
+  onPong(sequence: number): void {
+    this.#tickBytes += this.#window.onPong(sequence, nowMs(this.#clock), this.#ordered.bytes > 0);
   }
 
   /** Returns the periodic ping. Call this every `pingIntervalMs` while there is a connection. */
@@ -136,21 +136,21 @@ export class SendQueue {
   #sampleSaturation(): void {
     const period = this.#saturation;
     const isSaturated = this.isBacklogged || this.#window.isCongested(nowMs(this.#clock));
-    period.scoreMs = Math.min(saturatedMs, period.scoreMs + (isSaturated ? pingIntervalMs : -pingIntervalMs));
+    period.scoreMs = Math.min(saturationNoticeMs, period.scoreMs + (isSaturated ? pingIntervalMs : -pingIntervalMs));
     period.elapsedMs += pingIntervalMs;
     period.acknowledgedBytes += this.#tickBytes;
     this.#tickBytes = 0;
     if (period.scoreMs <= 0) this.#saturation = { scoreMs: 0, elapsedMs: 0, acknowledgedBytes: 0, isReported: false };
-    if (period.scoreMs < saturatedMs || period.isReported) return;
+    if (period.scoreMs < saturationNoticeMs || period.isReported) return;
     period.isReported = true;
     const rate = `${((8 * period.acknowledgedBytes) / period.elapsedMs / 1000).toFixed(1)} Mbit/s`;
-    this.#saturated(
-      `the connection has been saturated at ${rate} for ${Math.round(period.elapsedMs / 1000)} s, so that node lags. Send less data, or give the link more bandwidth.`,
+    this.#onSaturated(
+      `the connection has been saturated at ${rate} for ${Math.round(period.elapsedMs / 1000)} s, so that node is lagging. Send less data, or increase the bandwidth.`,
     );
   }
 
   #ping(isBacklogged: boolean): Uint8Array {
-    const sequence = this.#window.ping(nowMs(this.#clock), isBacklogged);
+    const sequence = this.#window.onPing(nowMs(this.#clock), isBacklogged);
     return encodeFrame({ kind: 'ping', sequence });
   }
 }

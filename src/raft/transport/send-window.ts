@@ -2,9 +2,9 @@
 const minWindowBytes = 16 * 1024;
 const maxWindowBytes = 4 * 1024 * 1024;
 /** The speed to which a fast link may suddenly drop without causing an election (10 Mbit/s), as it does when a token bucket runs empty. */
-const droppedBytesPerMs = 1250;
+const degradedBytesPerMs = 1250;
 /** The throughput that the window allows if the round-trip time is so long that it must be larger than that (400 Mbit/s). */
-const farBytesPerMs = 50_000;
+const wanBytesPerMs = 50_000;
 /** The window shrinks if it is not used for this many round trips. Growing again then costs little of the time. */
 const idleRoundTrips = 100;
 
@@ -36,7 +36,7 @@ export class SendWindow {
   #acknowledgedMs = 0;
   /** The most bytes in flight since the window last decayed. */
   #peakBytes = 0;
-  #decayed = { atMs: 0, position: 0 };
+  #lastDecay = { atMs: 0, position: 0 };
   /** The bytes of 15 ms at the recent throughput. Under sustained heavy load, a smaller window would leave the event loops waiting for each other. */
   #sustainedBytes = 0;
 
@@ -64,13 +64,13 @@ export class SendWindow {
     return nowMs - (this.#pings[0]?.sentMs ?? nowMs) > this.#baseRttMs + this.#queueDelayMs / 2;
   }
 
-  sent(bytes: number): void {
+  onSent(bytes: number): void {
     this.#sent += bytes;
     this.#peakBytes = Math.max(this.#peakBytes, this.#sent - this.#acknowledged);
   }
 
   /** Records a ping and returns its sequence number. */
-  ping(nowMs: number, wasBacklogged: boolean): number {
+  onPing(nowMs: number, wasBacklogged: boolean): number {
     const [sequence, position] = [++this.#sequence, this.#sent];
     this.#pinged = position;
     this.#pings.push({
@@ -84,7 +84,7 @@ export class SendWindow {
   }
 
   /** Handles a pong, which also acknowledges all earlier pings. Returns the number of bytes that it acknowledges. */
-  pong(sequence: number, nowMs: number, isBacklogged: boolean): number {
+  onPong(sequence: number, nowMs: number, isBacklogged: boolean): number {
     const ping = this.#pings.splice(0, this.#pings.findIndex((sent) => sent.sequence === sequence) + 1).at(-1);
     if (ping === undefined) return 0;
     const { position, inFlightBytes, wasBacklogged } = ping;
@@ -100,8 +100,8 @@ export class SendWindow {
     const provenBytes = wasBacklogged
       ? factor * inFlightBytes
       : (bytes * this.#queueDelayMs) / (nowMs - this.#acknowledgedMs + 1);
-    const neededBytes = farBytesPerMs * (isIdle ? rttMs : this.#baseRttMs);
-    const maxBytes = Math.max(3 * this.#queueDelayMs * droppedBytesPerMs, neededBytes, this.#sustainedBytes);
+    const neededBytes = wanBytesPerMs * (isIdle ? rttMs : this.#baseRttMs);
+    const maxBytes = Math.max(3 * this.#queueDelayMs * degradedBytesPerMs, neededBytes, this.#sustainedBytes);
     if (factor < 1) this.#resize(Math.min(this.#limitBytes, factor * inFlightBytes));
     else this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, provenBytes)));
     this.#acknowledgedMs = nowMs;
@@ -111,10 +111,10 @@ export class SendWindow {
 
   /** Shrinks a window that has not been used for a while, because the link may have become slower (RFC 7661). */
   decay(nowMs: number): void {
-    const elapsedMs = nowMs - this.#decayed.atMs;
+    const elapsedMs = nowMs - this.#lastDecay.atMs;
     if (elapsedMs < idleRoundTrips * this.#baseRttMs) return;
-    this.#sustainedBytes = (15 * (this.#acknowledged - this.#decayed.position)) / Math.max(1, elapsedMs);
-    this.#decayed = { atMs: nowMs, position: this.#acknowledged };
+    this.#sustainedBytes = (15 * (this.#acknowledged - this.#lastDecay.position)) / Math.max(1, elapsedMs);
+    this.#lastDecay = { atMs: nowMs, position: this.#acknowledged };
     this.#resize(Math.min(this.#limitBytes, 4 * this.#peakBytes));
     this.#peakBytes = this.#sent - this.#acknowledged;
   }

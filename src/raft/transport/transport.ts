@@ -21,7 +21,7 @@ export interface Transport {
   /** Sends a message, or drops it if the other node is neither a peer nor connected to this one. */
   send(to: NodeId, message: Message): void;
   /** The connected peers for which messages are waiting for bandwidth. Only urgent messages reach them promptly. */
-  backlogged(): readonly NodeId[];
+  backloggedPeers(): readonly NodeId[];
   stop(): void;
 }
 
@@ -33,15 +33,15 @@ export interface Peer {
 
 export interface TransportEvents {
   /** Reports a received message. The sender and the receiver see the same `id`. */
-  received(from: NodeId, message: Message, id: string): void;
-  sent(to: NodeId, message: Message, id: string): void;
+  onReceived(from: NodeId, message: Message, id: string): void;
+  onSent(to: NodeId, message: Message, id: string): void;
   /** Reports that a message was not sent, because the peer is unknown or its queue is full. */
-  dropped(to: NodeId, message: Message, id: string): void;
+  onDropped(to: NodeId, message: Message, id: string): void;
   /**
    * Reports a notice for the operator, for example that a peer was refused. Repeats may be combined into one notice, and `count` says how many times
    * the event occurred.
    */
-  noticed(what: string, code: NoticeCode, count: number): void;
+  onNotice(message: string, code: NoticeCode, count: number): void;
 }
 
 /**

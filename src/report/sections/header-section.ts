@@ -1,24 +1,24 @@
-import { formatCount, formatDuration, shortened } from '../../base/figures.ts';
+import { formatCount, formatDuration, truncateText } from '../../base/format.ts';
 import { formatPairs } from '../../base/options.ts';
-import { type Results, unjudged, type Validity } from '../../checker/verdict.ts';
+import { inconclusiveCheckers, type Results, type Validity } from '../../checker/verdict.ts';
 import type { TestRecord } from '../../controller/run-folder.ts';
 import { describePlan } from '../../controller/spec/plans.ts';
 import { formatNemesis } from '../../nemesis/spec.ts';
-import { commandToCopy } from '../command.ts';
-import { formatMoment, verdictWord } from '../format.ts';
-import { type Html, html, type Part } from '../html.ts';
+import { copyableCommand } from '../command.ts';
+import { formatTimestamp, verdictLabel } from '../format.ts';
+import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';
 import type { ClientOperation } from '../outcomes.ts';
 
 export function verdictBadge(valid: Validity): Html {
-  return html`<span class="badge ${verdictClass(valid)}">${verdictSign(valid)} ${verdictWord(valid)}</span>`;
+  return html`<span class="badge ${verdictClass(valid)}">${verdictSymbol(valid)} ${verdictLabel(valid)}</span>`;
 }
 
 export function verdictClass(valid: Validity): string {
-  return verdictWord(valid).toLowerCase();
+  return verdictLabel(valid).toLowerCase();
 }
 
-export function verdictSign(valid: Validity): string {
+export function verdictSymbol(valid: Validity): string {
   if (valid === 'unknown') return '?';
   return valid ? '✓' : '✗';
 }
@@ -29,17 +29,17 @@ export function headerSection(run: RunData, pairs: readonly ClientOperation[]): 
   const { options } = test;
   const { system, workload } = options;
   const promise = system.guarantee;
-  const ownOptions = system.overridden.map((name) => `${name}=${system.options[name]}`).join(', ');
+  const formattedOptions = system.overridden.map((name) => `${name}=${system.options[name]}`).join(', ');
   const heading = `${workload.name} on ${system.name}`;
   return html`<header class="top ${verdictClass(results.valid)}">
 <p class="brand">raft-chaos · <span>${test.name}</span> · <span>${test.runId}</span></p>
 <h1>${verdictBadge(results.valid)} <span>${heading}</span></h1>
 <p class="sentence">${results.summary}</p>
-${notJudged(results)}
+${inconclusiveNotes(results)}
 <dl class="facts">
-${fact('System', systemInWords(test))}
-${ownOptions !== '' && fact('System options', ownOptions)}
-${promise !== null && fact('Expected promise', promise)}
+${fact('System', describeSystem(test))}
+${formattedOptions !== '' && fact('System options', formattedOptions)}
+${promise !== null && fact('Expected guarantee', promise)}
 ${fact('Workload', [workload.name, ...formatPairs(workload.options)].join(':'))}
 ${fact('Nodes', `${options.nodes.length}: ${options.nodes.join(' ')}`)}
 ${fact('Backend', options.backend)}
@@ -49,37 +49,39 @@ ${fact('Seed', String(options.seed))}
 ${fact('Duration', duration(run))}
 ${fact('Operations', formatCount(pairs.length))}
 ${fact('Faults', faultCount(run))}
-${fact('Started', formatMoment(test.startedAt))}
+${fact('Started', formatTimestamp(test.startedAt))}
 ${options.bug !== null && fact('Planted bug', options.bug)}
 </dl>
 <h2 class="small" id="again">Run it again</h2>
-${commandToCopy('command', 'again', test.command)}
+${copyableCommand('command', 'again', test.command)}
 </header>`;
 }
 
 /**
- * Lists the checkers that could not judge the run, each with its reason. If the overall verdict is unknown, the summary sentence already names those
+ * Lists the checkers that were inconclusive, each with its reason. If the overall verdict is unknown, the summary sentence already names those
  * checkers, so this returns null to avoid repeating them.
  */
-function notJudged(results: Results): Part {
+function inconclusiveNotes(results: Results): Content {
   if (results.valid === 'unknown') return null;
-  return unjudged(results).map(([name, reason]) => html`<p>Could not be judged by ${name}: ${reason}.</p>`);
+  return inconclusiveCheckers(results).map(
+    ([name, reason]) => html`<p>Checker ${name} was inconclusive: ${reason}.</p>`,
+  );
 }
 
-function systemInWords({ options, cluster }: TestRecord): string {
+function describeSystem({ options, cluster }: TestRecord): string {
   const version = cluster['systemVersion'];
-  return typeof version === 'string' ? `${options.system.name} ${shortened(version, 60)}` : options.system.name;
+  return typeof version === 'string' ? `${options.system.name} ${truncateText(version, 60)}` : options.system.name;
 }
 
 /** Renders a name-value pair for a list with the CSS class `facts`. */
-export function fact(name: string, value: Part): Html {
+export function fact(name: string, value: Content): Html {
   return html`<div><dt>${name}</dt><dd>${value}</dd></div>`;
 }
 
 function duration({ operations }: RunData): string {
   const last = operations.at(-1);
   if (last === undefined) return 'nothing was recorded';
-  return last.time === undefined ? 'the history has no times' : formatDuration(last.time);
+  return last.time === undefined ? 'the history has no timestamps' : formatDuration(last.time);
 }
 
 function faultCount({ results }: RunData): string {

@@ -1,7 +1,7 @@
-import { formatCount, formatDuration } from '../../base/figures.ts';
-import { pageFile } from '../../base/real/page-file.ts';
+import { formatCount, formatDuration } from '../../base/format.ts';
+import { readBrowserAsset } from '../../base/real/browser-asset.ts';
 import { isRecord } from '../../base/value-checks.ts';
-import { effectInWords } from '../../checker/health/faults.ts';
+import { describeEffect } from '../../checker/health/faults.ts';
 import { recoveredAfterMs } from '../../checker/health/recovery.ts';
 import type { FaultRecord, Results } from '../../checker/verdict.ts';
 import type { SuccessTally } from '../../controller/night/record.ts';
@@ -10,8 +10,8 @@ import type { ListedRun } from '../../controller/run-list.ts';
 import { formatNemesis } from '../../nemesis/spec.ts';
 import { renderDocument } from '../document.ts';
 import { formatTime, previewValue } from '../format.ts';
-import { type Html, html, type Part } from '../html.ts';
-import { shareOf } from '../night/trends-section.ts';
+import { type Content, type Html, html } from '../html.ts';
+import { successPercent } from '../nightly/trends-section.ts';
 import { kinds } from '../sections/anomalies-section.ts';
 import { verdictClass } from '../sections/header-section.ts';
 import { addressOf, judgement, startInWords, titleOf } from './live-part.ts';
@@ -26,14 +26,14 @@ type Two<T> = readonly [T, T];
 
 interface Row {
   readonly name: string;
-  readonly values: Two<Part>;
+  readonly values: Two<Content>;
 }
 
 export function renderComparison(runs: Two<ComparedRun>): string {
   const results = both(runs, (run) => run.results);
   return renderDocument({
     title: 'Two runs compared · raft-chaos',
-    style: pageFile('serve.css'),
+    style: readBrowserAsset('serve.css'),
     body: html`<p class="brand"><a href="/">All runs</a></p>
 <h1>Two runs compared</h1>
 <div class="two">${runs.map(header)}</div>
@@ -126,7 +126,7 @@ function isTally(value: unknown): value is SuccessTally {
 }
 
 function tallyInWords(tally: SuccessTally | undefined): string {
-  const share = shareOf(tally);
+  const share = successPercent(tally);
   if (tally === undefined || share === null) return '–';
   return `${share} % (${formatCount(tally.ok)} of ${formatCount(tally.all)})`;
 }
@@ -140,10 +140,10 @@ function faults(results: Two<Results | null>): readonly Row[] {
   }));
 }
 
-function faultInWords(fault: FaultRecord | undefined): Part {
+function faultInWords(fault: FaultRecord | undefined): Content {
   if (fault === undefined) return '–';
   const { nemesis, description, startTime, endTime, effective } = fault;
-  return html`<b>${nemesis}</b> ${description}<br><span class="note">${formatTime(startTime)} – ${formatTime(endTime)}${!effective && `, ${effectInWords(fault)}`}</span>`;
+  return html`<b>${nemesis}</b> ${description}<br><span class="note">${formatTime(startTime)} – ${formatTime(endTime)}${!effective && `, ${describeEffect(fault)}`}</span>`;
 }
 
 function both<From, To>([a, b]: Two<From>, change: (value: From) => To): Two<To> {

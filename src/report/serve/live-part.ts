@@ -1,5 +1,5 @@
-import { formatCount, formatDuration, plural, shortened } from '../../base/figures.ts';
-import { pageFile } from '../../base/real/page-file.ts';
+import { formatCount, formatDuration, plural, truncateText } from '../../base/format.ts';
+import { readBrowserAsset } from '../../base/real/browser-asset.ts';
 import type { Validity } from '../../checker/verdict.ts';
 import { recentSeconds } from '../../controller/live-run.ts';
 import { runFiles } from '../../controller/run-folder.ts';
@@ -7,14 +7,14 @@ import type { ListedRun } from '../../controller/run-list.ts';
 import type { OperationCounts } from '../../controller/run-tally.ts';
 import { formatNemesis } from '../../nemesis/spec.ts';
 import { renderDocument } from '../document.ts';
-import { formatMoment, verdictWord } from '../format.ts';
-import { type Html, html, linkTo, type Part } from '../html.ts';
+import { formatTimestamp, verdictLabel } from '../format.ts';
+import { type Content, type Html, html, linkTo } from '../html.ts';
 import { dataElement, type WatchData } from '../page-data.ts';
-import { fact, verdictBadge, verdictClass, verdictSign } from '../sections/header-section.ts';
+import { fact, verdictBadge, verdictClass, verdictSymbol } from '../sections/header-section.ts';
 import type { RunUnderWay } from './watch.ts';
 
 /** Renders the running tests, which appear above the run list. */
-export function underWayPart(runs: readonly RunUnderWay[]): Part {
+export function underWayPart(runs: readonly RunUnderWay[]): Content {
   if (runs.length === 0) return null;
   const cards = runs.map(({ run, state }, at) => {
     const { elapsedMs, counts, faults, recent } = state;
@@ -32,7 +32,7 @@ ${throughput(recent)}</li>
 export function renderLive(run: ListedRun, underWay: RunUnderWay | null): string {
   return renderDocument({
     title: `${titleOf(run)} · raft-chaos`,
-    style: pageFile('serve.css'),
+    style: readBrowserAsset('serve.css'),
     asksServer: true,
     body: html`<p class="brand"><a href="/">All runs</a></p>
 <p id="problem" class="bad" role="alert" hidden>raft-chaos serve does not answer. This page shows the last known state.</p>
@@ -79,8 +79,8 @@ function countsInWords({ ok, fail, info }: OperationCounts): string {
   return `${formatCount(ok)} ok, ${formatCount(fail)} fail, ${formatCount(info)} info`;
 }
 
-function faultsInForce(faults: readonly string[]): Part {
-  return faults.length === 0 ? 'No fault is in force.' : html`In force: <b>${shortened(faults.join(', '), 300)}</b>`;
+function faultsInForce(faults: readonly string[]): Content {
+  return faults.length === 0 ? 'No fault is in force.' : html`In force: <b>${truncateText(faults.join(', '), 300)}</b>`;
 }
 
 function mostOf(recent: readonly OperationCounts[]): number {
@@ -121,11 +121,11 @@ function optionsInWords({ test }: ListedRun): string {
 }
 
 export function startInWords({ test }: ListedRun): string {
-  return test === null ? '' : formatMoment(test.startedAt);
+  return test === null ? '' : formatTimestamp(test.startedAt);
 }
 
 /** Returns the CSS class and label for a verdict. `valid` is null if the run was not judged. */
 export function judgement(valid: Validity | null): { readonly name: string; readonly words: string } {
   if (valid === null) return { name: 'none', words: '– not judged' };
-  return { name: verdictClass(valid), words: `${verdictSign(valid)} ${verdictWord(valid)}` };
+  return { name: verdictClass(valid), words: `${verdictSymbol(valid)} ${verdictLabel(valid)}` };
 }

@@ -1,16 +1,16 @@
 import { lstatSync } from 'node:fs';
 import { asChaosError, UsageError } from '../../base/errors.ts';
-import { formatCount, shortened } from '../../base/figures.ts';
-import { fileIn } from '../../base/real/folder-files.ts';
+import { shellQuote } from '../../base/escape.ts';
+import { formatCount, truncateText } from '../../base/format.ts';
+import { readBrowserAsset } from '../../base/real/browser-asset.ts';
+import { resolveFile } from '../../base/real/folder-files.ts';
 import {
-  errorAnswer,
-  jsonAnswer,
+  jsonErrorResponse,
+  jsonResponse,
   type LoopbackResponse,
   type LoopbackServer,
   serveOnLoopback,
 } from '../../base/real/loopback-server.ts';
-import { pageFile } from '../../base/real/page-file.ts';
-import { shellWord } from '../../base/shown-text.ts';
 import { readPast } from '../../controller/night/memory.ts';
 import { nightFiles } from '../../controller/night/night-folder.ts';
 import type { PastNight } from '../../controller/night/record.ts';
@@ -18,8 +18,8 @@ import { readResults, runFiles } from '../../controller/run-folder.ts';
 import type { ListedRun } from '../../controller/run-list.ts';
 import { formatNemesis } from '../../nemesis/spec.ts';
 import { renderDocument } from '../document.ts';
-import { type Html, html, type Part } from '../html.ts';
-import { nightsTable } from '../night/trends-section.ts';
+import { type Content, type Html, html } from '../html.ts';
+import { nightlyRunsTable } from '../nightly/trends-section.ts';
 import { dataElement, type NowAnswer, type RunsAnswer, type WatchData } from '../page-data.ts';
 import { type ComparedRun, renderComparison } from './compare-page.ts';
 import { addressOf, judgement, livePart, renderLive, startInWords, titleOf, underWayPart } from './live-part.ts';
@@ -49,7 +49,7 @@ export function serveRuns(port: number, directories: Directories): Promise<Loopb
       return answer(new URL(target, 'http://localhost'), watch, directories);
     } catch (thrown) {
       const { code, message } = asChaosError(thrown, 'raft-chaos serve');
-      return errorAnswer(thrown instanceof UsageError ? 404 : 500, code, message);
+      return jsonErrorResponse(thrown instanceof UsageError ? 404 : 500, code, message);
     }
   });
 }
@@ -62,15 +62,15 @@ function answer({ pathname, searchParams }: URL, watch: RunWatch, directories: D
   if (first === 'now' && rest !== '') {
     const [run, underWay] = runAt(decoded(rest), watch);
     const isOver = underWay === null && run.hasReport;
-    return jsonAnswer({ html: livePart(run, underWay).text, version: '', isOver } satisfies NowAnswer);
+    return jsonResponse({ html: livePart(run, underWay).text, version: '', isOver } satisfies NowAnswer);
   }
   if (first === 'now') {
     const { underWay, version } = watch.look();
-    return jsonAnswer({ html: html`${underWayPart(underWay)}`.text, version, isOver: false } satisfies NowAnswer);
+    return jsonResponse({ html: html`${underWayPart(underWay)}`.text, version, isOver: false } satisfies NowAnswer);
   }
   if (first === 'rows') {
     const { runs, version } = watch.look();
-    return jsonAnswer({ html: html`${runRows(runs)}`.text, version } satisfies RunsAnswer);
+    return jsonResponse({ html: html`${runRows(runs)}`.text, version } satisfies RunsAnswer);
   }
   if (pathname === '/') return page(renderList(watch.look(true), nightsIn(directories.nights)));
   throw noSuch(pathname);
@@ -82,7 +82,7 @@ function page(text: string): LoopbackResponse {
 }
 
 function fileAnswer(directory: string, path: string): LoopbackResponse {
-  const file = fileIn(directory, path);
+  const file = resolveFile(directory, path);
   if (file === null) throw noSuch(path);
   const type = path.endsWith('.html') ? 'text/html' : 'text/plain';
   const { size: bytes } = lstatSync(file);
@@ -123,7 +123,7 @@ function nightsIn(directory: string): ListedNights {
  */
 function pageOf({ id }: PastNight, directory: string): string | null {
   const path = `${id}/${nightFiles.page}`;
-  return fileIn(directory, path) === null ? null : addressOf(`nights/${path}`);
+  return resolveFile(directory, path) === null ? null : addressOf(`nights/${path}`);
 }
 
 function decoded(path: string): string {
@@ -159,7 +159,7 @@ interface ShownNight {
 function renderList(overview: RunsOverview, nights: ListedNights): string {
   return renderDocument({
     title: 'raft-chaos runs',
-    style: pageFile('serve.css'),
+    style: readBrowserAsset('serve.css'),
     asksServer: true,
     body: html`<header><p class="brand">raft-chaos serve</p><h1>Runs</h1></header>
 <p id="problem" class="bad" role="alert" hidden>raft-chaos serve does not answer. This page shows the last known state.</p>
@@ -181,11 +181,11 @@ ${dataElement<WatchData>({ now: '/now', version: overview.version })}`,
   });
 }
 
-function nightsSection({ nights, trouble }: ListedNights): Part {
+function nightsSection({ nights, trouble }: ListedNights): Content {
   if (trouble !== null) return html`<p class="bad">The nights cannot be listed: ${trouble}</p>`;
   if (nights.length === 0) return null;
   const table = (some: readonly ShownNight[]): Html =>
-    nightsTable(
+    nightlyRunsTable(
       some.map(({ night }) => night),
       (night) => some.find((each) => each.night === night)?.page ?? null,
     );
@@ -201,7 +201,7 @@ function runRows(runs: readonly ListedRun[]): readonly Html[] {
     const { name, words } = judgement(valid);
     const { nemeses = [], nodes = [], backend = '', seed = '', bug = null } = test?.options ?? {};
     return html`<tr data-verdict="${name}"><td><input type="checkbox" value="${path}" aria-label="Compare ${titleOf(run)}, ${startInWords(run)}"></td>
-<td class="nowrap ${name}">${words}</td><td class="wide">${titleWithLink(run)}${bug !== null && html` <span class="note">planted bug ${bug}</span>`}<span class="sentence">${shortened(run.summary, mostSentence)}</span>${remedy(run)}</td>
+<td class="nowrap ${name}">${words}</td><td class="wide">${titleWithLink(run)}${bug !== null && html` <span class="note">planted bug ${bug}</span>`}<span class="sentence">${truncateText(run.summary, mostSentence)}</span>${remedy(run)}</td>
 <td class="faults">${nemeses.length === 0 ? 'none' : nemeses.map(formatNemesis).join(', ')}</td><td class="num" data-label="nodes">${nodes.length}</td><td>${backend}</td><td class="when">${startInWords(run)} <span class="note">seed ${seed}</span></td></tr>
 `;
   });
@@ -212,7 +212,7 @@ function titleWithLink(run: ListedRun): Html {
   return html`<a href="${addressOf(`${run.path}/${runFiles.report}`)}"><b>${titleOf(run)}</b></a>`;
 }
 
-function remedy({ folder, valid, hasReport }: ListedRun): Part {
+function remedy({ folder, valid, hasReport }: ListedRun): Content {
   if (valid !== null && hasReport) return null;
-  return html`<code>raft-chaos ${valid === null ? 'check' : 'report'} ${shellWord(folder)}</code>`;
+  return html`<code>raft-chaos ${valid === null ? 'check' : 'report'} ${shellQuote(folder)}</code>`;
 }

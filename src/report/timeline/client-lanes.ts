@@ -1,11 +1,11 @@
 import { isRecord } from '../../base/value-checks.ts';
-import { cutInTheMiddle } from '../../checker/linearizability/values.ts';
+import { truncateMiddle } from '../../checker/linearizability/values.ts';
 import type { Anomaly, FaultRecord } from '../../checker/verdict.ts';
-import { type Operation, type Pair, recordedPlaceOf } from '../../history/operation.ts';
+import { type Operation, type Pair, recordedPosition } from '../../history/operation.ts';
 import { formatTime, previewValue } from '../format.ts';
 import { type Html, html } from '../html.ts';
-import { transactionWords } from '../micro-operations.ts';
-import { clientOf, type PairOf } from '../sections/cited-operations.ts';
+import { formatTransaction } from '../micro-operations.ts';
+import { describeClient, type PairLookup } from '../sections/cited-operations.ts';
 import { faultId } from './timeline.ts';
 
 /**
@@ -15,18 +15,18 @@ import { faultId } from './timeline.ts';
  * - `newer`: it overwrote that value before the read.
  * - `other`: it is shown only for context and is not highlighted.
  */
-type Role = 'impossible' | 'source' | 'newer' | 'other';
+type OperationRole = 'impossible' | 'source' | 'newer' | 'other';
 
-const captions: Readonly<Record<Role, string | null>> = {
+const captions: Readonly<Record<OperationRole, string | null>> = {
   impossible: 'impossible',
   source: 'the value that was read',
   newer: 'the newer value',
   other: null,
 };
 
-interface Shown {
+interface LaneOperation {
   readonly pair: Pair;
-  readonly role: Role;
+  readonly role: OperationRole;
   /**
    * The operation's one-based position in the longest valid linearization that the checker found, and the object's state after it. Null if the
    * operation is not part of that linearization.
@@ -40,34 +40,34 @@ interface Shown {
  *
  * The diagram is an HTML table, so that its columns resize to fit their text.
  */
-export function clientLanes(anomaly: Anomaly, pairOf: PairOf, faults: readonly FaultRecord[]): Html | null {
-  const told = orderIn(anomaly.details ?? {});
-  if (told === null) return null;
-  const shown = shownOperations(told, pairOf);
-  const axis = new Axis(shown.map(({ pair }) => pair));
+export function clientLanes(anomaly: Anomaly, pairOf: PairLookup, faults: readonly FaultRecord[]): Html | null {
+  const linearization = parseLinearization(anomaly.details ?? {});
+  if (linearization === null) return null;
+  const operations = laneOperations(linearization, pairOf);
+  const axis = new Axis(operations.map(({ pair }) => pair));
   return html`<div class="scroll from-end" role="group" aria-label="Operations by client" tabindex="0"><table class="client-lanes"><tbody>
-${faultRows(faults, shown, axis)}${lanesOf(shown, axis).map((lane) => laneRow(lane, axis))}${axis.row()}</tbody></table></div>
-<p class="note">${legend(told)}</p>
+${faultRows(faults, operations, axis)}${assignLanes(operations, axis).map((lane) => laneRow(lane, axis))}${axis.row()}</tbody></table></div>
+<p class="note">${legend(linearization)}</p>
 `;
 }
 
 /**
- * The longest valid linearization that the checker found, as read back from an anomaly's details. It mirrors the checker's `ToldOrder` type, but its
+ * The longest valid linearization that the checker found, as read back from an anomaly's details. It mirrors the checker's `ReportedOrder`, but its
  * values are not trusted, because the run's files may have been edited.
  */
-interface FoundOrder {
-  readonly earlier: number;
+interface PartialLinearization {
+  readonly skippedSteps: number;
   readonly steps: readonly { readonly operation: number; readonly state: string }[];
   readonly stuck: readonly number[];
   readonly source: unknown;
   readonly newer: unknown;
 }
 
-function orderIn({ order }: Readonly<Record<string, unknown>>): FoundOrder | null {
+function parseLinearization({ order }: Readonly<Record<string, unknown>>): PartialLinearization | null {
   if (!isRecord(order)) return null;
-  const { earlier, steps, stuck, source, newer } = order;
+  const { earlier: skippedSteps, steps, stuck, source, newer } = order;
   return {
-    earlier: Number(earlier),
+    skippedSteps: Number(skippedSteps),
     steps: (Array.isArray(steps) ? steps : []).filter(isRecord).map(({ operation, state }) => {
       return { operation: Number(operation), state: String(state) };
     }),
@@ -77,8 +77,11 @@ function orderIn({ order }: Readonly<Record<string, unknown>>): FoundOrder | nul
   };
 }
 
-function shownOperations({ earlier, steps, stuck, source, newer }: FoundOrder, pairOf: PairOf): Shown[] {
-  const roles = new Map<unknown, Role>([
+function laneOperations(
+  { skippedSteps, steps, stuck, source, newer }: PartialLinearization,
+  pairOf: PairLookup,
+): LaneOperation[] {
+  const roles = new Map<unknown, OperationRole>([
     ...steps.map(({ operation }) => [operation, 'other'] as const),
     ...stuck.map((operation) => [operation, 'impossible'] as const),
     [source, 'source'],
@@ -86,17 +89,17 @@ function shownOperations({ earlier, steps, stuck, source, newer }: FoundOrder, p
   ]);
   return [...roles].flatMap(([operation, role]) => {
     const pair = typeof operation === 'number' ? pairOf(operation) : undefined;
-    const at = steps.findIndex((step) => step.operation === operation);
-    const step = at < 0 ? null : { number: earlier + at + 1, state: steps[at]?.state ?? '' };
+    const stepIndex = steps.findIndex((step) => step.operation === operation);
+    const step = stepIndex < 0 ? null : { number: skippedSteps + stepIndex + 1, state: steps[stepIndex]?.state ?? '' };
     return pair === undefined ? [] : [{ pair, role, step }];
   });
 }
 
-function legend({ steps }: FoundOrder): string {
+function legend({ steps }: PartialLinearization): string {
   const time = 'Time runs from left to right, not to scale.';
   const last = steps.at(-1);
   if (last === undefined) return time;
-  return `The numbers show the longest order of operations that explains the results. The state after it is ${last.state}. ${time}`;
+  return `The numbers show the longest valid linearization. The state after it is ${last.state}. ${time}`;
 }
 
 /** Divides the table into columns, with a boundary at the start and end of each operation. */
@@ -104,14 +107,14 @@ class Axis {
   readonly #events: readonly Operation[];
 
   constructor(pairs: readonly Pair[]) {
-    const events = pairs.flatMap((pair) => [pair.invocation, ...(endOf(pair) ?? [])]);
-    this.#events = [...new Set(events)].sort((a, b) => recordedPlaceOf(a) - recordedPlaceOf(b));
+    const events = pairs.flatMap((pair) => [pair.invocation, ...(definiteCompletion(pair) ?? [])]);
+    this.#events = [...new Set(events)].sort((a, b) => recordedPosition(a) - recordedPosition(b));
   }
 
   /** Returns the columns that an operation spans. An operation with no known end extends to the last column. */
   span(pair: Pair): readonly [from: number, to: number] {
     const from = this.#events.indexOf(pair.invocation);
-    const [end] = endOf(pair) ?? [];
+    const [end] = definiteCompletion(pair) ?? [];
     return [from, end === undefined ? this.#events.length : Math.max(from + 1, this.#events.indexOf(end))];
   }
 
@@ -124,15 +127,15 @@ class Axis {
 
   /** Builds a table row by placing the given cells in their columns and filling the gaps with empty cells. */
   fill(cells: readonly { readonly span: readonly [number, number]; cell(columns: number): Html }[]): Html[] {
-    let at = 0;
+    let column = 0;
     const filled: Html[] = [];
     const gap = (to: number): void => {
-      if (to > at) filled.push(html`<td colspan="${to - at}"></td>`);
+      if (to > column) filled.push(html`<td colspan="${to - column}"></td>`);
     };
     for (const { span, cell } of cells) {
       gap(span[0]);
       filled.push(cell(span[1] - span[0]));
-      at = span[1];
+      column = span[1];
     }
     gap(this.#events.length);
     return filled;
@@ -145,69 +148,69 @@ class Axis {
 }
 
 /** Returns an operation's completion, or null if the operation may still take effect later. */
-function endOf({ completion }: Pair): readonly [Operation] | null {
+function definiteCompletion({ completion }: Pair): readonly [Operation] | null {
   return completion === null || completion.type === 'info' ? null : [completion];
 }
 
 /** Groups operations into lanes by client, sorted by start. A client's overlapping operations go into separate lanes. */
-function lanesOf(shown: readonly Shown[], axis: Axis): Shown[][] {
-  const lanes: Shown[][] = [];
-  for (const each of shown.toSorted((a, b) => axis.span(a.pair)[0] - axis.span(b.pair)[0])) {
-    const [from] = axis.span(each.pair);
-    const client = clientOf(each.pair);
-    const own = lanes.find((lane) => {
-      const { pair } = lane.at(-1) as Shown;
-      return clientOf(pair) === client && axis.span(pair)[1] <= from;
+function assignLanes(operations: readonly LaneOperation[], axis: Axis): LaneOperation[][] {
+  const lanes: LaneOperation[][] = [];
+  for (const operation of operations.toSorted((a, b) => axis.span(a.pair)[0] - axis.span(b.pair)[0])) {
+    const [from] = axis.span(operation.pair);
+    const client = describeClient(operation.pair);
+    const freeLane = lanes.find((lane) => {
+      const { pair } = lane.at(-1) as LaneOperation;
+      return describeClient(pair) === client && axis.span(pair)[1] <= from;
     });
-    if (own === undefined) lanes.push([each]);
-    else own.push(each);
+    if (freeLane === undefined) lanes.push([operation]);
+    else freeLane.push(operation);
   }
   return lanes;
 }
 
-function laneRow(lane: readonly Shown[], axis: Axis): Html {
-  const cells = lane.map((each) => ({
-    span: axis.span(each.pair),
-    cell: (columns: number) => operationCell(each, columns),
+function laneRow(lane: readonly LaneOperation[], axis: Axis): Html {
+  const cells = lane.map((operation) => ({
+    span: axis.span(operation.pair),
+    cell: (columns: number) => operationCell(operation, columns),
   }));
-  return html`<tr><th scope="row">${clientOf((lane[0] as Shown).pair)}</th>${axis.fill(cells)}</tr>
+  return html`<tr><th scope="row">${describeClient((lane[0] as LaneOperation).pair)}</th>${axis.fill(cells)}</tr>
 `;
 }
 
-function operationCell({ pair, role, step }: Shown, columns: number): Html {
+function operationCell({ pair, role, step }: LaneOperation, columns: number): Html {
   const { invocation, completion } = pair;
   const times =
     invocation.time === undefined ? '' : `, ${formatTime(invocation.time)} – ${formatTime(completion?.time)}`;
   const state = step === null ? '' : `; the state after it is ${step.state}`;
   const title = `operation ${completion?.index ?? invocation.index}${times}, ${completion?.type ?? 'open'}${state}`;
   const caption = captions[role];
-  return html`<td colspan="${columns}"><div class="call ${role}${endOf(pair) === null && ' open'}" title="${title}"><span class="code">${step !== null && html`<b>${step.number}</b> `}${callInWords(pair)}</span>${caption !== null && html`<small>${caption}</small>`}</div></td>`;
+  return html`<td colspan="${columns}"><div class="call ${role}${definiteCompletion(pair) === null && ' open'}" title="${title}"><span class="code">${step !== null && html`<b>${step.number}</b> `}${formatCall(pair)}</span>${caption !== null && html`<small>${caption}</small>`}</div></td>`;
 }
 
 /** Describes a call, such as `write(1)` or `read() → 1`. */
-function callInWords({ invocation: { f, value: asked }, completion }: Pair): string {
-  const shown = (value: unknown): string =>
-    f === 'txn' ? transactionWords(value) : cutInTheMiddle(previewValue(value), 28);
-  const isSame = JSON.stringify(completion?.value) === JSON.stringify(asked);
+function formatCall({ invocation: { f, value: input }, completion }: Pair): string {
+  const format = (value: unknown): string =>
+    f === 'txn' ? formatTransaction(value) : truncateMiddle(previewValue(value), 28);
+  const isSame = JSON.stringify(completion?.value) === JSON.stringify(input);
   const isRead = /^(read|get)/.test(f);
-  const isAsked = asked !== null && asked !== undefined && !(isRead && isSame);
-  const call = `${f}(${isAsked ? shown(asked) : ''})`;
+  const hasInput = input !== null && input !== undefined && !(isRead && isSame);
+  const call = `${f}(${hasInput ? format(input) : ''})`;
   if (completion === null || completion.type === 'info') return `${call} → ?`;
   if (completion.type === 'fail') return `${call} → ${completion.error?.code ?? 'failed'}`;
-  return completion.value !== undefined && (isRead || !isSame) ? `${call} → ${shown(completion.value)}` : call;
+  return completion.value !== undefined && (isRead || !isSame) ? `${call} → ${format(completion.value)}` : call;
 }
 
 /** Rows for the faults that were active during the contradicting operations. */
-function faultRows(faults: readonly FaultRecord[], shown: readonly Shown[], axis: Axis): Html[] {
-  const times = shown
+function faultRows(faults: readonly FaultRecord[], operations: readonly LaneOperation[], axis: Axis): Html[] {
+  const times = operations
     .filter(({ role }) => role !== 'source')
     .flatMap(({ pair }) => [pair.invocation.time, pair.completion?.time].filter((time) => time !== undefined));
   const [first, last] = [Math.min(...times), Math.max(...times)];
-  return faults.flatMap((fault, at) => {
+  return faults.flatMap((fault, index) => {
     const { startTime, endTime = Number.POSITIVE_INFINITY, nemesis, description } = fault;
     if (!(startTime < last && endTime > first)) return [];
     const cell = (columns: number): Html =>
-      html`<td colspan="${columns}"><div class="call fault">${faultId(at)} ${description}</div></td>`;
+      html`<td colspan="${columns}"><div class="call fault">${faultId(index)} ${description}</div></td>`;
     return html`<tr><th scope="row">${nemesis}</th>${axis.fill([{ span: axis.spanOfTime(startTime, endTime), cell }])}</tr>
 `;
   });

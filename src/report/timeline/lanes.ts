@@ -1,9 +1,9 @@
 import { unreachable } from '../../base/assert.ts';
-import { formatCount, formatDuration, plural } from '../../base/figures.ts';
-import { effectInWords } from '../../checker/health/faults.ts';
+import { formatCount, formatDuration, plural } from '../../base/format.ts';
+import { describeEffect } from '../../checker/health/faults.ts';
 import type { NodeTrace } from '../../system/node-trace.ts';
 import { formatTime } from '../format.ts';
-import { type Html, html, type Part } from '../html.ts';
+import { type Content, type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
 import {
   commitSteps,
@@ -11,18 +11,18 @@ import {
   elections,
   type LaneMark,
   laneMarks,
-  type Piece,
-  rolePieces,
-  type Stretch,
-  silentStretches,
-} from './lane-pieces.ts';
-import type { Band, Timeline } from './timeline.ts';
+  type RoleSegment,
+  roleSegments,
+  silentPeriods,
+  type TimeRange,
+} from './lane-segments.ts';
+import type { FaultSpan, Timeline } from './timeline.ts';
 
 const roleHeight = 20;
 const commitHeight = 20;
 const laneHeight = roleHeight + commitHeight + 4;
 const stripHeight = 18;
-const mostElections = 200;
+const maxElections = 200;
 
 /*
  * All drawings in this file are SVGs that fill the available width. Their content is in an inner SVG with the class `zoom`, which the
@@ -33,8 +33,8 @@ const mostElections = 200;
 /** Draws the faults above the charts. Each nemesis gets one row, or several if its faults overlap. */
 export function faultStrip(timeline: Timeline): Html {
   if (timeline.bands.length === 0) return html`<p class="note">No fault was recorded in this run.</p>`;
-  const rows = timeline.bandRows.map((row, at) => {
-    const bands = timeline.bands.filter((band) => band.row === at);
+  const rows = timeline.bandRows.map((row, index) => {
+    const bands = timeline.bands.filter((band) => band.row === index);
     return html`<div class="lane"><div class="lane-name">${row.nemesis}</div>
 <svg class="plot" height="${stripHeight}" role="img" aria-label="${row.nemesis}: ${plural(bands.length, 'fault')}"><svg class="zoom" x="0%" width="100%">
 ${bands.map((band) => stripBand(band, timeline.endNs))}</svg></svg></div>`;
@@ -42,10 +42,10 @@ ${bands.map((band) => stripBand(band, timeline.endNs))}</svg></svg></div>`;
   return html`<div class="strip">${rows}</div>`;
 }
 
-function stripBand(band: Band, endNs: number): Html {
+function stripBand(band: FaultSpan, endNs: number): Html {
   const { fault, id } = band;
-  const effect = fault.effective ? '' : `, ${effectInWords(fault)}`;
-  const until = fault.endTime === undefined ? 'never undone' : formatTime(fault.endTime);
+  const effect = fault.effective ? '' : `, ${describeEffect(fault)}`;
+  const until = fault.endTime === undefined ? 'never healed' : formatTime(fault.endTime);
   const title = `${id} ${fault.nemesis} ${fault.description}: ${formatTime(fault.startTime)} to ${until}${effect}`;
   const style = fault.effective ? 'fault' : 'fault idle';
   return html`<rect class="${style} c${band.colour}" ${span(band.fromNs, band.toNs, endNs)} y="1" height="${stripHeight - 2}" rx="2"><title>${title}</title></rect>
@@ -53,13 +53,13 @@ ${label(`${id} ${fault.description}`, id, band.fromNs, band.toNs, endNs, stripHe
 }
 
 /**
- * Draws one lane per node, with the node's role and term on top and its commit index below. `absence` is the explanation shown for a node that has no
+ * Draws one lane per node, with the node's role and term on top and its commit index below. `noDataMessage` is the explanation shown for a node that has no
  * trace.
  */
-export function nodeLanes(input: ReportInput, timeline: Timeline, absence: string): Html {
+export function nodeLanes(input: ReportInput, timeline: Timeline, noDataMessage: string): Html {
   const { nodes } = input.test.options;
-  const highest = highestCommit(input);
-  const lanes = nodes.map((node) => lane(node, input, timeline, highest, absence));
+  const maxCommit = findMaxCommitIndex(input);
+  const lanes = nodes.map((node) => lane(node, input, timeline, maxCommit, noDataMessage));
   const bands = timeline.bands.map(
     (band) =>
       html`<rect class="shade c${band.colour}" ${span(band.fromNs, band.toNs, timeline.endNs)} y="0" height="100%"/>`,
@@ -79,38 +79,37 @@ function anomalyLines(timeline: Timeline): Html[] {
   });
 }
 
-function lane(node: string, input: ReportInput, timeline: Timeline, highest: number, absence: string): Html {
+function lane(node: string, input: ReportInput, timeline: Timeline, maxCommit: number, noDataMessage: string): Html {
   const trace = input.traces.get(node);
   const offsetNs = input.test.traceOffsetsNs[node];
-  if (trace === undefined) return emptyLane(node, absence);
-  if (offsetNs === undefined)
-    return emptyLane(node, 'its clock was not compared with that of the run, so its roles cannot be drawn');
-  if (trace.roles.length === 0) return emptyLane(node, 'its trace has no role');
-  const pieces = rolePieces(trace, offsetNs, timeline.endNs);
-  const silences = silentStretches(trace, offsetNs, timeline.endNs);
-  const final = trace.commits.at(-1)?.commitIndex;
-  return html`<div class="lane"><div class="lane-name"><b>${node}</b>${final !== undefined && html`<span title="last commit index seen">${formatCount(final)}</span>`}</div>
-<svg class="plot" height="${laneHeight}" role="img" aria-label="${describeLane(node, trace, pieces)}"><svg class="zoom" x="0%" width="100%">
-${pieces.map((piece) => roleBar(node, piece, timeline.endNs))}
-${silences.map(({ fromNs, toNs }) => html`<rect class="silent" ${span(fromNs, toNs, timeline.endNs)} y="0" height="${roleHeight}"><title>${`${node}: nothing heard for ${formatDuration(toNs - fromNs)}`}</title></rect>`)}
-${pieces.map((piece) => termLabel(piece, silences, timeline.endNs))}
+  if (trace === undefined) return emptyLane(node, noDataMessage);
+  if (offsetNs === undefined) return emptyLane(node, 'its clock offset was not measured, so its roles cannot be drawn');
+  if (trace.roles.length === 0) return emptyLane(node, 'its trace has no role events');
+  const segments = roleSegments(trace, offsetNs, timeline.endNs);
+  const silences = silentPeriods(trace, offsetNs, timeline.endNs);
+  const lastCommitIndex = trace.commits.at(-1)?.commitIndex;
+  return html`<div class="lane"><div class="lane-name"><b>${node}</b>${lastCommitIndex !== undefined && html`<span title="last commit index seen">${formatCount(lastCommitIndex)}</span>`}</div>
+<svg class="plot" height="${laneHeight}" role="img" aria-label="${describeLane(node, trace, segments)}"><svg class="zoom" x="0%" width="100%">
+${segments.map((segment) => roleBar(node, segment, timeline.endNs))}
+${silences.map(({ fromNs, toNs }) => html`<rect class="silent" ${span(fromNs, toNs, timeline.endNs)} y="0" height="${roleHeight}"><title>${`${node}: unresponsive for ${formatDuration(toNs - fromNs)}`}</title></rect>`)}
+${segments.map((segment) => termLabel(segment, silences, timeline.endNs))}
 ${laneMarks(trace, offsetNs, timeline.endNs).map((mark) => laneMark(node, mark, timeline.endNs))}
-${commitLine(commitSteps(trace, offsetNs, timeline.endNs), timeline.endNs, highest)}</svg></svg></div>`;
+${commitLine(commitSteps(trace, offsetNs, timeline.endNs), timeline.endNs, maxCommit)}</svg></svg></div>`;
 }
 
-function emptyLane(node: string, why: string): Html {
-  return html`<div class="lane"><div class="lane-name"><b>${node}</b></div><p class="lane-empty">${why}</p></div>`;
+function emptyLane(node: string, reason: string): Html {
+  return html`<div class="lane"><div class="lane-name"><b>${node}</b></div><p class="lane-empty">${reason}</p></div>`;
 }
 
-function describeLane(node: string, trace: NodeTrace, pieces: readonly Piece[]): string {
-  const led = pieces.filter((piece) => piece.role === 'leader').length;
+function describeLane(node: string, trace: NodeTrace, segments: readonly RoleSegment[]): string {
+  const timesLeader = segments.filter((segment) => segment.role === 'leader').length;
   const boots = trace.boots.length > 1 ? `, started ${trace.boots.length} times` : '';
-  return `${node}: ${led === 0 ? 'never leader' : `leader ${plural(led, 'time')}`}${boots}`;
+  return `${node}: ${timesLeader === 0 ? 'never leader' : `leader ${plural(timesLeader, 'time')}`}${boots}`;
 }
 
-function roleBar(node: string, piece: Piece, endNs: number): Html {
-  const { role, fromNs, toNs } = piece;
-  const title = `${node} ${roleWords(piece)}: ${formatTime(fromNs)} to ${formatTime(toNs)}`;
+function roleBar(node: string, segment: RoleSegment, endNs: number): Html {
+  const { role, fromNs, toNs } = segment;
+  const title = `${node} ${describeRole(segment)}: ${formatTime(fromNs)} to ${formatTime(toNs)}`;
   return html`<rect class="role ${role}" ${span(fromNs, toNs, endNs)} y="0" height="${roleHeight}"><title>${title}</title></rect>
 `;
 }
@@ -119,10 +118,10 @@ function roleBar(node: string, piece: Piece, endNs: number): Html {
  * Labels a role bar with the node's term. If the node was silent for part of that time, that part of the bar is hatched. The label must fit before
  * it, because text is illegible on the hatching.
  */
-function termLabel(piece: Piece, silences: readonly Stretch[], endNs: number): Part {
-  const { role, term, fromNs, toNs } = piece;
+function termLabel(segment: RoleSegment, silences: readonly TimeRange[], endNs: number): Content {
+  const { role, term, fromNs, toNs } = segment;
   if (role === 'mixed' || term === null) return null;
-  const silence = silences.find((stretch) => stretch.toNs > fromNs && stretch.fromNs < toNs);
+  const silence = silences.find((range) => range.toNs > fromNs && range.fromNs < toNs);
   const until = silence === undefined ? toNs : silence.fromNs;
   if (until <= fromNs) return null;
   return label(`term ${term}`, String(term), fromNs, until, endNs, 14, role);
@@ -130,81 +129,72 @@ function termLabel(piece: Piece, silences: readonly Stretch[], endNs: number): P
 
 function laneMark(node: string, mark: LaneMark, endNs: number): Html {
   const x = percent(mark.atNs, endNs);
-  const title = `${node}, ${formatTime(mark.atNs)}: ${markWords(mark)}`;
+  const title = `${node}, ${formatTime(mark.atNs)}: ${describeMark(mark)}`;
   return html`<line class="mark ${mark.kind}" x1="${x}%" x2="${x}%" y1="${roleHeight - 5}" y2="${roleHeight + 3}"><title>${title}</title></line>
 `;
 }
 
-function markWords({ kind, what, count }: LaneMark): string {
-  const last = count > 1 ? `, the last of ${count} in short order` : '';
+function describeMark({ kind, description, count }: LaneMark): string {
+  const last = count > 1 ? `, the last of ${count} in quick succession` : '';
   switch (kind) {
     case 'snapshot':
-      return `a snapshot was taken up to index ${what}${last}`;
+      return `a snapshot was taken up to index ${description}${last}`;
     case 'installed':
-      return `a snapshot of the leader was installed up to index ${what}${last}`;
+      return `a snapshot from the leader was installed up to index ${description}${last}`;
     case 'members':
-      return `the members are ${what}${last}`;
+      return `the members are ${description}${last}`;
     default:
       return unreachable(kind);
   }
 }
 
-function roleWords(piece: Piece): string {
-  const term = piece.term === null ? '' : `, term ${piece.term}`;
-  switch (piece.role) {
-    case 'leader':
-    case 'pre-candidate':
-    case 'candidate':
-    case 'follower':
-      return `${piece.role}${term}`;
-    case 'mixed':
-      return `${plural(piece.changes, 'change')} of role or term, up to${term.slice(1)}`;
-    default:
-      return unreachable(piece.role);
-  }
+function describeRole(segment: RoleSegment): string {
+  const term = segment.term === null ? '' : `, term ${segment.term}`;
+  if (segment.role !== 'mixed') return `${segment.role}${term}`;
+  return `${plural(segment.changes, 'change')} of role or term, up to${term.slice(1)}`;
 }
 
 /**
  * Draws a node's commit index as a line, using the same scale for all nodes. This makes a partitioned node easy to spot: its line stays flat, then
  * jumps when the node catches up.
  */
-function commitLine(steps: readonly (readonly [number, number])[], endNs: number, highest: number): Part {
-  if (steps.length === 0 || highest === 0) return null;
-  const height = (index: number): string => String(Math.round((1 - index / highest) * 1000) / 10);
+function commitLine(steps: readonly (readonly [number, number])[], endNs: number, maxCommit: number): Content {
+  if (steps.length === 0 || maxCommit === 0) return null;
+  const height = (index: number): string => String(Math.round((1 - index / maxCommit) * 1000) / 10);
   let points = '';
-  let before = height(0);
+  let previousY = height(0);
   for (const [atNs, index] of steps) {
     const x = Math.round((atNs / endNs) * 10_000) / 10;
-    points += `${x},${before} `;
-    before = height(index);
-    points += `${x},${before} `;
+    points += `${x},${previousY} `;
+    previousY = height(index);
+    points += `${x},${previousY} `;
   }
   const y = roleHeight + 3;
-  return html`<svg y="${y}" width="100%" height="${commitHeight}" viewBox="0 -3 1000 106" preserveAspectRatio="none"><polyline class="commit" points="${points}1000,${before}"/></svg>`;
+  return html`<svg y="${y}" width="100%" height="${commitHeight}" viewBox="0 -3 1000 106" preserveAspectRatio="none"><polyline class="commit" points="${points}1000,${previousY}"/></svg>`;
 }
 
-function highestCommit(input: ReportInput): number {
-  let highest = 0;
+function findMaxCommitIndex(input: ReportInput): number {
+  let maxCommit = 0;
   for (const trace of input.traces.values()) {
-    for (const { commitIndex } of trace.commits) highest = Math.max(highest, commitIndex);
+    for (const { commitIndex } of trace.commits) maxCommit = Math.max(maxCommit, commitIndex);
   }
-  return highest;
+  return maxCommit;
 }
 
 export function electionSummary(input: ReportInput): Html {
-  const found = elections(input.traces.values(), (node) => input.test.traceOffsetsNs[node]);
-  if (found.length === 0) return html`<p class="note">No node was seen to lead.</p>`;
-  const shown = found.slice(0, mostElections);
-  const rest = found.length - shown.length;
-  return html`<details><summary>${plural(found.length, 'election')}</summary>
+  const allElections = elections(input.traces.values(), (node) => input.test.traceOffsetsNs[node]);
+  if (allElections.length === 0) return html`<p class="note">No leader was observed.</p>`;
+  const listed = allElections.slice(0, maxElections);
+  const rest = allElections.length - listed.length;
+  return html`<details><summary>${plural(allElections.length, 'election')}</summary>
 <div class="scroll" role="group" aria-label="Elections" tabindex="0"><table class="compact"><thead><tr><th class="num">time</th><th>leader</th><th class="num">term</th></tr></thead>
-<tbody>${shown.map(electionRow)}</tbody></table></div>
+<tbody>${listed.map(electionRow)}</tbody></table></div>
 ${rest > 0 && html`<p class="note">And ${formatCount(rest)} more.</p>`}</details>`;
 }
 
 function electionRow({ node, term, atNs }: Election): Html {
-  const when = atNs < 0 ? 'before the run' : formatTime(atNs);
-  return html`<tr><td class="num">${when}</td><td>${node}</td><td class="num">${term}</td></tr>`;
+  const time = atNs < 0 ? 'before the run' : formatTime(atNs);
+  return html`<tr><td class="num">${time}</td><td>${node}</td><td class="num">${term}</td></tr>`;
 }
 
 /** Returns warnings about damaged or oversized traces, which leave gaps in their nodes' lanes. */
@@ -230,15 +220,15 @@ function percent(ns: number, endNs: number): number {
 
 /** A label inside a bar. The page's script shows the long text, the short text or nothing, depending on the available space. */
 function label(
-  long: string,
-  short: string,
+  longText: string,
+  shortText: string,
   fromNs: number,
   toNs: number,
   endNs: number,
   baseline: number,
   style = 'plain',
 ): Html {
-  const [at, share] = [fromNs, toNs - fromNs].map((ns) => Math.round((ns / endNs) * 100_000) / 100_000);
-  const fits = (share ?? 0) * 600 > 7 * long.length;
-  return html`<text class="${style}${fits ? '' : ' hidden'}" x="${percent(fromNs, endNs)}%" dx="4" y="${baseline}" data-at="${at ?? 0}" data-share="${share ?? 0}" data-long="${long}" data-short="${short}">${long}</text>`;
+  const [start, widthFraction] = [fromNs, toNs - fromNs].map((ns) => Math.round((ns / endNs) * 100_000) / 100_000);
+  const fits = (widthFraction ?? 0) * 600 > 7 * longText.length;
+  return html`<text class="${style}${fits ? '' : ' hidden'}" x="${percent(fromNs, endNs)}%" dx="4" y="${baseline}" data-at="${start ?? 0}" data-share="${widthFraction ?? 0}" data-long="${longText}" data-short="${shortText}">${longText}</text>`;
 }

@@ -1,21 +1,21 @@
-import { entryOf } from '../../base/multimap.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import { quantile } from '../../base/quantile.ts';
-import type { ClientOperation, OperationEnd } from '../outcomes.ts';
+import type { ClientOperation, OperationOutcome } from '../outcomes.ts';
 import type { LatencyPoints, LatencySeries, Throughput } from '../page-data.ts';
 import type { Timeline } from './timeline.ts';
 
-/** Operations to plot as points. `shown` is the number of points, and `total` is the number of operations before sampling. */
+/** Operations to plot as points. `plotted` is the number of points, and `total` is the number of operations before sampling. */
 export interface Scatter {
   readonly points: LatencyPoints;
-  readonly shown: number;
+  readonly plotted: number;
   readonly total: number;
 }
 
 /** The maximum number of points in a chart. Additional points would be indistinguishable and would bloat the page. */
-const mostPoints = 6000;
+const maxPoints = 6000;
 const scatterSlices = 300;
 
-export function sortedLatencies(pairs: Iterable<ClientOperation>, outcome: OperationEnd): Float64Array {
+export function sortedLatencies(pairs: Iterable<ClientOperation>, outcome: OperationOutcome): Float64Array {
   const latencies: number[] = [];
   for (const pair of pairs) if (pair.outcome === outcome && pair.latencyNs !== null) latencies.push(pair.latencyNs);
   return Float64Array.from(latencies).sort();
@@ -25,13 +25,14 @@ export function sortedLatencies(pairs: Iterable<ClientOperation>, outcome: Opera
 export function throughput(pairs: readonly ClientOperation[], timeline: Timeline): Throughput {
   const slices = Math.round(timeline.endNs / timeline.bucketNs);
   const perSecond = 1e9 / timeline.bucketNs;
-  const counts = { ok: zeros(slices), fail: zeros(slices), info: zeros(slices) };
+  const zeros = () => new Array<number>(slices).fill(0);
+  const counts = { ok: zeros(), fail: zeros(), info: zeros() };
   for (const { outcome, completion } of pairs) {
     if (outcome === 'open' || completion?.time === undefined) continue;
-    const slice = sliceOf(completion.time, slices, timeline.endNs);
+    const slice = sliceIndex(completion.time, slices, timeline.endNs);
     counts[outcome][slice] = (counts[outcome][slice] ?? 0) + 1;
   }
-  const rates = (of: readonly number[]): number[] => of.map((count) => rounded(count * perSecond));
+  const rates = (bucketCounts: readonly number[]): number[] => bucketCounts.map((count) => rounded(count * perSecond));
   return { ok: rates(counts.ok), fail: rates(counts.fail), info: rates(counts.info) };
 }
 
@@ -41,16 +42,16 @@ export function latencyQuantiles(pairs: readonly ClientOperation[], timeline: Ti
   const bySlice: ClientOperation[][] = Array.from({ length: slices }, () => []);
   for (const pair of pairs) {
     const { time } = pair.invocation;
-    if (time !== undefined) bySlice[sliceOf(time, slices, timeline.endNs)]?.push(pair);
+    if (time !== undefined) bySlice[sliceIndex(time, slices, timeline.endNs)]?.push(pair);
   }
   const sorted = bySlice.map((inSlice) => sortedLatencies(inSlice, 'ok'));
-  const at = (q: number): (number | null)[] => {
+  const seriesFor = (q: number): (number | null)[] => {
     return sorted.map((latencies) => {
       const ns = quantile(latencies, q);
       return ns === null ? null : milliseconds(ns);
     });
   };
-  return { p50: at(0.5), p95: at(0.95), p99: at(0.99), max: at(1) };
+  return { p50: seriesFor(0.5), p95: seriesFor(0.95), p99: seriesFor(0.99), max: seriesFor(1) };
 }
 
 /**
@@ -65,39 +66,39 @@ export function latencyScatter(
   cited: ReadonlySet<number>,
 ): Scatter {
   const timed = pairs.filter((pair) => pair.latencyNs !== null);
-  const kept = timed.length <= mostPoints ? timed : sample(timed, timeline, cited);
+  const sampled = timed.length <= maxPoints ? timed : sample(timed, timeline, cited);
   const points: Record<keyof LatencyPoints, (readonly [number, number])[]> = { ok: [], fail: [], info: [] };
-  for (const { invocation, outcome, latencyNs } of kept) {
+  for (const { invocation, outcome, latencyNs } of sampled) {
     if (outcome === 'open' || latencyNs === null) continue;
     points[outcome].push([Math.round((invocation.time ?? 0) / 1e5) / 1e4, milliseconds(latencyNs)]);
   }
-  return { points, shown: kept.length, total: timed.length };
+  return { points, plotted: sampled.length, total: timed.length };
 }
 
 function sample(pairs: readonly ClientOperation[], timeline: Timeline, cited: ReadonlySet<number>): ClientOperation[] {
   const groups = new Map<string, ClientOperation[]>();
   for (const pair of pairs) {
-    const slice = sliceOf(pair.invocation.time ?? 0, scatterSlices, timeline.endNs);
-    entryOf(groups, `${slice} ${pair.outcome}`, () => []).push(pair);
+    const slice = sliceIndex(pair.invocation.time ?? 0, scatterSlices, timeline.endNs);
+    getOrCreate(groups, `${slice} ${pair.outcome}`, () => []).push(pair);
   }
-  const kept = new Set<ClientOperation>();
-  for (const pair of pairs) if (isCited(pair, cited)) kept.add(pair);
+  const sampled = new Set<ClientOperation>();
+  for (const pair of pairs) if (isCited(pair, cited)) sampled.add(pair);
   for (const group of groups.values()) {
     const ranked = group.sort((a, b) => (b.latencyNs ?? 0) - (a.latencyNs ?? 0));
-    const count = Math.ceil((ranked.length * mostPoints) / pairs.length);
+    const count = Math.ceil((ranked.length * maxPoints) / pairs.length);
     for (let i = 0; i < count; i++) {
       const pair = ranked[Math.floor((i * ranked.length) / count)];
-      if (pair !== undefined) kept.add(pair);
+      if (pair !== undefined) sampled.add(pair);
     }
   }
-  return [...kept];
+  return [...sampled];
 }
 
 function isCited(pair: ClientOperation, cited: ReadonlySet<number>): boolean {
   return cited.has(pair.invocation.index) || (pair.completion !== null && cited.has(pair.completion.index));
 }
 
-function sliceOf(time: number, slices: number, endNs: number): number {
+function sliceIndex(time: number, slices: number, endNs: number): number {
   return Math.min(slices - 1, Math.max(0, Math.floor((time / endNs) * slices)));
 }
 
@@ -107,10 +108,6 @@ function sliceOf(time: number, slices: number, endNs: number): number {
  */
 function milliseconds(ns: number): number {
   return Math.max(0.001, Math.round(ns / 1e3) / 1e3);
-}
-
-function zeros(length: number): number[] {
-  return Array.from({ length }, () => 0);
 }
 
 function rounded(value: number): number {

@@ -7,13 +7,13 @@ import { type Html, html } from '../html.ts';
  */
 export class TimeBars {
   /** The axis position of each invocation and completion, keyed by history index. */
-  readonly #places: ReadonlyMap<number, number>;
+  readonly #positions: ReadonlyMap<number, number>;
 
   constructor(pairs: readonly Pair[]) {
     const events = pairs.flatMap(({ invocation, completion }) =>
       completion === null ? [invocation.index] : [invocation.index, completion.index],
     );
-    this.#places = new Map([...new Set(events)].sort((a, b) => a - b).map((index, place) => [index, place]));
+    this.#positions = new Map([...new Set(events)].sort((a, b) => a - b).map((index, position) => [index, position]));
   }
 
   draw(pair: Pair): Html {
@@ -28,13 +28,13 @@ export class TimeBars {
    * axis.
    */
   #span({ invocation, completion }: Pair): { readonly from: number; readonly to: number } {
-    const from = this.#places.get(invocation.index) ?? 0;
+    const from = this.#positions.get(invocation.index) ?? 0;
     const isOpen = completion === null || completion.type === 'info';
-    return { from, to: isOpen ? this.#places.size : (this.#places.get(completion.index) ?? from) };
+    return { from, to: isOpen ? this.#positions.size : (this.#positions.get(completion.index) ?? from) };
   }
 
-  #percent(place: number): number {
-    return round((100 * place) / Math.max(1, this.#places.size));
+  #percent(position: number): number {
+    return round((100 * position) / Math.max(1, this.#positions.size));
   }
 }
 

@@ -6,13 +6,13 @@ export interface Timeline {
   readonly endNs: number;
   /** The length of the intervals in which operations are counted. */
   readonly bucketNs: number;
-  readonly bands: readonly Band[];
+  readonly bands: readonly FaultSpan[];
   readonly bandRows: readonly BandRow[];
   readonly marks: readonly AnomalyMark[];
 }
 
 /** A fault on the time axis. */
-export interface Band {
+export interface FaultSpan {
   /** The fault's id as shown in the fault table: `F1`, `F2` and so on. */
   readonly id: string;
   readonly fault: FaultRecord;
@@ -47,18 +47,18 @@ export interface AnomalyMark {
 const faultColours = 6;
 
 /** The maximum number of anomalies shown in full. */
-export const mostAnomalies = 50;
+export const maxListedAnomalies = 50;
 
-const second = 1e9;
+const nsPerSecond = 1e9;
 const bucketsS = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200, 14_400];
-const mostBuckets = 80;
+const maxBuckets = 80;
 
-export function faultId(at: number): string {
-  return `F${at + 1}`;
+export function faultId(index: number): string {
+  return `F${index + 1}`;
 }
 
-export function anomalyId(at: number): string {
-  return `A${at + 1}`;
+export function anomalyId(index: number): string {
+  return `A${index + 1}`;
 }
 
 /** Returns the HTML id of an operation's row in an anomaly's table, such as `A1-42`. `index` is the history index of the operation's invocation. */
@@ -83,48 +83,48 @@ function lastTime({ operations, results, test }: RunData): number {
 }
 
 function bucketFor(endNs: number): number {
-  const seconds = bucketsS.find((width) => endNs / (width * second) <= mostBuckets);
-  if (seconds !== undefined) return seconds * second;
-  const day = 86_400 * second;
-  return Math.ceil(endNs / mostBuckets / day) * day;
+  const seconds = bucketsS.find((width) => endNs / (width * nsPerSecond) <= maxBuckets);
+  if (seconds !== undefined) return seconds * nsPerSecond;
+  const day = 86_400 * nsPerSecond;
+  return Math.ceil(endNs / maxBuckets / day) * day;
 }
 
 /** Assigns faults to rows. Each nemesis gets as many rows as it needs to keep its faults from overlapping. */
-function placeFaults(faults: readonly FaultRecord[], endNs: number): { bands: Band[]; rows: BandRow[] } {
+function placeFaults(faults: readonly FaultRecord[], endNs: number): { bands: FaultSpan[]; rows: BandRow[] } {
   const nemeses = [...new Set(faults.map((fault) => fault.nemesis))];
-  const bands: (Band | undefined)[] = faults.map(() => undefined);
+  const bands: (FaultSpan | undefined)[] = faults.map(() => undefined);
   const rows: BandRow[] = [];
   for (const [colour, nemesis] of nemeses.entries()) {
     const rowEnds: number[] = [];
     const firstRow = rows.length;
-    for (const { fault, at } of byStart(faults, nemesis)) {
+    for (const { fault, index } of byStart(faults, nemesis)) {
       const toNs = fault.endTime ?? endNs;
-      const free = rowEnds.findIndex((end) => end <= fault.startTime);
-      const row = free >= 0 ? free : rowEnds.length;
-      if (free < 0) rows.push({ nemesis, colour: colour % faultColours });
+      const freeRow = rowEnds.findIndex((end) => end <= fault.startTime);
+      const row = freeRow >= 0 ? freeRow : rowEnds.length;
+      if (freeRow < 0) rows.push({ nemesis, colour: colour % faultColours });
       rowEnds[row] = toNs;
-      const place = { row: firstRow + row, colour: colour % faultColours };
-      bands[at] = { id: faultId(at), fault, fromNs: fault.startTime, toNs, ...place };
+      const layout = { row: firstRow + row, colour: colour % faultColours };
+      bands[index] = { id: faultId(index), fault, fromNs: fault.startTime, toNs, ...layout };
     }
   }
   return { bands: bands.filter((band) => band !== undefined), rows };
 }
 
-function byStart(faults: readonly FaultRecord[], nemesis: string): { fault: FaultRecord; at: number }[] {
-  const own = faults.map((fault, at) => ({ fault, at })).filter(({ fault }) => fault.nemesis === nemesis);
-  return own.sort((a, b) => a.fault.startTime - b.fault.startTime || a.at - b.at);
+function byStart(faults: readonly FaultRecord[], nemesis: string): { fault: FaultRecord; index: number }[] {
+  const matching = faults.map((fault, index) => ({ fault, index })).filter(({ fault }) => fault.nemesis === nemesis);
+  return matching.sort((a, b) => a.fault.startTime - b.fault.startTime || a.index - b.index);
 }
 
 function placeAnomalies({ operations, results }: RunData): AnomalyMark[] {
   const marks: AnomalyMark[] = [];
-  for (const [at, anomaly] of results.anomalies.slice(0, mostAnomalies).entries()) {
+  for (const [index, anomaly] of results.anomalies.slice(0, maxListedAnomalies).entries()) {
     const times = anomaly.operations.map((index) => operations[index]?.time).filter((time) => time !== undefined);
     if (times.length === 0) continue;
     let [firstNs, lastNs] = [Number.POSITIVE_INFINITY, 0];
     for (const time of times) [firstNs, lastNs] = [Math.min(firstNs, time), Math.max(lastNs, time)];
     const unplaced = anomaly.details?.['unplaced'];
     const atNs = (typeof unplaced === 'number' ? operations[unplaced]?.time : undefined) ?? firstNs;
-    marks.push({ id: anomalyId(at), anomaly, firstNs, lastNs, atNs });
+    marks.push({ id: anomalyId(index), anomaly, firstNs, lastNs, atNs });
   }
   return marks;
 }
@@ -133,17 +133,17 @@ function placeAnomalies({ operations, results }: RunData): AnomalyMark[] {
  * Returns the time range to zoom to for an anomaly: the span of its operations plus a margin. If they span more than half of the run, the range
  * covers only the time around the mark.
  */
-export function neighbourhood(mark: AnomalyMark, endNs: number): readonly [number, number] {
+export function anomalyZoomRange(mark: AnomalyMark, endNs: number): readonly [number, number] {
   const span = mark.lastNs - mark.firstNs;
-  if (span > endNs / 2) return around(mark.atNs, mark.atNs, endNs / 12, endNs);
-  return around(mark.firstNs, mark.lastNs, Math.max(span / 4, endNs / 30), endNs);
+  if (span > endNs / 2) return padRange(mark.atNs, mark.atNs, endNs / 12, endNs);
+  return padRange(mark.firstNs, mark.lastNs, Math.max(span / 4, endNs / 30), endNs);
 }
 
 /** Returns a padded time range around a fault. */
-export function surroundings(band: Band, endNs: number): readonly [number, number] {
-  return around(band.fromNs, band.toNs, Math.max((band.toNs - band.fromNs) / 4, endNs / 60), endNs);
+export function faultZoomRange(band: FaultSpan, endNs: number): readonly [number, number] {
+  return padRange(band.fromNs, band.toNs, Math.max((band.toNs - band.fromNs) / 4, endNs / 60), endNs);
 }
 
-function around(fromNs: number, toNs: number, room: number, endNs: number): readonly [number, number] {
-  return [Math.max(0, fromNs - room), Math.min(endNs, toNs + room)];
+function padRange(fromNs: number, toNs: number, marginNs: number, endNs: number): readonly [number, number] {
+  return [Math.max(0, fromNs - marginNs), Math.min(endNs, toNs + marginNs)];
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { Dependency } from '../../system/definition.ts';
-import { inRealTime } from './real-time.ts';
+import { runInRealTime } from './real-time.ts';
 
 export interface PostgresOptions {
   /** The name of the initial database. Defaults to `postgres`. */
@@ -59,22 +59,22 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
     user = 'postgres',
     settings = {},
     files = [],
-    sql: more = '',
+    sql: inlineSql = '',
     server = false,
   } = options;
-  const sql = [...files.map((file) => readFileSync(file, 'utf8')), more].join('\n');
+  const sql = [...files.map((file) => readFileSync(file, 'utf8')), inlineSql].join('\n');
   const isDurable = ['fsync', 'synchronous_commit', 'full_page_writes'].every(
     (name) => !/^(off|false|no|0)$/i.test(settings[name] ?? ''),
   );
   return {
     port,
     image: { packages: ['postgresql'] },
-    command: () => ['sh', '-c', startScript, 'postgres', user, database, ...wordsOf(settings)],
+    command: () => ['sh', '-c', startScript, 'postgres', user, database, ...toSettingArgs(settings)],
     files: () => ({ [startFile]: sql }),
     keep: /^$/,
     survives: isDurable ? ['pause', 'kill', 'power'] : ['pause'],
     simulate: async (machine) => {
-      const simulate = await inRealTime(machine, async () =>
+      const simulate = await runInRealTime(machine, async () =>
         server
           ? (await import('./postgres/installed/simulate.ts')).simulateInstalledPostgres
           : (await import('./postgres/simulate.ts')).simulatePostgres,
@@ -84,6 +84,6 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
   };
 }
 
-function wordsOf(settings: Readonly<Record<string, string>>): readonly string[] {
+function toSettingArgs(settings: Readonly<Record<string, string>>): readonly string[] {
   return Object.entries(settings).flatMap(([name, value]) => ['-c', `${name}=${value}`]);
 }

@@ -1,7 +1,7 @@
 import type { Dependency } from '../../system/definition.ts';
-import { tracedFiles } from '../tracing/traced-files.ts';
+import { traceFileSystem } from '../tracing/traced-files.ts';
 import { RedisProcess } from './redis/process.ts';
-import { tracedSockets } from './traced-sockets.ts';
+import { traceSockets } from './traced-sockets.ts';
 
 /** Redis server settings, named as in `redis.conf`, such as `{ appendonly: 'yes', appendfsync: 'always' }`. */
 export type RedisSettings = Readonly<Record<string, string>>;
@@ -12,10 +12,10 @@ export type RedisSettings = Readonly<Record<string, string>>;
  * make it fully durable with `appendonly: 'yes'` and `appendfsync: 'always'`.
  */
 export function redis(settings: RedisSettings = {}): Dependency & { readonly port: number } {
-  const { port = '6379', ...others } = settings;
-  const given = Object.entries({ port, dir: '/data', 'protected-mode': 'no', ...others });
-  const command = ['redis-server', ...given.flatMap(([name, value]) => [`--${name}`, value])];
-  const keepsAll = settings['appendonly'] === 'yes' && settings['appendfsync'] === 'always';
+  const { port = '6379', ...otherSettings } = settings;
+  const options = Object.entries({ port, dir: '/data', 'protected-mode': 'no', ...otherSettings });
+  const command = ['redis-server', ...options.flatMap(([name, value]) => [`--${name}`, value])];
+  const isDurable = settings['appendonly'] === 'yes' && settings['appendfsync'] === 'always';
   return {
     port: Number(port),
     image: { packages: ['redis-server'] },
@@ -27,8 +27,8 @@ export function redis(settings: RedisSettings = {}): Dependency & { readonly por
         kind: 'directory',
         list: () => [],
       });
-      new RedisProcess(machine, tracedSockets(machine), tracedFiles(machine)).start(command);
+      new RedisProcess(machine, traceSockets(machine), traceFileSystem(machine)).start(command);
     },
-    survives: keepsAll ? ['pause', 'kill', 'power'] : ['pause'],
+    survives: isDurable ? ['pause', 'kill', 'power'] : ['pause'],
   };
 }

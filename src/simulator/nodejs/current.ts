@@ -6,73 +6,73 @@ import type { EventLoop } from '../../base/ports/event-loop.ts';
 import type { Random } from '../../base/random.ts';
 import { callStack, isUserCode } from '../../base/subprocess/call-stack.ts';
 import { addNodeLocator, heartbeat } from '../../base/subprocess/watchdog.ts';
-import { takeOverLocale, useTimeZone } from './locale.ts';
+import { patchLocale, useTimeZone } from './locale.ts';
 
 /** The events that Node emits for uncaught errors. */
 export type ErrorOrigin = 'uncaughtException' | 'unhandledRejection';
 
 /** The parts of a simulated process needed by the patched versions of Node's global functions. */
-interface Entered {
+interface CurrentProcess {
   readonly name: string;
-  readonly variables: NodeJS.ProcessEnv;
+  readonly env: NodeJS.ProcessEnv;
   readonly machine: { readonly clock: Clock; readonly eventLoop: EventLoop };
   readonly random: Random;
   readonly globals: Readonly<Record<string, unknown>> | null;
-  uncaught(error: unknown, origin?: ErrorOrigin, promise?: unknown): void;
-  emit(event: string, ...values: readonly unknown[]): boolean;
+  handleUncaught(error: unknown, origin?: ErrorOrigin, promise?: unknown): void;
+  emit(event: string, ...args: readonly unknown[]): boolean;
   endTurn(): void;
   warn(warning: Error): void;
-  abortAfter(delayMs: number): AbortSignal;
-  inThread<Value>(start: () => Promise<Value>): Promise<Value>;
-  refused(error: Error): void;
+  timeoutSignal(delayMs: number): AbortSignal;
+  runInThreadPool<Value>(start: () => Promise<Value>): Promise<Value>;
+  handleUnsupported(error: Error): void;
 }
 
 /**
  * The simulated process whose code is running, or null while the harness is running. It stays set for a whole turn of Node's event loop, so the
  * `process.nextTick` and promise callbacks that an event triggers are attributed to the same process.
  */
-let current: Entered | null = null;
+let current: CurrentProcess | null = null;
 
 /**
  * Runs an event handler as the given simulated process. The process remains current afterwards, so that its `process.nextTick` and promise callbacks
  * are attributed to it too. The caller must call the returned function once those have run.
  */
-export function enter(process: Entered, event: () => void): () => void {
+export function enterProcess(process: CurrentProcess, event: () => void): () => void {
   current = process;
   heartbeat();
-  useTimeZone(process.variables);
+  useTimeZone(process.env);
   try {
     event();
   } catch (error) {
     try {
-      process.uncaught(error);
+      process.handleUncaught(error);
     } catch (harnessError) {
       current = null;
       throw harnessError;
     }
   }
-  return leave;
+  return leaveProcess;
 }
 
 /** Reports that the running program has called a function that is not simulated. */
-export function reportRefusal(error: Error): void {
-  current?.refused(error);
+export function reportUnsupported(error: Error): void {
+  current?.handleUnsupported(error);
 }
 
 /** Runs code of the harness, such as a compiler, in the middle of a simulated process's turn. */
-export function asHarness<Value>(call: () => Value): Value {
-  const entered = current;
+export function runAsHarness<Value>(call: () => Value): Value {
+  const previous = current;
   current = null;
   try {
     return call();
   } finally {
-    current = entered;
+    current = previous;
     heartbeat();
   }
 }
 
 /** Ends the turn of the current process. Code that runs from now on belongs to the harness. */
-export function leave(): void {
+export function leaveProcess(): void {
   try {
     current?.endTurn();
   } finally {
@@ -87,7 +87,7 @@ export function leave(): void {
  */
 export const stopTimer = Symbol('stop');
 
-let isTakenOver = false;
+let isPatched = false;
 
 /** Node's original `setImmediate`, saved before the global is replaced. */
 const { setImmediate } = globalThis;
@@ -96,53 +96,53 @@ const { setImmediate } = globalThis;
  * Patches the few Node functions that all simulated programs on this thread share, such as `Date.now` and `Math.random`. When a simulated program
  * calls one, it uses that program's virtual clock, seeded randomness and so on. For the harness and all other code, the behaviour is unchanged.
  */
-export function takeOver(): void {
-  if (isTakenOver) return;
-  isTakenOver = true;
-  takeOverErrors();
-  takeOverGlobals();
-  takeOverRealm(globalThis);
+export function installPatches(): void {
+  if (isPatched) return;
+  isPatched = true;
+  patchProcessEmit();
+  patchGlobals();
+  patchRealm(globalThis);
   addNodeLocator(() => current?.name);
-  takeOverBlobs();
+  patchBlob();
   if (Number.parseInt(process.versions.node, 10) <= 22) speedUpHttpMessages();
 }
 
 /** Routes uncaught errors and warnings to the simulated process that caused them. Node emits them as events on the real process. */
-function takeOverErrors(): void {
+function patchProcessEmit(): void {
   const { emit } = process;
-  const own = (name: string | symbol, ...values: readonly unknown[]): boolean => {
-    const guilty = current;
-    if (guilty !== null && name === 'rejectionHandled') return guilty.emit(name, ...values);
-    if (guilty !== null && name === 'uncaughtExceptionMonitor') return false;
-    if (guilty !== null && name === 'warning') {
-      guilty.warn(values[0] as Error);
+  const patchedEmit = (name: string | symbol, ...args: readonly unknown[]): boolean => {
+    const owner = current;
+    if (owner !== null && name === 'rejectionHandled') return owner.emit(name, ...args);
+    if (owner !== null && name === 'uncaughtExceptionMonitor') return false;
+    if (owner !== null && name === 'warning') {
+      owner.warn(args[0] as Error);
       return true;
     }
-    if (guilty === null || (name !== 'uncaughtException' && name !== 'unhandledRejection')) {
-      return Reflect.apply(emit, process, [name, ...values]);
+    if (owner === null || (name !== 'uncaughtException' && name !== 'unhandledRejection')) {
+      return Reflect.apply(emit, process, [name, ...args]);
     }
     // After an uncaught exception, Node postpones the remaining `process.nextTick` callbacks until a `setImmediate` callback. Pause virtual time
     // until they have run, so that they still count as part of this event.
-    const goOn = guilty.machine.eventLoop.hold();
-    setImmediate(() => void setImmediate(goOn));
-    guilty.uncaught(values[0], name, values[1]);
+    const releaseClock = owner.machine.eventLoop.hold();
+    setImmediate(() => void setImmediate(releaseClock));
+    owner.handleUncaught(args[0], name, args[1]);
     return true;
   };
-  process.emit = own as typeof process.emit;
+  process.emit = patchedEmit as typeof process.emit;
 }
 
 /**
  * Patches Node's real globals, such as `setTimeout`, to forward a simulated program's calls to that program's simulated versions. Programs normally
- * see only their own globals (see program-modules.ts), but some code reaches the real ones, for example via `new Function('return this')()`.
+ * see only their own globals (see module-loader.ts), but some code reaches the real ones, for example via `new Function('return this')()`.
  */
-function takeOverGlobals(): void {
+function patchGlobals(): void {
   const { setTimeout, setInterval, fetch } = globalThis;
   const real = { setTimeout, setInterval, setImmediate, fetch };
   for (const name of ['setTimeout', 'setInterval', 'setImmediate', 'fetch'] as const) {
-    const own = (...values: readonly unknown[]): unknown =>
-      Reflect.apply((current?.globals?.[name] ?? real[name]) as () => unknown, globalThis, values);
+    const override = (...args: readonly unknown[]): unknown =>
+      Reflect.apply((current?.globals?.[name] ?? real[name]) as () => unknown, globalThis, args);
     Object.defineProperty(globalThis, name, {
-      value: Object.setPrototypeOf(own, real[name]),
+      value: Object.setPrototypeOf(override, real[name]),
       writable: true,
       configurable: true,
     });
@@ -162,31 +162,31 @@ function takeOverGlobals(): void {
     'reallyExit',
     'abort',
   ]) {
-    const onReal = Reflect.get(process, name) as () => unknown;
-    Reflect.set(process, name, (...values: readonly unknown[]): unknown => {
-      const own = current?.globals?.['process'] as Record<string, () => unknown> | undefined;
-      return Reflect.apply(own?.[name] ?? onReal, process, values);
+    const realMethod = Reflect.get(process, name) as () => unknown;
+    Reflect.set(process, name, (...args: readonly unknown[]): unknown => {
+      const override = current?.globals?.['process'] as Record<string, () => unknown> | undefined;
+      return Reflect.apply(override?.[name] ?? realMethod, process, args);
     });
   }
   for (const name of ['clearTimeout', 'clearInterval', 'clearImmediate'] as const) {
     const clear = globalThis[name] as (timer: unknown) => void;
-    const own = (timer: { [stopTimer]?: () => void } | undefined): void => {
+    const override = (timer: { [stopTimer]?: () => void } | undefined): void => {
       if (timer?.[stopTimer] === undefined) clear(timer);
       else timer[stopTimer]();
     };
-    Object.defineProperty(globalThis, name, { value: own, writable: true, configurable: true });
+    Object.defineProperty(globalThis, name, { value: override, writable: true, configurable: true });
   }
-  dispatch(performance, 'now', () => (current === null ? undefined : current.machine.clock.nowNs() / 1e6));
-  dispatch(AbortSignal, 'timeout', (delayMs) => current?.abortAfter(delayMs));
+  intercept(performance, 'now', () => (current === null ? undefined : current.machine.clock.nowNs() / 1e6));
+  intercept(AbortSignal, 'timeout', (delayMs) => current?.timeoutSignal(delayMs));
   // A simulated program must never open a real connection. This could happen if a system's clients use a database driver that was loaded outside the
   // simulation.
-  dispatch(Socket.prototype, 'connect', (given: unknown) => {
-    const [options] = Array.isArray(given) ? given : [given];
+  intercept(Socket.prototype, 'connect', (args: unknown) => {
+    const [options] = Array.isArray(args) ? args : [args];
     const port = Number((options as { readonly port?: unknown } | null)?.port ?? options);
     // If the port is invalid, fall through to Node's implementation, which throws the usual error.
     if (current === null || !(port >= 0 && port < 65_536)) return undefined;
     throw new Error(
-      'a simulated program would reach the real network: give the path of the module that defines the system, so that its packages are loaded again',
+      'a simulated program tried to use the real network: pass the system as a module path, so that its packages load inside the simulation',
     );
   });
 }
@@ -203,16 +203,16 @@ function forwardGlobal(name: string): void {
 }
 
 /** Patches the clock, the randomness and the locale of a realm: the main one, or a context of `node:vm`. */
-export function takeOverRealm(realm: typeof globalThis): void {
+export function patchRealm(realm: typeof globalThis): void {
   // A context may have been given objects of the main realm, which are patched already.
-  const isOwn = (name: 'Date' | 'Math' | 'Intl' | 'Number' | 'String'): boolean =>
+  const needsPatch = (name: 'Date' | 'Math' | 'Intl' | 'Number' | 'String'): boolean =>
     realm === globalThis || (realm[name] !== undefined && !(realm[name] instanceof Object));
-  if (isOwn('Math')) dispatch(realm.Math, 'random', () => current?.random.fraction());
-  if (!isOwn('Date')) return;
-  dispatch(realm.Date, 'now', () => current?.machine.clock.wallMs());
-  if (isOwn('Intl') && isOwn('Number') && isOwn('String')) takeOverLocale(realm, () => current);
+  if (needsPatch('Math')) intercept(realm.Math, 'random', () => current?.random.fraction());
+  if (!needsPatch('Date')) return;
+  intercept(realm.Date, 'now', () => current?.machine.clock.wallMs());
+  if (needsPatch('Intl') && needsPatch('Number') && needsPatch('String')) patchLocale(realm, () => current);
   Object.defineProperty(realm, 'Date', {
-    value: dateOf(realm.Date),
+    value: patchDateClass(realm.Date),
     writable: true,
     enumerable: false,
     configurable: true,
@@ -220,45 +220,45 @@ export function takeOverRealm(realm: typeof globalThis): void {
 }
 
 /** Wraps a `Date` class so that it gets the current time from `Date.now`. Its instances are ordinary dates. */
-function dateOf(real: DateConstructor): DateConstructor {
+function patchDateClass(real: DateConstructor): DateConstructor {
   const { now } = real;
   const patched: DateConstructor = new Proxy(real, {
     apply: () => new real(now()).toString(),
-    construct: (_, given, called) =>
-      Reflect.construct(real, given.length === 0 ? [now()] : given, called === patched ? real : called),
+    construct: (_, args, newTarget) =>
+      Reflect.construct(real, args.length === 0 ? [now()] : args, newTarget === patched ? real : newTarget),
   });
   real.prototype.constructor = patched;
   return patched;
 }
 
 /** Pauses virtual time while a program reads a `Blob`, because Node completes such reads in later event loop turns. */
-function takeOverBlobs(): void {
+function patchBlob(): void {
   const { prototype } = Blob;
   const { stream, arrayBuffer } = prototype;
   const replace = (name: string, value: (this: Blob) => unknown): void =>
     void Object.defineProperty(prototype, name, { value, writable: true, enumerable: true, configurable: true });
-  const wholeOf = (blob: Blob): Promise<ArrayBuffer> => {
+  const readAll = (blob: Blob): Promise<ArrayBuffer> => {
     const read = (): Promise<ArrayBuffer> => Reflect.apply(arrayBuffer, blob, []) as Promise<ArrayBuffer>;
-    return current === null ? read() : current.inThread(read);
+    return current === null ? read() : current.runInThreadPool(read);
   };
   replace('arrayBuffer', function () {
-    return wholeOf(this);
+    return readAll(this);
   });
   // Reimplement `text` and `bytes` rather than wrapping Node's versions. In some Node versions they call the patched `arrayBuffer`. That inner read
   // would be queued behind the outer one that is waiting for it, causing a deadlock.
   replace('text', async function () {
-    return new TextDecoder().decode(await wholeOf(this));
+    return new TextDecoder().decode(await readAll(this));
   });
   if ('bytes' in prototype) {
     replace('bytes', async function () {
-      return new Uint8Array(await wholeOf(this));
+      return new Uint8Array(await readAll(this));
     });
   }
   replace('stream', function () {
     const reader = current;
     if (reader === null) return Reflect.apply(stream, this, []);
     const pull = async (controller: ReadableByteStreamController): Promise<void> => {
-      const content = await reader.inThread(() => Reflect.apply(arrayBuffer, this, []) as Promise<ArrayBuffer>);
+      const content = await reader.runInThreadPool(() => Reflect.apply(arrayBuffer, this, []) as Promise<ArrayBuffer>);
       if (content.byteLength > 0) controller.enqueue(new Uint8Array(content));
       controller.close();
       (controller.byobRequest as unknown as ReadableStreamBYOBRequest | null)?.respond(0);
@@ -275,12 +275,12 @@ function takeOverBlobs(): void {
  */
 function speedUpHttpMessages(): void {
   const real = Object.setPrototypeOf;
-  const spareKeys = [Symbol(), Symbol()];
+  const dummyKeys = [Symbol(), Symbol()];
   Object.setPrototypeOf = function setPrototypeOf(object: unknown, prototype: object | null): unknown {
     real(object, prototype);
     if (current !== null && (object instanceof IncomingMessage || object instanceof OutgoingMessage)) {
-      for (const key of spareKeys) Reflect.set(object, key, null);
-      for (const key of spareKeys) Reflect.deleteProperty(object, key);
+      for (const key of dummyKeys) Reflect.set(object, key, null);
+      for (const key of dummyKeys) Reflect.deleteProperty(object, key);
     }
     return object;
   };
@@ -306,13 +306,13 @@ export function shareGlobal(name: string): void {
 }
 
 /**
- * Patches a function to return the result of `own`. If `own` returns undefined, for example because no simulated program is running, the call falls
+ * Patches a function to return the result of `patchedEmit`. If `patchedEmit` returns undefined, for example because no simulated program is running, the call falls
  * through to the real function.
  */
-function dispatch(owner: object, name: string, own: (given: number) => unknown): void {
+function intercept(owner: object, name: string, override: (args: number) => unknown): void {
   const real = Reflect.get(owner, name) as () => unknown;
-  const value = function (this: unknown, ...given: [number]): unknown {
-    return own(...given) ?? Reflect.apply(real, this, given);
+  const value = function (this: unknown, ...args: [number]): unknown {
+    return override(...args) ?? Reflect.apply(real, this, args);
   };
   Object.defineProperty(owner, name, { value, writable: true, configurable: true });
 }

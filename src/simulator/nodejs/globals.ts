@@ -1,9 +1,9 @@
 import { Console } from 'node:console';
 import { shareGlobal } from './current.ts';
-import type { HostedProcess } from './hosted-process.ts';
-import type { HostedTimers } from './modules/timers.ts';
-import { refusedFunction } from './not-simulated.ts';
-import { setOwn } from './replaced-module.ts';
+import type { SimTimers } from './modules/timers.ts';
+import { stubFunction } from './not-simulated.ts';
+import { defineValue } from './override-module.ts';
+import type { SimProcess } from './sim-process.ts';
 
 /** The globals that are replaced for simulated programs. Each module's code is wrapped in a function that takes them as parameters. */
 export const globalNames = [
@@ -48,28 +48,28 @@ const webClassFiles = {
   EventSource: 'index.js',
 } as const;
 
-export type HostedGlobals = { readonly [name in GlobalName]?: unknown } & {
+export type SimGlobals = { readonly [name in GlobalName]?: unknown } & {
   readonly [name in 'setTimeout' | 'setInterval' | 'setImmediate']: (...values: never[]) => unknown;
 };
 
-interface Parts {
+interface GlobalsDeps {
   readonly process: NodeJS.Process;
-  readonly timers: HostedTimers;
+  readonly timers: SimTimers;
   readonly crypto: object;
   /** Loads a file of undici, the package that Node uses to implement `fetch`. */
   readonly undici: (file: string) => Record<string, unknown>;
 }
 
-export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, undici }: Parts): HostedGlobals {
+export function createGlobals(simProcess: SimProcess, { process, timers, crypto, undici }: GlobalsDeps): SimGlobals {
   const { promises: _, ...timerFunctions } = timers;
-  const own: Record<string, unknown> = Object.create(globalThis);
-  const shown = new Proxy(own, {
+  const globals: Record<string, unknown> = Object.create(globalThis);
+  const globalProxy = new Proxy(globals, {
     defineProperty: (target, name, property) => {
       if (typeof name === 'string') shareGlobal(name);
       return Reflect.defineProperty(target, name, property);
     },
   });
-  const web = (file: string): Record<string, unknown> => {
+  const loadUndici = (file: string): Record<string, unknown> => {
     // If this global is set while undici loads, undici identifies itself as `node` in request headers.
     Reflect.set(globalThis, '__UNDICI_IS_NODE__', true);
     try {
@@ -80,63 +80,64 @@ export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, 
   };
   const values = {
     process,
-    global: shown,
-    globalThis: shown,
+    global: globalProxy,
+    globalThis: globalProxy,
     Date: new Proxy(Date, {
-      get: (target, key) => (key === 'now' ? hosted.machine.clock.wallMs : Reflect.get(target, key)),
+      get: (target, key) => (key === 'now' ? simProcess.machine.clock.wallMs : Reflect.get(target, key)),
     }),
     Math: Object.create(null, {
       ...Object.getOwnPropertyDescriptors(Math),
-      random: { value: () => hosted.random.fraction(), writable: true, configurable: true },
+      random: { value: () => simProcess.random.fraction(), writable: true, configurable: true },
     }),
-    performance: performanceOf(hosted),
+    performance: createPerformance(simProcess),
     console: Object.assign(new Console({ stdout: process.stdout, stderr: process.stderr }), { Console }),
     crypto,
     ...timerFunctions,
-    WebAssembly: immediateWebAssembly(),
-    MessageChannel: refusedFunction('MessageChannel'),
-    BroadcastChannel: refusedFunction('BroadcastChannel'),
-    fetch: (...given: readonly unknown[]) => Reflect.apply(web('index.js')['fetch'] as () => unknown, undefined, given),
+    WebAssembly: createSyncWebAssembly(),
+    MessageChannel: stubFunction('MessageChannel'),
+    BroadcastChannel: stubFunction('BroadcastChannel'),
+    fetch: (...args: readonly unknown[]) =>
+      Reflect.apply(loadUndici('index.js')['fetch'] as () => unknown, undefined, args),
   };
-  for (const [name, value] of Object.entries(values)) setOwn(own, name, value);
+  for (const [name, value] of Object.entries(values)) defineValue(globals, name, value);
   for (const [name, file] of Object.entries(webClassFiles))
-    setOwn(
-      own,
+    defineValue(
+      globals,
       name,
-      loadedLater(() => web(file)[name] as Constructor),
+      lazyClass(() => loadUndici(file)[name] as Constructor),
     );
   // undici stores its settings in these globals, so each program needs its own copies.
   for (const name of ['undici.globalDispatcher.1', 'undici.globalDispatcher.2', 'undici.globalOrigin.1'])
-    setOwn(own, Symbol.for(name), undefined);
-  return own as unknown as HostedGlobals;
+    defineValue(globals, Symbol.for(name), undefined);
+  return globals as unknown as SimGlobals;
 }
 
 type Constructor = new (...values: readonly unknown[]) => object;
 
 /** Returns a proxy for a class that calls `load` only when the class is used. This saves loading it for the many programs that never use it. */
-function loadedLater(load: () => Constructor): Constructor {
+function lazyClass(load: () => Constructor): Constructor {
   // The proxy must return the loaded class's `prototype`. A proxy cannot override a read-only property of its target, and a class's `prototype` is
   // read-only, so the target is a plain function.
   function placeholder(): void {}
-  const later: Constructor = new Proxy(placeholder as unknown as Constructor, {
-    construct: (_, given, called) => Reflect.construct(load(), given, called === later ? load() : called),
+  const proxy: Constructor = new Proxy(placeholder as unknown as Constructor, {
+    construct: (_, args, newTarget) => Reflect.construct(load(), args, newTarget === proxy ? load() : newTarget),
     get: (_, key) => Reflect.get(load(), key),
     has: (_, key) => Reflect.has(load(), key),
   });
-  return later;
+  return proxy;
 }
 
-function performanceOf({ machine: { clock } }: HostedProcess): object {
+function createPerformance({ machine: { clock } }: SimProcess): object {
   const originMs = clock.wallMs() - clock.nowNs() / 1e6;
-  const nothing = { value: () => undefined };
+  const noop = { value: () => undefined };
   return Object.create(performance, {
     now: { value: () => clock.nowNs() / 1e6 },
     timeOrigin: { value: originMs },
-    mark: nothing,
-    measure: nothing,
-    clearMarks: nothing,
-    clearMeasures: nothing,
-    markResourceTiming: nothing,
+    mark: noop,
+    measure: noop,
+    clearMarks: noop,
+    clearMeasures: noop,
+    markResourceTiming: noop,
     eventLoopUtilization: { value: () => ({ idle: 0, active: 0, utilization: 0 }) },
     toJSON: { value: () => ({ timeOrigin: originMs }) },
   });
@@ -146,7 +147,7 @@ function performanceOf({ machine: { clock } }: HostedProcess): object {
  * Creates a `WebAssembly` object that compiles synchronously, so the result always arrives at the same virtual time. Node's version compiles on
  * background threads.
  */
-function immediateWebAssembly(): object {
+function createSyncWebAssembly(): object {
   const real = (globalThis as unknown as { readonly WebAssembly: Readonly<Record<'Module' | 'Instance', Constructor>> })
     .WebAssembly;
   const { Module, Instance } = real;

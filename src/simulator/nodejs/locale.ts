@@ -1,26 +1,26 @@
 import process from 'node:process';
 
 /** The time zone and the locale of a simulated process follow from its own environment variables, and never from the host's. */
-type Variables = Readonly<Record<string, string | undefined>>;
+type Env = Readonly<Record<string, string | undefined>>;
 
 /** The zone that is in effect for simulated processes, and the host's value of TZ. Null while the host's is in effect. */
-let zones: { readonly simulated: string; readonly host: string | undefined } | null = null;
+let timeZones: { readonly simulated: string; readonly host: string | undefined } | null = null;
 
 /** Switches the real process to a simulated one's time zone. This clears V8's date caches, so it is not undone after each event. */
-export function useTimeZone({ TZ: simulated = 'UTC' }: Variables): void {
-  if (zones?.simulated === simulated) return;
-  zones = { simulated, host: zones === null ? process.env['TZ'] : zones.host };
+export function useTimeZone({ TZ: simulated = 'UTC' }: Env): void {
+  if (timeZones?.simulated === simulated) return;
+  timeZones = { simulated, host: timeZones === null ? process.env['TZ'] : timeZones.host };
   process.env['TZ'] = simulated;
 }
 
 export function restoreTimeZone(): void {
-  if (zones === null) return;
-  if (zones.host === undefined) delete process.env['TZ'];
-  else process.env['TZ'] = zones.host;
-  zones = null;
+  if (timeZones === null) return;
+  if (timeZones.host === undefined) delete process.env['TZ'];
+  else process.env['TZ'] = timeZones.host;
+  timeZones = null;
 }
 
-function localeOf({ LC_ALL, LC_MESSAGES, LANG }: Variables): string {
+function localeFromEnv({ LC_ALL, LC_MESSAGES, LANG }: Env): string {
   return (
     /^[a-z]{2,3}(_[A-Z]{2})?(?![a-zA-Z])/.exec(LC_ALL ?? LC_MESSAGES ?? LANG ?? '')?.[0].replace('_', '-') ?? 'en-US'
   );
@@ -29,26 +29,26 @@ function localeOf({ LC_ALL, LC_MESSAGES, LANG }: Variables): string {
 type Callable = (...args: unknown[]) => unknown;
 
 /**
- * Patches the functions of a realm that use the default locale, which ICU reads from the host once. `running` returns the simulated process whose
+ * Patches the functions of a realm that use the default locale, which ICU reads from the host once. `currentProcess` returns the simulated process whose
  * code is running. For all other code, the behaviour is unchanged.
  */
-export function takeOverLocale(
+export function patchLocale(
   realm: typeof globalThis,
-  running: () => { readonly variables: Variables; readonly machine: { readonly clock: { wallMs(): number } } } | null,
+  currentProcess: () => { readonly env: Env; readonly machine: { readonly clock: { wallMs(): number } } } | null,
 ): void {
   const patch = (owner: object, names: readonly string[], localeIndex: number): void => {
     const withLocale = (args: unknown[]): unknown[] => {
-      const { variables } = running() ?? {};
-      if (variables === undefined) return args;
+      const { env } = currentProcess() ?? {};
+      if (env === undefined) return args;
       // The default comes last, so that it also replaces a locale that is not supported. V8 has a fast path for a single string.
-      const [given, fallback] = [args[localeIndex], localeOf(variables)];
-      const locales = given === undefined || given === fallback ? fallback : [given, fallback].flat();
+      const [requested, fallback] = [args[localeIndex], localeFromEnv(env)];
+      const locales = requested === undefined || requested === fallback ? fallback : [requested, fallback].flat();
       return Object.assign([...args], { [localeIndex]: locales });
     };
-    for (const name of names.filter((each) => each in owner)) {
+    for (const name of names.filter((key) => key in owner)) {
       const patched = new Proxy(Reflect.get(owner, name) as Callable, {
         apply: (real, self, args) => Reflect.apply(real, self, withLocale(args)),
-        construct: (real, args, called) => Reflect.construct(real, withLocale(args), called),
+        construct: (real, args, newTarget) => Reflect.construct(real, withLocale(args), newTarget),
       });
       Reflect.set(owner, name, patched);
     }
@@ -70,7 +70,7 @@ export function takeOverLocale(
   for (const name of ['toString', 'toTimeString'] as const) {
     const real = realm.Date.prototype[name];
     realm.Date.prototype[name] = function (this: Date): string {
-      if (running() === null) return real.call(this);
+      if (currentProcess() === null) return real.call(this);
       return real
         .call(this)
         .replace(
@@ -82,7 +82,7 @@ export function takeOverLocale(
   // Without an argument, these read the real clock.
   const { get: boundFormat } = Object.getOwnPropertyDescriptor(DateTimeFormat.prototype, 'format') ?? {};
   const { formatToParts } = DateTimeFormat.prototype;
-  const now = (): number | undefined => running()?.machine.clock.wallMs();
+  const now = (): number | undefined => currentProcess()?.machine.clock.wallMs();
   Object.defineProperty(DateTimeFormat.prototype, 'format', {
     get(this: Intl.DateTimeFormat) {
       const format = boundFormat?.call(this) as Callable;

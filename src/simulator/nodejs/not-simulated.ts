@@ -1,71 +1,76 @@
 import { isAbsolute } from 'node:path';
-import { recognizeCopies } from '../../base/errors.ts';
+import { brandErrorClass } from '../../base/errors.ts';
 import { callStack, isUserCode } from '../../base/subprocess/call-stack.ts';
-import { reportRefusal } from './current.ts';
-import { type ModuleExports, replacedModule, setOwn } from './replaced-module.ts';
+import { reportUnsupported } from './current.ts';
+import { defineValue, type ModuleExports, overrideModule } from './override-module.ts';
 
 const sqliteRemedy =
   ', because it would use the real disk. Use the package node-sqlite3-wasm, which works on the simulated disk (docs/databases.md), or `--backend docker`';
 
-/** Whether a refused function or add-on is part of SQLite in machine code. */
-export function isSqlite(what: string): boolean {
-  return /^sqlite\.|(?:better[-_]sqlite3|node_sqlite3|@libsql\W).*\.node$/.test(what);
+/** Whether an unsupported function or add-on belongs to native SQLite. */
+export function isSqlite(feature: string): boolean {
+  return /^sqlite\.|(?:better[-_]sqlite3|node_sqlite3|@libsql\W).*\.node$/.test(feature);
 }
 
 /** Thrown by Node functions that would let a program escape the simulation. */
-export class NotSimulated extends Error {
+export class NotSimulatedError extends Error {
   override readonly name = 'NotSimulated';
   readonly code = 'ERR_NOT_SIMULATED';
 
-  /** `what` is the function's name, such as `child_process.spawn`. The message includes the program's call site. */
-  constructor(what: string) {
-    super(`${what} is not simulated${callerOf()}${isSqlite(what) ? sqliteRemedy : ''}`);
+  /** `feature` is the function's name, such as `child_process.spawn`. The message includes the program's call site. */
+  constructor(feature: string) {
+    super(`${feature} is not simulated${formatCallSite()}${isSqlite(feature) ? sqliteRemedy : ''}`);
   }
 
   static {
-    recognizeCopies(NotSimulated, 'NotSimulated');
+    brandErrorClass(NotSimulatedError, 'NotSimulated');
   }
 }
 
 /** Formats the first stack frame that belongs to the program: ` (called at /srv/shop/server.js:12:3)`. */
-function callerOf(): string {
-  const location = callStack(callerOf, 20).find((each) => isAbsolute(each) && isUserCode(each));
+function formatCallSite(): string {
+  const location = callStack(formatCallSite, 20).find((frame) => isAbsolute(frame) && isUserCode(frame));
   return location === undefined ? '' : ` (called at ${location})`;
 }
 
 /**
- * Wraps a built-in Node module so that its functions and classes throw when called, except for those named in `allowed` or replaced in `own`. Loading the module and
+ * Wraps a built-in Node module so that its functions and classes throw when called, except for those named in `allowed` or replaced in `overrides`. Loading the module and
  * reading its constants still work, because many packages do that just to detect their environment.
  */
-export function refusedModule(
+export function stubModule(
   name: string,
   module: object,
   allowed: readonly string[] = [],
-  own: ModuleExports = {},
+  overrides: ModuleExports = {},
 ): ModuleExports {
-  refuseOthers(own, module, name, new Set(allowed));
-  return replacedModule(module, own);
+  stubRemaining(overrides, module, name, new Set(allowed));
+  return overrideModule(module, overrides);
 }
 
 /** The stub shares nothing with the real function, whose prototype and `util.promisify.custom` would lead to the real machine. */
-export function refusedFunction(what: string): object {
+export function stubFunction(feature: string): object {
   return function refused(): never {
-    return refuse(what);
+    return throwNotSimulated(feature);
   };
 }
 
-/** Throws `NotSimulated`, and reports the refusal to the harness in case the program catches the error. */
-export function refuse(what: string): never {
-  const error = new NotSimulated(what);
-  reportRefusal(error);
+/** Throws `NotSimulatedError`, and reports it to the harness in case the program catches the error. */
+export function throwNotSimulated(feature: string): never {
+  const error = new NotSimulatedError(feature);
+  reportUnsupported(error);
   throw error;
 }
 
-/** Adds a throwing stub to `own` for each function in `real` that `own` does not define, except those listed in `harmless`. */
-export function refuseOthers(own: ModuleExports, real: object, prefix: string, harmless: ReadonlySet<string>): void {
+/** Adds a throwing stub to `overrides` for each function in `real` that `overrides` does not define, except those listed in `allowed`. */
+export function stubRemaining(
+  overrides: ModuleExports,
+  real: object,
+  prefix: string,
+  allowed: ReadonlySet<string>,
+): void {
   for (const name of Object.getOwnPropertyNames(real)) {
-    if (Object.hasOwn(own, name) || harmless.has(name)) continue;
+    if (Object.hasOwn(overrides, name) || allowed.has(name)) continue;
     const value = (real as ModuleExports)[name];
-    if (typeof value === 'function') setOwn(own, name, refusedFunction(`${prefix}.${name}`));
+    if (typeof value === 'function') defineValue(overrides, name, stubFunction(`${prefix}.${name}`));
   }
 }

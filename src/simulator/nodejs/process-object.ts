@@ -1,10 +1,10 @@
 import { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
 import { Readable, Writable } from 'node:stream';
-import { ProcessEnded } from '../../base/ports/event-loop.ts';
+import { ProcessExitError } from '../../base/ports/event-loop.ts';
 import { moduleEnvironment } from '../../system/module-environment.ts';
-import type { HostedProcess } from './hosted-process.ts';
 import { useTimeZone } from './locale.ts';
+import type { SimProcess } from './sim-process.ts';
 
 /** A program's startup parameters. */
 export interface ProgramStart {
@@ -21,56 +21,56 @@ const emitterMethods = Object.getOwnPropertyNames(EventEmitter.prototype).filter
 );
 
 /** Creates a program's `process` object. Anything not overridden here is inherited from the real process. */
-export function processObject(hosted: HostedProcess, started: ProgramStart): NodeJS.Process {
-  const { clock } = hosted.machine;
+export function createProcessObject(simProcess: SimProcess, startup: ProgramStart): NodeJS.Process {
+  const { clock } = simProcess.machine;
   const emitter = new EventEmitter();
-  hosted.emit = (event, ...values) => emitter.emit(event, ...values);
-  const end = (reason: string): never => {
-    hosted.end(new Error(reason));
-    throw new ProcessEnded(reason);
+  simProcess.emit = (event, ...values) => emitter.emit(event, ...values);
+  const terminate = (reason: string): never => {
+    simProcess.terminate(new Error(reason));
+    throw new ProcessExitError(reason);
   };
-  const ownPid = 100 + started.start;
-  const own: Record<string, unknown> = {
-    env: started.environment === null ? moduleEnvironment() : environmentOf(hosted, started.environment),
-    argv: ['/usr/local/bin/node', ...started.arguments],
+  const simPid = 100 + startup.start;
+  const overrides: Record<string, unknown> = {
+    env: startup.environment === null ? moduleEnvironment() : createEnv(simProcess, startup.environment),
+    argv: ['/usr/local/bin/node', ...startup.arguments],
     argv0: 'node',
     execArgv: [],
     execPath: '/usr/local/bin/node',
     mainModule: undefined,
     title: 'node',
-    pid: ownPid,
+    pid: simPid,
     ppid: 1,
     uptime: () => clock.nowNs() / 1e9,
-    hrtime: highResolutionTime(() => clock.nowNs()),
-    memoryUsage: Object.assign(() => memory, { rss: () => memory.rss }),
+    hrtime: createHrtime(() => clock.nowNs()),
+    memoryUsage: Object.assign(() => memoryUsage, { rss: () => memoryUsage.rss }),
     cpuUsage: () => ({ user: 0, system: 0 }),
     resourceUsage: () => ({ userCPUTime: 0, systemCPUTime: 0, maxRSS: 50_000 }),
     stdin: Readable.from([]),
-    stdout: outputOf(hosted, 1),
-    stderr: outputOf(hosted, 2),
+    stdout: createOutputStream(simProcess, 1),
+    stderr: createOutputStream(simProcess, 2),
     exit: (code?: number) => {
-      if (code !== undefined) hosted.exitCode = code;
-      hosted.exit('process.exit was called');
-      throw new ProcessEnded('process.exit was called');
+      if (code !== undefined) simProcess.exitCode = code;
+      simProcess.exit('process.exit was called');
+      throw new ProcessExitError('process.exit was called');
     },
-    reallyExit: (code = 0) => end(`the program has ended with status ${code}: process.reallyExit was called`),
-    abort: () => end('the program has aborted itself'),
-    kill: (pid: number, given: string | number = 'SIGTERM') => {
-      if (pid !== ownPid) throw Object.assign(new Error('kill ESRCH'), { code: 'ESRCH', syscall: 'kill' });
-      if (given === 0) return true;
-      const signal = Object.entries(signals).find((known) => known.includes(given))?.[0] ?? String(given);
-      if (emitter.listenerCount(signal) === 0) return end(`the program has sent itself ${signal}`);
-      hosted.later(0, () => emitter.emit(signal, signal, signals[signal as NodeJS.Signals]));
+    reallyExit: (code = 0) => terminate(`the program exited with status ${code}: process.reallyExit was called`),
+    abort: () => terminate('the program called process.abort'),
+    kill: (pid: number, signalArg: string | number = 'SIGTERM') => {
+      if (pid !== simPid) throw Object.assign(new Error('kill ESRCH'), { code: 'ESRCH', syscall: 'kill' });
+      if (signalArg === 0) return true;
+      const signal = Object.entries(signals).find((entry) => entry.includes(signalArg))?.[0] ?? String(signalArg);
+      if (emitter.listenerCount(signal) === 0) return terminate(`the program sent itself ${signal}`);
+      simProcess.schedule(0, () => emitter.emit(signal, signal, signals[signal as NodeJS.Signals]));
       return true;
     },
   };
-  const made = Object.create(process, {
-    ...Object.getOwnPropertyDescriptors(own),
+  const processObject = Object.create(process, {
+    ...Object.getOwnPropertyDescriptors(overrides),
     exitCode: {
       enumerable: true,
-      get: () => hosted.exitCode,
+      get: () => simProcess.exitCode,
       set: (code: number | undefined) => {
-        hosted.exitCode = code;
+        simProcess.exitCode = code;
       },
     },
   }) as NodeJS.Process;
@@ -78,41 +78,41 @@ export function processObject(hosted: HostedProcess, started: ProgramStart): Nod
     const method = (emitter as unknown as Record<string, (...values: unknown[]) => unknown>)[name];
     const value = (...values: unknown[]): unknown => {
       const result = method?.apply(emitter, values);
-      return result === emitter ? made : result;
+      return result === emitter ? processObject : result;
     };
-    Object.defineProperty(made, name, { value, writable: true, configurable: true });
+    Object.defineProperty(processObject, name, { value, writable: true, configurable: true });
   }
-  return made;
+  return processObject;
 }
 
-const memory = { rss: 50e6, heapTotal: 30e6, heapUsed: 20e6, external: 1e6, arrayBuffers: 1e5 };
+const memoryUsage = { rss: 50e6, heapTotal: 30e6, heapUsed: 20e6, external: 1e6, arrayBuffers: 1e5 };
 
-function highResolutionTime(nowNs: () => number) {
-  const hrtime = (before?: readonly [seconds: number, nanoseconds: number]): [number, number] => {
-    const sinceNs = nowNs() - (before === undefined ? 0 : before[0] * 1e9 + before[1]);
-    return [Math.floor(sinceNs / 1e9), sinceNs % 1e9];
+function createHrtime(nowNs: () => number) {
+  const hrtime = (previous?: readonly [seconds: number, nanoseconds: number]): [number, number] => {
+    const elapsedNs = nowNs() - (previous === undefined ? 0 : previous[0] * 1e9 + previous[1]);
+    return [Math.floor(elapsedNs / 1e9), elapsedNs % 1e9];
   };
   return Object.assign(hrtime, { bigint: () => BigInt(nowNs()) });
 }
 
 /** Creates `process.env`, which coerces all values to strings. */
-function environmentOf({ name, variables }: HostedProcess, given: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
-  Object.assign(variables, { PATH: '/usr/local/bin:/usr/bin:/bin', HOME: '/root', HOSTNAME: name }, given);
-  return new Proxy(variables, {
+function createEnv({ name, env }: SimProcess, environment: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
+  Object.assign(env, { PATH: '/usr/local/bin:/usr/bin:/bin', HOME: '/root', HOSTNAME: name }, environment);
+  return new Proxy(env, {
     set: (_, key, value) => {
-      Reflect.set(variables, key, String(value));
-      if (key === 'TZ') useTimeZone(variables);
+      Reflect.set(env, key, String(value));
+      if (key === 'TZ') useTimeZone(env);
       return true;
     },
   });
 }
 
 /** The program's stdout or stderr. Output goes to the node's log. */
-function outputOf(hosted: HostedProcess, fd: number): Writable {
+function createOutputStream(simProcess: SimProcess, fd: number): Writable {
   const stream = new Writable({
     decodeStrings: false,
     write: (chunk: unknown, _encoding, done) => {
-      hosted.print(String(chunk));
+      simProcess.print(String(chunk));
       done();
     },
   });

@@ -10,27 +10,27 @@ const emptyDirectory: DiskImage = { kind: 'directory', list: () => [] };
  * Changes never reach the real disk.
  */
 export function provideProgramFiles(files: FileSystem, folder: string, home: string): void {
-  files.provide(folder, imageOf(folder));
+  files.provide(folder, createDiskImage(folder));
   // A program's packages may also be in the `node_modules` of an ancestor directory.
-  for (let outer = dirname(folder); outer !== dirname(outer); outer = dirname(outer)) {
-    const packages = join(outer, 'node_modules');
-    if (existsSync(packages)) files.provide(packages, imageOf(packages));
+  for (let ancestor = dirname(folder); ancestor !== dirname(ancestor); ancestor = dirname(ancestor)) {
+    const packages = join(ancestor, 'node_modules');
+    if (existsSync(packages)) files.provide(packages, createDiskImage(packages));
   }
   for (const path of ['/data', '/tmp', home]) files.provide(path, emptyDirectory);
 }
 
-function imageOf(folder: string): DiskImage {
+function createDiskImage(folder: string): DiskImage {
   const list = () => {
     const images: [string, DiskImage][] = [];
     // Sort the names, because directory order varies between machines.
     for (const name of readdirSync(folder).sort()) {
       const path = join(folder, name);
       // `statSync` follows symlinks, so each link is replaced by its target. Links to an ancestor directory are skipped to avoid infinite recursion.
-      const found = statSync(path, { throwIfNoEntry: false });
-      if (found?.isFile() === true)
-        images.push([name, { kind: 'file', size: () => found.size, read: () => readFileSync(path) }]);
-      else if (found?.isDirectory() === true && !path.startsWith(realpathSync(path) + sep))
-        images.push([name, imageOf(path)]);
+      const stats = statSync(path, { throwIfNoEntry: false });
+      if (stats?.isFile() === true)
+        images.push([name, { kind: 'file', size: () => stats.size, read: () => readFileSync(path) }]);
+      else if (stats?.isDirectory() === true && !path.startsWith(realpathSync(path) + sep))
+        images.push([name, createDiskImage(path)]);
     }
     return images;
   };

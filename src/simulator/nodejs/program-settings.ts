@@ -6,12 +6,13 @@ const startupVariables =
   /^(NODE_(OPTIONS|PATH|DEBUG|EXTRA_CA_CERTS|ICU_DATA|PRESERVE_SYMLINKS|USE_ENV_PROXY|USE_SYSTEM_CA|V8_COVERAGE)|UV_THREADPOOL_SIZE|LD_PRELOAD|OPENSSL_CONF|SSL_CERT_(FILE|DIR))$/;
 
 /** Throws a UsageError if a simulation cannot honour one of a program's environment variables. */
-export function requireSimulatedEnvironment(node: string, environment: Readonly<Record<string, string>>): void {
+export function validateEnvironment(node: string, environment: Readonly<Record<string, string>>): void {
   for (const [name, value] of Object.entries(environment)) {
     if (!startupVariables.test(name) || value === '') continue;
-    const instead = name === 'NODE_OPTIONS' ? 'Import preloaded modules at the top of the program' : 'Leave it out';
+    const advice =
+      name === 'NODE_OPTIONS' ? 'Import preloaded modules at the top of the program' : 'Remove the variable';
     throw new UsageError('not-simulated', `environment of ${node}: a simulation cannot honour ${name}=${value}`, {
-      remedy: `${instead}, or use --backend docker.`,
+      remedy: `${advice}, or use --backend docker.`,
     });
   }
 }
@@ -22,7 +23,7 @@ export function requireSimulatedEnvironment(node: string, environment: Readonly<
  */
 export function provideFiles(disk: FileSystem, files: Readonly<Record<string, string>>, folder: string): void {
   for (const [path, text] of Object.entries(files)) {
-    if ([folder, '/app'].some((each) => path.startsWith(`${each}/`))) {
+    if ([folder, '/app'].some((root) => path.startsWith(`${root}/`))) {
       throw new UsageError('not-simulated', `files: a simulation cannot add ${path} to the program's package`, {
         remedy: 'Put the file elsewhere, such as in /etc, or use --backend docker.',
       });

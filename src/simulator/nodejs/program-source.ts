@@ -1,10 +1,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { compileFunction, Script } from 'node:vm';
-import { entryOf } from '../../base/multimap.ts';
-import { asHarness } from './current.ts';
+import { getOrCreate } from '../../base/multimap.ts';
+import { runAsHarness } from './current.ts';
 import { globalNames } from './globals.ts';
-import { translatedCode } from './translated-code.ts';
+import { transpile } from './transpile.ts';
 
 /** The names of the per-module variables, such as `exports`. They are the parameters of the module's wrapper function. */
 const moduleParameters = [
@@ -23,7 +23,7 @@ export interface ProgramSource {
    * Decides what `import x from 'm'` means in this file when `m` is a CommonJS module compiled from an ES module. If true, `x` is `exports.default`,
    * as in code compiled by TypeScript. If false, `x` is the whole `exports` object, as in Node's native ES modules.
    */
-  readonly importsLikeCompilers: boolean;
+  readonly usesEsModuleInterop: boolean;
   /** Whether the module may load asynchronously, for example to await its imports. */
   readonly isAsync: boolean;
   readonly text: string;
@@ -36,35 +36,39 @@ export interface ProgramSource {
 type ProgramCode = (...globals: readonly unknown[]) => (...values: readonly unknown[]) => unknown;
 
 /** Options for compiling a file. */
-interface CodeKind {
+interface CompileOptions {
   /** Whether the file is loaded with `require`, which rules out top-level `await`. */
   readonly mustBeSync: boolean;
   /** Whether to instrument the code to report the line of each executed block. */
-  readonly isWatched: boolean;
+  readonly isInstrumented: boolean;
 }
 
 // Sources and compiled code are shared by all processes on this thread.
-const sources = new Map<string, ProgramSource>();
+const sourceCache = new Map<string, ProgramSource>();
 /** The code of each file, keyed by its kind and then by its path. A single key would have to be built and hashed at each use. */
-const codes = new Map<number, Map<string, ProgramCode>>();
+const codeCache = new Map<number, Map<string, ProgramCode>>();
 
-export function programSource(file: string): ProgramSource {
-  return entryOf(sources, file, () => readSource(file));
+export function getSource(file: string): ProgramSource {
+  return getOrCreate(sourceCache, file, () => readSource(file));
 }
 
-export function programCode(file: string, kind: CodeKind): ProgramCode {
-  const ofKind = entryOf(codes, 2 * Number(kind.mustBeSync) + Number(kind.isWatched), () => new Map());
-  return entryOf(ofKind, file, () => asHarness(() => compile(file, kind)));
+export function getCompiledCode(file: string, options: CompileOptions): ProgramCode {
+  const cache = getOrCreate(
+    codeCache,
+    2 * Number(options.mustBeSync) + Number(options.isInstrumented),
+    () => new Map(),
+  );
+  return getOrCreate(cache, file, () => runAsHarness(() => compile(file, options)));
 }
 
-const jsonMakers = new Map<string, () => unknown>();
+const jsonFactories = new Map<string, () => unknown>();
 
 /**
  * Returns a new copy of the value in a JSON file. The text is compiled as an expression, because V8 copies a literal six times as fast as it parses
  * JSON, and packages such as Express load large tables at each start.
  */
-export function programJson(file: string): unknown {
-  return entryOf(jsonMakers, file, () => {
+export function loadJson(file: string): unknown {
+  return getOrCreate(jsonFactories, file, () => {
     const text = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');
     const parse = (): unknown => JSON.parse(text);
     // Parsing also rejects all text that is not JSON. In a literal, the key `__proto__` would set the prototype.
@@ -79,23 +83,23 @@ const usesModuleSyntax = /^\s*(import|export)(\s+\w|\s*[{*'"])/m;
 /** Matches each `import()` call, but also methods, strings and comments that look like one. */
 const possibleImport = /(?<![\w$\\])import(?=\s*(\(|\/[*/]))/g;
 
-function withImportsAt(code: string, offsets: readonly number[], replacement: string): string {
-  return code.replace(possibleImport, (word, _, offset: number) => (offsets.includes(offset) ? replacement : word));
+function replaceImportsAt(code: string, offsets: readonly number[], replacement: string): string {
+  return code.replace(possibleImport, (match, _, offset: number) => (offsets.includes(offset) ? replacement : match));
 }
 
 /**
  * Returns those of `offsets` at which a valid script calls `import()`. V8 decides that: a keyword must not contain an escape sequence, but a property
  * name, a string or a comment may.
  */
-function importCalls(code: string, offsets: readonly number[]): readonly number[] {
+function findImportCalls(code: string, offsets: readonly number[]): readonly number[] {
   if (offsets.length === 0) return [];
   try {
-    compileFunction(withImportsAt(code, offsets, '\\u0069mport'));
+    compileFunction(replaceImportsAt(code, offsets, '\\u0069mport'));
     return [];
   } catch {
     if (offsets.length === 1) return offsets;
     const half = offsets.length >> 1;
-    return [...importCalls(code, offsets.slice(0, half)), ...importCalls(code, offsets.slice(half))];
+    return [...findImportCalls(code, offsets.slice(0, half)), ...findImportCalls(code, offsets.slice(half))];
   }
 }
 
@@ -103,10 +107,10 @@ function importCalls(code: string, offsets: readonly number[]): readonly number[
 const beforeCodeInString = /\b(Function|eval)\s*\(\s*['"`][^()]*$/;
 
 /** Rewrites `import()` calls to use the simulation's module loader. In other modules than scripts the transpiler has done that, except for code in strings. */
-function withSimulatedImports(code: string, isScript: boolean): string {
+function rewriteDynamicImports(code: string, isScript: boolean): string {
   const offsets = [...code.matchAll(possibleImport)].map(({ index }) => index);
   const inStrings = offsets.filter((offset) => beforeCodeInString.test(code.slice(Math.max(0, offset - 200), offset)));
-  return withImportsAt(code, [...inStrings, ...(isScript ? importCalls(code, offsets) : [])], 'jitiImport');
+  return replaceImportsAt(code, [...inStrings, ...(isScript ? findImportCalls(code, offsets) : [])], 'jitiImport');
 }
 
 /** Larger files are bundles, which would take the transpiler minutes to instrument. */
@@ -118,7 +122,7 @@ function readSource(file: string): ProgramSource {
   const isEsModule = type === 'module' || (type === null && usesModuleSyntax.test(text));
   return {
     hasNamespace: isEsModule || isTypeScript(file),
-    importsLikeCompilers: type !== 'module',
+    usesEsModuleInterop: type !== 'module',
     isAsync: isEsModule,
     text,
   };
@@ -128,14 +132,14 @@ function isTypeScript(file: string): boolean {
   return /\.[cm]?tsx?$/.test(file);
 }
 
-function compile(filename: string, { mustBeSync, isWatched }: CodeKind): ProgramCode {
-  const { text, hasNamespace, isAsync: mayWait } = programSource(filename);
-  const isAsync = mayWait && !mustBeSync;
-  const isTranspiled = hasNamespace || (isWatched && text.length <= maxInstrumentedChars);
+function compile(filename: string, { mustBeSync, isInstrumented }: CompileOptions): ProgramCode {
+  const { text, hasNamespace, isAsync: allowsAwait } = getSource(filename);
+  const isAsync = allowsAwait && !mustBeSync;
+  const isTranspiled = hasNamespace || (isInstrumented && text.length <= maxInstrumentedChars);
   // The transpiler accepts more than Node does, such as `import` statements in CommonJS.
   if (!hasNamespace && (isTranspiled || text.search(possibleImport) >= 0)) compileFunction(text, [], { filename });
   const file = { source: text, filename, ts: isTypeScript(filename), async: isAsync, isScript: !hasNamespace };
-  const code = withSimulatedImports(isTranspiled ? translatedCode(file, isWatched) : text, !hasNamespace);
+  const code = rewriteDynamicImports(isTranspiled ? transpile(file, isInstrumented) : text, !hasNamespace);
   const body = isAsync ? `return (async () => {${code}\n})()` : code;
   const head = `(function (${globalNames.join(', ')}) { return function (${moduleParameters.join(', ')}) {`;
   // The negative offset compensates for the wrapper prefix, so errors report the correct columns.
@@ -147,12 +151,9 @@ const packageTypes = new Map<string, string | null>();
 /** The `type` field from the nearest `package.json` above a file or folder. Null if the field is absent. */
 function packageType(path: string): string | null {
   const folder = dirname(path);
-  let type = packageTypes.get(folder);
-  if (type === undefined) {
+  return getOrCreate(packageTypes, folder, () => {
     const manifest = join(folder, 'package.json');
-    if (existsSync(manifest)) type = (JSON.parse(readFileSync(manifest, 'utf8')) as { type?: string }).type ?? null;
-    else type = dirname(folder) === folder ? null : packageType(folder);
-    packageTypes.set(folder, type);
-  }
-  return type;
+    if (existsSync(manifest)) return (JSON.parse(readFileSync(manifest, 'utf8')) as { type?: string }).type ?? null;
+    return dirname(folder) === folder ? null : packageType(folder);
+  });
 }

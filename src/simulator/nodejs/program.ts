@@ -1,15 +1,15 @@
 import { createRequire } from 'node:module';
 import { programFolder } from '../../system/program.ts';
-import { confineProcess } from './confined-process.ts';
 import { shareGlobal } from './current.ts';
-import { hostedGlobals } from './globals.ts';
-import type { ProgramMachine } from './hosted-process.ts';
-import { HostedProcess } from './hosted-process.ts';
-import { hostedBuiltins } from './modules/builtins.ts';
-import { hostedCrypto } from './modules/crypto.ts';
-import { hostedTimers } from './modules/timers.ts';
-import { processObject } from './process-object.ts';
-import { ProgramModules } from './program-modules.ts';
+import { createGlobals } from './globals.ts';
+import { isolateProcess } from './isolate-process.ts';
+import { ModuleLoader } from './module-loader.ts';
+import { createBuiltins } from './modules/builtins.ts';
+import { createCryptoModule } from './modules/crypto.ts';
+import { createTimersModule } from './modules/timers.ts';
+import { createProcessObject } from './process-object.ts';
+import type { ProgramMachine } from './sim-process.ts';
+import { SimProcess } from './sim-process.ts';
 
 /** The path to undici, the package that Node uses to implement `fetch`. */
 const undiciFile = createRequire(import.meta.url).resolve('undici');
@@ -26,46 +26,46 @@ export interface ProgramOptions {
    * Whether the process exits when it has nothing left to wait for. False for a module that must stay loaded so that the harness can call its
    * functions.
    */
-  readonly endsWhenIdle?: boolean;
+  readonly exitsWhenIdle?: boolean;
   /** Modules that the harness provides to the program, keyed by import specifier or by file. */
-  readonly given?: ReadonlyMap<string, unknown>;
+  readonly providedModules?: ReadonlyMap<string, unknown>;
 }
 
 /** An unmodified Node.js program running on a simulated machine, with virtual time and a simulated network. */
 export class Program {
-  readonly process: HostedProcess;
-  readonly #modules: ProgramModules;
+  readonly process: SimProcess;
+  readonly #modules: ModuleLoader;
   readonly #file: string;
 
   constructor(machine: ProgramMachine, options: ProgramOptions) {
-    const { file, start, given } = options;
+    const { file, start, providedModules } = options;
     const folder = programFolder(file);
-    const hosted = new HostedProcess(machine, start, options.endsWhenIdle ?? false);
-    hosted.workingFolder = folder;
-    const process = processObject(hosted, { ...options, arguments: [file, ...options.arguments] });
-    const timers = hostedTimers(hosted);
-    const crypto = hostedCrypto(hosted);
+    const simProcess = new SimProcess(machine, start, options.exitsWhenIdle ?? false);
+    simProcess.cwd = folder;
+    const process = createProcessObject(simProcess, { ...options, arguments: [file, ...options.arguments] });
+    const timers = createTimersModule(simProcess);
+    const crypto = createCryptoModule(simProcess);
     const requireFrom = (from: string): NodeJS.Require => modules.requireFrom(from);
-    const builtin = hostedBuiltins(hosted, { process, timers, crypto: crypto.module, folder, requireFrom });
-    confineProcess(hosted, process, builtin);
-    const globals = hostedGlobals(hosted, {
+    const builtin = createBuiltins(simProcess, { process, timers, crypto: crypto.module, folder, requireFrom });
+    isolateProcess(simProcess, process, builtin);
+    const globals = createGlobals(simProcess, {
       process,
       timers,
       crypto: crypto.webcrypto,
       undici: (file) => requireFrom(undiciFile)(`./${file}`) as Record<string, unknown>,
     });
-    hosted.globals = globals;
-    const modules = new ProgramModules({
+    simProcess.globals = globals;
+    const modules = new ModuleLoader({
       globals,
       builtin,
       reached: machine.reached ?? null,
-      ...(given === undefined ? {} : { given }),
+      ...(providedModules === undefined ? {} : { providedModules }),
     });
     // `import()` calls are rewritten to `jitiImport()`, which modules receive as a local variable. Define it as a global too, because code created
     // with `new Function` cannot see local variables.
     shareGlobal('jitiImport');
     Object.defineProperty(globals, 'jitiImport', { value: (id: string) => modules.import(id, file) });
-    this.process = hosted;
+    this.process = simProcess;
     this.#modules = modules;
     this.#file = file;
   }
@@ -74,28 +74,30 @@ export class Program {
   run(): Promise<unknown> {
     const { clock } = this.process.machine;
     return clock.promise((resolve) => {
-      this.process.later(0, () => {
+      this.process.schedule(0, () => {
         this.process.phase = 'timers';
         // No rejection handler is needed, because an error in the entry module is handled like any other uncaught error.
-        void this.#modules.runFirst(this.#file).then(resolve);
+        void this.#modules.runMain(this.#file).then(resolve);
       });
     });
   }
 
   /** Resolves once the program is listening on `port`. Rejects if the program exits first or takes longer than `timeoutMs`. */
-  serves(port: number, timeoutMs: number): Promise<void> {
+  waitForPort(port: number, timeoutMs: number): Promise<void> {
     const { process } = this;
-    const others: number[] = [];
+    const otherPorts: number[] = [];
     return process.machine.clock.promise((resolve, reject) => {
       const timer = process.machine.clock.setTimer(timeoutMs, () => {
-        const found = others.length === 0 ? '' : `, but on ${others.join(' and ')}`;
-        const remedy = 'correct `port` in the description, or let the program listen on the PORT of its environment';
-        reject(new Error(`after ${timeoutMs / 1000} s the program does not listen on port ${port}${found}: ${remedy}`));
+        const suffix = otherPorts.length === 0 ? '' : `, but on ${otherPorts.join(' and ')}`;
+        const remedy = 'fix `port` in the system definition, or listen on process.env.PORT';
+        reject(
+          new Error(`after ${timeoutMs / 1000} s the program does not listen on port ${port}${suffix}: ${remedy}`),
+        );
       });
-      process.ended = reject;
-      process.listening = (listening) => {
-        if (listening !== port) {
-          others.push(listening);
+      process.onExit = reject;
+      process.onListening = (listeningPort) => {
+        if (listeningPort !== port) {
+          otherPorts.push(listeningPort);
           return;
         }
         timer.cancel();

@@ -13,15 +13,15 @@ import {
   type SystemDefinition,
 } from '../../system/definition.ts';
 import { programEnvironment, programFolder } from '../../system/program.ts';
-import type { HostedProcess } from './hosted-process.ts';
 import { Program } from './program.ts';
-import { provideFiles, requireSimulatedEnvironment } from './program-settings.ts';
+import { provideFiles, validateEnvironment } from './program-settings.ts';
+import type { SimProcess } from './sim-process.ts';
 
 /** The module that defines a system. Each simulation loads the system's clients from it. */
 export interface SystemModule {
   readonly file: string;
   /** This package's modules, keyed by the specifiers that the system's module uses to import them. */
-  readonly ownModules: ReadonlyMap<string, unknown>;
+  readonly harnessModules: ReadonlyMap<string, unknown>;
 }
 
 /**
@@ -32,18 +32,18 @@ export interface SystemModule {
  * null, all machines share the functions in `definition`.
  */
 export function simulatedSystem(definition: SystemDefinition, module: SystemModule | null): SystemDefinition {
-  const simulated = (node: string | null): NonNullable<SystemDefinition['simulate']> => {
+  const createSimulate = (node: string | null): NonNullable<SystemDefinition['simulate']> => {
     const system = node === null ? definition : programOf(definition, node);
     const { program } = system;
     return (machine) =>
       program === undefined ? startFunction(system, module, machine) : startProgram(system, program, machine);
   };
   const dependencies = [...dependenciesOf(definition)].map(
-    ([name, dependency]) => [name, { ...dependency, simulate: simulated(name) }] as const,
+    ([name, dependency]) => [name, { ...dependency, simulate: createSimulate(name) }] as const,
   );
   return {
     ...definition,
-    simulate: simulated(null),
+    simulate: createSimulate(null),
     simulateClients: (machine, clock) => startClients(definition, module, machine, clock),
     ...(dependencies.length > 0 && { dependencies: Object.fromEntries(dependencies) }),
   };
@@ -56,20 +56,23 @@ async function startProgram(system: SystemDefinition, file: string, machine: Sim
   const { node: name, cluster, start } = machine;
   const node = { name, host: name };
   const environment = programEnvironment(system, node, cluster);
-  requireSimulatedEnvironment(name, environment);
+  validateEnvironment(name, environment);
   provideFiles(machine.files, askedDefinition(system, 'files', node, cluster) ?? {}, programFolder(file));
   const program = new Program(machine, {
-    ...{ file, start, environment, arguments: askedDefinition(system, 'command', node, cluster) ?? [] },
-    endsWhenIdle: true,
+    file,
+    start,
+    environment,
+    arguments: askedDefinition(system, 'command', node, cluster) ?? [],
+    exitsWhenIdle: true,
   });
   // A program that handles `SIGTERM` is responsible for exiting. Any other program is terminated immediately.
-  const terminated = (end: () => void): void => {
+  const onTerminate = (end: () => void): void => {
     if (!program.process.emit('SIGTERM', 'SIGTERM', constants.signals.SIGTERM)) end();
   };
-  machine.onTerminate(() => machine.clock.promise((resolve) => terminated(() => resolve(null))));
-  const serves = program.serves(system.port, system.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs);
+  machine.onTerminate(() => machine.clock.promise((resolve) => onTerminate(() => resolve(null))));
+  const listening = program.waitForPort(system.port, system.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs);
   void program.run();
-  await serves;
+  await listening;
 }
 
 /** Calls a system's or dependency's `simulate` function. Each node gets its own copy of the module, as if it were a separate program. */
@@ -80,20 +83,29 @@ async function startFunction(
 ): Promise<void> {
   // If the system interprets its own traces (`observer.traces`), do not add socket traffic to the trace. The system's trace reader understands only
   // the records that its `simulate` function writes.
-  const ofProgram =
+  const programMachine =
     definition.observer?.traces === undefined ? machine : Object.create(machine, { trace: { value: null } });
-  const { program, own } = await loadedOn(ofProgram, definition, module);
-  await enterer(program.process, machine.clock)(() => programOf(own, machine.node).simulate?.(machine));
+  const { program, loadedSystem } = await loadSystemModule(programMachine, definition, module);
+  await createProcessRunner(
+    program.process,
+    machine.clock,
+  )(() => programOf(loadedSystem, machine.node).simulate?.(machine));
 }
 
 /** Loads a system's module inside a simulated machine. */
-async function loadedOn(machine: SimulatedMachine, definition: SystemDefinition, module: SystemModule | null) {
+async function loadSystemModule(machine: SimulatedMachine, definition: SystemDefinition, module: SystemModule | null) {
   const file = module?.file ?? process.argv[1] ?? process.cwd();
-  const given = module?.ownModules;
+  const providedModules = module?.harnessModules;
   const { start } = machine;
-  const program = new Program(machine, { file, start, arguments: [], environment: null, ...(given && { given }) });
-  const own = module === null ? definition : (defaultExportOf(await program.run()) as SystemDefinition);
-  return { program, own };
+  const program = new Program(machine, {
+    file,
+    start,
+    arguments: [],
+    environment: null,
+    ...(providedModules && { providedModules }),
+  });
+  const loadedSystem = module === null ? definition : (defaultExportOf(await program.run()) as SystemDefinition);
+  return { program, loadedSystem };
 }
 
 async function startClients(
@@ -102,10 +114,10 @@ async function startClients(
   machine: SimulatedMachine,
   clock: Clock,
 ): Promise<SimulatedClients> {
-  const { program, own } = await loadedOn(machine, definition, module);
+  const { program, loadedSystem } = await loadSystemModule(machine, definition, module);
   return {
-    system: { ...definition, ...functionsOf(own, enterer(program.process, clock)) },
-    http: definition.program === undefined ? null : httpClient(program, clock),
+    system: { ...definition, ...bindSystemFunctions(loadedSystem, createProcessRunner(program.process, clock)) },
+    http: definition.program === undefined ? null : createHttpClient(program, clock),
   };
 }
 
@@ -113,12 +125,12 @@ async function startClients(
  * Calls a function inside a simulated process and resolves to its result. The promise settles in a separate event, outside that process. Otherwise
  * the awaiting harness code would be treated as part of the process, and would get virtual time and timers where it expects real ones.
  */
-type Enter = <Value>(call: () => Value | Promise<Value>) => Promise<Value>;
+type RunInProcess = <Value>(call: () => Value | Promise<Value>) => Promise<Value>;
 
-function enterer(process: HostedProcess, clock: Clock): Enter {
+function createProcessRunner(process: SimProcess, clock: Clock): RunInProcess {
   return <Value>(call: () => Value | Promise<Value>) =>
     clock.promise<Value>((resolve, reject) => {
-      process.later(0, () => {
+      process.schedule(0, () => {
         // The async wrapper turns a synchronous throw from `call` into a rejection.
         void (async () => call())().then(
           (value) => clock.soon(() => resolve(value)),
@@ -128,46 +140,46 @@ function enterer(process: HostedProcess, clock: Clock): Enter {
     });
 }
 
-/** Wraps a definition's asynchronous functions with `enter`, so that they run inside a simulated process. */
-function functionsOf(system: SystemDefinition, enter: Enter): Partial<SystemDefinition> {
+/** Wraps a definition's asynchronous functions with `run`, so that they run inside a simulated process. */
+function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Partial<SystemDefinition> {
   const { ready, administration, status, version, clients } = system;
   const dependencies = [...dependenciesOf(system)].map(
     ([name, dependency]) =>
-      [name, { ...dependency, ...(dependency.ready && { ready: enteredMethods(dependency.ready, enter) }) }] as const,
+      [name, { ...dependency, ...(dependency.ready && { ready: bindMethods(dependency.ready, run) }) }] as const,
   );
-  const opened = Object.entries(clients).flatMap(([workload, open]) => {
+  const clientFactories = Object.entries(clients).flatMap(([workload, open]) => {
     if (open === undefined) return [];
-    const openEntered: typeof open = async (...given) => enteredMethods(await enter(() => open(...given)), enter);
-    return [[workload, openEntered]];
+    const boundOpen: typeof open = async (...args) => bindMethods(await run(() => open(...args)), run);
+    return [[workload, boundOpen]];
   });
   return {
-    clients: Object.fromEntries(opened),
+    clients: Object.fromEntries(clientFactories),
     ...(dependencies.length > 0 && { dependencies: Object.fromEntries(dependencies) }),
-    ...(ready && { ready: enteredMethods(ready, enter) }),
-    ...(administration && { administration: enteredMethods(administration, enter) }),
-    ...enteredMethods({ ...(status && { status }), ...(version && { version }) }, enter),
+    ...(ready && { ready: bindMethods(ready, run) }),
+    ...(administration && { administration: bindMethods(administration, run) }),
+    ...bindMethods({ ...(status && { status }), ...(version && { version }) }, run),
   };
 }
 
-/** Wraps an object's methods with `enter`, so that they run inside a simulated process. */
-function enteredMethods<Methods extends object>(methods: Methods, enter: Enter): Methods {
+/** Wraps an object's methods with `run`, so that they run inside a simulated process. */
+function bindMethods<Methods extends object>(methods: Methods, run: RunInProcess): Methods {
   return new Proxy(methods, {
     get: (target, name) => {
       const value = Reflect.get(target, name) as unknown;
       if (typeof value !== 'function') return value;
-      return (...given: readonly unknown[]) => enter(() => Reflect.apply(value, target, given));
+      return (...args: readonly unknown[]) => run(() => Reflect.apply(value, target, args));
     },
   });
 }
 
 /** Sends HTTP requests from a simulated process. */
-function httpClient(program: Program, clock: Clock): RequestClient {
+function createHttpClient(program: Program, clock: Clock): RequestClient {
   const client = httpRequestClient(clock, program.builtin('http') as object);
   return {
     call: (address, request, timeoutMs, done) => {
-      const answered: typeof done = (outcome) => clock.soon(() => done(outcome));
-      program.process.later(0, () => client.call(address, request, timeoutMs, answered));
+      const onResponse: typeof done = (outcome) => clock.soon(() => done(outcome));
+      program.process.schedule(0, () => client.call(address, request, timeoutMs, onResponse));
     },
-    close: () => void program.process.later(0, () => client.close()),
+    close: () => void program.process.schedule(0, () => client.close()),
   };
 }

@@ -1,43 +1,49 @@
-import { columnsOf, fieldsOf, letterOf, type PostgresMessage, splitMessages, textsIn } from './postgres-messages.ts';
+import {
+  messageType,
+  type PostgresMessage,
+  readColumns,
+  readFields,
+  readStrings,
+  splitMessages,
+} from './postgres-messages.ts';
 
 /** The maximum length of a statement or response in a trace, in characters. */
-const longestText = 200;
+const maxSummaryChars = 200;
 
 /** The major protocol version in a client's startup message. Encryption and cancel requests put a larger, special number in the same field. */
 const protocolVersion = 3;
 
 /** Reads one direction of a PostgreSQL connection and summarizes each request or response. */
-export class PostgresTraffic {
-  readonly #tell: (text: string) => void;
+export class PostgresDecoder {
+  readonly #onMessage: (text: string) => void;
   readonly #isClient: boolean;
-  #bytes: Buffer = Buffer.alloc(0);
-  #hasStarted: boolean;
+  #buffer: Buffer = Buffer.alloc(0);
+  #hasStarted = false;
   /** The SQL text of each prepared statement, keyed by name. */
   readonly #statements = new Map<string, string>();
-  #texts: string[] = [];
+  #summaries: string[] = [];
   #rows: string[] = [];
 
   /** Returns a reader if a connection's first bytes look like the PostgreSQL protocol, or null otherwise. */
-  static recognize(bytes: Buffer, tell: (text: string) => void): PostgresTraffic | null {
-    const isClient = bytes.length >= 8 && isGreeting(bytes.readInt32BE(4));
+  static detect(bytes: Buffer, onMessage: (text: string) => void): PostgresDecoder | null {
+    const isClient = bytes.length >= 8 && isStartupCode(bytes.readInt32BE(4));
     const isServer = /^(?:N$|N?R\0\0\0)/.test(bytes.toString('latin1', 0, 5));
-    return isClient || isServer ? new PostgresTraffic(isClient, tell) : null;
+    return isClient || isServer ? new PostgresDecoder(isClient, onMessage) : null;
   }
 
-  private constructor(isClient: boolean, tell: (text: string) => void) {
-    this.#tell = tell;
+  private constructor(isClient: boolean, onMessage: (text: string) => void) {
+    this.#onMessage = onMessage;
     this.#isClient = isClient;
-    this.#hasStarted = false;
   }
 
-  take(bytes: Uint8Array): void {
-    this.#bytes = Buffer.concat([this.#bytes, bytes]);
-    while (!this.#hasStarted) if (!this.#start()) return;
-    const { messages, rest } = splitMessages(this.#bytes);
-    this.#bytes = rest;
-    for (const each of messages) {
-      if (this.#isClient) this.#takeRequest(each);
-      else this.#takeAnswer(each);
+  push(bytes: Uint8Array): void {
+    this.#buffer = Buffer.concat([this.#buffer, bytes]);
+    while (!this.#hasStarted) if (!this.#skipHandshake()) return;
+    const { messages, rest } = splitMessages(this.#buffer);
+    this.#buffer = rest;
+    for (const message of messages) {
+      if (this.#isClient) this.#handleRequest(message);
+      else this.#handleResponse(message);
     }
   }
 
@@ -45,54 +51,54 @@ export class PostgresTraffic {
    * Skips the next piece of the connection handshake, such as an encryption request or the startup message. These precede the regular messages, which
    * have a type byte and a length. Returns false if more bytes are needed.
    */
-  #start(): boolean {
-    const bytes = this.#bytes;
+  #skipHandshake(): boolean {
+    const bytes = this.#buffer;
     if (bytes.length === 0) return false;
     if (!this.#isClient) {
       // A lone `N` means that the server refused encryption.
-      this.#hasStarted = letterOf(bytes) !== 'N';
-      if (!this.#hasStarted) this.#bytes = bytes.subarray(1);
+      this.#hasStarted = messageType(bytes) !== 'N';
+      if (!this.#hasStarted) this.#buffer = bytes.subarray(1);
       return true;
     }
     if (bytes.length < 8 || bytes.length < bytes.readInt32BE(0)) return false;
     this.#hasStarted = bytes.readInt16BE(4) === protocolVersion;
-    this.#bytes = bytes.subarray(bytes.readInt32BE(0));
+    this.#buffer = bytes.subarray(bytes.readInt32BE(0));
     return true;
   }
 
-  #takeRequest(given: PostgresMessage): void {
-    const letter = letterOf(given);
-    if (letter === 'P') {
-      const [name = '', sql = ''] = textsIn(given, 2);
+  #handleRequest(message: PostgresMessage): void {
+    const type = messageType(message);
+    if (type === 'P') {
+      const [name = '', sql = ''] = readStrings(message, 2);
       this.#statements.set(name, sql);
     }
-    if (letter === 'Q') this.#texts.push(...textsIn(given, 1));
-    if (letter === 'B') {
-      const [portal = '', name = ''] = textsIn(given, 2);
-      const values = valuesIn(given, 7 + Buffer.byteLength(portal) + Buffer.byteLength(name));
+    if (type === 'Q') this.#summaries.push(...readStrings(message, 1));
+    if (type === 'B') {
+      const [portal = '', name = ''] = readStrings(message, 2);
+      const values = readBindValues(message, 7 + Buffer.byteLength(portal) + Buffer.byteLength(name));
       const sql = this.#statements.get(name) ?? name;
-      this.#texts.push(sql.replace(/\$(\d+)/g, (_, place) => values[Number(place) - 1] ?? 'null'));
+      this.#summaries.push(sql.replace(/\$(\d+)/g, (_, index) => values[Number(index) - 1] ?? 'null'));
     }
-    if ((letter === 'Q' || letter === 'S') && this.#texts.length > 0) this.#told(this.#texts.splice(0).join('; '));
+    if ((type === 'Q' || type === 'S') && this.#summaries.length > 0) this.#emit(this.#summaries.splice(0).join('; '));
   }
 
-  #takeAnswer(given: PostgresMessage): void {
-    const letter = letterOf(given);
-    if (letter === 'D' && this.#rows.length < 5) this.#rows.push(columnsOf(given).join(', '));
-    if (letter === 'C') {
+  #handleResponse(message: PostgresMessage): void {
+    const type = messageType(message);
+    if (type === 'D' && this.#rows.length < 5) this.#rows.push(readColumns(message).join(', '));
+    if (type === 'C') {
       const rows = this.#rows.splice(0);
-      this.#texts.push(`${textsIn(given, 1)[0]}${rows.length === 0 ? '' : `: ${rows.join('; ')}`}`);
+      this.#summaries.push(`${readStrings(message, 1)[0]}${rows.length === 0 ? '' : `: ${rows.join('; ')}`}`);
     }
-    if (letter === 'E') {
-      const fields = fieldsOf(given);
-      this.#texts.push(`${fields.get('V')} ${fields.get('C')}: ${fields.get('M')}`);
+    if (type === 'E') {
+      const fields = readFields(message);
+      this.#summaries.push(`${fields.get('V')} ${fields.get('C')}: ${fields.get('M')}`);
     }
-    if (letter === 'Z' && this.#texts.length > 0)
-      this.#told(`OK ${this.#texts.splice(0).join('; ')}`.replace(/^OK (?=ERROR)/, ''));
+    if (type === 'Z' && this.#summaries.length > 0)
+      this.#emit(`OK ${this.#summaries.splice(0).join('; ')}`.replace(/^OK (?=ERROR)/, ''));
   }
 
-  #told(text: string): void {
-    this.#tell(text.replaceAll(/\s+/g, ' ').trim().slice(0, longestText));
+  #emit(text: string): void {
+    this.#onMessage(text.replaceAll(/\s+/g, ' ').trim().slice(0, maxSummaryChars));
   }
 }
 
@@ -100,23 +106,23 @@ export class PostgresTraffic {
  * Whether `code`, the integer after the length in a connection's first message, identifies a PostgreSQL client. It must be a protocol version or an
  * encryption request.
  */
-function isGreeting(code: number): boolean {
+function isStartupCode(code: number): boolean {
   return code >> 16 === protocolVersion || code === 80_877_103 || code === 80_877_104;
 }
 
 /** The parameter values in a `Bind` message, as SQL literals. `from` is the offset just past the portal and statement names. */
-function valuesIn(bind: PostgresMessage, from: number): readonly string[] {
-  const formats = bind.readInt16BE(from);
-  let at = from + 2 + 2 * formats;
-  const isBinary = (place: number): boolean =>
-    formats > 0 && bind.readInt16BE(from + 2 + 2 * (formats === 1 ? 0 : place)) === 1;
-  const count = bind.readInt16BE(at);
-  at += 2;
-  return Array.from({ length: count }, (_, place) => {
-    const length = bind.readInt32BE(at);
-    const value = bind.subarray(at + 4, at + 4 + Math.max(0, length));
-    at += 4 + value.length;
+function readBindValues(bind: PostgresMessage, start: number): readonly string[] {
+  const formatCount = bind.readInt16BE(start);
+  let offset = start + 2 + 2 * formatCount;
+  const isBinary = (index: number): boolean =>
+    formatCount > 0 && bind.readInt16BE(start + 2 + 2 * (formatCount === 1 ? 0 : index)) === 1;
+  const count = bind.readInt16BE(offset);
+  offset += 2;
+  return Array.from({ length: count }, (_, index) => {
+    const length = bind.readInt32BE(offset);
+    const value = bind.subarray(offset + 4, offset + 4 + Math.max(0, length));
+    offset += 4 + value.length;
     if (length < 0) return 'null';
-    return isBinary(place) ? `0x${value.toString('hex')}` : `'${value.toString('utf8').replaceAll("'", "''")}'`;
+    return isBinary(index) ? `0x${value.toString('hex')}` : `'${value.toString('utf8').replaceAll("'", "''")}'`;
   });
 }

@@ -1,8 +1,8 @@
 /** The maximum length of a command or reply in a trace, in characters. */
-const longestText = 200;
+const maxSummaryChars = 200;
 
 /** The maximum length of a single argument in a trace, in characters. Arguments such as scripts can be long. */
-const longestArgument = 60;
+const maxArgumentChars = 60;
 
 /** A Redis protocol value rendered as text, and the offset just past it. */
 interface ParsedValue {
@@ -11,60 +11,60 @@ interface ParsedValue {
 }
 
 /** Reads one direction of a Redis connection and summarizes each command or reply. */
-export class RedisTraffic {
-  readonly #tell: (text: string) => void;
+export class RedisDecoder {
+  readonly #onMessage: (text: string) => void;
   readonly #isClient: boolean;
-  #bytes: Buffer = Buffer.alloc(0);
+  #buffer: Buffer = Buffer.alloc(0);
 
   /** Returns a reader if a connection's first bytes look like the Redis protocol, or null otherwise. */
-  static recognize(bytes: Buffer, tell: (text: string) => void): RedisTraffic | null {
-    const beginning = bytes.toString('latin1', 0, longestText);
+  static detect(bytes: Buffer, onMessage: (text: string) => void): RedisDecoder | null {
+    const prefix = bytes.toString('latin1', 0, maxSummaryChars);
     // An array that starts with `server` is the reply to `HELLO`, not a command.
-    const isClient = /^\*\d+\r\n\$\d+\r\n(?!server\r)[a-z]/i.test(beginning);
-    return isClient || /^[-+:$*%_#,][^\r\n]*\r\n/.test(beginning) ? new RedisTraffic(isClient, tell) : null;
+    const isClient = /^\*\d+\r\n\$\d+\r\n(?!server\r)[a-z]/i.test(prefix);
+    return isClient || /^[-+:$*%_#,][^\r\n]*\r\n/.test(prefix) ? new RedisDecoder(isClient, onMessage) : null;
   }
 
-  private constructor(isClient: boolean, tell: (text: string) => void) {
+  private constructor(isClient: boolean, onMessage: (text: string) => void) {
     this.#isClient = isClient;
-    this.#tell = tell;
+    this.#onMessage = onMessage;
   }
 
-  take(bytes: Uint8Array): void {
-    this.#bytes = Buffer.concat([this.#bytes, bytes]);
+  push(bytes: Uint8Array): void {
+    this.#buffer = Buffer.concat([this.#buffer, bytes]);
     for (;;) {
-      const value = parsed(this.#bytes, 0);
+      const value = parseValue(this.#buffer, 0);
       if (value === null) return;
-      this.#bytes = this.#bytes.subarray(value.end);
+      this.#buffer = this.#buffer.subarray(value.end);
       const text = this.#isClient ? value.text.slice(1, -1) : `OK ${value.text}`.replace(/^OK (?=OK$|ERROR)/, '');
-      this.#tell(text.slice(0, longestText));
+      this.#onMessage(text.slice(0, maxSummaryChars));
     }
   }
 }
 
-/** Parses the value at offset `from`. Returns null if the value is incomplete. */
-function parsed(bytes: Buffer, from: number): ParsedValue | null {
-  const lineEnd = bytes.indexOf('\r\n', from);
+/** Parses the value at offset `start`. Returns null if the value is incomplete. */
+function parseValue(bytes: Buffer, start: number): ParsedValue | null {
+  const lineEnd = bytes.indexOf('\r\n', start);
   if (lineEnd < 0) return null;
-  const kind = bytes.toString('latin1', from, from + 1);
-  const line = bytes.toString('utf8', from + 1, lineEnd);
+  const kind = bytes.toString('latin1', start, start + 1);
+  const line = bytes.toString('utf8', start + 1, lineEnd);
   const end = lineEnd + 2;
   if (kind === '-') return { text: `ERROR ${line}`, end };
   if (kind === '_' || line === '-1') return { text: 'nil', end };
   if ('$=!'.includes(kind)) {
     const length = Number(line);
     if (bytes.length < end + length + 2) return null;
-    const text = bytes.toString('utf8', end, end + Math.min(length, longestArgument));
-    const shown = text.replaceAll(/[^\p{L}\p{N}\p{P}\p{S}]+/gu, ' ').trim();
-    return { text: length > longestArgument ? `${shown}...` : shown, end: end + length + 2 };
+    const text = bytes.toString('utf8', end, end + Math.min(length, maxArgumentChars));
+    const printable = text.replaceAll(/[^\p{L}\p{N}\p{P}\p{S}]+/gu, ' ').trim();
+    return { text: length > maxArgumentChars ? `${printable}...` : printable, end: end + length + 2 };
   }
   if (!'*~>%'.includes(kind)) return { text: line, end };
   const parts: string[] = [];
-  let at = end;
-  for (let left = Number(line) * (kind === '%' ? 2 : 1); left > 0; left--) {
-    const part = parsed(bytes, at);
+  let offset = end;
+  for (let remaining = Number(line) * (kind === '%' ? 2 : 1); remaining > 0; remaining--) {
+    const part = parseValue(bytes, offset);
     if (part === null) return null;
     parts.push(part.text);
-    at = part.end;
+    offset = part.end;
   }
-  return { text: `[${parts.join(' ')}]`, end: at };
+  return { text: `[${parts.join(' ')}]`, end: offset };
 }

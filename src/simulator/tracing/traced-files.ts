@@ -1,67 +1,70 @@
-import type { FileCalls, FileSystem, OpenHow } from '../../base/ports/file-system.ts';
-import type { ProgramMachine } from '../nodejs/hosted-process.ts';
-import type { TracedFileCall } from './file-story.ts';
+import type { FileSyscalls, FileSystem, OpenFlags } from '../../base/ports/file-system.ts';
+import type { ProgramMachine } from '../nodejs/sim-process.ts';
+import type { TracedFileCall } from './file-explainer.ts';
 
 /** The maximum length of a file's contents in a trace, in characters. */
-const longestText = 100;
+const maxPreviewChars = 100;
 
 interface Call {
-  readonly name: keyof FileCalls;
-  readonly given: readonly unknown[];
+  readonly name: keyof FileSyscalls;
+  readonly args: readonly unknown[];
 }
 
-/** Calls that say nothing about the data in files. */
-const untraced = new Set<keyof FileCalls>(['close', 'status', 'setStatus', 'list']);
+/** Calls that do not read or change file data. */
+const untracedCalls = new Set<keyof FileSyscalls>(['close', 'status', 'setStatus', 'list']);
 
 /** Wraps a simulated machine's file system so that its calls are added to the node's trace and appear in reports. */
-export function tracedFiles(machine: Pick<ProgramMachine, 'node' | 'files' | 'trace' | 'eventLoop'>): FileSystem {
+export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' | 'trace' | 'eventLoop'>): FileSystem {
   const { node, files, trace } = machine;
   if (trace === undefined || trace === null) return files;
-  const opened = new Map<unknown, { readonly path: string; readonly how: OpenHow }>();
-  const record = ({ name, given }: Call, result: unknown, error?: string): void => {
-    if (untraced.has(name)) return;
-    const [first, second, third] = given;
-    const file = name === 'open' ? { path: String(first), how: second as OpenHow } : opened.get(first);
-    if (name === 'open' && file !== undefined && error === undefined) opened.set(result, file);
-    const isEmptied = name === 'open' && file?.how.empties === true;
+  const openFiles = new Map<unknown, { readonly path: string; readonly flags: OpenFlags }>();
+  const record = ({ name, args }: Call, result: unknown, error?: string): void => {
+    if (untracedCalls.has(name)) return;
+    const [first, second, third] = args;
+    const file = name === 'open' ? { path: String(first), flags: second as OpenFlags } : openFiles.get(first);
+    if (name === 'open' && file !== undefined && error === undefined) openFiles.set(result, file);
+    const isTruncating = name === 'open' && file?.flags.truncate === true;
     const data = name === 'write' ? third : result;
     const entry: TracedFileCall = {
-      ...{ time: trace.nowNs(), what: 'file', node, path: file?.path ?? String(first) },
-      call: isEmptied ? 'empty' : name === 'write' && file?.how.syncs === true ? 'write-sync' : name,
+      time: trace.nowNs(),
+      what: 'file',
+      node,
+      path: file?.path ?? String(first),
+      call: isTruncating ? 'empty' : name === 'write' && file?.flags.sync === true ? 'write-sync' : name,
       ...((name === 'rename' || name === 'link') && { to: String(second) }),
       ...(name === 'truncate' && { bytes: Number(second) }),
-      ...(data instanceof Uint8Array && { bytes: data.length, text: textOf(data) }),
+      ...(data instanceof Uint8Array && { bytes: data.length, text: previewText(data) }),
       ...(error !== undefined && { error }),
     };
     trace.append(`${JSON.stringify(entry)}\n`);
   };
-  // A call that is under way when the process ends may still take effect, so the trace must have it.
-  const underWay = new Set<Call>();
+  // A call that is pending when the process exits may still take effect, so it must be traced.
+  const pendingCalls = new Set<Call>();
   machine.eventLoop.onEnd(() => {
-    for (const call of underWay) record(call, undefined, 'interrupted');
-    underWay.clear();
+    for (const call of pendingCalls) record(call, undefined, 'interrupted');
+    pendingCalls.clear();
   });
   return {
     provide: files.provide,
-    now: (name, ...given) => {
-      const call = { name, given };
-      underWay.add(call);
+    callSync: (name, ...args) => {
+      const call = { name, args };
+      pendingCalls.add(call);
       try {
-        const result = files.now(name, ...given);
+        const result = files.callSync(name, ...args);
         record(call, result);
         return result;
       } catch (error) {
-        if (underWay.has(call)) record(call, undefined, (error as NodeJS.ErrnoException).code ?? 'EIO');
+        if (pendingCalls.has(call)) record(call, undefined, (error as NodeJS.ErrnoException).code ?? 'EIO');
         throw error;
       } finally {
-        underWay.delete(call);
+        pendingCalls.delete(call);
       }
     },
-    later: (name, given, done) => {
-      const call = { name, given };
-      underWay.add(call);
-      files.later(name, given, (outcome) => {
-        underWay.delete(call);
+    callAsync: (name, args, done) => {
+      const call = { name, args };
+      pendingCalls.add(call);
+      files.callAsync(name, args, (outcome) => {
+        pendingCalls.delete(call);
         if (outcome.ok) record(call, outcome.value);
         else record(call, undefined, outcome.error.code);
         done(outcome);
@@ -74,11 +77,11 @@ export function tracedFiles(machine: Pick<ProgramMachine, 'node' | 'files' | 'tr
  * Returns the end of the data on one line, or an empty string if it is binary. New data is usually at the end, whether a program appends to a file or
  * replaces it.
  */
-function textOf(data: Uint8Array): string {
+function previewText(data: Uint8Array): string {
   const text = new TextDecoder()
-    .decode(data.subarray(-4 * longestText))
+    .decode(data.subarray(-4 * maxPreviewChars))
     .replaceAll(/\s+/g, ' ')
     .trim();
   if (/\p{Cc}/u.test(text)) return '';
-  return text.length > longestText ? `...${text.slice(-longestText)}` : text;
+  return text.length > maxPreviewChars ? `...${text.slice(-maxPreviewChars)}` : text;
 }

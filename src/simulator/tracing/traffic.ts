@@ -1,12 +1,12 @@
-import type { Address } from '../../base/ports/network.ts';
-import { PostgresTraffic } from './postgres-traffic.ts';
-import { RedisTraffic } from './redis-traffic.ts';
+import type { Socket } from '../../base/ports/sockets.ts';
+import { PostgresDecoder } from './postgres-traffic.ts';
+import { RedisDecoder } from './redis-traffic.ts';
 
 /** The maximum length of a message's text in a trace, in characters. */
-const longestText = 120;
+const maxSummaryChars = 120;
 
 /** The maximum number of bytes to scan for the end of an HTTP message's headers. */
-const longestHead = 16_384;
+const maxHeaderBytes = 16_384;
 
 /** A trace entry for a message that a node sent or received. Times are in nanoseconds. */
 export interface TracedMessage {
@@ -27,73 +27,82 @@ export interface TracedMessage {
 }
 
 /** Recognizes HTTP, PostgreSQL and Redis messages in one direction of a connection, and summarizes each one. */
-export class TrafficReader {
-  readonly #tell: (text: string) => void;
+export class TrafficDecoder {
+  readonly #onMessage: (text: string) => void;
   /** The buffered start of a message whose headers are still incomplete. */
   #head = '';
   /** The current message's description, and the number of body bytes still expected. */
-  #text = '';
-  #missingBytes = 0;
+  #summary = '';
+  #remainingBodyBytes = 0;
   /** The reader for a non-HTTP protocol. Undefined until the first bytes arrive; null for HTTP and unknown protocols. */
-  #other: { take(bytes: Uint8Array): void } | null | undefined;
+  #protocolDecoder: { push(bytes: Uint8Array): void } | null | undefined;
 
-  constructor(tell: (text: string) => void) {
-    this.#tell = tell;
+  constructor(onMessage: (text: string) => void) {
+    this.#onMessage = onMessage;
   }
 
-  take(bytes: Uint8Array): void {
+  push(bytes: Uint8Array): void {
     let rest = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-    if (this.#other === undefined)
-      this.#other = PostgresTraffic.recognize(rest, this.#tell) ?? RedisTraffic.recognize(rest, this.#tell);
-    if (this.#other !== null) {
-      this.#other.take(rest);
+    if (this.#protocolDecoder === undefined)
+      this.#protocolDecoder =
+        PostgresDecoder.detect(rest, this.#onMessage) ?? RedisDecoder.detect(rest, this.#onMessage);
+    if (this.#protocolDecoder !== null) {
+      this.#protocolDecoder.push(rest);
       return;
     }
-    while (rest.length > 0) rest = this.#missingBytes > 0 ? this.#takeBody(rest) : this.#takeHead(rest);
+    while (rest.length > 0) rest = this.#remainingBodyBytes > 0 ? this.#readBody(rest) : this.#readHeaders(rest);
   }
 
   /** Consumes the next message's headers and returns the remaining bytes. */
-  #takeHead(bytes: Buffer): Buffer {
-    const before = this.#head.length;
-    const text = this.#head + bytes.toString('latin1', 0, longestHead);
+  #readHeaders(bytes: Buffer): Buffer {
+    const bufferedLength = this.#head.length;
+    const text = this.#head + bytes.toString('latin1', 0, maxHeaderBytes);
     const [, method, path, status] = /^(?:([A-Z]+) (\S+) HTTP\/1|HTTP\/1\.\d (\d{3}))/.exec(text) ?? [];
     const isHttp = (method ?? status) !== undefined;
-    const headBytes = text.indexOf('\r\n\r\n') + 4;
+    const headerBytes = text.indexOf('\r\n\r\n') + 4;
     this.#head = '';
-    if (isHttp && headBytes < 4 && text.length < longestHead) {
+    if (isHttp && headerBytes < 4 && text.length < maxHeaderBytes) {
       // The headers are not complete yet.
       this.#head = text;
-      return none;
+      return emptyBuffer;
     }
-    if (!isHttp || headBytes < 4) {
-      this.#tell(`${bytes.length} bytes`);
-      return none;
+    if (!isHttp || headerBytes < 4) {
+      this.#onMessage(`${bytes.length} bytes`);
+      return emptyBuffer;
     }
-    const head = text.slice(0, headBytes);
-    const rest = bytes.subarray(headBytes - before);
+    const head = text.slice(0, headerBytes);
+    const rest = bytes.subarray(headerBytes - bufferedLength);
     const length = /\r\ncontent-length: *(\d+)/i.exec(head)?.[1];
     // The body length is unknown for a response without `Content-Length` and for any message with `Transfer-Encoding`. The trace treats the data
     // received so far as the whole body.
-    const isOpen = length === undefined && (status !== undefined || /\r\ntransfer-encoding: */i.test(head));
-    this.#text = method === undefined ? `${status} ` : `${method} ${path} `;
-    this.#missingBytes = isOpen ? rest.length : Number(length ?? 0);
-    if (this.#missingBytes === 0) this.#tell(this.#text.trimEnd());
+    const isLengthUnknown = length === undefined && (status !== undefined || /\r\ntransfer-encoding: */i.test(head));
+    this.#summary = method === undefined ? `${status} ` : `${method} ${path} `;
+    this.#remainingBodyBytes = isLengthUnknown ? rest.length : Number(length ?? 0);
+    if (this.#remainingBodyBytes === 0) this.#onMessage(this.#summary.trimEnd());
     return rest;
   }
 
   /** Consumes the current message's body and returns the remaining bytes. */
-  #takeBody(bytes: Buffer): Buffer {
-    const body = bytes.subarray(0, this.#missingBytes);
-    this.#missingBytes -= body.length;
-    if (this.#text.length < longestText)
-      this.#text = `${this.#text}${body.toString('utf8', 0, longestHead)}`.slice(0, longestText);
-    if (this.#missingBytes === 0) this.#tell(this.#text.trimEnd());
+  #readBody(bytes: Buffer): Buffer {
+    const body = bytes.subarray(0, this.#remainingBodyBytes);
+    this.#remainingBodyBytes -= body.length;
+    if (this.#summary.length < maxSummaryChars)
+      this.#summary = `${this.#summary}${body.toString('utf8', 0, maxHeaderBytes)}`.slice(0, maxSummaryChars);
+    if (this.#remainingBodyBytes === 0) this.#onMessage(this.#summary.trimEnd());
     return bytes.subarray(body.length);
   }
 }
 
-const none = Buffer.alloc(0);
+const emptyBuffer = Buffer.alloc(0);
 
-export function placeOf({ host, port }: Address): string {
-  return `${host}:${port}`;
+/** Creates a decoder that appends the messages in one direction of a connection to a node's trace. */
+export function createTraceDecoder(
+  trace: { nowNs(): number; append(lines: string): void },
+  what: TracedMessage['what'],
+  { local, remote }: Socket,
+): TrafficDecoder {
+  const [from, to] = (what === 'sent' ? [local, remote] : [remote, local]).map(({ host, port }) => `${host}:${port}`);
+  return new TrafficDecoder((text) =>
+    trace.append(`${JSON.stringify({ time: trace.nowNs(), what, from, to, text })}\n`),
+  );
 }

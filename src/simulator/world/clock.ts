@@ -14,7 +14,7 @@ export interface VirtualClock extends Clock {
    */
   schedule(delayNs: number, action: () => void): void;
   /**
-   * Creates a simulated process and its clock. The clock's timers fire only while the process is alive and not paused. `uncaught` handles errors
+   * Creates a simulated process and its clock. The clock's timers fire only while the process is alive and not paused. `onUncaught` handles errors
    * thrown by the process.
    *
    * The process reads the time from `time`, its host's clock, which outlives the process. Stepping that clock or changing its rate does not affect
@@ -23,7 +23,7 @@ export interface VirtualClock extends Clock {
   startProcess(
     name: string,
     time?: HostTime,
-    uncaught?: (error: unknown) => void,
+    onUncaught?: (error: unknown) => void,
   ): { readonly process: VirtualProcess; readonly clock: Clock };
   /**
    * Runs all events up to `untilNs`, or until none are left if `untilNs` is omitted. If an event throws, the clock stops and the error is rethrown
@@ -52,59 +52,64 @@ export function virtualClock(): VirtualClock {
   const queue = new EventQueue();
   let now = 0;
   let eventCount = 0;
-  let continuationsWait = true;
+  let hasPendingContinuations = true;
   /** Functions to call at the current virtual time, each in its own turn of Node's event loop. */
-  const entries: (() => (() => void) | null)[] = [];
-  let leave: (() => void) | null = null;
-  let holds = 0;
+  const pendingTurns: (() => (() => void) | null)[] = [];
+  let turnCleanup: (() => void) | null = null;
+  let holdCount = 0;
   /** Schedules more turns of Node's event loop. Null while the clock is not running. */
-  let goOn: (() => void) | null = null;
+  let resumeLoop: (() => void) | null = null;
 
   const nowNs = (): number => now;
-  const setTimerOf = (process: VirtualProcess | null, time: HostTime, delayMs: number, fire: () => void): Timer => {
-    assert(Number.isFinite(delayMs) && delayMs >= 0, () => `a timer's delay is finite and not negative: ${delayMs}`);
-    return queue.push(time.timerNs(process?.nowNs ?? now, delayMs), process, fire);
+  const setProcessTimer = (
+    process: VirtualProcess | null,
+    time: HostTime,
+    delayMs: number,
+    callback: () => void,
+  ): Timer => {
+    assert(Number.isFinite(delayMs) && delayMs >= 0, () => `timer delay must be finite and >= 0, got ${delayMs}`);
+    return queue.push(time.timerDueNs(process?.nowNs ?? now, delayMs), process, callback);
   };
   const schedule = (delayNs: number, action: () => void): void => {
-    invariant(Number.isSafeInteger(delayNs) && delayNs >= 0, () => `a delay in whole nanoseconds, not ${delayNs}`);
+    invariant(Number.isSafeInteger(delayNs) && delayNs >= 0, () => `delayNs must be an integer >= 0, got ${delayNs}`);
     queue.push(now + delayNs, null, action);
   };
   const promise: Clock['promise'] = (executor) =>
     new Promise((resolve, reject) => {
       executor(
         (value) => {
-          continuationsWait = true;
+          hasPendingContinuations = true;
           resolve(value);
         },
         (reason) => {
-          continuationsWait = true;
+          hasPendingContinuations = true;
           reject(reason);
         },
       );
     });
 
   const endTurn = (): void => {
-    const left = leave;
-    leave = null;
-    left?.();
+    const cleanup = turnCleanup;
+    turnCleanup = null;
+    cleanup?.();
   };
 
   /**
    * Runs simulated events for one turn of Node's event loop. Returns early if promise continuations or `process.nextTick` callbacks may be pending,
-   * so that Node runs them before the next event. Returns true if `stop` returned true or no event is left up to `untilNs`.
+   * so that Node runs them before the next event. Returns true if `shouldStop` returned true or no event is left up to `untilNs`.
    */
-  const runTurn = (untilNs: number, stop: () => boolean): boolean => {
+  const runTurn = (untilNs: number, shouldStop: () => boolean): boolean => {
     endTurn();
-    for (let count = 0; count < eventsPerTurn && holds === 0; count++) {
-      if (continuationsWait) {
-        continuationsWait = false;
+    for (let count = 0; count < maxEventsPerTurn && holdCount === 0; count++) {
+      if (hasPendingContinuations) {
+        hasPendingContinuations = false;
         return false;
       }
-      if (entries.length > 0) {
-        leave = entries.shift()?.() ?? null;
+      if (pendingTurns.length > 0) {
+        turnCleanup = pendingTurns.shift()?.() ?? null;
         return false;
       }
-      if (stop()) return true;
+      if (shouldStop()) return true;
       const event = queue.peek();
       if (event === undefined || event.timeNs > untilNs) return true;
       queue.pop();
@@ -116,36 +121,36 @@ export function virtualClock(): VirtualClock {
     return false;
   };
 
-  /** Runs the events up to `untilNs`, or until `stop` returns true. */
-  const runEvents = (untilNs: number, stop: () => boolean): Promise<void> => {
-    assert(goOn === null, 'a virtual clock is run by one caller at a time');
+  /** Runs the events up to `untilNs`, or until `shouldStop` returns true. */
+  const runEvents = (untilNs: number, shouldStop: () => boolean): Promise<void> => {
+    assert(resumeLoop === null, 'the virtual clock is already running');
     return new Promise((resolve, reject) => {
-      let planned = 0;
+      let scheduledTurns = 0;
       const end = (settle: () => void): void => {
-        goOn = null;
+        resumeLoop = null;
         endTurn();
         settle();
       };
       const turn = (): void => {
-        planned -= 1;
-        if (goOn !== plan || holds > 0) return;
+        scheduledTurns -= 1;
+        if (resumeLoop !== scheduleTurns || holdCount > 0) return;
         try {
           // The last turn of a batch runs no events and only cleans up after the previous one. Node may handle real I/O next, which must not run in
           // the context of a simulated process.
-          if (planned === 0) endTurn();
-          else if (runTurn(untilNs, stop)) end(resolve);
+          if (scheduledTurns === 0) endTurn();
+          else if (runTurn(untilNs, shouldStop)) end(resolve);
         } catch (error) {
           end(() => reject(error));
         }
-        if (goOn === plan) plan();
+        if (resumeLoop === scheduleTurns) scheduleTurns();
       };
-      const plan = (): void => {
+      const scheduleTurns = (): void => {
         // A batch that has begun is not topped up. Node would handle real I/O after its remaining turns, the last of which would not clean up.
-        if (planned > 0) return;
-        for (; planned < turnsAhead; planned++) setImmediate(turn);
+        if (scheduledTurns > 0) return;
+        for (; scheduledTurns < turnsPerBatch; scheduledTurns++) setImmediate(turn);
       };
-      goOn = plan;
-      plan();
+      resumeLoop = scheduleTurns;
+      scheduleTurns();
     });
   };
 
@@ -153,24 +158,24 @@ export function virtualClock(): VirtualClock {
   return {
     nowNs,
     wallMs: () => trueTime.wallMs(now),
-    setTimer: (delayMs, fire) => setTimerOf(null, trueTime, delayMs, fire),
+    setTimer: (delayMs, callback) => setProcessTimer(null, trueTime, delayMs, callback),
     soon: (callback) => void queue.push(now, null, callback),
     promise,
     schedule,
-    startProcess: (name, time = trueTime, uncaught) => {
+    startProcess: (name, time = trueTime, onUncaught) => {
       const process = new VirtualProcess(
         name,
-        { nowNs, schedule, soon: (entry) => void entries.push(entry) },
-        uncaught ?? null,
+        { nowNs, schedule, soon: (entry) => void pendingTurns.push(entry) },
+        onUncaught ?? null,
       );
-      const own: Clock = {
+      const processClock: Clock = {
         nowNs: () => time.nowNs(process.nowNs),
         wallMs: () => time.wallMs(process.nowNs),
-        setTimer: (delayMs, fire) => setTimerOf(process, time, delayMs, fire),
+        setTimer: (delayMs, callback) => setProcessTimer(process, time, delayMs, callback),
         soon: (callback) => void queue.push(now, process, callback),
         promise,
       };
-      return { process, clock: own };
+      return { process, clock: processClock };
     },
     run: async (untilNs = Number.POSITIVE_INFINITY) => {
       await runEvents(untilNs, () => false);
@@ -182,16 +187,16 @@ export function virtualClock(): VirtualClock {
         settled = true;
       };
       void promise.then(settle, settle);
-      continuationsWait = true;
+      hasPendingContinuations = true;
       await runEvents(untilNs, () => settled);
-      if (!settled) throw neverSettled(queue.size);
+      if (!settled) throw unsettledError(queue.size);
       return promise;
     },
     hold: () => {
-      holds += 1;
+      holdCount += 1;
       return () => {
-        holds -= 1;
-        if (holds === 0) goOn?.();
+        holdCount -= 1;
+        if (holdCount === 0) resumeLoop?.();
       };
     },
     eventCount: () => eventCount,
@@ -199,15 +204,15 @@ export function virtualClock(): VirtualClock {
 }
 
 /** The maximum number of simulated events per turn of Node's event loop. The limit gives Node a chance to handle signals and other real events. */
-const eventsPerTurn = 1 << 16;
+const maxEventsPerTurn = 1 << 16;
 
 /** The number of event loop turns scheduled in one batch. Batching saves time because Node does not poll for real events between the turns. */
-const turnsAhead = 64;
+const turnsPerBatch = 64;
 
 /** Node's original `setImmediate`, saved because tests may replace the global. */
 const { setImmediate } = globalThis;
 
-function neverSettled(eventsLeft: number): ChaosError {
-  if (eventsLeft === 0) return new ChaosError('deadlock', 'no event is left, and what is waited for has not happened');
-  return new ChaosError('virtual-timeout', 'the virtual time allowed is over, and what is waited for has not happened');
+function unsettledError(eventsLeft: number): ChaosError {
+  if (eventsLeft === 0) return new ChaosError('deadlock', 'deadlock: the promise is pending and no events are left');
+  return new ChaosError('virtual-timeout', 'the promise did not settle within the virtual time limit');
 }

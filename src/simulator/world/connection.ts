@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { joined } from '../../base/bytes.ts';
+import { concatBytes } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { Connection, ConnectionEvents } from '../../base/ports/network.ts';
 import { invariant } from './invariant.ts';
@@ -17,26 +17,26 @@ export interface Wire {
   schedule(delayNs: number, action: () => void): void;
   /** Decides the fate of one transmission. Returns its delay in nanoseconds, or `lostTransmission`. */
   transmit(link: VirtualLink, kind: TransmissionKind, byteCount: number): number;
-  /** Whether the host has power. A host without power does not answer. */
+  /** Whether the host has power. A host without power does not respond. */
   isPowered(host: string): boolean;
   /**
    * Returns the offset at which to split received bytes into two chunks, or 0 for no split. Splitting checks that programs do not rely on chunk
    * boundaries.
    */
-  splitAt(byteCount: number): number;
-  readonly retransmitFirstNs: number;
-  readonly retransmitMaxNs: number;
-  readonly giveUpNs: number;
+  pickSplitOffset(byteCount: number): number;
+  readonly initialRetransmitNs: number;
+  readonly maxRetransmitNs: number;
+  readonly ackTimeoutNs: number;
   /**
    * Whether messages lost to simulated packet loss are retransmitted, as in TCP. If true, `transmit` decides which messages are lost. If false, the
    * connection decides, and a lost message never arrives.
    */
-  readonly repairsLosses: boolean;
+  readonly retransmitsOnLoss: boolean;
 }
 
 /**
  * An item sent in one direction of a connection: data, `establish` (the client's final handshake step, which opens the connection at the server),
- * `end` (a graceful close) or `reset`.
+ * `graceful` (a graceful close) or `reset`.
  */
 export type Segment = Uint8Array | 'establish' | 'end' | 'reset';
 
@@ -50,7 +50,7 @@ export interface PipeEnd {
   /** Handles the next segment from the peer. */
   receive(segment: Segment): void;
   /** Closes the connection with an error. Must be called through `process.deliver`, which defers the call while the process is paused. */
-  break(error: ChaosError): void;
+  destroy(error: ChaosError): void;
 }
 
 /** One end of a connection. */
@@ -58,26 +58,26 @@ export class Endpoint implements Connection, PipeEnd {
   readonly peerNames = null;
   /** The state of the connection, as the process sees it. */
   state: 'connecting' | 'open' | 'closed' = 'connecting';
-  readonly out: Pipe;
+  readonly outbound: Pipe;
   readonly process: VirtualProcess;
   #events: ConnectionEvents | null = null;
-  readonly #memberOf: readonly Set<Endpoint>[];
+  readonly #ownerSets: readonly Set<Endpoint>[];
   /** Hands the connection to the listening process once the client has completed the handshake. Null on the client end. */
   readonly #accept: ((endpoint: Endpoint) => void) | null;
 
-  /** Creates one end of a connection. The endpoint is added to each set in `memberOf` and removed when it closes. */
+  /** Creates one end of a connection. The endpoint is added to each set in `ownerSets` and removed when it closes. */
   constructor(
-    out: Pipe,
+    outbound: Pipe,
     process: VirtualProcess,
-    memberOf: readonly Set<Endpoint>[],
+    ownerSets: readonly Set<Endpoint>[],
     accept: ((endpoint: Endpoint) => void) | null,
   ) {
-    this.out = out;
+    this.outbound = outbound;
     this.process = process;
-    this.#memberOf = memberOf;
+    this.#ownerSets = ownerSets;
     this.#accept = accept;
-    out.sender = this;
-    for (const endpoints of memberOf) endpoints.add(this);
+    outbound.sender = this;
+    for (const endpoints of ownerSets) endpoints.add(this);
   }
 
   get isServer(): boolean {
@@ -85,11 +85,11 @@ export class Endpoint implements Connection, PipeEnd {
   }
 
   get remoteHost(): string {
-    return this.out.to;
+    return this.outbound.to;
   }
 
   get bufferedBytes(): number {
-    return this.out.bufferedBytes;
+    return this.outbound.bufferedBytes;
   }
 
   observe(events: ConnectionEvents): void {
@@ -97,22 +97,22 @@ export class Endpoint implements Connection, PipeEnd {
   }
 
   write(...parts: readonly Uint8Array[]): void {
-    const bytes = joined(parts);
-    if (this.state !== 'closed' && bytes.length > 0) this.out.send(bytes);
+    const bytes = concatBytes(parts);
+    if (this.state !== 'closed' && bytes.length > 0) this.outbound.send(bytes);
   }
 
   close(): void {
     if (this.state === 'closed') return;
-    this.leave(true);
-    this.out.wire.schedule(0, () => this.process.deliver(() => this.#events?.closed(null)));
+    this.detach(true);
+    this.outbound.wire.schedule(0, () => this.process.deliver(() => this.#events?.closed(null)));
   }
 
   /** Opens the client end of the connection after the server has responded. `server` is the other end. */
   opened(server: Endpoint): void {
     this.state = 'open';
-    this.out.receiver = server;
-    server.out.receiver = this;
-    this.out.open('establish');
+    this.outbound.receiver = server;
+    server.outbound.receiver = this;
+    this.outbound.open('establish');
     this.process.deliver(() => {
       if (this.state === 'open') this.#events?.opened();
     });
@@ -121,7 +121,7 @@ export class Endpoint implements Connection, PipeEnd {
   /** Handles the next segment from the peer. */
   receive(segment: Segment): void {
     if (typeof segment === 'string') {
-      if (segment === 'end') this.process.deliver(() => this.break(null));
+      if (segment === 'end') this.process.deliver(() => this.destroy(null));
       else this.#establish();
     } else {
       this.process.deliver(() => this.#deliverBytes(segment));
@@ -129,29 +129,29 @@ export class Endpoint implements Connection, PipeEnd {
   }
 
   /** Closes the connection and reports `closed` to the process. Nothing more is sent. */
-  break(error: ChaosError | null): void {
+  destroy(error: ChaosError | null): void {
     if (this.state === 'closed') return;
-    this.leave(false);
+    this.detach(false);
     this.#events?.closed(error);
   }
 
   /**
-   * Detaches the connection from its process without notifying the process. If `end` is true, pending data is still sent and the stream is closed
+   * Detaches the connection from its process without notifying the process. If `graceful` is true, pending data is still sent and the stream is closed
    * gracefully, as the kernel does for a dead process. Otherwise pending data is discarded, as in a power failure.
    */
-  leave(end: boolean): void {
+  detach(graceful: boolean): void {
     const wasOpen = this.state === 'open';
     this.state = 'closed';
-    for (const endpoints of this.#memberOf) endpoints.delete(this);
-    if (end && wasOpen) this.out.send('end');
-    else this.out.drop();
+    for (const endpoints of this.#ownerSets) endpoints.delete(this);
+    if (graceful && wasOpen) this.outbound.send('end');
+    else this.outbound.drop();
   }
 
   #establish(): void {
     const accept = this.#accept;
-    invariant(accept !== null, 'only the end that accepts is told of the establishment');
+    invariant(accept !== null, 'only the server end can receive the final handshake segment');
     this.state = 'open';
-    this.out.open();
+    this.outbound.open();
     this.process.deliver(() => {
       if (this.state === 'open') accept(this);
     });
@@ -159,8 +159,8 @@ export class Endpoint implements Connection, PipeEnd {
 
   #deliverBytes(bytes: Uint8Array): void {
     if (this.state !== 'open') return;
-    assert(this.#events !== null, 'accepted connections are observed at once in accept');
-    const split = this.out.wire.splitAt(bytes.length);
+    assert(this.#events !== null, 'the accept callback must call observe() synchronously');
+    const split = this.outbound.wire.pickSplitOffset(bytes.length);
     if (split > 0) this.#events.received(bytes.subarray(0, split));
     if (this.#isOpen()) this.#events.received(split > 0 ? bytes.subarray(split) : bytes);
   }
@@ -186,22 +186,22 @@ export class Pipe {
   /** The end of the connection that receives from this pipe. Null until it exists. */
   receiver: PipeEnd | null = null;
   readonly #link: VirtualLink;
-  readonly #back: VirtualLink;
-  readonly #waiting: Segment[] = [];
+  readonly #reverseLink: VirtualLink;
+  readonly #sendQueue: Segment[] = [];
   /**
    * `shut`: waiting for the connection to open. `flowing`: sending immediately. `stalled`: waiting for a retransmission. `dropped`: no longer
    * sending.
    */
   #state: 'shut' | 'flowing' | 'stalled' | 'dropped' = 'shut';
   #lastArrivalNs = 0;
-  #arrivals = 0;
+  #arrivalCount = 0;
   #stalledSinceNs = 0;
   #retransmitNs = 0;
 
-  constructor(wire: Wire, link: VirtualLink, back: VirtualLink) {
+  constructor(wire: Wire, link: VirtualLink, reverseLink: VirtualLink) {
     this.wire = wire;
     this.#link = link;
-    this.#back = back;
+    this.#reverseLink = reverseLink;
   }
 
   /** The name of the host that receives the segments. */
@@ -210,8 +210,8 @@ export class Pipe {
   }
 
   send(segment: Segment): void {
-    if (this.#state === 'dropped' || (this.#state === 'flowing' && this.#leave(segment))) return;
-    this.#waiting.push(segment);
+    if (this.#state === 'dropped' || (this.#state === 'flowing' && this.#trySend(segment))) return;
+    this.#sendQueue.push(segment);
     this.bufferedBytes += sizeOf(segment);
     if (this.#state === 'flowing') this.#stall();
   }
@@ -219,48 +219,49 @@ export class Pipe {
   /** Starts sending: `first`, if given, followed by everything written so far. */
   open(first?: Segment): void {
     if (this.#state !== 'shut') return;
-    if (first !== undefined) this.#waiting.unshift(first);
-    this.#flow();
+    if (first !== undefined) this.#sendQueue.unshift(first);
+    this.#flush();
   }
 
   drop(): void {
     this.#state = 'dropped';
-    this.#waiting.length = 0;
+    this.#sendQueue.length = 0;
     this.bufferedBytes = 0;
   }
 
   /** Drops all queued segments and sends a reset, which arrives after any segments in flight. A lost reset is not retransmitted. */
   reset(): void {
     this.drop();
-    this.#leave('reset');
+    this.#trySend('reset');
   }
 
   /** Sends a segment. Returns false if it was lost and must be retransmitted. */
-  #leave(segment: Segment): boolean {
-    const { degradation, cuts } = this.#link;
+  #trySend(segment: Segment): boolean {
+    const { degradation, cutCount } = this.#link;
     if (degradation !== null && typeof segment !== 'string') {
-      if (cuts === 0 && this.sender?.isServer === true && degradation.losesAnswer()) return this.#loseAnswer(segment);
-      if (!this.wire.repairsLosses) return this.#leaveDegraded(segment, degradation);
+      if (cutCount === 0 && this.sender?.isServer === true && degradation.shouldDropResponse())
+        return this.#dropResponse(segment);
+      if (!this.wire.retransmitsOnLoss) return this.#sendDegraded(segment, degradation);
     }
-    const inNs = this.#transmitInOrder(segment);
-    if (inNs === lostTransmission) return false;
-    this.wire.schedule(inNs, () => this.#arrive(segment));
+    const transitNs = this.#transmitInOrder(segment);
+    if (transitNs === lostTransmission) return false;
+    this.wire.schedule(transitNs, () => this.#onArrival(segment));
     return true;
   }
 
   /**
    * Drops a response and resets its connection. At the time the response would have arrived, first the client and then the server gets ECONNRESET.
    */
-  #loseAnswer(answer: Uint8Array): boolean {
-    const inNs = this.#transmitInOrder(answer);
-    if (inNs === lostTransmission) return false;
+  #dropResponse(response: Uint8Array): boolean {
+    const transitNs = this.#transmitInOrder(response);
+    if (transitNs === lostTransmission) return false;
     this.drop();
-    this.wire.schedule(inNs, () => {
+    this.wire.schedule(transitNs, () => {
       const { from, to } = this.#link;
       const { receiver } = this;
-      const error = new ChaosError('ECONNRESET', `connection from ${to} to ${from}: the peer has reset the connection`);
-      receiver?.process.deliver(() => receiver.break(error));
-      this.#breakSender('ECONNRESET', 'the peer has reset the connection');
+      const error = new ChaosError('ECONNRESET', `connection from ${to} to ${from}: connection reset by peer`);
+      receiver?.process.deliver(() => receiver.destroy(error));
+      this.#failSender('ECONNRESET', 'connection reset by peer');
     });
     return true;
   }
@@ -269,14 +270,17 @@ export class Pipe {
    * Sends a message over a link with a fault that may randomly lose, delay or duplicate it. If the link is also cut, the cut takes precedence and the
    * message waits for retransmission.
    */
-  #leaveDegraded(message: Uint8Array, degradation: Degradation): boolean {
-    const fate = this.#link.cuts > 0 ? onTime : degradation.fate(this.wire.nowNs());
-    if (fate === null) return true;
-    const inNs = this.#transmitInOrder(message);
-    if (inNs === lostTransmission) return false;
-    const { lateNs, againNs } = fate;
-    this.wire.schedule(inNs, () => (lateNs > 0 ? this.#holdBack(message, lateNs) : this.#arrive(message)));
-    if (againNs > 0) this.wire.schedule(inNs + againNs, () => this.#arriveBeside(message.slice()));
+  #sendDegraded(message: Uint8Array, degradation: Degradation): boolean {
+    const delays = this.#link.cutCount > 0 ? noDelays : degradation.sampleDelays(this.wire.nowNs());
+    if (delays === null) return true;
+    const transitNs = this.#transmitInOrder(message);
+    if (transitNs === lostTransmission) return false;
+    const { reorderDelayNs, duplicateDelayNs } = delays;
+    this.wire.schedule(transitNs, () =>
+      reorderDelayNs > 0 ? this.#deliverLate(message, reorderDelayNs) : this.#onArrival(message),
+    );
+    if (duplicateDelayNs > 0)
+      this.wire.schedule(transitNs + duplicateDelayNs, () => this.#deliverOutOfOrder(message.slice()));
     return true;
   }
 
@@ -290,29 +294,29 @@ export class Pipe {
   }
 
   /** Delivers the message late, so that later messages overtake it. */
-  #holdBack(message: Uint8Array, lateNs: number): void {
-    const arrivals = this.#arrivals;
-    this.wire.schedule(lateNs, () => {
-      if (this.#arriveBeside(message) && this.#arrivals > arrivals) this.#link.traffic.reordered += 1;
+  #deliverLate(message: Uint8Array, reorderDelayNs: number): void {
+    const arrivalCount = this.#arrivalCount;
+    this.wire.schedule(reorderDelayNs, () => {
+      if (this.#deliverOutOfOrder(message) && this.#arrivalCount > arrivalCount) this.#link.traffic.reordered += 1;
     });
   }
 
   /** Delivers a message out of order. The message is not acknowledged, and is ignored if the connection has closed. */
-  #arriveBeside(message: Uint8Array): boolean {
+  #deliverOutOfOrder(message: Uint8Array): boolean {
     if (this.receiver?.state !== 'open') return false;
     this.receiver.receive(message);
     return true;
   }
 
-  #arrive(segment: Segment): void {
-    this.#arrivals += 1;
+  #onArrival(segment: Segment): void {
+    this.#arrivalCount += 1;
     const { receiver } = this;
     if (receiver === null || receiver.state === 'closed') {
-      if (!this.#refused() && this.#state === 'flowing') this.#stall();
+      if (!this.#replyWithReset() && this.#state === 'flowing') this.#stall();
       return;
     }
     receiver.receive(segment);
-    const acknowledged = this.wire.transmit(this.#back, 'acknowledge', 0) !== lostTransmission;
+    const acknowledged = this.wire.transmit(this.#reverseLink, 'acknowledge', 0) !== lostTransmission;
     if (!acknowledged && this.#state === 'flowing') this.#stall();
   }
 
@@ -320,74 +324,74 @@ export class Pipe {
    * Notifies the sender that the receiving host does not recognize the connection. Returns false if the notification was lost or the host is powered
    * off.
    */
-  #refused(): boolean {
+  #replyWithReset(): boolean {
     if (!this.wire.isPowered(this.#link.to)) return false;
-    const delayNs = this.wire.transmit(this.#back, 'reset', 0);
+    const delayNs = this.wire.transmit(this.#reverseLink, 'reset', 0);
     if (delayNs === lostTransmission) return false;
-    this.wire.schedule(delayNs, () => this.#breakSender('ECONNRESET', 'the peer has reset the connection'));
+    this.wire.schedule(delayNs, () => this.#failSender('ECONNRESET', 'connection reset by peer'));
     return true;
   }
 
   #stall(): void {
     this.#state = 'stalled';
     this.#stalledSinceNs = this.wire.nowNs();
-    this.#retransmitNs = this.wire.retransmitFirstNs;
+    this.#retransmitNs = this.wire.initialRetransmitNs;
     this.wire.schedule(this.#retransmitNs, () => this.#retransmit());
   }
 
   /** Retransmits the first queued segment to probe whether the link works in both directions. */
   #retransmit(): void {
     if (this.#state !== 'stalled') return;
-    if (this.wire.nowNs() - this.#stalledSinceNs >= this.wire.giveUpNs) {
-      this.#breakSender('ETIMEDOUT', 'the peer has acknowledged nothing for too long');
+    if (this.wire.nowNs() - this.#stalledSinceNs >= this.wire.ackTimeoutNs) {
+      this.#failSender('ETIMEDOUT', 'timed out waiting for an acknowledgement');
       return;
     }
-    const delayNs = this.wire.transmit(this.#link, kindOf(this.#waiting[0]), sizeOf(this.#waiting[0]));
+    const delayNs = this.wire.transmit(this.#link, kindOf(this.#sendQueue[0]), sizeOf(this.#sendQueue[0]));
     if (delayNs === lostTransmission) this.#backOff();
-    else this.wire.schedule(delayNs, () => this.#retransmissionArrived());
+    else this.wire.schedule(delayNs, () => this.#onRetransmission());
   }
 
-  #retransmissionArrived(): void {
+  #onRetransmission(): void {
     if (this.receiver === null || this.receiver.state === 'closed') {
-      if (!this.#refused()) this.#backOff();
+      if (!this.#replyWithReset()) this.#backOff();
       return;
     }
-    const delayNs = this.wire.transmit(this.#back, 'acknowledge', 0);
+    const delayNs = this.wire.transmit(this.#reverseLink, 'acknowledge', 0);
     if (delayNs === lostTransmission) this.#backOff();
-    else this.wire.schedule(delayNs, () => this.#state === 'stalled' && this.#flow());
+    else this.wire.schedule(delayNs, () => this.#state === 'stalled' && this.#flush());
   }
 
   #backOff(): void {
-    this.#retransmitNs = Math.min(2 * this.#retransmitNs, this.wire.retransmitMaxNs);
+    this.#retransmitNs = Math.min(2 * this.#retransmitNs, this.wire.maxRetransmitNs);
     this.wire.schedule(this.#retransmitNs, () => this.#retransmit());
   }
 
   /** Sends the waiting segments in order until one is lost. */
-  #flow(): void {
+  #flush(): void {
     this.#state = 'flowing';
-    for (let sent = 0; sent < this.#waiting.length; sent++) {
-      const segment = this.#waiting[sent] as Segment;
-      if (!this.#leave(segment)) {
-        this.#waiting.splice(0, sent);
+    for (let sent = 0; sent < this.#sendQueue.length; sent++) {
+      const segment = this.#sendQueue[sent] as Segment;
+      if (!this.#trySend(segment)) {
+        this.#sendQueue.splice(0, sent);
         this.#stall();
         return;
       }
       this.bufferedBytes -= sizeOf(segment);
     }
-    this.#waiting.length = 0;
+    this.#sendQueue.length = 0;
   }
 
-  #breakSender(code: string, message: string): void {
+  #failSender(code: string, message: string): void {
     const link = this.#link;
     const { sender } = this;
     this.drop();
     if (sender === null) return;
     const error = new ChaosError(code, `connection from ${link.from} to ${link.to}: ${message}`);
-    sender.process.deliver(() => sender.break(error));
+    sender.process.deliver(() => sender.destroy(error));
   }
 }
 
-const onTime = { lateNs: 0, againNs: 0 };
+const noDelays = { reorderDelayNs: 0, duplicateDelayNs: 0 };
 
 function kindOf(segment: Segment | undefined): TransmissionKind {
   return typeof segment === 'string' ? segment : 'data';

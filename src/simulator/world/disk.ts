@@ -1,25 +1,25 @@
 import { assert } from '../../base/assert.ts';
 import { type Callback, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports/clock.ts';
-import type { Delays, DiskCounters, DiskImpairment, DiskOperationKind } from '../../base/ports/conditions.ts';
+import type { DelayDistribution, DiskCounters, DiskFault, DiskOperationKind } from '../../base/ports/conditions.ts';
 import { type Disk, type DiskFile, directoryInUse, writeThenSync } from '../../base/ports/disk.ts';
-import { diskPathNames } from '../../base/ports/disk-path.ts';
-import { ProcessEnded } from '../../base/ports/event-loop.ts';
+import { splitDiskPath } from '../../base/ports/disk-path.ts';
+import { ProcessExitError } from '../../base/ports/event-loop.ts';
 import type { FileSystem } from '../../base/ports/file-system.ts';
 import type { Random } from '../../base/random.ts';
 import type { VirtualClock } from './clock.ts';
-import { drawDelayNs } from './delays.ts';
+import { sampleDelayNs } from './delays.ts';
 import { DiskImpairments } from './disk-impairments.ts';
 import {
   type DiskOperation,
   type FileOperation,
   fileAt,
   makeDirectory,
-  namesOf,
   openFile,
   readFile,
   remove,
   rename,
+  splitPath,
 } from './file-calls.ts';
 import { FileStore, memoryFileSystem } from './file-system.ts';
 import {
@@ -47,21 +47,21 @@ export interface MemoryDisk {
    * effect. `kill` receives the kind and path of that call, and must kill the process. Returns a function that cancels the stop.
    *
    * If the call is asynchronous, the process first finishes its current event. If it is synchronous, the process is killed during the call, which
-   * then throws `ProcessEnded`.
+   * then throws `ProcessExitError`.
    */
-  stopAt(call: number, kill: (what: string) => void): () => void;
+  killAtCall(call: number, kill: (callName: string) => void): () => void;
   /**
-   * Applies an impairment, such as slow or failing calls, until `mend` is called with the same `fault` name. Several impairments can be active at
+   * Applies an impairment, such as slow or failing calls, until `heal` is called with the same `fault` name. Several impairments can be active at
    * once.
    */
-  impair(fault: string, impairment: DiskImpairment): void;
+  impair(fault: string, impairment: DiskFault): void;
   /** Ends an impairment. Once the disk is no longer slow, the calls that were slowed complete, so that the fault does not outlast its healing. */
-  mend(fault: string): void;
+  heal(fault: string): void;
   /**
    * Flips one bit (0 to 7) of a byte in a file. The durable data, the page cache and any unsynced writes to that byte are all changed. Flipping the
    * bit again restores the byte, unless it has been overwritten. Returns false if there is no such byte.
    */
-  flipBit(path: string, byteAt: number, bit: number): boolean;
+  flipBit(path: string, byteOffset: number, bit: number): boolean;
   /** The content of a file as a process sees it, or null if there is no such file. */
   content(path: string): Uint8Array | null;
   /** The sorted names in a directory as a process sees them; empty if there is no such directory. */
@@ -69,16 +69,16 @@ export interface MemoryDisk {
   /** Returns a copy of the disk's contents as processes see them, like a volume snapshot. */
   copy(): DirectoryContent;
   /** Durably replaces the disk's contents and returns the previous contents. No process may be using the disk. */
-  exchange(content: DirectoryContent): DirectoryContent;
+  swap(content: DirectoryContent): DirectoryContent;
   counters(): DiskCounters;
   /** Whether the error was caused by an impairment of this disk. */
-  imposed(error: Error): boolean;
+  isInjectedError(error: Error): boolean;
   /** Whether a call is in progress that an impairment has slowed. */
   isWaitingForSlowCall(): boolean;
 }
 
 /** The simulated duration of one disk operation, and its error, if any. */
-export interface DiskFate {
+export interface DiskDecision {
   readonly delayNs: number;
   /** The OS error code if the operation fails without taking effect, otherwise null. */
   readonly error: string | null;
@@ -86,12 +86,12 @@ export interface DiskFate {
 
 export interface MemoryDiskOptions {
   /** The latency of `fdatasync` and `syncDirectory`. */
-  readonly syncLatency?: Delays;
+  readonly syncLatency?: DelayDistribution;
   /** The latency of reading bytes. */
-  readonly readLatency?: Delays;
-  readonly otherLatency?: Delays;
+  readonly readLatency?: DelayDistribution;
+  readonly otherLatency?: DelayDistribution;
   /** Decides each operation's duration and error, overriding the latency options. Tests use it to make a specific call fail. */
-  readonly decide?: (operation: DiskOperation) => DiskFate;
+  readonly decide?: (operation: DiskOperation) => DiskDecision;
 }
 
 const defaults = {
@@ -101,7 +101,7 @@ const defaults = {
 } satisfies MemoryDiskOptions;
 
 /** Calls that change nothing on the disk. */
-const harmless: readonly DiskOperationKind[] = ['open', 'read', 'list', 'lock', 'close'];
+const readOnlyKinds: readonly DiskOperationKind[] = ['open', 'read', 'list', 'lock', 'close'];
 
 type Perform = <T>(operation: FileOperation<T>, done: Callback<T>) => void;
 
@@ -109,148 +109,155 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
   const root = new StoredDirectory();
   const store = new FileStore(root);
   const locks: Locks = new Map();
-  /** The calls in progress, keyed by the function that performs each. `end` completes the call and tells the process. */
-  const underWay = new Map<() => unknown, { readonly isSlowed: boolean; readonly end: () => void }>();
-  const slowedCalls = () => [...underWay.values()].filter(({ isSlowed }) => isSlowed);
-  const decide = options.decide ?? latencyOnly(random, { ...defaults, ...options });
+  /** The calls in progress, keyed by the function that performs each. `end` completes the call and notifies the process. */
+  const pendingCalls = new Map<() => unknown, { readonly isSlowed: boolean; readonly end: () => void }>();
+  const slowedCalls = () => [...pendingCalls.values()].filter(({ isSlowed }) => isSlowed);
+  const decide = options.decide ?? randomLatency(random, { ...defaults, ...options });
   const impairments = new DiskImpairments(random.fork('impairments'));
-  const refused = { ENOSPC: 0, EIO: 0 };
-  const imposed = new WeakSet<Error>();
+  const errorCounts = { ENOSPC: 0, EIO: 0 };
+  const injectedErrors = new WeakSet<Error>();
   const counters = {
-    ...{ operations: 0, slowed: 0, slowedNs: 0, soundSyncs: 0, soundSyncsNs: 0 },
-    ...{ flippedBits: 0, lostWrites: 0, tornWrites: 0 },
+    operations: 0,
+    slowed: 0,
+    slowedNs: 0,
+    normalSyncs: 0,
+    normalSyncsNs: 0,
+    flippedBits: 0,
+    lostWrites: 0,
+    tornWrites: 0,
   };
-  const took = (kind: DiskOperationKind, slowed: boolean, ns: number): void => {
+  const recordLatency = (kind: DiskOperationKind, slowed: boolean, ns: number): void => {
     if (slowed) {
       counters.slowed += 1;
       counters.slowedNs += ns;
     } else if (isSync(kind)) {
-      counters.soundSyncs += 1;
-      counters.soundSyncsNs += ns;
+      counters.normalSyncs += 1;
+      counters.normalSyncsNs += ns;
     }
   };
 
-  let stop: { callsLeft: number; what: string; readonly kill: (what: string) => void } | null = null;
-  const killAtStop = (): void => {
-    if (stop === null || stop.callsLeft > 0) return;
-    const { what, kill } = stop;
-    stop = null;
-    kill(what);
+  let killPoint: { callsLeft: number; callName: string; readonly kill: (callName: string) => void } | null = null;
+  const killIfDue = (): void => {
+    if (killPoint === null || killPoint.callsLeft > 0) return;
+    const { callName, kill } = killPoint;
+    killPoint = null;
+    kill(callName);
   };
-  /** Counts a mutating call, and returns true if it must have no effect because the call number set by `stopAt` has been reached. */
-  const isStopped = ({ kind, path }: DiskOperation): boolean => {
-    if (stop === null || harmless.includes(kind)) return false;
-    stop.callsLeft -= 1;
-    if (stop.callsLeft === 0) {
-      stop.what = `${kind} of ${path}`;
-      clock.schedule(0, killAtStop);
+  /** Counts a mutating call, and returns true if it must have no effect because the call number set by `killAtCall` has been reached. */
+  const isPastKillPoint = ({ kind, path }: DiskOperation): boolean => {
+    if (killPoint === null || readOnlyKinds.includes(kind)) return false;
+    killPoint.callsLeft -= 1;
+    if (killPoint.callsLeft === 0) {
+      killPoint.callName = `${kind} of ${path}`;
+      clock.schedule(0, killIfDue);
     }
-    return stop.callsLeft <= 0;
+    return killPoint.callsLeft <= 0;
   };
 
   /** Starts an operation. Picks a random duration and returns a function that completes the operation. */
-  const begin = <T>(operation: FileOperation<T>) => {
-    const fate = decide(operation);
-    const { extraNs, error } = impairments.drawFor(operation.kind);
+  const startOperation = <T>(operation: FileOperation<T>) => {
+    const decision = decide(operation);
+    const { extraNs, error } = impairments.sampleEffect(operation.kind);
     counters.operations += 1;
     const finish = (): Outcome<T> => {
-      const outcome = outcomeOf(operation, fate.error ?? error);
+      const outcome = runOperation(operation, decision.error ?? error);
       if (outcome.ok) return outcome;
       const { code } = outcome.error;
       if (code === 'ENOSPC' || code === 'EIO') {
-        refused[code] += 1;
-        if (fate.error === null) imposed.add(outcome.error);
+        errorCounts[code] += 1;
+        if (decision.error === null) injectedErrors.add(outcome.error);
       }
       return outcome;
     };
-    return { durationNs: fate.delayNs + extraNs, isSlowed: extraNs > 0, finish };
+    return { durationNs: decision.delayNs + extraNs, isSlowed: extraNs > 0, finish };
   };
   const performFor =
     (process: VirtualProcess): Perform =>
     (operation, done) => {
-      if (!process.alive || isStopped(operation)) return;
-      const { durationNs, isSlowed, finish } = begin(operation);
-      const beginNs = clock.nowNs();
+      if (!process.alive || isPastKillPoint(operation)) return;
+      const { durationNs, isSlowed, finish } = startOperation(operation);
+      const startNs = clock.nowNs();
       const end = (): void => {
-        if (!underWay.delete(finish)) return;
-        took(operation.kind, isSlowed, clock.nowNs() - beginNs);
+        if (!pendingCalls.delete(finish)) return;
+        recordLatency(operation.kind, isSlowed, clock.nowNs() - startNs);
         const outcome = finish();
         process.deliver(() => done(outcome));
       };
-      underWay.set(finish, { isSlowed, end });
+      pendingCalls.set(finish, { isSlowed, end });
       clock.schedule(durationNs, end);
     };
   const performNow = <T>(process: VirtualProcess, operation: FileOperation<T>): T => {
-    if (process.alive && isStopped(operation)) killAtStop();
-    if (!process.alive) throw new ProcessEnded('the process has ended');
-    const { durationNs, isSlowed, finish } = begin(operation);
-    took(operation.kind, isSlowed, durationNs);
-    process.wait(durationNs);
+    if (process.alive && isPastKillPoint(operation)) killIfDue();
+    if (!process.alive) throw new ProcessExitError('the process has exited');
+    const { durationNs, isSlowed, finish } = startOperation(operation);
+    recordLatency(operation.kind, isSlowed, durationNs);
+    process.block(durationNs);
     const outcome = finish();
     if (!outcome.ok) throw outcome.error;
     return outcome.value;
   };
   const crash = (): void => {
-    for (const finish of underWay.keys()) if (random.integer(0, 1) === 1) finish();
-    underWay.clear();
+    for (const finish of pendingCalls.keys()) if (random.integer(0, 1) === 1) finish();
+    pendingCalls.clear();
   };
   return {
     port: (process) =>
-      diskPort(root, performFor(process), () => impairments.claimRoom(), directoryLocks(locks, process)),
-    files: (process, ownClock) =>
+      diskPort(root, performFor(process), () => impairments.checkSpace(), directoryLocks(locks, process)),
+    files: (process, processClock) =>
       memoryFileSystem({
         store,
-        clock: ownClock,
-        now: (operation) => performNow(process, operation),
-        later: performFor(process),
-        claimRoom: () => impairments.claimRoom(),
+        clock: processClock,
+        runSync: (operation) => performNow(process, operation),
+        runAsync: performFor(process),
+        checkSpace: () => impairments.checkSpace(),
       }),
     crash,
-    powerLoss: (lossRandom) => {
+    powerLoss: (powerLossRandom) => {
       crash();
-      const { lost, torn } = losePower(root, lossRandom);
+      const { lost, torn } = losePower(root, powerLossRandom);
       counters.lostWrites += lost;
       counters.tornWrites += torn;
     },
-    stopAt: (call, kill) => {
-      stop = { callsLeft: call, what: '', kill };
+    killAtCall: (call, kill) => {
+      killPoint = { callsLeft: call, callName: '', kill };
       return () => {
-        stop = null;
+        killPoint = null;
       };
     },
     impair: (fault, impairment) => impairments.add(fault, impairment),
-    mend: (fault) => {
+    heal: (fault) => {
       impairments.remove(fault);
       if (!impairments.isSlow) for (const { end } of slowedCalls()) clock.schedule(0, end);
     },
-    flipBit: (path, byteAt, bit) => {
-      const flipped = fileAt(root, path)?.flipBit(byteAt, bit) ?? false;
+    flipBit: (path, byteOffset, bit) => {
+      const flipped = fileAt(root, path)?.flipBit(byteOffset, bit) ?? false;
       if (flipped) counters.flippedBits += 1;
       return flipped;
     },
     content: (path) => fileAt(root, path)?.content() ?? null,
     names: (path) => {
-      const found = find(root, namesOf(path));
-      return found instanceof StoredDirectory ? found.list() : [];
+      const inode = find(root, splitPath(path));
+      return inode instanceof StoredDirectory ? inode.list() : [];
     },
     copy: () => root.copy(),
-    exchange: (content) => root.exchange(content),
-    counters: () => ({ ...counters, refused: { ...refused } }),
+    swap: (content) => root.swap(content),
+    counters: () => ({ ...counters, refused: { ...errorCounts } }),
     isWaitingForSlowCall: () => slowedCalls().length > 0,
-    imposed: (error) => {
-      for (let at: unknown = error; at instanceof Error; at = at.cause) if (imposed.has(at)) return true;
+    isInjectedError: (error) => {
+      for (let cause: unknown = error; cause instanceof Error; cause = cause.cause)
+        if (injectedErrors.has(cause)) return true;
       return false;
     },
   };
 }
 
-function latencyOnly(
+function randomLatency(
   random: Random,
   { syncLatency, readLatency, otherLatency }: Required<Omit<MemoryDiskOptions, 'decide'>>,
-): (operation: DiskOperation) => DiskFate {
+): (operation: DiskOperation) => DiskDecision {
   return ({ kind }) => {
     const latency = isSync(kind) ? syncLatency : kind === 'read' ? readLatency : otherLatency;
-    return { delayNs: drawDelayNs(latency, random), error: null };
+    return { delayNs: sampleDelayNs(latency, random), error: null };
   };
 }
 
@@ -258,7 +265,7 @@ function isSync(kind: DiskOperationKind): boolean {
   return kind === 'fdatasync' || kind === 'sync-directory';
 }
 
-function outcomeOf<T>({ kind, path, effect, onError }: FileOperation<T>, error: string | null): Outcome<T> {
+function runOperation<T>({ kind, path, effect, onError }: FileOperation<T>, error: string | null): Outcome<T> {
   if (error !== null) {
     onError?.();
     return failure(new ChaosError(error, `${kind} ${path}: ${error}`));
@@ -277,64 +284,64 @@ function outcomeOf<T>({ kind, path, effect, onError }: FileOperation<T>, error: 
 type Locks = Map<StoredDirectory, { readonly process: VirtualProcess }>;
 
 /** Locks a directory for a process, and returns a function that releases the lock. Throws if a running process holds the lock already. */
-type Claim = (directory: StoredDirectory, path: string) => () => void;
+type LockDirectory = (directory: StoredDirectory, path: string) => () => void;
 
-function directoryLocks(locks: Locks, process: VirtualProcess): Claim {
+function directoryLocks(locks: Locks, process: VirtualProcess): LockDirectory {
   return (directory, path) => {
     if (locks.get(directory)?.process.alive) throw directoryInUse(path);
-    const claim = { process };
-    locks.set(directory, claim);
+    const lock = { process };
+    locks.set(directory, lock);
     return () => {
-      if (locks.get(directory) === claim) locks.delete(directory);
+      if (locks.get(directory) === lock) locks.delete(directory);
     };
   };
 }
 
-/** Implements `Disk` for one process. `claimRoom` throws if the disk is full. */
-function diskPort(root: StoredDirectory, perform: Perform, claimRoom: () => void, claim: Claim): Disk {
+/** Implements `Disk` for one process. `checkSpace` throws if the disk is full. */
+function diskPort(root: StoredDirectory, perform: Perform, checkSpace: () => void, lockDirectory: LockDirectory): Disk {
   return {
     open: (path, done, access) => {
       const effect = () => {
         if (access === 'read' && fileAt(root, path) === null) throw new ChaosError('ENOENT', 'no such file');
-        return openedFile(openFile(root, namesOf(path), claimRoom), path, perform, claimRoom);
+        return createDiskFile(openFile(root, splitPath(path), checkSpace), path, perform, checkSpace);
       };
       perform({ kind: 'open', path, byteCount: 0, effect }, done);
     },
     readFile: (path, done) => {
-      perform({ kind: 'read', path, byteCount: 0, effect: () => readFile(root, namesOf(path)) }, done);
+      perform({ kind: 'read', path, byteCount: 0, effect: () => readFile(root, splitPath(path)) }, done);
     },
     list: (path, done) => {
-      perform({ kind: 'list', path, byteCount: 0, effect: () => findDirectory(root, namesOf(path)).list() }, done);
+      perform({ kind: 'list', path, byteCount: 0, effect: () => findDirectory(root, splitPath(path)).list() }, done);
     },
     makeDirectory: (path, done) => {
-      const effect = () => makeDirectory(root, namesOf(path), claimRoom);
+      const effect = () => makeDirectory(root, splitPath(path), checkSpace);
       perform({ kind: 'make-directory', path, byteCount: 0, effect }, done);
     },
     rename: (from, to, done) => {
       perform(
-        { kind: 'rename', path: from, byteCount: 0, effect: () => rename(root, namesOf(from), namesOf(to)) },
+        { kind: 'rename', path: from, byteCount: 0, effect: () => rename(root, splitPath(from), splitPath(to)) },
         done,
       );
     },
     remove: (path, done) => {
-      perform({ kind: 'remove', path, byteCount: 0, effect: () => remove(root, namesOf(path)) }, done);
+      perform({ kind: 'remove', path, byteCount: 0, effect: () => remove(root, splitPath(path)) }, done);
     },
     syncDirectory: (path, done) => {
       // The sync covers only changes made before it was called.
-      const names = diskPathNames(path);
+      const names = splitDiskPath(path);
       const directory = names.ok ? find(root, names.value) : undefined;
-      const covered = directory?.changeCount ?? 0;
+      const changeCount = directory?.changeCount ?? 0;
       const effect = () => {
-        const found = findDirectory(root, namesOf(path));
-        if (found === directory) found.synced(covered);
+        const inode = findDirectory(root, splitPath(path));
+        if (inode === directory) inode.markSynced(changeCount);
       };
       perform({ kind: 'sync-directory', path, byteCount: 0, effect }, done);
     },
     lock: (path, done) => {
       const effect = () => {
-        const free = claim(findDirectory(root, namesOf(path)), path);
-        const release = (released: Callback<void>) =>
-          perform({ kind: 'lock', path, byteCount: 0, effect: free }, released);
+        const unlock = lockDirectory(findDirectory(root, splitPath(path)), path);
+        const release = (onReleased: Callback<void>) =>
+          perform({ kind: 'lock', path, byteCount: 0, effect: unlock }, onReleased);
         return { release };
       };
       perform({ kind: 'lock', path, byteCount: 0, effect }, done);
@@ -342,7 +349,7 @@ function diskPort(root: StoredDirectory, perform: Perform, claimRoom: () => void
   };
 }
 
-function openedFile(file: StoredFile, path: string, perform: Perform, claimRoom: () => void): DiskFile {
+function createDiskFile(file: StoredFile, path: string, perform: Perform, checkSpace: () => void): DiskFile {
   let closed = false;
   const call = <T>(
     kind: DiskOperationKind,
@@ -351,41 +358,41 @@ function openedFile(file: StoredFile, path: string, perform: Perform, claimRoom:
     effect: () => T,
     onError = () => {},
   ): void => {
-    const closedBefore = closed;
+    const wasClosed = closed;
     const unlessClosed = (): T => {
-      if (closedBefore) throw new ChaosError('EBADF', 'the file is closed');
+      if (wasClosed) throw new ChaosError('EBADF', 'the file is closed');
       return effect();
     };
     perform({ kind, path, byteCount, effect: unlessClosed, onError }, done);
   };
-  const opened: DiskFile = {
+  const diskFile: DiskFile = {
     read: (position, length, done) => {
-      assert(Number.isSafeInteger(position) && position >= 0, () => `a position in a file, not ${position}`);
+      assert(Number.isSafeInteger(position) && position >= 0, () => `invalid file position: ${position}`);
       call('read', 0, done, () => file.content(position, position + length));
     },
     write: (position, bytes, done) => {
-      assert(Number.isSafeInteger(position) && position >= 0, () => `a position in a file, not ${position}`);
+      assert(Number.isSafeInteger(position) && position >= 0, () => `invalid file position: ${position}`);
       const written = bytes.slice();
       call('write', written.length, done, () => {
         if (written.length === 0) return;
-        if (position + written.length > file.size) claimRoom();
-        file.change({ kind: 'write', position, bytes: written });
+        if (position + written.length > file.size) checkSpace();
+        file.applyChange({ kind: 'write', position, bytes: written });
       });
     },
-    writeDurably: (position, bytes, done) => writeThenSync(opened, position, bytes, done),
+    writeDurably: (position, bytes, done) => writeThenSync(diskFile, position, bytes, done),
     truncate: (length, done) => {
-      assert(Number.isSafeInteger(length) && length >= 0, () => `a length of a file, not ${length}`);
-      call('truncate', 0, done, () => file.change({ kind: 'truncate', length }));
+      assert(Number.isSafeInteger(length) && length >= 0, () => `invalid file length: ${length}`);
+      call('truncate', 0, done, () => file.applyChange({ kind: 'truncate', length }));
     },
     fdatasync: (done) => {
       // The sync covers only bytes written before it was called.
-      const covered = file.changeCount;
+      const changeCount = file.changeCount;
       call(
         'fdatasync',
         0,
         done,
-        () => file.synced(covered),
-        () => file.syncFailed(covered),
+        () => file.markSynced(changeCount),
+        () => file.markSyncFailed(changeCount),
       );
     },
     close: (done) => {
@@ -393,5 +400,5 @@ function openedFile(file: StoredFile, path: string, perform: Perform, claimRoom:
       closed = true;
     },
   };
-  return opened;
+  return diskFile;
 }

@@ -15,7 +15,7 @@ export class VirtualEvent implements Timer {
   /** The queue that holds the event. Null once the event has been removed. */
   queue: EventQueue | null;
   /** The event's index in the queue's heap. */
-  place = 0;
+  heapIndex = 0;
 
   constructor(
     timeNs: number,
@@ -43,7 +43,7 @@ export class VirtualEvent implements Timer {
  */
 export class EventQueue {
   readonly #heap: VirtualEvent[] = [];
-  #pushed = 0;
+  #nextSequence = 0;
 
   get size(): number {
     return this.#heap.length;
@@ -54,9 +54,9 @@ export class EventQueue {
   }
 
   push(timeNs: number, process: VirtualProcess | null, action: () => void): VirtualEvent {
-    const event = new VirtualEvent(timeNs, this.#pushed++, process, action, this);
+    const event = new VirtualEvent(timeNs, this.#nextSequence++, process, action, this);
     this.#heap.push(event);
-    this.#rise(this.#heap.length - 1, event);
+    this.#siftUp(this.#heap.length - 1, event);
     return event;
   }
 
@@ -67,52 +67,52 @@ export class EventQueue {
   }
 
   remove(event: VirtualEvent): void {
-    invariant(event.queue === this, 'only an event that waits here is taken out');
+    invariant(event.queue === this, 'the event is not in this queue');
     event.queue = null;
     const last = this.#heap.pop() as VirtualEvent;
     if (last === event) return;
-    const hole = event.place;
-    if (hole > 0 && before(last, this.#heap[(hole - 1) >> 1] as VirtualEvent)) this.#rise(hole, last);
-    else this.#sink(hole, last);
+    const vacancy = event.heapIndex;
+    if (vacancy > 0 && isBefore(last, this.#heap[(vacancy - 1) >> 1] as VirtualEvent)) this.#siftUp(vacancy, last);
+    else this.#siftDown(vacancy, last);
   }
 
-  /** Sifts `event` up from the vacant index `hole` until the heap order is restored. */
-  #rise(hole: number, event: VirtualEvent): void {
+  /** Sifts `event` up from the vacant index `vacancy` until the heap order is restored. */
+  #siftUp(vacancy: number, event: VirtualEvent): void {
     const heap = this.#heap;
-    let at = hole;
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      const above = heap[parent] as VirtualEvent;
-      if (before(above, event)) break;
-      heap[at] = above;
-      above.place = at;
-      at = parent;
+    let index = vacancy;
+    while (index > 0) {
+      const parent = (index - 1) >> 1;
+      const parentEvent = heap[parent] as VirtualEvent;
+      if (isBefore(parentEvent, event)) break;
+      heap[index] = parentEvent;
+      parentEvent.heapIndex = index;
+      index = parent;
     }
-    heap[at] = event;
-    event.place = at;
+    heap[index] = event;
+    event.heapIndex = index;
   }
 
-  /** Sifts `event` down from the vacant index `hole` until the heap order is restored. */
-  #sink(hole: number, event: VirtualEvent): void {
+  /** Sifts `event` down from the vacant index `vacancy` until the heap order is restored. */
+  #siftDown(vacancy: number, event: VirtualEvent): void {
     const heap = this.#heap;
-    let at = hole;
-    for (let child = 2 * at + 1; child < heap.length; child = 2 * at + 1) {
+    let index = vacancy;
+    for (let child = 2 * index + 1; child < heap.length; child = 2 * index + 1) {
       let smaller = heap[child] as VirtualEvent;
-      const other = heap[child + 1];
-      if (other !== undefined && before(other, smaller)) {
-        smaller = other;
+      const sibling = heap[child + 1];
+      if (sibling !== undefined && isBefore(sibling, smaller)) {
+        smaller = sibling;
         child += 1;
       }
-      if (before(event, smaller)) break;
-      heap[at] = smaller;
-      smaller.place = at;
-      at = child;
+      if (isBefore(event, smaller)) break;
+      heap[index] = smaller;
+      smaller.heapIndex = index;
+      index = child;
     }
-    heap[at] = event;
-    event.place = at;
+    heap[index] = event;
+    event.heapIndex = index;
   }
 }
 
-function before(a: VirtualEvent, b: VirtualEvent): boolean {
+function isBefore(a: VirtualEvent, b: VirtualEvent): boolean {
   return a.timeNs < b.timeNs || (a.timeNs === b.timeNs && a.sequence < b.sequence);
 }

@@ -1,7 +1,7 @@
 import { ChaosError } from '../../base/errors.ts';
 import type { DiskOperationKind } from '../../base/ports/conditions.ts';
-import { diskPathNames } from '../../base/ports/disk-path.ts';
-import { find, findDirectory, type Stored, StoredDirectory, StoredFile } from './file-tree.ts';
+import { splitDiskPath } from '../../base/ports/disk-path.ts';
+import { find, findDirectory, type Inode, StoredDirectory, StoredFile } from './file-tree.ts';
 
 export interface DiskOperation {
   readonly kind: DiskOperationKind;
@@ -18,32 +18,32 @@ export interface FileOperation<T> extends DiskOperation {
 
 // The functions below implement the `Disk` calls on the file tree. They take effect immediately and throw errors with OS error codes.
 
-export function openFile(root: StoredDirectory, names: readonly string[], claimRoom: () => void): StoredFile {
-  const { directory, name } = parentOf(root, names);
-  const found = directory.get(name);
-  if (found instanceof StoredFile) return found;
-  if (found !== undefined) throw new ChaosError('EISDIR', 'a directory');
-  claimRoom();
+export function openFile(root: StoredDirectory, segments: readonly string[], checkSpace: () => void): StoredFile {
+  const { directory, name } = parentOf(root, segments);
+  const existing = directory.get(name);
+  if (existing instanceof StoredFile) return existing;
+  if (existing !== undefined) throw new ChaosError('EISDIR', 'is a directory');
+  checkSpace();
   const file = new StoredFile();
-  directory.change((entries) => entries.set(name, file));
+  directory.applyChange((entries) => entries.set(name, file));
   return file;
 }
 
-export function readFile(root: StoredDirectory, names: readonly string[]): Uint8Array | null {
-  const found = find(root, names);
-  if (found instanceof StoredDirectory) throw new ChaosError('EISDIR', 'a directory');
-  return found === undefined ? null : found.content();
+export function readFile(root: StoredDirectory, segments: readonly string[]): Uint8Array | null {
+  const existing = find(root, segments);
+  if (existing instanceof StoredDirectory) throw new ChaosError('EISDIR', 'is a directory');
+  return existing === undefined ? null : existing.content();
 }
 
-export function makeDirectory(root: StoredDirectory, names: readonly string[], claimRoom: () => void): void {
-  let at = root;
-  for (const name of names) {
-    const found = at.get(name);
-    if (found instanceof StoredFile) throw new ChaosError('EEXIST', 'a file of that name is there');
-    if (found === undefined) claimRoom();
-    const next = found ?? new StoredDirectory();
-    if (found === undefined) at.change((entries) => entries.set(name, next));
-    at = next;
+export function makeDirectory(root: StoredDirectory, segments: readonly string[], checkSpace: () => void): void {
+  let current = root;
+  for (const name of segments) {
+    const existing = current.get(name);
+    if (existing instanceof StoredFile) throw new ChaosError('EEXIST', 'file already exists');
+    if (existing === undefined) checkSpace();
+    const next = existing ?? new StoredDirectory();
+    if (existing === undefined) current.applyChange((entries) => entries.set(name, next));
+    current = next;
   }
 }
 
@@ -55,17 +55,17 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
   const replaced = target.directory.get(target.name);
   if (replaced === moved) return;
   if (moved instanceof StoredDirectory) {
-    if (isWithin(from, to)) throw new ChaosError('EINVAL', 'into itself');
-    if (replaced instanceof StoredFile) throw new ChaosError('ENOTDIR', 'a directory onto a file');
-    if (replaced !== undefined) mustBeEmpty(replaced);
+    if (isWithin(from, to)) throw new ChaosError('EINVAL', 'cannot move a directory into itself');
+    if (replaced instanceof StoredFile) throw new ChaosError('ENOTDIR', 'cannot overwrite a file with a directory');
+    if (replaced !== undefined) assertEmpty(replaced);
   } else if (replaced instanceof StoredDirectory) {
     // Linux reports ENOTEMPTY rather than EISDIR when a file is renamed onto a directory that contains it.
-    if (isWithin(to, from)) throw new ChaosError('ENOTEMPTY', 'onto its own directory');
-    throw new ChaosError('EISDIR', 'onto a directory');
+    if (isWithin(to, from)) throw new ChaosError('ENOTEMPTY', 'directory not empty');
+    throw new ChaosError('EISDIR', 'cannot overwrite a directory with a file');
   }
   if (source.directory === target.directory) {
     // A rename within one directory is a single atomic change, so a power loss leaves either the old name or the new one.
-    source.directory.change((entries) => {
+    source.directory.applyChange((entries) => {
       entries.delete(source.name);
       entries.set(target.name, moved);
     });
@@ -73,80 +73,86 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
   }
   // When a directory is moved, adding its new name must not become durable without the removal of the old one. Otherwise a power loss could leave the
   // directory with two names.
-  const unnamed = source.directory.changeCount + 1;
-  const first = moved instanceof StoredDirectory ? () => source.directory.synced(unnamed) : undefined;
-  target.directory.change((entries) => entries.set(target.name, moved), first);
-  const named = target.directory.changeCount;
+  const unlinkChangeCount = source.directory.changeCount + 1;
+  const beforeSync =
+    moved instanceof StoredDirectory ? () => source.directory.markSynced(unlinkChangeCount) : undefined;
+  target.directory.applyChange((entries) => entries.set(target.name, moved), beforeSync);
+  const linkChangeCount = target.directory.changeCount;
   // Before the removal of the old name becomes durable, make the new name durable. Otherwise a power loss could leave the file with no name at all.
-  source.directory.change(
+  source.directory.applyChange(
     (entries) => entries.delete(source.name),
-    () => target.directory.synced(named),
+    () => target.directory.markSynced(linkChangeCount),
   );
 }
 
 function isWithin(directory: readonly string[], path: readonly string[]): boolean {
-  return directory.every((name, place) => path[place] === name);
+  return directory.every((name, index) => path[index] === name);
 }
 
-function mustBeEmpty(directory: StoredDirectory): void {
+function assertEmpty(directory: StoredDirectory): void {
   if (directory.list().length > 0) throw new ChaosError('ENOTEMPTY', 'the directory is not empty');
 }
 
 /** Creates the directory entry for a new file or directory. */
-export function makeName(root: StoredDirectory, names: readonly string[], stored: Stored, claimRoom: () => void): void {
-  const { directory, name } = parentOf(root, names);
-  if (directory.get(name) !== undefined) throw new ChaosError('EEXIST', 'the name is taken');
-  claimRoom();
-  directory.change((entries) => entries.set(name, stored));
+export function addEntry(
+  root: StoredDirectory,
+  segments: readonly string[],
+  inode: Inode,
+  checkSpace: () => void,
+): void {
+  const { directory, name } = parentOf(root, segments);
+  if (directory.get(name) !== undefined) throw new ChaosError('EEXIST', 'file already exists');
+  checkSpace();
+  directory.applyChange((entries) => entries.set(name, inode));
 }
 
 /** Creates a hard link. */
-export function link(root: StoredDirectory, file: Stored, to: readonly string[], claimRoom: () => void): void {
+export function link(root: StoredDirectory, file: Inode, to: readonly string[], checkSpace: () => void): void {
   const { directory, name } = parentOf(root, to);
   if (file instanceof StoredDirectory && directory.get(name) === undefined)
-    throw new ChaosError('EPERM', 'a directory has one name');
-  makeName(root, to, file, claimRoom);
+    throw new ChaosError('EPERM', 'cannot hard-link a directory');
+  addEntry(root, to, file, checkSpace);
 }
 
-export function removeDirectory(root: StoredDirectory, names: readonly string[]): void {
-  const { directory, name } = parentOf(root, names);
-  mustBeEmpty(findDirectory(directory, [name]));
-  directory.change((entries) => entries.delete(name));
+export function removeDirectory(root: StoredDirectory, segments: readonly string[]): void {
+  const { directory, name } = parentOf(root, segments);
+  assertEmpty(findDirectory(directory, [name]));
+  directory.applyChange((entries) => entries.delete(name));
 }
 
-export function remove(root: StoredDirectory, names: readonly string[]): void {
-  const { directory, name } = parentOf(root, names);
-  const found = directory.get(name);
-  if (found === undefined) throw new ChaosError('ENOENT', 'no such file');
-  if (found instanceof StoredDirectory) throw new ChaosError('EISDIR', 'a directory');
-  directory.change((entries) => entries.delete(name));
+export function remove(root: StoredDirectory, segments: readonly string[]): void {
+  const { directory, name } = parentOf(root, segments);
+  const existing = directory.get(name);
+  if (existing === undefined) throw new ChaosError('ENOENT', 'no such file');
+  if (existing instanceof StoredDirectory) throw new ChaosError('EISDIR', 'is a directory');
+  directory.applyChange((entries) => entries.delete(name));
 }
 
 /** The file or directory at a path. Throws ENOENT or ENOTDIR. */
-export function findAny(root: StoredDirectory, names: readonly string[]): Stored {
-  if (names.length === 0) return root;
-  const { directory, name } = parentOf(root, names);
-  const found = directory.get(name);
-  if (found === undefined) throw new ChaosError('ENOENT', 'no such file');
-  return found;
+export function findInode(root: StoredDirectory, segments: readonly string[]): Inode {
+  if (segments.length === 0) return root;
+  const { directory, name } = parentOf(root, segments);
+  const existing = directory.get(name);
+  if (existing === undefined) throw new ChaosError('ENOENT', 'no such file');
+  return existing;
 }
 
 export function parentOf(
   root: StoredDirectory,
-  names: readonly string[],
+  segments: readonly string[],
 ): { directory: StoredDirectory; name: string } {
-  const name = names.at(-1);
-  if (name === undefined) throw new ChaosError('EISDIR', 'the root');
-  return { directory: findDirectory(root, names.slice(0, -1)), name };
+  const name = segments.at(-1);
+  if (name === undefined) throw new ChaosError('EISDIR', 'is the root directory');
+  return { directory: findDirectory(root, segments.slice(0, -1)), name };
 }
 
-export function namesOf(path: string): readonly string[] {
-  const names = diskPathNames(path);
-  if (!names.ok) throw names.error;
-  return names.value;
+export function splitPath(path: string): readonly string[] {
+  const segments = splitDiskPath(path);
+  if (!segments.ok) throw segments.error;
+  return segments.value;
 }
 
 export function fileAt(root: StoredDirectory, path: string): StoredFile | null {
-  const found = find(root, namesOf(path));
-  return found instanceof StoredFile ? found : null;
+  const existing = find(root, splitPath(path));
+  return existing instanceof StoredFile ? existing : null;
 }

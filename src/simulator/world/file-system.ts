@@ -1,48 +1,48 @@
 import { type Callback, ChaosError } from '../../base/errors.ts';
-import { entryOf } from '../../base/multimap.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
-import type { DiskImage, FileCalls, FileStatus, FileSystem, OpenHow } from '../../base/ports/file-system.ts';
+import type { DiskImage, FileStatus, FileSyscalls, FileSystem, OpenFlags } from '../../base/ports/file-system.ts';
 import {
+  addEntry,
   type FileOperation,
-  findAny,
+  findInode,
   link,
-  makeName,
-  namesOf,
   parentOf,
   remove,
   removeDirectory,
   rename,
+  splitPath,
 } from './file-calls.ts';
-import { findDirectory, type Stored, StoredDirectory, StoredFile } from './file-tree.ts';
+import { findDirectory, type Inode, StoredDirectory, StoredFile } from './file-tree.ts';
 import { wallOriginMs } from './host-time.ts';
 
-type KeptStatus = { -readonly [Name in keyof FileStatus]: FileStatus[Name] };
+type MutableStatus = { -readonly [Name in keyof FileStatus]: FileStatus[Name] };
 
 /** The files shared by all processes on a machine, and their metadata. A power loss does not affect timestamps or permissions. */
 export class FileStore {
   readonly root: StoredDirectory;
-  readonly #statuses = new WeakMap<Stored, KeptStatus>();
-  readonly #provided = new Set<string>();
+  readonly #statuses = new WeakMap<Inode, MutableStatus>();
+  readonly #preloadedPaths = new Set<string>();
   #lastInode = 1;
 
   constructor(root: StoredDirectory) {
     this.root = root;
   }
 
-  statusOf(stored: Stored): FileStatus {
-    const status = this.#statusOf(stored);
-    if (stored instanceof StoredFile) status.bytes = stored.size;
+  statusOf(inode: Inode): FileStatus {
+    const status = this.#statusOf(inode);
+    if (inode instanceof StoredFile) status.bytes = inode.size;
     return { ...status };
   }
 
-  set(stored: Stored, changes: Partial<FileStatus>): void {
-    Object.assign(this.#statusOf(stored), changes);
+  set(inode: Inode, changes: Partial<FileStatus>): void {
+    Object.assign(this.#statusOf(inode), changes);
   }
 
-  #statusOf(stored: Stored): KeptStatus {
-    return entryOf(this.#statuses, stored, () => {
+  #statusOf(inode: Inode): MutableStatus {
+    return getOrCreate(this.#statuses, inode, () => {
       this.#lastInode += 1;
-      const isDirectory = stored instanceof StoredDirectory;
+      const isDirectory = inode instanceof StoredDirectory;
       return {
         isDirectory,
         isSocket: false,
@@ -53,31 +53,31 @@ export class FileStore {
         groupId: 0,
         // Files that are on the simulated disk from the start get fixed timestamps. Their real timestamps differ between machines and would make
         // runs irreproducible.
-        readMs: wallOriginMs,
-        writtenMs: wallOriginMs,
-        changedMs: wallOriginMs,
-        createdMs: wallOriginMs,
+        atimeMs: wallOriginMs,
+        mtimeMs: wallOriginMs,
+        ctimeMs: wallOriginMs,
+        birthtimeMs: wallOriginMs,
       };
     });
   }
 
   provide(path: string, image: DiskImage): void {
-    if (this.#provided.has(path)) return;
-    this.#provided.add(path);
-    const names = namesOf(path);
-    let at: Stored = this.root;
-    for (const [place, name] of names.entries()) {
-      if (!(at instanceof StoredDirectory)) return;
-      const isLast = place === names.length - 1;
-      at = at.get(name) ?? at.provide(name, isLast ? image : { kind: 'directory', list: () => [] });
+    if (this.#preloadedPaths.has(path)) return;
+    this.#preloadedPaths.add(path);
+    const names = splitPath(path);
+    let current: Inode = this.root;
+    for (const [index, name] of names.entries()) {
+      if (!(current instanceof StoredDirectory)) return;
+      const isLast = index === names.length - 1;
+      current = current.get(name) ?? current.preload(name, isLast ? image : { kind: 'directory', list: () => [] });
     }
   }
 }
 
 /** A file opened by a process. */
 interface Descriptor {
-  readonly stored: Stored;
-  readonly how: OpenHow;
+  readonly inode: Inode;
+  readonly flags: OpenFlags;
   readonly path: string;
   position: number;
 }
@@ -86,100 +86,101 @@ interface Descriptor {
  * Maps each file system call to a function that builds its disk operation. The operation is then performed either synchronously or asynchronously.
  */
 type Operations = {
-  readonly [Name in keyof FileCalls]: (
-    ...given: Parameters<FileCalls[Name]>
-  ) => FileOperation<ReturnType<FileCalls[Name]>>;
+  readonly [Name in keyof FileSyscalls]: (
+    ...args: Parameters<FileSyscalls[Name]>
+  ) => FileOperation<ReturnType<FileSyscalls[Name]>>;
 };
 
-export interface FileSystemParts {
+export interface FileSystemDeps {
   readonly store: FileStore;
   /** The process's clock. */
   readonly clock: Clock;
-  readonly now: <T>(operation: FileOperation<T>) => T;
-  readonly later: <T>(operation: FileOperation<T>, done: Callback<T>) => void;
+  readonly runSync: <T>(operation: FileOperation<T>) => T;
+  readonly runAsync: <T>(operation: FileOperation<T>, done: Callback<T>) => void;
   /** Throws if the disk is full. */
-  readonly claimRoom: () => void;
+  readonly checkSpace: () => void;
 }
 
 /** Creates one process's view of the file system. File descriptors do not outlive the process. */
-export function memoryFileSystem({ store, clock, now, later, claimRoom }: FileSystemParts): FileSystem {
-  const operations = operationsOn(store, clock, claimRoom);
+export function memoryFileSystem({ store, clock, runSync, runAsync, checkSpace }: FileSystemDeps): FileSystem {
+  const operations = createOperations(store, clock, checkSpace);
   return {
-    now: (name, ...given) => now(operations[name](...given)),
-    later: (name, given, done) => later(operations[name](...given), done),
+    callSync: (name, ...args) => runSync(operations[name](...args)),
+    callAsync: (name, args, done) => runAsync(operations[name](...args), done),
     provide: (path, image) => store.provide(path, image),
   };
 }
 
-function operationsOn(store: FileStore, clock: Clock, claimRoom: () => void): Operations {
+function createOperations(store: FileStore, clock: Clock, checkSpace: () => void): Operations {
   const { root } = store;
   const descriptors = new Map<number, Descriptor>();
-  const opened = (fd: number): Descriptor => {
-    const found = descriptors.get(fd);
-    if (found === undefined) throw new ChaosError('EBADF', 'no open file has this descriptor');
-    return found;
+  const getDescriptor = (fd: number): Descriptor => {
+    const descriptor = descriptors.get(fd);
+    if (descriptor === undefined) throw new ChaosError('EBADF', 'bad file descriptor');
+    return descriptor;
   };
-  const locate = (file: string | number): Stored =>
-    typeof file === 'number' ? opened(file).stored : findAny(root, namesOf(file));
+  const locate = (file: string | number): Inode =>
+    typeof file === 'number' ? getDescriptor(file).inode : findInode(root, splitPath(file));
   const pathOf = (file: string | number): string =>
     typeof file === 'number' ? (descriptors.get(file)?.path ?? '') : file;
-  const written = (stored: Stored): void => {
+  const markModified = (inode: Inode): void => {
     const writtenMs = clock.wallMs();
-    store.set(stored, { writtenMs, changedMs: writtenMs });
+    store.set(inode, { mtimeMs: writtenMs, ctimeMs: writtenMs });
   };
-  const made = (stored: Stored, mode: number): void => {
+  const markCreated = (inode: Inode, mode: number): void => {
     const ms = clock.wallMs();
-    store.set(stored, { mode, readMs: ms, writtenMs: ms, changedMs: ms, createdMs: ms });
+    store.set(inode, { mode, atimeMs: ms, mtimeMs: ms, ctimeMs: ms, birthtimeMs: ms });
   };
   /** Calls `change`, which adds or removes a directory entry, and then updates the timestamps of the directory containing `path`. */
-  const renaming = (path: string, change: () => void): void => {
-    const { directory } = parentOf(root, namesOf(path));
+  const updateParent = (path: string, change: () => void): void => {
+    const { directory } = parentOf(root, splitPath(path));
     change();
-    written(directory);
+    markModified(directory);
   };
   const create = (path: string, mode: number): StoredFile => {
     const file = new StoredFile();
-    renaming(path, () => makeName(root, namesOf(path), file, claimRoom));
-    made(file, mode);
+    updateParent(path, () => addEntry(root, splitPath(path), file, checkSpace));
+    markCreated(file, mode);
     return file;
   };
 
   return {
-    open: (path, how) => {
+    open: (path, flags) => {
       const effect = (): number => {
-        const names = namesOf(path);
-        const found = names.length === 0 ? root : parentOf(root, names).directory.get(names.at(-1) ?? '');
-        if (found === undefined && !how.creates) throw new ChaosError('ENOENT', 'no such file');
-        if (found !== undefined && how.creates && how.mustBeNew) throw new ChaosError('EEXIST', 'the file is there');
-        if (found instanceof StoredDirectory && (how.writes || how.creates))
-          throw new ChaosError('EISDIR', 'a directory');
-        const stored = found ?? create(path, how.mode);
-        if (how.keepsOrder === true && stored instanceof StoredFile) stored.keepsOrder = true;
-        if (how.empties && stored instanceof StoredFile && stored.size > 0) {
-          stored.change({ kind: 'truncate', length: 0 });
-          written(stored);
+        const names = splitPath(path);
+        const existing = names.length === 0 ? root : parentOf(root, names).directory.get(names.at(-1) ?? '');
+        if (existing === undefined && !flags.create) throw new ChaosError('ENOENT', 'no such file');
+        if (existing !== undefined && flags.create && flags.exclusive)
+          throw new ChaosError('EEXIST', 'file already exists');
+        if (existing instanceof StoredDirectory && (flags.write || flags.create))
+          throw new ChaosError('EISDIR', 'is a directory');
+        const inode = existing ?? create(path, flags.mode);
+        if (flags.orderedWrites === true && inode instanceof StoredFile) inode.preservesOrder = true;
+        if (flags.truncate && inode instanceof StoredFile && inode.size > 0) {
+          inode.applyChange({ kind: 'truncate', length: 0 });
+          markModified(inode);
         }
         let fd = 3;
         while (descriptors.has(fd)) fd += 1;
-        descriptors.set(fd, { stored, how, path, position: 0 });
+        descriptors.set(fd, { inode, flags, path, position: 0 });
         return fd;
       };
       return { kind: 'open', path, byteCount: 0, effect };
     },
     close: (fd) => {
       const effect = (): void => {
-        opened(fd);
+        getDescriptor(fd);
         descriptors.delete(fd);
       };
       return { kind: 'close', path: pathOf(fd), byteCount: 0, effect };
     },
     read: (fd, position, length) => {
       const effect = (): Uint8Array => {
-        const file = opened(fd);
-        if (!file.how.reads) throw new ChaosError('EBADF', 'the file is not open for reading');
-        if (file.stored instanceof StoredDirectory) throw new ChaosError('EISDIR', 'a directory');
+        const file = getDescriptor(fd);
+        if (!file.flags.read) throw new ChaosError('EBADF', 'the file is not open for reading');
+        if (file.inode instanceof StoredDirectory) throw new ChaosError('EISDIR', 'is a directory');
         const start = position ?? file.position;
-        const bytes = file.stored.content(start, start + length);
+        const bytes = file.inode.content(start, start + length);
         if (position === null) file.position += bytes.length;
         return bytes;
       };
@@ -188,49 +189,49 @@ function operationsOn(store: FileStore, clock: Clock, claimRoom: () => void): Op
     write: (fd, position, bytes) => {
       const copy = bytes.slice();
       const effect = (): number => {
-        const file = opened(fd);
-        const { stored, how } = file;
-        if (!how.writes || stored instanceof StoredDirectory)
+        const file = getDescriptor(fd);
+        const { inode, flags } = file;
+        if (!flags.write || inode instanceof StoredDirectory)
           throw new ChaosError('EBADF', 'the file is not open for writing');
-        const start = how.appends ? stored.size : (position ?? file.position);
+        const start = flags.append ? inode.size : (position ?? file.position);
         if (copy.length > 0) {
-          if (start + copy.length > stored.size) claimRoom();
-          stored.change({ kind: 'write', position: start, bytes: copy });
-          if (how.syncs) stored.synced(stored.changeCount);
-          written(stored);
+          if (start + copy.length > inode.size) checkSpace();
+          inode.applyChange({ kind: 'write', position: start, bytes: copy });
+          if (flags.sync) inode.markSynced(inode.changeCount);
+          markModified(inode);
         }
         if (position === null) file.position = start + copy.length;
         return copy.length;
       };
-      const kind = descriptors.get(fd)?.how.syncs === true ? 'fdatasync' : 'write';
+      const kind = descriptors.get(fd)?.flags.sync === true ? 'fdatasync' : 'write';
       return { kind, path: pathOf(fd), byteCount: copy.length, effect };
     },
     truncate: (fd, length) => {
       const effect = (): void => {
-        const { stored, how } = opened(fd);
-        if (!how.writes || stored instanceof StoredDirectory)
+        const { inode, flags } = getDescriptor(fd);
+        if (!flags.write || inode instanceof StoredDirectory)
           throw new ChaosError('EINVAL', 'the file is not open for writing');
-        if (length > stored.size) claimRoom();
-        stored.change({ kind: 'truncate', length });
-        written(stored);
+        if (length > inode.size) checkSpace();
+        inode.applyChange({ kind: 'truncate', length });
+        markModified(inode);
       };
       return { kind: 'truncate', path: pathOf(fd), byteCount: 0, effect };
     },
     sync: (fd) => {
       // The sync covers only changes made before it was called.
-      const stored = descriptors.get(fd)?.stored;
-      const covered = stored?.changeCount ?? 0;
+      const inode = descriptors.get(fd)?.inode;
+      const changeCount = inode?.changeCount ?? 0;
       return {
         // A sync with nothing to flush is fast, so simulate it as a cheap `list` operation.
-        kind: stored?.isClean ? 'list' : stored instanceof StoredDirectory ? 'sync-directory' : 'fdatasync',
+        kind: inode?.isClean ? 'list' : inode instanceof StoredDirectory ? 'sync-directory' : 'fdatasync',
         path: pathOf(fd),
         byteCount: 0,
         effect: () => {
-          opened(fd);
-          stored?.synced(covered);
+          getDescriptor(fd);
+          inode?.markSynced(changeCount);
         },
         onError: () => {
-          if (stored instanceof StoredFile) stored.syncFailed(covered);
+          if (inode instanceof StoredFile) inode.markSyncFailed(changeCount);
         },
       };
     },
@@ -242,42 +243,43 @@ function operationsOn(store: FileStore, clock: Clock, claimRoom: () => void): Op
     }),
     setStatus: (file, changes) => {
       const effect = (): void => {
-        store.set(locate(file), { ...changes, changedMs: clock.wallMs() });
+        store.set(locate(file), { ...changes, ctimeMs: clock.wallMs() });
       };
       return { kind: 'list', path: pathOf(file), byteCount: 0, effect };
     },
     list: (path) => {
       const effect = () => {
-        const directory = findDirectory(root, namesOf(path));
+        const directory = findDirectory(root, splitPath(path));
         return directory.list().map((name) => ({ name, isDirectory: directory.get(name) instanceof StoredDirectory }));
       };
       return { kind: 'list', path, byteCount: 0, effect };
     },
     makeDirectory: (path, mode) => {
       const effect = (): void => {
-        if (namesOf(path).length === 0) throw new ChaosError('EEXIST', 'the root');
+        if (splitPath(path).length === 0) throw new ChaosError('EEXIST', 'the root directory already exists');
         const directory = new StoredDirectory();
-        renaming(path, () => makeName(root, namesOf(path), directory, claimRoom));
-        made(directory, mode);
+        updateParent(path, () => addEntry(root, splitPath(path), directory, checkSpace));
+        markCreated(directory, mode);
       };
       return { kind: 'make-directory', path, byteCount: 0, effect };
     },
     removeDirectory: (path) => {
-      const effect = () => renaming(path, () => removeDirectory(root, namesOf(path)));
+      const effect = () => updateParent(path, () => removeDirectory(root, splitPath(path)));
       return { kind: 'remove', path, byteCount: 0, effect };
     },
     remove: (path) => {
-      const effect = () => renaming(path, () => remove(root, namesOf(path)));
+      const effect = () => updateParent(path, () => remove(root, splitPath(path)));
       return { kind: 'remove', path, byteCount: 0, effect };
     },
     rename: (from, to) => {
-      const effect = () => renaming(from, () => renaming(to, () => rename(root, namesOf(from), namesOf(to))));
+      const effect = () =>
+        updateParent(from, () => updateParent(to, () => rename(root, splitPath(from), splitPath(to))));
       return { kind: 'rename', path: from, byteCount: 0, effect };
     },
     link: (from, to) => {
       const effect = (): void => {
-        const file = findAny(root, namesOf(from));
-        renaming(to, () => link(root, file, namesOf(to), claimRoom));
+        const file = findInode(root, splitPath(from));
+        updateParent(to, () => link(root, file, splitPath(to), checkSpace));
       };
       return { kind: 'rename', path: from, byteCount: 0, effect };
     },

@@ -12,39 +12,39 @@ export const wallOriginMs = Date.UTC(2026, 11, 1);
 export class HostTime {
   #rate = 1;
   /** The true time at which the host's clock was last changed. */
-  #sinceTrueNs = 0;
+  #baseTrueNs = 0;
   /** The reading of the host's monotonic clock when it was last changed. */
-  #sinceNs = 0;
-  #jumpedMs = 0;
+  #baseNs = 0;
+  #wallOffsetMs = 0;
 
   change(trueNs: number, { rate = this.#rate, jumpMs = 0 }: ClockChange): void {
-    assert(Number.isFinite(rate) && rate > 0, () => `a clock's rate is more than 0, not ${rate}`);
-    assert(Number.isSafeInteger(jumpMs), () => `a clock jumps by whole milliseconds, not ${jumpMs}`);
-    this.#sinceNs = this.nowNs(trueNs);
-    this.#sinceTrueNs = trueNs;
+    assert(Number.isFinite(rate) && rate > 0, () => `clock rate must be > 0, got ${rate}`);
+    assert(Number.isSafeInteger(jumpMs), () => `jumpMs must be an integer, got ${jumpMs}`);
+    this.#baseNs = this.nowNs(trueNs);
+    this.#baseTrueNs = trueNs;
     this.#rate = rate;
-    this.#jumpedMs += jumpMs;
+    this.#wallOffsetMs += jumpMs;
   }
 
   nowNs(trueNs: number): number {
-    return this.#sinceNs + Math.floor((trueNs - this.#sinceTrueNs) * this.#rate);
+    return this.#baseNs + Math.floor((trueNs - this.#baseTrueNs) * this.#rate);
   }
 
   wallMs(trueNs: number): number {
-    return wallOriginMs + Math.floor(this.nowNs(trueNs) / nsPerMs) + this.#jumpedMs;
+    return wallOriginMs + Math.floor(this.nowNs(trueNs) / nsPerMs) + this.#wallOffsetMs;
   }
 
   /**
    * Returns when a timer fires, in true (unskewed) simulation time. The timer is set at true time `trueNs`, and `delayMs` is measured by this host's
    * clock. For example, on a clock running at twice the true rate, a 100 ms timer fires after 50 ms.
    */
-  timerNs(trueNs: number, delayMs: number): number {
+  timerDueNs(trueNs: number, delayMs: number): number {
     const delayNs = Math.ceil(delayMs * nsPerMs);
     if (this.#rate === 1) return trueNs + delayNs;
     const dueNs = this.nowNs(trueNs) + delayNs;
-    let atNs = trueNs + Math.ceil(delayNs / this.#rate);
+    let fireNs = trueNs + Math.ceil(delayNs / this.#rate);
     // Rounding may leave the result a few nanoseconds early. Advance it until the host's clock shows that the full delay has passed.
-    while (this.nowNs(atNs) < dueNs) atNs += 1;
-    return atNs;
+    while (this.nowNs(fireNs) < dueNs) fireNs += 1;
+    return fireNs;
   }
 }

@@ -1,33 +1,33 @@
 import { assert } from '../../base/assert.ts';
 import {
   type CombinedCondition,
-  combined,
+  combineConditions,
   type LinkCondition,
   type LinkTraffic,
   noTraffic,
 } from '../../base/ports/conditions.ts';
 import type { Random } from '../../base/random.ts';
-import { drawDelayNs } from './delays.ts';
+import { sampleDelayNs } from './delays.ts';
 
-const queueLimitNs = 500e6;
+const maxQueueDelayNs = 500e6;
 /**
  * The possible upper bounds on a reordered message's delay, in nanoseconds. Each message picks a bound at random, then a delay up to that bound. The
  * largest bound lets a message arrive after a whole Raft election.
  */
-const lateMaxNs = [100e6, 100e6, 100e6, 5e9] as const;
-const duplicateMaxNs = 10e6;
+const maxReorderDelaysNs = [100e6, 100e6, 100e6, 5e9] as const;
+const maxDuplicateDelayNs = 10e6;
 /**
  * The maximum delay of an out-of-order TCP segment, in nanoseconds. Longer delays are not simulated, because a real sender would have retransmitted
  * the segment by then.
  */
-const segmentLateMaxNs = 200e6;
+const maxSegmentDelayNs = 200e6;
 
 /** One direction of a link between two hosts. */
 export class VirtualLink {
   readonly from: string;
   readonly to: string;
   /** The number of `cut` calls without a matching `heal`. The link is up when this is 0. */
-  cuts = 0;
+  cutCount = 0;
   /** The combined conditions of a degraded link. Null if the link is not degraded. */
   degradation: Degradation | null = null;
   readonly traffic: Record<keyof LinkTraffic, number> = { ...noTraffic };
@@ -46,15 +46,15 @@ export class VirtualLink {
   }
 
   degrade(fault: string, condition: LinkCondition): void {
-    assert(!this.#conditions.has(fault), () => `a fault degrades a link once: ${fault}, ${this.from} to ${this.to}`);
-    assertMeaningful(condition);
+    assert(!this.#conditions.has(fault), () => `fault ${fault} already degrades link ${this.from} to ${this.to}`);
+    validateCondition(condition);
     this.#conditions.set(fault, condition);
     this.#combine();
   }
 
   restore(fault: string): void {
-    const there = this.#conditions.delete(fault);
-    assert(there, () => `only what degrades a link can be undone: ${fault}, ${this.from} to ${this.to}`);
+    const wasActive = this.#conditions.delete(fault);
+    assert(wasActive, () => `fault ${fault} is not active on link ${this.from} to ${this.to}`);
     this.#combine();
   }
 
@@ -66,11 +66,11 @@ export class VirtualLink {
 }
 
 /** The delays that a degraded link adds to a message and to its duplicate. */
-interface Fate {
+interface MessageDelays {
   /** The extra delay that lets other messages overtake this one; 0 if the message is on time. */
-  readonly lateNs: number;
+  readonly reorderDelayNs: number;
   /** The time between the message and its duplicate; 0 if there is none. */
-  readonly againNs: number;
+  readonly duplicateDelayNs: number;
 }
 
 /** Decides what a degraded link does to each message. */
@@ -79,14 +79,14 @@ export class Degradation {
   readonly #link: VirtualLink;
 
   constructor(conditions: readonly LinkCondition[], link: VirtualLink) {
-    this.#condition = combined(conditions);
+    this.#condition = combineConditions(conditions);
     this.#link = link;
   }
 
   /** Adds a transmission to the bandwidth queue. Returns the delay that the link's conditions add to the network latency. */
   extraDelayNs(nowNs: number, byteCount: number): number {
-    let extraNs = this.#queueNs(nowNs, byteCount);
-    for (const delays of this.#condition.delays) extraNs += drawDelayNs(delays, this.#link.random);
+    let extraNs = this.#queueDelayNs(nowNs, byteCount);
+    for (const delays of this.#condition.delays) extraNs += sampleDelayNs(delays, this.#link.random);
     if (extraNs > 0) {
       this.#link.traffic.delayed += 1;
       this.#link.traffic.delayedNs += extraNs;
@@ -95,17 +95,22 @@ export class Degradation {
   }
 
   /** Picks random delays for a message and its duplicate. Returns null if the message is lost. */
-  fate(nowNs: number): Fate | null {
+  sampleDelays(nowNs: number): MessageDelays | null {
     const { traffic } = this.#link;
     traffic.messages += 1;
-    if (this.#link.queueEndNs - nowNs > queueLimitNs || this.#draw(this.#condition.lossRatio)) {
+    if (this.#link.queueEndNs - nowNs > maxQueueDelayNs || this.#chance(this.#condition.lossRatio)) {
       traffic.sent += 1;
       traffic.lost += 1;
       return null;
     }
-    const againNs = this.#draw(this.#condition.duplicateRatio) ? this.#link.random.integer(1, duplicateMaxNs) : 0;
-    if (againNs > 0) traffic.duplicated += 1;
-    return { lateNs: this.#draw(this.#condition.reorderRatio) ? this.#lateNs() : 0, againNs };
+    const duplicateDelayNs = this.#chance(this.#condition.duplicateRatio)
+      ? this.#link.random.integer(1, maxDuplicateDelayNs)
+      : 0;
+    if (duplicateDelayNs > 0) traffic.duplicated += 1;
+    return {
+      reorderDelayNs: this.#chance(this.#condition.reorderRatio) ? this.#sampleReorderDelayNs() : 0,
+      duplicateDelayNs,
+    };
   }
 
   /**
@@ -115,33 +120,33 @@ export class Degradation {
    * A duplicate is counted in the statistics but not delivered, because TCP would discard it. A bandwidth limit never causes a loss, because TCP
    * senders slow down instead.
    */
-  segmentLateNs(): number | null {
+  sampleSegmentDelayNs(): number | null {
     const { traffic } = this.#link;
     traffic.messages += 1;
-    if (this.#draw(this.#condition.lossRatio)) {
+    if (this.#chance(this.#condition.lossRatio)) {
       traffic.sent += 1;
       traffic.lost += 1;
       return null;
     }
-    if (this.#draw(this.#condition.duplicateRatio)) traffic.duplicated += 1;
-    if (!this.#draw(this.#condition.reorderRatio)) return 0;
+    if (this.#chance(this.#condition.duplicateRatio)) traffic.duplicated += 1;
+    if (!this.#chance(this.#condition.reorderRatio)) return 0;
     traffic.reordered += 1;
-    return Math.min(segmentLateMaxNs, this.#lateNs());
+    return Math.min(maxSegmentDelayNs, this.#sampleReorderDelayNs());
   }
 
   /** Decides whether the server's next response is lost. Losing the response also breaks the connection. */
-  losesAnswer(): boolean {
-    if (!this.#draw(this.#condition.lostAnswerRatio)) return false;
-    this.#link.traffic.lostAnswers += 1;
+  shouldDropResponse(): boolean {
+    if (!this.#chance(this.#condition.responseLossRatio)) return false;
+    this.#link.traffic.lostResponses += 1;
     return true;
   }
 
-  #lateNs(): number {
+  #sampleReorderDelayNs(): number {
     const { random } = this.#link;
-    return random.integer(1, random.pick(lateMaxNs));
+    return random.integer(1, random.pick(maxReorderDelaysNs));
   }
 
-  #queueNs(nowNs: number, byteCount: number): number {
+  #queueDelayNs(nowNs: number, byteCount: number): number {
     const { bandwidthBytesPerS } = this.#condition;
     if (bandwidthBytesPerS === Infinity) return 0;
     const link = this.#link;
@@ -149,15 +154,15 @@ export class Degradation {
     return link.queueEndNs - nowNs;
   }
 
-  #draw(ratio: number): boolean {
+  #chance(ratio: number): boolean {
     return ratio > 0 && this.#link.random.fraction() < ratio;
   }
 }
 
-function assertMeaningful({ bandwidthBytesPerS, ...condition }: LinkCondition): void {
-  const { lossRatio, duplicateRatio, reorderRatio, lostAnswerRatio } = condition;
-  for (const ratio of [lossRatio, duplicateRatio, reorderRatio, lostAnswerRatio]) {
-    assert(ratio === undefined || (ratio >= 0 && ratio <= 1), () => `a share is from 0 to 1, not ${ratio}`);
+function validateCondition({ bandwidthBytesPerS, ...condition }: LinkCondition): void {
+  const { lossRatio, duplicateRatio, reorderRatio, responseLossRatio } = condition;
+  for (const ratio of [lossRatio, duplicateRatio, reorderRatio, responseLossRatio]) {
+    assert(ratio === undefined || (ratio >= 0 && ratio <= 1), () => `ratio must be from 0 to 1, got ${ratio}`);
   }
-  assert(bandwidthBytesPerS === undefined || bandwidthBytesPerS > 0, 'a bandwidth of nothing is a cut');
+  assert(bandwidthBytesPerS === undefined || bandwidthBytesPerS > 0, 'bandwidth must be > 0; cut the link instead');
 }

@@ -1,13 +1,13 @@
 import { assert } from '../../base/assert.ts';
 import { ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
-import { entryOf } from '../../base/multimap.ts';
-import type { Delays, LinkCondition, LinkTraffic } from '../../base/ports/conditions.ts';
+import { getOrCreate } from '../../base/multimap.ts';
+import type { DelayDistribution, LinkCondition, LinkTraffic } from '../../base/ports/conditions.ts';
 import { type Address, type Connection, formatAddress, type Listener, type Network } from '../../base/ports/network.ts';
 import type { Sockets } from '../../base/ports/sockets.ts';
 import type { Random } from '../../base/random.ts';
 import type { VirtualClock } from './clock.ts';
 import { Endpoint, lostTransmission, Pipe, type PipeEnd, type TransmissionKind, type Wire } from './connection.ts';
-import { drawDelayNs } from './delays.ts';
+import { sampleDelayNs } from './delays.ts';
 import { invariant } from './invariant.ts';
 import { VirtualLink } from './link.ts';
 import type { VirtualProcess } from './process.ts';
@@ -20,9 +20,9 @@ export interface MemoryNetwork {
   /** Returns the `Sockets` for a process on a host. */
   sockets(host: string, process: VirtualProcess): Sockets;
   /** Whether a process on the host accepts connections from other hosts at this port of its `Sockets`. */
-  acceptsSockets(host: string, port: number): boolean;
+  isListening(host: string, port: number): boolean;
   /** Replaces a host's address. A host's initial address is its name. Methods such as `cut` always identify hosts by name. */
-  readdress(host: string, address: string): void;
+  setAddress(host: string, address: string): void;
   /** Cuts the link from `from` to `to`. Each cut needs its own `heal`. */
   cut(from: string, to: string): void;
   /** Undoes one cut. Connections resume at their next retransmission, not immediately. */
@@ -57,7 +57,7 @@ export interface MemoryNetwork {
 
 export interface MemoryNetworkOptions {
   /** The latency of one transmission. */
-  readonly latency?: Delays;
+  readonly latency?: DelayDistribution;
   /** Overrides `latency` for each transmission on a link that is not cut. Returns the delay in nanoseconds, or `lostTransmission`. */
   readonly decide?: (link: VirtualLink, kind: TransmissionKind, byteCount: number) => number;
   /** How often a received chunk is split in two: 16 means one chunk in 16, and 0 means never. */
@@ -65,9 +65,9 @@ export interface MemoryNetworkOptions {
   /** The connection timeout in milliseconds. An attempt that goes unanswered for this long fails with ETIMEDOUT. */
   readonly connectTimeoutMs?: number;
   /** The maximum interval between retransmissions, in milliseconds. */
-  readonly retransmitMaxMs?: number;
+  readonly maxRetransmitMs?: number;
   /** How long sent data may go unacknowledged before the connection fails with ETIMEDOUT, in milliseconds. */
-  readonly giveUpMs?: number;
+  readonly ackTimeoutMs?: number;
 }
 
 /** Linux defaults, with LAN latency. */
@@ -75,15 +75,15 @@ const defaults = {
   latency: { kind: 'uniform', minNs: 50_000, maxNs: 500_000 },
   splitOneIn: 16,
   connectTimeoutMs: 127_000,
-  retransmitMaxMs: 120_000,
-  giveUpMs: 924_600,
+  maxRetransmitMs: 120_000,
+  ackTimeoutMs: 924_600,
 } satisfies MemoryNetworkOptions;
-const retransmitFirstNs = 200e6;
-const connectAgainFirstNs = 1e9;
+const initialRetransmitNs = 200e6;
+const initialConnectRetryNs = 1e9;
 /** The latency between two sockets on the same host, in nanoseconds. It is constant, so simultaneous writes arrive simultaneously. */
 const loopbackNs = 5_000;
-const firstFreePort = 49_152;
-const lastPort = 65_535;
+const minEphemeralPort = 49_152;
+const maxPort = 65_535;
 
 interface Host {
   powered: boolean;
@@ -96,23 +96,23 @@ interface Host {
 /** A listener for either `Network` connections or sockets. */
 interface HostListener<End> {
   /** Creates the server end of a connection. */
-  answer(out: Pipe, client: End): End;
+  createServerEnd(outbound: Pipe, client: End): End;
 }
 
 interface ClientEnd extends PipeEnd {
   opened(server: this): void;
-  leave(end: boolean): void;
+  detach(graceful: boolean): void;
 }
 
 /** The destination of a connection, and the links in both directions. */
 interface Route {
   readonly address: Address;
-  readonly there: VirtualLink;
-  readonly back: VirtualLink;
+  readonly forward: VirtualLink;
+  readonly reverse: VirtualLink;
   /** The host at the address. Undefined if there is none. */
   readonly target: Host | undefined;
   /** Whether the address still belongs to the same host as when the connection was initiated. */
-  readonly holds: () => boolean;
+  readonly isValid: () => boolean;
 }
 
 export function memoryNetwork(clock: VirtualClock, random: Random, options: MemoryNetworkOptions = {}): MemoryNetwork {
@@ -120,20 +120,20 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
   const hosts = new Map<string, Host>();
   const links = new Map<string, Map<string, VirtualLink>>();
   /**
-   * Address changes made by `readdress`. Maps a newly assigned address to its host's name, and an abandoned address to null. Any address not listed
+   * Address changes made by `setAddress`. Maps a newly assigned address to its host's name, and an abandoned address to null. Any address not listed
    * here is simply a host's name.
    */
-  const readdressed = new Map<string, string | null>();
+  const addressOverrides = new Map<string, string | null>();
 
   const decide =
-    options.decide ?? (({ random }, kind) => (kind === 'acknowledge' ? 0 : drawDelayNs(settings.latency, random)));
+    options.decide ?? (({ random }, kind) => (kind === 'acknowledge' ? 0 : sampleDelayNs(settings.latency, random)));
 
   /** Decides when a transmission arrives. All transmissions pass through here. */
   const transmit = (link: VirtualLink, kind: TransmissionKind, byteCount: number): number => {
     const { traffic, degradation } = link;
     if (!isPowered(link.from)) return lostTransmission;
     traffic.sent += 1;
-    const delayNs = link.cuts > 0 ? lostTransmission : decide(link, kind, byteCount);
+    const delayNs = link.cutCount > 0 ? lostTransmission : decide(link, kind, byteCount);
     if (delayNs === lostTransmission) traffic.dropped += 1;
     // Acknowledgements are modelled as instantaneous, so they are exempt from the delays that faults add.
     if (degradation === null || delayNs === lostTransmission || kind === 'acknowledge') return delayNs;
@@ -146,14 +146,14 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     schedule: clock.schedule,
     transmit,
     isPowered,
-    splitAt: (byteCount) => {
-      const splits = settings.splitOneIn > 0 && byteCount > 1 && random.integer(1, settings.splitOneIn) === 1;
-      return splits ? random.integer(1, byteCount - 1) : 0;
+    pickSplitOffset: (byteCount) => {
+      const shouldSplit = settings.splitOneIn > 0 && byteCount > 1 && random.integer(1, settings.splitOneIn) === 1;
+      return shouldSplit ? random.integer(1, byteCount - 1) : 0;
     },
-    retransmitFirstNs: retransmitFirstNs,
-    retransmitMaxNs: settings.retransmitMaxMs * 1e6,
-    giveUpNs: settings.giveUpMs * 1e6,
-    repairsLosses: false,
+    initialRetransmitNs,
+    maxRetransmitNs: settings.maxRetransmitMs * 1e6,
+    ackTimeoutNs: settings.ackTimeoutMs * 1e6,
+    retransmitsOnLoss: false,
   };
   /**
    * The network as seen by `Sockets` connections. Unlike on `Network` connections, data dropped by a packet-loss fault is retransmitted. Traffic
@@ -161,53 +161,53 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
    */
   const socketWire: Wire = {
     ...wire,
-    repairsLosses: true,
+    retransmitsOnLoss: true,
     transmit: (link, kind, byteCount) => {
       const { degradation } = link;
       if (link.from === link.to) return kind === 'acknowledge' || kind === 'establish' ? 0 : loopbackNs;
-      const isSpared = degradation === null || link.cuts > 0 || kind === 'acknowledge';
-      const lateNs = isSpared ? 0 : degradation.segmentLateNs();
-      const delayNs = lateNs === null ? lostTransmission : transmit(link, kind, byteCount);
-      return lateNs === null || delayNs === lostTransmission ? lostTransmission : delayNs + lateNs;
+      const isExempt = degradation === null || link.cutCount > 0 || kind === 'acknowledge';
+      const reorderDelayNs = isExempt ? 0 : degradation.sampleSegmentDelayNs();
+      const delayNs = reorderDelayNs === null ? lostTransmission : transmit(link, kind, byteCount);
+      return reorderDelayNs === null || delayNs === lostTransmission ? lostTransmission : delayNs + reorderDelayNs;
     },
   };
 
   const linkOf = (from: string, to: string): VirtualLink => {
-    const ofSender = entryOf(links, from, () => new Map<string, VirtualLink>());
-    return entryOf(ofSender, to, () => new VirtualLink(from, to, random.fork(`link ${from} ${to}`)));
+    const senderLinks = getOrCreate(links, from, () => new Map<string, VirtualLink>());
+    return getOrCreate(senderLinks, to, () => new VirtualLink(from, to, random.fork(`link ${from} ${to}`)));
   };
   const hostAt = (address: string): string | null => {
-    const found = readdressed.get(address);
-    return found === undefined ? address : found;
+    const override = addressOverrides.get(address);
+    return override === undefined ? address : override;
   };
   const hostOf = (name: string): Host =>
-    entryOf(hosts, name, () => ({
+    getOrCreate(hosts, name, () => ({
       powered: true,
       listeners: new Map(),
       endpoints: new Set(),
-      nextFreePort: firstFreePort,
+      nextFreePort: minEphemeralPort,
       sockets: new SocketTable(name),
     }));
 
-  /** Removes a host's listeners and connections. If `end` is true, the peers are notified, as they would be by the kernel when a process dies. */
-  const halt = (name: string, end: boolean): void => {
+  /** Removes a host's listeners and connections. If `graceful` is true, the peers are notified, as they would be by the kernel when a process dies. */
+  const closeAll = (name: string, graceful: boolean): void => {
     const host = hostOf(name);
     host.listeners.clear();
-    host.sockets.halt(end);
-    for (const endpoint of [...host.endpoints]) endpoint.leave(end);
+    host.sockets.closeAll(graceful);
+    for (const endpoint of [...host.endpoints]) endpoint.detach(graceful);
   };
 
   /** The route from the host `name` to an address. `to` is the host at this address, or null if there is none. */
   const routeFrom = (name: string, address: Address, to: string | null): Route => ({
     address,
-    there: linkOf(name, to ?? address.host),
-    back: linkOf(to ?? address.host, name),
+    forward: linkOf(name, to ?? address.host),
+    reverse: linkOf(to ?? address.host, name),
     target: to === null ? undefined : hosts.get(to),
-    holds: () => to === name || hostAt(address.host) === to,
+    isValid: () => to === name || hostAt(address.host) === to,
   });
   const connectTimeoutNs = settings.connectTimeoutMs * 1e6;
 
-  const portOf = (name: string, process: VirtualProcess): Network => {
+  const createNetwork = (name: string, process: VirtualProcess): Network => {
     const host = hostOf(name);
     return {
       listen: (address, accept, done) => {
@@ -217,29 +217,29 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
       },
       connect: (address, events) => {
         const route = routeFrom(name, address, hostAt(address.host));
-        const client = new Endpoint(new Pipe(wire, route.there, route.back), process, [host.endpoints], null);
+        const client = new Endpoint(new Pipe(wire, route.forward, route.reverse), process, [host.endpoints], null);
         client.observe(events);
         // A dead process cannot open connections, so close its endpoint immediately.
-        if (!process.alive) client.leave(false);
+        if (!process.alive) client.detach(false);
         openConnection(wire, route, client, route.target?.listeners, connectTimeoutNs);
         return client;
       },
     };
   };
 
-  const socketsOf = (name: string, process: VirtualProcess): Sockets => {
+  const createSockets = (name: string, process: VirtualProcess): Sockets => {
     const { sockets } = hostOf(name);
     return {
-      listen: (port, accept, reach = 'everywhere') => sockets.listen(port, process, accept, reach),
+      listen: (port, accept, scope = 'everywhere') => sockets.listen(port, process, accept, scope),
       connect: (address, events) => {
         // A host can reach itself by name even after its address has changed, unless another host has taken that address.
         const route = routeFrom(name, address, hostAt(address.host) ?? (address.host === name ? name : null));
-        const pipe = new Pipe(socketWire, route.there, route.back);
-        const client = sockets.client(pipe, process, { host: route.there.to, port: address.port });
+        const pipe = new Pipe(socketWire, route.forward, route.reverse);
+        const client = sockets.client(pipe, process, { host: route.forward.to, port: address.port });
         client.observe(events);
-        if (!process.alive) client.leave(false);
+        if (!process.alive) client.detach(false);
         const table = route.target?.sockets;
-        const listeners = route.there.to === name ? table?.listeners : table?.publicListeners;
+        const listeners = route.forward.to === name ? table?.listeners : table?.publicListeners;
         openConnection(socketWire, route, client, listeners, connectTimeoutNs);
         return client;
       },
@@ -247,30 +247,30 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
   };
 
   return {
-    host: (name, process) => portOf(name, process ?? clock.startProcess(name).process),
-    sockets: socketsOf,
-    acceptsSockets: (host, port) => hostOf(host).sockets.publicListeners.has(port),
-    readdress: (name, address) => {
-      assert(!hosts.has(hostAt(address) ?? ''), () => `an address leads to one host: ${address}`);
-      const [former = name] = [...readdressed].find(([, host]) => host === name) ?? [];
-      readdressed.set(former, null);
-      readdressed.set(address, name);
+    host: (name, process) => createNetwork(name, process ?? clock.startProcess(name).process),
+    sockets: createSockets,
+    isListening: (host, port) => hostOf(host).sockets.publicListeners.has(port),
+    setAddress: (name, address) => {
+      assert(!hosts.has(hostAt(address) ?? ''), () => `address ${address} is already assigned`);
+      const [oldAddress = name] = [...addressOverrides].find(([, host]) => host === name) ?? [];
+      addressOverrides.set(oldAddress, null);
+      addressOverrides.set(address, name);
     },
     cut: (from, to) => {
-      linkOf(from, to).cuts += 1;
+      linkOf(from, to).cutCount += 1;
     },
     heal: (from, to) => {
       const link = linkOf(from, to);
-      assert(link.cuts > 0, () => `only a link that is cut can be healed: ${from} to ${to}`);
-      link.cuts -= 1;
+      assert(link.cutCount > 0, () => `cannot heal link ${from} to ${to}: it is not cut`);
+      link.cutCount -= 1;
     },
     degrade: (fault, from, to, condition) => linkOf(from, to).degrade(fault, condition),
     restore: (fault, from, to) => linkOf(from, to).restore(fault),
     traffic: (from, to) => ({ ...linkOf(from, to).traffic }),
     portsUsed: (from, to) => [...linkOf(from, to).ports],
-    crash: (name) => halt(name, true),
+    crash: (name) => closeAll(name, true),
     powerLoss: (name) => {
-      halt(name, false);
+      closeAll(name, false);
       hostOf(name).powered = false;
     },
     powerOn: (name) => {
@@ -288,13 +288,13 @@ function bind(
 ): Outcome<Listener> {
   const fail = (code: string, reason: string): Outcome<Listener> =>
     failure(new ChaosError(code, `listen on ${formatAddress(address)} at ${name}: ${reason}`));
-  if (address.host !== name && address.host !== '0.0.0.0') return fail('EADDRNOTAVAIL', 'not an address of the host');
+  if (address.host !== name && address.host !== '0.0.0.0') return fail('EADDRNOTAVAIL', 'address not available');
   const port = address.port === 0 ? host.nextFreePort++ : address.port;
-  invariant(port <= lastPort, 'a host does not run out of ports');
+  invariant(port <= maxPort, 'no ephemeral ports left');
   if (host.listeners.has(port)) return fail('EADDRINUSE', 'the port is in use');
   const accepted = new Set<Endpoint>();
-  const members = [host.endpoints, accepted];
-  const listener = { answer: (out: Pipe) => new Endpoint(out, process, members, accept) };
+  const ownerSets = [host.endpoints, accepted];
+  const listener = { createServerEnd: (outbound: Pipe) => new Endpoint(outbound, process, ownerSets, accept) };
   host.listeners.set(port, listener);
   const close = (): void => {
     if (host.listeners.get(port) === listener) host.listeners.delete(port);
@@ -311,53 +311,53 @@ function openConnection<End extends ClientEnd>(
   listeners: ReadonlyMap<number, HostListener<End>> | undefined,
   timeoutNs: number,
 ): void {
-  const giveUpAtNs = wire.nowNs() + timeoutNs;
-  route.there.ports.add(route.address.port);
-  let againNs = connectAgainFirstNs;
+  const deadlineNs = wire.nowNs() + timeoutNs;
+  route.forward.ports.add(route.address.port);
+  let retryDelayNs = initialConnectRetryNs;
 
   const fail = (code: string, reason: string): void => {
     const error = new ChaosError(code, `connect to ${formatAddress(route.address)}: ${reason}`);
-    client.process.deliver(() => client.break(error));
+    client.process.deliver(() => client.destroy(error));
   };
-  const ask = (): void => {
+  const sendSyn = (): void => {
     if (client.state !== 'connecting') return;
-    if (wire.nowNs() >= giveUpAtNs) {
-      fail('ETIMEDOUT', 'no answer');
+    if (wire.nowNs() >= deadlineNs) {
+      fail('ETIMEDOUT', 'connection timed out');
       return;
     }
-    if (!route.holds()) {
-      fail('EHOSTUNREACH', 'the host has moved');
+    if (!route.isValid()) {
+      fail('EHOSTUNREACH', 'the host changed its address');
       return;
     }
-    const delayNs = wire.transmit(route.there, 'connect', 0);
-    if (delayNs === lostTransmission) askAgain();
-    else wire.schedule(delayNs, asked);
+    const delayNs = wire.transmit(route.forward, 'connect', 0);
+    if (delayNs === lostTransmission) retrySyn();
+    else wire.schedule(delayNs, onSyn);
   };
-  const askAgain = (): void => {
-    wire.schedule(Math.max(0, Math.min(againNs, giveUpAtNs - wire.nowNs())), ask);
-    againNs *= 2;
+  const retrySyn = (): void => {
+    wire.schedule(Math.max(0, Math.min(retryDelayNs, deadlineNs - wire.nowNs())), sendSyn);
+    retryDelayNs *= 2;
   };
-  const asked = (): void => {
+  const onSyn = (): void => {
     const listener = listeners?.get(route.address.port);
-    const answers = wire.isPowered(route.there.to) && route.holds();
-    const delayNs = answers
-      ? wire.transmit(route.back, listener === undefined ? 'reset' : 'accept', 0)
+    const isReachable = wire.isPowered(route.forward.to) && route.isValid();
+    const delayNs = isReachable
+      ? wire.transmit(route.reverse, listener === undefined ? 'reset' : 'accept', 0)
       : lostTransmission;
-    if (delayNs === lostTransmission) askAgain();
-    else wire.schedule(delayNs, () => answered(listener));
+    if (delayNs === lostTransmission) retrySyn();
+    else wire.schedule(delayNs, () => onSynReply(listener));
   };
-  const answered = (listener: HostListener<End> | undefined): void => {
+  const onSynReply = (listener: HostListener<End> | undefined): void => {
     if (client.state !== 'connecting') return;
-    if (listener === undefined) fail('ECONNREFUSED', 'nothing listens there');
+    if (listener === undefined) fail('ECONNREFUSED', 'connection refused');
     else {
-      const server = listener.answer(new Pipe(wire, route.back, route.there), client);
+      const server = listener.createServerEnd(new Pipe(wire, route.reverse, route.forward), client);
       // The listener may have gone away while its handshake reply was in flight, for example because the process died. If so, close the server end,
       // so that the client's next segment is answered with a reset.
-      if (listeners?.get(route.address.port) !== listener) server.leave(false);
+      if (listeners?.get(route.address.port) !== listener) server.detach(false);
       client.opened(server);
     }
   };
 
   if (listeners === undefined) wire.schedule(0, () => fail('ENOTFOUND', 'no such host'));
-  else ask();
+  else sendSyn();
 }

@@ -1,9 +1,9 @@
 import { assert } from '../../base/assert.ts';
-import type { Enter } from '../../base/ports/event-loop.ts';
-import { WorldError } from './invariant.ts';
+import type { EventWrapper } from '../../base/ports/event-loop.ts';
+import { SimulatorError } from './invariant.ts';
 
 /** The clock operations that a process depends on. */
-interface Schedule {
+interface Scheduler {
   nowNs(): number;
   schedule(delayNs: number, action: () => void): void;
   /**
@@ -19,25 +19,25 @@ interface Schedule {
  */
 export class VirtualProcess {
   readonly name: string;
-  readonly #clock: Schedule;
-  readonly #uncaught: ((error: unknown) => void) | null;
+  readonly #clock: Scheduler;
+  readonly #onUncaught: ((error: unknown) => void) | null;
   /**
    * The wrapper through which each event runs if the process is unaware of virtual time, as an ordinary Node.js program is. Null for all other
    * processes, whose events are called directly.
    */
-  enter: Enter | null = null;
+  enter: EventWrapper | null = null;
   /** The functions to call when the process is killed. */
-  readonly whenEnded: (() => void)[] = [];
+  readonly exitListeners: (() => void)[] = [];
   #state: 'running' | 'paused' | 'resuming' | 'dead' = 'running';
-  #held: (() => void)[] = [];
+  #queuedEvents: (() => void)[] = [];
   /** The time at which the process's latest blocking call, such as a synchronous disk read, completes. */
-  #waitsUntilNs = 0;
+  #blockedUntilNs = 0;
 
-  /** `uncaught` handles errors thrown by the process's code and must kill the process. If it is null, such an error aborts the whole simulation. */
-  constructor(name: string, clock: Schedule, uncaught: ((error: unknown) => void) | null) {
+  /** `onUncaught` handles errors thrown by the process's code and must kill the process. If it is null, such an error aborts the whole simulation. */
+  constructor(name: string, clock: Scheduler, onUncaught: ((error: unknown) => void) | null) {
     this.name = name;
     this.#clock = clock;
-    this.#uncaught = uncaught;
+    this.#onUncaught = onUncaught;
   }
 
   get alive(): boolean {
@@ -49,20 +49,20 @@ export class VirtualProcess {
    * can be ahead of the simulation's clock.
    */
   get nowNs(): number {
-    return Math.max(this.#clock.nowNs(), this.#waitsUntilNs);
+    return Math.max(this.#clock.nowNs(), this.#blockedUntilNs);
   }
 
   /** Simulates a blocking call. The running code continues immediately, but the process's next event is deferred until `durationNs` has elapsed. */
-  wait(durationNs: number): void {
-    this.#waitsUntilNs = this.nowNs + durationNs;
+  block(durationNs: number): void {
+    this.#blockedUntilNs = this.nowNs + durationNs;
     if (this.#state !== 'running') return;
     this.#state = 'resuming';
-    this.#clock.schedule(0, () => this.#deliverNextHeld());
+    this.#clock.schedule(0, () => this.#deliverNextQueued());
   }
 
   deliver(action: () => void): void {
     if (this.#state === 'running') this.#call(action);
-    else if (this.#state !== 'dead') this.#held.push(action);
+    else if (this.#state !== 'dead') this.#queuedEvents.push(action);
   }
 
   /** Delivers a clock event to the process. While the process is paused, the event is queued and can still be cancelled. */
@@ -73,7 +73,7 @@ export class VirtualProcess {
 
   /** Pauses the process, like SIGSTOP. Virtual time keeps advancing. */
   pause(): void {
-    assert(this.#state !== 'dead', 'only a live process can be paused');
+    assert(this.#state !== 'dead', 'cannot pause a dead process');
     this.#state = 'paused';
   }
 
@@ -81,27 +81,27 @@ export class VirtualProcess {
   resume(): void {
     if (this.#state !== 'paused') return;
     this.#state = 'resuming';
-    this.#clock.schedule(0, () => this.#deliverNextHeld());
+    this.#clock.schedule(0, () => this.#deliverNextQueued());
   }
 
   /** Kills the process immediately, like SIGKILL. */
   kill(): void {
     this.#state = 'dead';
-    this.#held = [];
-    for (const ended of this.whenEnded.splice(0)) ended();
+    this.#queuedEvents = [];
+    for (const listener of this.exitListeners.splice(0)) listener();
   }
 
-  #deliverNextHeld(): void {
+  #deliverNextQueued(): void {
     if (this.#state !== 'resuming') return;
     const waitNs = this.nowNs - this.#clock.nowNs();
     if (waitNs > 0) {
-      this.#clock.schedule(waitNs, () => this.#deliverNextHeld());
+      this.#clock.schedule(waitNs, () => this.#deliverNextQueued());
       return;
     }
-    const next = this.#held.shift();
+    const next = this.#queuedEvents.shift();
     if (next === undefined) this.#state = 'running';
     else {
-      this.#clock.schedule(0, () => this.#deliverNextHeld());
+      this.#clock.schedule(0, () => this.#deliverNextQueued());
       this.#call(next);
     }
   }
@@ -115,9 +115,9 @@ export class VirtualProcess {
     try {
       action();
     } catch (error) {
-      if (this.#uncaught === null || error instanceof WorldError) throw error;
+      if (this.#onUncaught === null || error instanceof SimulatorError) throw error;
       // Ignore the error if the process had already exited when it threw.
-      if (this.alive) this.#uncaught(error);
+      if (this.alive) this.#onUncaught(error);
     }
   }
 }

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
-import { ByteReader, ByteWriter, u32At } from '../../base/bytes.ts';
+import { ByteReader, ByteWriter, readU32 } from '../../base/bytes.ts';
 import { type Callback, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
-import { entryOf } from '../../base/multimap.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import {
   type Address,
@@ -10,10 +10,10 @@ import {
   type ApiResponse,
   type Connection,
   formatAddress,
+  maxRequestBodyBytes,
   type Network,
   type RequestClient,
   type RequestServer,
-  requestBodyLimitBytes,
   tooLargeResponse,
 } from '../../base/ports/network.ts';
 
@@ -35,21 +35,21 @@ export function networkRequestServer(network: Network): RequestServer {
  */
 export function networkRequestClient(network: Network, clock: Clock): RequestClient {
   const idle = new Map<string, ClientConnection[]>();
-  const all = new Set<ClientConnection>();
+  const connections = new Set<ClientConnection>();
   let closed = false;
 
-  const keptFor = (address: Address): ClientConnection[] => entryOf(idle, formatAddress(address), () => []);
+  const idlePoolFor = (address: Address): ClientConnection[] => getOrCreate(idle, formatAddress(address), () => []);
   const connect = (address: Address): ClientConnection => {
-    const kept = keptFor(address);
+    const pool = idlePoolFor(address);
     const connection = new ClientConnection(network, clock, address, {
-      free: () => kept.push(connection),
-      gone: () => {
-        all.delete(connection);
-        const at = kept.indexOf(connection);
-        if (at >= 0) kept.splice(at, 1);
+      onIdle: () => pool.push(connection),
+      onClose: () => {
+        connections.delete(connection);
+        const index = pool.indexOf(connection);
+        if (index >= 0) pool.splice(index, 1);
       },
     });
-    all.add(connection);
+    connections.add(connection);
     return connection;
   };
   return {
@@ -58,12 +58,12 @@ export function networkRequestClient(network: Network, clock: Clock): RequestCli
         clock.setTimer(0, () => done(failure(new ChaosError('connection-refused', 'the client is closed'))));
         return;
       }
-      const connection = keptFor(address).pop() ?? connect(address);
+      const connection = idlePoolFor(address).pop() ?? connect(address);
       connection.call(request, timeoutMs, done);
     },
     close: () => {
       closed = true;
-      for (const connection of [...all]) connection.abandon('connection-lost', 'the client was closed');
+      for (const connection of [...connections]) connection.abort('connection-lost', 'the client was closed');
     },
   };
 }
@@ -73,16 +73,16 @@ function serveConnection(connection: Connection, handler: ApiHandler): void {
   connection.observe({
     opened: () => {},
     received: (bytes) => {
-      const text = frames.take(bytes);
-      if (text === null) return;
+      const json = frames.push(bytes);
+      if (json === null) return;
       let responded = false;
       const respond = (response: ApiResponse): void => {
-        assert(!responded, 'a request is answered once');
+        assert(!responded, 'the response was already sent');
         responded = true;
-        connection.write(frameOf({ status: response.status, body: response.body ?? null }));
+        connection.write(encodeFrame({ status: response.status, body: response.body ?? null }));
       };
-      if (text.length > requestBodyLimitBytes) respond(tooLargeResponse());
-      else handler(JSON.parse(text) as ApiRequest, respond);
+      if (json.length > maxRequestBodyBytes) respond(tooLargeResponse());
+      else handler(JSON.parse(json) as ApiRequest, respond);
     },
     closed: () => {},
   });
@@ -90,11 +90,11 @@ function serveConnection(connection: Connection, handler: ApiHandler): void {
 
 interface PoolEvents {
   /** Called when the connection is ready for the next call. */
-  free(): void;
-  gone(): void;
+  onIdle(): void;
+  onClose(): void;
 }
 
-interface CallUnderWay {
+interface PendingCall {
   readonly context: string;
   readonly settle: (outcome: Outcome<ApiResponse>) => void;
 }
@@ -108,7 +108,7 @@ class ClientConnection {
   readonly #frames = new FrameReader();
   #opened = false;
   #request: Uint8Array | null = null;
-  #underWay: CallUnderWay | null = null;
+  #pending: PendingCall | null = null;
 
   constructor(network: Network, clock: Clock, address: Address, pool: PoolEvents) {
     this.#clock = clock;
@@ -120,33 +120,36 @@ class ClientConnection {
         this.#sendRequest();
       },
       received: (bytes) => {
-        const text = this.#frames.take(bytes);
-        if (text !== null) this.#answered(JSON.parse(text) as ApiResponse);
+        const json = this.#frames.push(bytes);
+        if (json !== null) this.#onResponse(JSON.parse(json) as ApiResponse);
       },
       closed: (error) => {
-        this.#pool.gone();
-        this.#fail(this.#opened ? 'connection-lost' : 'connection-refused', error?.message ?? 'the peer has ended it');
+        this.#pool.onClose();
+        this.#fail(
+          this.#opened ? 'connection-lost' : 'connection-refused',
+          error?.message ?? 'connection closed by peer',
+        );
       },
     });
   }
 
   call(request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
-    assert(this.#underWay === null, 'one call at a time on a connection');
-    const timer = this.#clock.setTimer(timeoutMs, () => this.abandon('timeout', `no answer within ${timeoutMs} ms`));
+    assert(this.#pending === null, 'the connection already has a pending call');
+    const timer = this.#clock.setTimer(timeoutMs, () => this.abort('timeout', `no response within ${timeoutMs} ms`));
     const context = `${request.method} ${request.path} at ${formatAddress(this.#address)}`;
     const settle = (outcome: Outcome<ApiResponse>): void => {
-      this.#underWay = null;
+      this.#pending = null;
       timer.cancel();
       done(outcome);
     };
-    this.#underWay = { context, settle };
-    this.#request = frameOf(request);
+    this.#pending = { context, settle };
+    this.#request = encodeFrame(request);
     if (this.#opened) this.#sendRequest();
   }
 
   /** Closes the connection and fails the pending call, if any. */
-  abandon(code: string, reason: string): void {
-    this.#pool.gone();
+  abort(code: string, reason: string): void {
+    this.#pool.onClose();
     this.#connection.close();
     this.#fail(code, reason);
   }
@@ -156,42 +159,42 @@ class ClientConnection {
     this.#request = null;
   }
 
-  #answered(response: ApiResponse): void {
-    const underWay = this.#underWay;
-    if (underWay === null) return;
-    this.#underWay = null;
-    this.#pool.free();
-    underWay.settle(success(response));
+  #onResponse(response: ApiResponse): void {
+    const pending = this.#pending;
+    if (pending === null) return;
+    this.#pending = null;
+    this.#pool.onIdle();
+    pending.settle(success(response));
   }
 
   #fail(code: string, reason: string): void {
-    const underWay = this.#underWay;
-    underWay?.settle(failure(new ChaosError(code, `${underWay.context}: ${reason}`)));
+    const pending = this.#pending;
+    pending?.settle(failure(new ChaosError(code, `${pending.context}: ${reason}`)));
   }
 }
 
 const frameWriter = new ByteWriter(64 * 1024);
 
-function frameOf(message: ApiRequest | ApiResponse): Uint8Array {
+function encodeFrame(message: ApiRequest | ApiResponse): Uint8Array {
   return frameWriter.clear().string(JSON.stringify(message)).finish();
 }
 
 /** Reassembles a connection's messages from received chunks. At most one message is in flight, because each is answered before the next is sent. */
 class FrameReader {
-  #pieces: Uint8Array = nothing;
+  #buffer: Uint8Array = emptyBytes;
 
   /** Consumes a chunk. Returns the message text once it is complete, or null until then. */
-  take(bytes: Uint8Array): string | null {
-    this.#pieces = this.#pieces.length === 0 ? bytes : new ByteWriter().raw(this.#pieces).raw(bytes).finish();
-    const { length } = this.#pieces;
-    if (length < lengthBytes || length < lengthBytes + u32At(this.#pieces, 0)) return null;
-    const message = new ByteReader(this.#pieces);
-    const text = message.string();
+  push(bytes: Uint8Array): string | null {
+    this.#buffer = this.#buffer.length === 0 ? bytes : new ByteWriter().raw(this.#buffer).raw(bytes).finish();
+    const { length } = this.#buffer;
+    if (length < lengthBytes || length < lengthBytes + readU32(this.#buffer, 0)) return null;
+    const message = new ByteReader(this.#buffer);
+    const json = message.string();
     message.finish();
-    this.#pieces = nothing;
-    return text;
+    this.#buffer = emptyBytes;
+    return json;
   }
 }
 
 const lengthBytes = 4;
-const nothing = new Uint8Array(0);
+const emptyBytes = new Uint8Array(0);

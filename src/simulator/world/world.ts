@@ -1,5 +1,5 @@
 import { assert, present } from '../../base/assert.ts';
-import { entryOf } from '../../base/multimap.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { ClockChange } from '../../base/ports/conditions.ts';
 import type { Disk } from '../../base/ports/disk.ts';
@@ -35,10 +35,10 @@ export interface MemoryHost {
   /**
    * Starts a process on the host and returns its clock, disk, network and other interfaces. The previous process must be dead.
    *
-   * `uncaught` receives errors thrown by the new process, and must kill the process by calling the host's `crash`. If `uncaught` is omitted, such an
+   * `onUncaught` receives errors thrown by the new process, and must kill the process by calling the host's `crash`. If `onUncaught` is omitted, such an
    * error aborts the simulation.
    */
-  start(uncaught?: (error: unknown) => void): HostPorts;
+  start(onUncaught?: (error: unknown) => void): HostPorts;
   /** Kills the process, like SIGKILL. Written data survives, even if it was not synced. Peers see their connections close. */
   crash(): void;
   /**
@@ -50,12 +50,12 @@ export interface MemoryHost {
   pause(): void;
   /** Resumes a paused process, like SIGCONT. */
   resume(): void;
-  /** Skews the host's clock. To undo the skew, set the rate to 1 and jump by `-wallAheadMs()`. */
+  /** Skews the host's clock. To undo the skew, set the rate to 1 and jump by `-wallSkewMs()`. */
   setClock(change: ClockChange): void;
   /** Reads the host's clocks: monotonic time in nanoseconds, and wall-clock time in milliseconds since the Unix epoch. */
   readClock(): { readonly nowNs: number; readonly wallMs: number };
   /** How far the host's wall clock is ahead of true time, in milliseconds. */
-  wallAheadMs(): number;
+  wallSkewMs(): number;
 }
 
 /** The interfaces through which one process uses its host. */
@@ -78,20 +78,16 @@ export interface MemoryWorldOptions {
 
 /** Creates a simulated world of hosts, fully determined by `seed`. The seed can be a number or a random stream. */
 export function memoryWorld(seed: number | Random, options: MemoryWorldOptions = {}): MemoryWorld {
-  const seeded = typeof seed === 'number' ? seededRandom(seed) : seed;
+  const rootRandom = typeof seed === 'number' ? seededRandom(seed) : seed;
   const clock = virtualClock();
-  const network = memoryNetwork(clock, seeded.fork('network'), options.network);
+  const network = memoryNetwork(clock, rootRandom.fork('network'), options.network);
   const hosts = new Map<string, MemoryHost>();
   return {
     clock,
-    random: seeded.fork('world'),
+    random: rootRandom.fork('world'),
     network,
-    host: (name) => {
-      const host = entryOf(hosts, name, () =>
-        memoryHost(name, clock, network, seeded.fork(`host ${name}`), options.disk),
-      );
-      return host;
-    },
+    host: (name) =>
+      getOrCreate(hosts, name, () => memoryHost(name, clock, network, rootRandom.fork(`host ${name}`), options.disk)),
   };
 }
 
@@ -103,16 +99,16 @@ function memoryHost(
   diskOptions: MemoryDiskOptions | undefined,
 ): MemoryHost {
   const disk = memoryDisk(clock, random.fork('disk'), diskOptions);
-  const lossRandom = random.fork('power loss');
+  const powerLossRandom = random.fork('power loss');
   const time = new HostTime();
   let process: VirtualProcess | null = null;
-  const running = (): VirtualProcess => present(process, `a process must run on ${name}`);
+  const runningProcess = (): VirtualProcess => present(process, `no process is running on ${name}`);
   return {
     name,
     disk,
-    start: (uncaught) => {
-      assert(process === null, `a host runs one process at a time: ${name}`);
-      const started = clock.startProcess(name, time, uncaught);
+    start: (onUncaught) => {
+      assert(process === null, `a process is already running on ${name}`);
+      const started = clock.startProcess(name, time, onUncaught);
       process = started.process;
       network.powerOn(name);
       const port = network.host(name, process);
@@ -125,18 +121,18 @@ function memoryHost(
         requestServer: networkRequestServer(port),
         requestClient: networkRequestClient(port, started.clock),
         eventLoop: {
-          enterBy: (enter) => {
+          wrapEvents: (enter) => {
             started.process.enter = enter;
           },
-          onEnd: (ended) => {
-            started.process.whenEnded.push(ended);
+          onEnd: (listener) => {
+            started.process.exitListeners.push(listener);
           },
           hold: clock.hold,
         },
       };
     },
     crash: () => {
-      running().kill();
+      runningProcess().kill();
       process = null;
       network.crash(name);
       disk.crash();
@@ -145,12 +141,12 @@ function memoryHost(
       process?.kill();
       process = null;
       network.powerLoss(name);
-      disk.powerLoss(lossRandom);
+      disk.powerLoss(powerLossRandom);
     },
-    pause: () => running().pause(),
-    resume: () => running().resume(),
+    pause: () => runningProcess().pause(),
+    resume: () => runningProcess().resume(),
     setClock: (change) => time.change(clock.nowNs(), change),
     readClock: () => ({ nowNs: time.nowNs(clock.nowNs()), wallMs: time.wallMs(clock.nowNs()) }),
-    wallAheadMs: () => time.wallMs(clock.nowNs()) - clock.wallMs(),
+    wallSkewMs: () => time.wallMs(clock.nowNs()) - clock.wallMs(),
   };
 }

@@ -74,7 +74,7 @@ class BroadcastRun implements WorkloadRun {
         const { type, value } = await perform(node, this.probe(node));
         if (type === 'ok') this.#probed = Math.max(this.#probed ?? 0, (value as BroadcastValue).position);
       }
-      if (this.#probed !== null || deadline.isOver()) break;
+      if (this.#probed !== null || deadline.isExpired()) break;
       // Without this pause, nodes that refuse immediately would receive thousands of requests per second.
       await sleep(this.#context.clock, finalReadPauseMs);
     }
@@ -89,7 +89,7 @@ class BroadcastRun implements WorkloadRun {
       const { type, value } = await perform(node, this.#read(node, hasAll));
       const isEmpty = type === 'ok' && (value as DeliveriesValue).messages.length === 0;
       // Without a successful probe, there is no way to tell when a node has delivered everything, so treat an empty read as the end.
-      if ((isEmpty && (hasAll || probed === null)) || deadline.isOver()) return;
+      if ((isEmpty && (hasAll || probed === null)) || deadline.isExpired()) return;
       if (this.#cursor(node).next === before) await sleep(this.#context.clock, finalReadPauseMs);
     }
   }

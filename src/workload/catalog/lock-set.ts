@@ -1,7 +1,7 @@
 import { present } from '../../base/assert.ts';
-import { entryOf } from '../../base/multimap.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import type { CheckerResult } from '../../checker/verdict.ts';
-import { counted, Findings } from '../../checker/verdict.ts';
+import { AnomalyCollector, pluralize } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { LockClient } from '../../system/typed-clients.ts';
 import type { Workload } from '../workload.ts';
@@ -46,11 +46,11 @@ interface GuardedSet {
 
 function checkLostUpdates(history: readonly Operation[]): CheckerResult {
   const sets = new Map<Operation['key'], GuardedSet>();
-  const findings = new Findings();
+  const findings = new AnomalyCollector();
   let updates = 0;
   for (const operation of history) {
     const { type, f, key, value } = operation;
-    const { writes, reads } = entryOf(sets, key, () => ({ writes: [], reads: new Map() }));
+    const { writes, reads } = getOrCreate(sets, key, () => ({ writes: [], reads: new Map() }));
     if (f === 'acquire' && type === 'ok') reads.set(value, { operation, writes: writes.length });
     const read = f === 'release' && type === 'invoke' ? reads.get(value) : undefined;
     if (read === undefined) continue;
@@ -69,7 +69,7 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
   return findings.verdict({ updates }, () =>
     updates === 0
       ? ['unknown', 'no client got a lock']
-      : [true, `none of ${counted(updates, 'update')} under locks was lost`],
+      : [true, `none of ${pluralize(updates, 'update')} under locks was lost`],
   );
 }
 

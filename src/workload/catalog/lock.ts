@@ -1,4 +1,4 @@
-import { checkLinearizability, modelNamed } from '../../checker/linearizability/check.ts';
+import { checkLinearizability, getModel } from '../../checker/linearizability/check.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type Completion, type Invocation, programEnded, Refused } from '../../system/tested-node.ts';
 import type { LockClient } from '../../system/typed-clients.ts';
@@ -25,7 +25,7 @@ export const lock: Workload<LockClient> = {
   },
   checkers: {
     linearizability: (history, { budget, sideBySide }) =>
-      checkLinearizability(withoutGone(history), modelNamed('mutex'), { budget, sideBySide: sideBySide('mutex') }),
+      checkLinearizability(withoutGone(history), getModel('mutex'), { budget, checkParallel: sideBySide('mutex') }),
   },
 };
 

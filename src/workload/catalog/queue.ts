@@ -63,7 +63,7 @@ class QueueRun implements WorkloadRun {
     const { clock, random } = this.#context;
     // A queue that never removes its elements would yield them until the deadline, and fill the history.
     this.#dequeuesLeft = (maxDeliveries + nodes.length) * this.#elements + 1000;
-    while (!deadline.isOver() && this.#dequeuesLeft > 0) {
+    while (!deadline.isExpired() && this.#dequeuesLeft > 0) {
       for (const dequeue of [...this.#unknown.values()]) await perform(random.pick(nodes), dequeue);
       const wereEmpty = await Promise.all(nodes.map((node) => this.#empty(node, perform, deadline)));
       if (this.#unknown.size === 0 && wereEmpty.every((wasEmpty) => wasEmpty)) return;
@@ -73,7 +73,7 @@ class QueueRun implements WorkloadRun {
 
   /** Drains the queue through this node. Resolves to true if the queue was already empty. */
   async #empty(node: string, perform: Perform, deadline: Deadline): Promise<boolean> {
-    for (let taken = 0; !deadline.isOver() && this.#dequeuesLeft > 0; taken++) {
+    for (let taken = 0; !deadline.isExpired() && this.#dequeuesLeft > 0; taken++) {
       const { type, value } = await perform(node, this.#dequeue());
       if (type !== 'ok') return false;
       if (value === null) return taken === 0;

@@ -30,7 +30,7 @@ export const register: Workload<RegisterClient> = {
   },
   checkers: {
     linearizability: (history, { budget, sideBySide }) =>
-      checkRegister(history, { budget, sideBySide: sideBySide('cas-register') }),
+      checkRegister(history, { budget, checkParallel: sideBySide('cas-register') }),
   },
 };
 

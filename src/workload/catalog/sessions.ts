@@ -98,7 +98,7 @@ class SessionsRun implements WorkloadRun {
     const { random } = this.#context;
     for (;;) {
       const at = this.#idle.findIndex((session) => waitingIn(session) !== null);
-      const [session] = at < 0 || deadline.isOver() ? [] : this.#idle.splice(at, 1);
+      const [session] = at < 0 || deadline.isExpired() ? [] : this.#idle.splice(at, 1);
       const number = session === undefined ? null : waitingIn(session);
       if (session === undefined || number === null) break;
       await perform(random.pick(nodes), attempt(session, number));

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { type Clock, sleep } from '../../../src/base/ports/clock.ts';
 
-/** A clock under test, and what lets its time go by while a scenario runs. */
+/** A clock under test, and a function that advances its time during a scenario. */
 export interface ClockSubject {
   readonly clock: Clock;
   run<T>(scenario: Promise<T>): Promise<T>;
 }
 
-/** The promises of every clock port; durations are checked from below only, since a real machine may be slow. */
+/** The conformance suite for `Clock`. Only lower bounds on durations are checked, because a real machine may be slow. */
 export function clockConformance(name: string, make: () => ClockSubject): void {
   const scenario = (title: string, body: (clock: Clock) => Promise<void>): void => {
     it(title, async () => {
@@ -16,8 +16,8 @@ export function clockConformance(name: string, make: () => ClockSubject): void {
     });
   };
 
-  describe(`${name} as a clock`, () => {
-    scenario('tells the time in whole nanoseconds that never go back', async (clock) => {
+  describe(`${name} conforms to Clock`, () => {
+    scenario('returns monotonic integer nanoseconds', async (clock) => {
       let last = clock.nowNs();
       for (let i = 0; i < 20; i++) {
         await sleep(clock, i % 3);
@@ -28,7 +28,7 @@ export function clockConformance(name: string, make: () => ClockSubject): void {
       }
     });
 
-    scenario('tells a wall-clock time in milliseconds', async (clock) => {
+    scenario('returns wall-clock time in milliseconds', async (clock) => {
       expect(Number.isInteger(clock.wallMs())).toBe(true);
       expect(clock.wallMs()).toBeGreaterThanOrEqual(Date.UTC(2000, 0, 1));
     });
@@ -42,7 +42,7 @@ export function clockConformance(name: string, make: () => ClockSubject): void {
       }
     });
 
-    scenario('never fires inside the call', async (clock) => {
+    scenario('never fires synchronously', async (clock) => {
       const order: string[] = [];
       const fired = clock.promise<void>((resolve) => {
         clock.setTimer(0, () => {
@@ -55,7 +55,7 @@ export function clockConformance(name: string, make: () => ClockSubject): void {
       expect(order).toEqual(['returned', 'fired']);
     });
 
-    scenario('fires timers in the order of their times', async (clock) => {
+    scenario('fires timers in deadline order', async (clock) => {
       const fired: number[] = [];
       for (const delayMs of [60, 20, 40]) clock.setTimer(delayMs, () => fired.push(delayMs));
       await sleep(clock, 100);
@@ -82,7 +82,7 @@ export function clockConformance(name: string, make: () => ClockSubject): void {
       expect(fired).toEqual([]);
     });
 
-    scenario('calls back soon: once, in turn, and never inside the call', async (clock) => {
+    scenario('runs `soon` callbacks once, in order, and never synchronously', async (clock) => {
       const order: string[] = [];
       await clock.promise<void>((resolve) => {
         clock.soon(() => {
@@ -99,7 +99,7 @@ export function clockConformance(name: string, make: () => ClockSubject): void {
       expect(order).toEqual(['returned', 'first', 'second', 'third']);
     });
 
-    scenario('calls back soon before a timer that is to fire later', async (clock) => {
+    scenario('runs `soon` callbacks before later timers', async (clock) => {
       const order: string[] = [];
       clock.setTimer(20, () => order.push('timer'));
       clock.soon(() => order.push('soon'));
@@ -107,12 +107,12 @@ export function clockConformance(name: string, make: () => ClockSubject): void {
       expect(order).toEqual(['soon', 'timer']);
     });
 
-    scenario('makes promises that settle as they are told', async (clock) => {
+    scenario('creates promises that resolve and reject', async (clock) => {
       await expect(clock.promise((resolve) => resolve(7))).resolves.toBe(7);
       await expect(clock.promise((_resolve, reject) => reject(new Error('no')))).rejects.toThrow('no');
     });
 
-    scenario('refuses a delay that is negative or no number', async (clock) => {
+    scenario('rejects a negative or NaN delay', async (clock) => {
       expect(() => clock.setTimer(-1, () => {})).toThrow('delay');
       expect(() => clock.setTimer(Number.NaN, () => {})).toThrow('delay');
     });

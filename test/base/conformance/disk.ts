@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ChaosError } from '../../../src/base/errors.ts';
 import type { Clock } from '../../../src/base/ports/clock.ts';
-import { promised } from '../../../src/base/ports/clock.ts';
+import { toPromise } from '../../../src/base/ports/clock.ts';
 import type { DirectoryLock, Disk, DiskFile } from '../../../src/base/ports/disk.ts';
 
 export interface DiskSubject {
@@ -14,20 +14,20 @@ export interface DiskSubject {
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const textOf = (bytes: Uint8Array | null): string | null => (bytes === null ? null : new TextDecoder().decode(bytes));
 
-/** The promises of every disk port. */
+/** The conformance suite for `Disk`. */
 export function diskConformance(name: string, make: () => DiskSubject): void {
   let subject: DiskSubject | null = null;
-  const scenario = (title: string, body: (use: PromisedDisk) => Promise<void>): void => {
+  const scenario = (title: string, body: (use: AsyncDisk) => Promise<void>): void => {
     it(title, async () => {
       subject = make();
-      await subject.run(body(promisedDisk(subject.disk, subject.clock)));
+      await subject.run(body(toAsyncDisk(subject.disk, subject.clock)));
     });
   };
 
-  describe(`${name} as a disk`, () => {
+  describe(`${name} conforms to Disk`, () => {
     afterEach(() => subject?.dispose());
 
-    scenario('creates a file empty, and keeps what is there when it is opened again', async (use) => {
+    scenario('creates an empty file, and keeps its contents when reopened', async (use) => {
       const file = await use.open('a');
       expect(textOf(await use.readFile('a'))).toBe('');
       await use.write(file, 0, 'hello');
@@ -36,11 +36,11 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
       expect(textOf(await use.readFile('a'))).toBe('hello');
     });
 
-    scenario('reads a file that is not there as null', async (use) => {
+    scenario('reads a missing file as null', async (use) => {
       expect(await use.readFile('none')).toBeNull();
     });
 
-    scenario('writes at positions, over each other, and with a gap of zeros', async (use) => {
+    scenario('supports overwrites, and fills gaps with zeros', async (use) => {
       const file = await use.open('a');
       await use.write(file, 0, 'hello world');
       await use.write(file, 6, 'W');
@@ -48,7 +48,7 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
       expect(textOf(await use.readFile('a'))).toBe('hello World\0\0!');
     });
 
-    scenario('writes that overlap in time each land whole', async (use) => {
+    scenario('applies concurrent writes completely', async (use) => {
       const file = await use.open('a');
       const pieces = Array.from({ length: 20 }, (_, i) => String.fromCharCode(97 + i).repeat(1000));
       await Promise.all(pieces.map((piece, i) => use.write(file, i * 1000, piece)));
@@ -68,7 +68,7 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
       expect(textOf(await use.read(file, 1, 5))).toBe('el');
     });
 
-    scenario('locks a directory for one holder until that releases it', async (use) => {
+    scenario('locks a directory exclusively until it is released', async (use) => {
       await use.makeDirectory('d');
       await use.makeDirectory('e');
       const first = await use.lock('d');
@@ -83,7 +83,7 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
       await use.release(await use.lock('d'));
     });
 
-    scenario('locks for one of those who come at once', async (use) => {
+    scenario('grants a lock to exactly one concurrent contender', async (use) => {
       await use.makeDirectory('d');
       for (let round = 0; round < 10; round++) {
         const tries = await Promise.allSettled(Array.from({ length: 8 }, () => use.lock('d')));
@@ -94,7 +94,7 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
       }
     });
 
-    scenario('truncates to shorter and to longer, and forgets what was cut off', async (use) => {
+    scenario('shrinks and extends a file, and discards truncated data', async (use) => {
       const file = await use.open('a');
       await use.write(file, 0, 'abcdef');
       await use.truncate(file, 2);
@@ -102,7 +102,7 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
       expect(textOf(await use.readFile('a'))).toBe('ab\0\0');
     });
 
-    scenario('writes durably, also behind what was only written', async (use) => {
+    scenario('writes durably after unsynced writes', async (use) => {
       const file = await use.open('a');
       await use.write(file, 0, 'xyz');
       await use.writeDurably(file, 2, 'ab');
@@ -130,13 +130,13 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
       expect(await use.list('.')).toEqual(['d']);
     });
 
-    scenario('makes a directory with its parents, and is content with one that is there', async (use) => {
+    scenario('creates a directory recursively, and accepts an existing one', async (use) => {
       await use.makeDirectory('x/y/z');
       await use.makeDirectory('x/y');
       expect(await use.list('x/y')).toEqual(['z']);
     });
 
-    scenario('renames over another file, and the open file stays what it was', async (use) => {
+    scenario('renames over another file without affecting open descriptors', async (use) => {
       const file = await use.open('new');
       await use.write(file, 0, 'new');
       await use.write(await use.open('old'), 0, 'old');
@@ -156,7 +156,7 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
       expect(await use.list('d')).toEqual([]);
     });
 
-    scenario('fails with the code of the system, and names the path', async (use) => {
+    scenario('fails with the OS error code and the path', async (use) => {
       expect(await codeOf(use.list('none'))).toBe('ENOENT');
       expect(await codeOf(use.syncDirectory('none'))).toBe('ENOENT');
       expect(await codeOf(use.rename('none', 'other'))).toBe('ENOENT');
@@ -169,14 +169,14 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
       await expect(use.remove('none')).rejects.toThrow(/remove .*none/);
     });
 
-    scenario('begins every path at its root, written with a slash before it or not', async (use) => {
+    scenario('resolves paths from its root, with or without a leading slash', async (use) => {
       await use.makeDirectory('/d');
       await use.open('/d/a');
       expect(await use.list('d')).toEqual(['a']);
       expect(await use.list('/')).toEqual(['d']);
     });
 
-    scenario('lets no path lead out of its root', async (use) => {
+    scenario('rejects paths outside its root', async (use) => {
       for (const path of ['../a', 'd/../../a', '/../a', '//a', 'd/./a', 'd//a', 'a\0']) {
         expect(await codeOf(use.readFile(path))).toBe('bad-path');
         expect(await codeOf(use.open(path))).toBe('bad-path');
@@ -187,7 +187,7 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
       }
     });
 
-    scenario('fails on a closed file, and finishes what was under way before', async (use) => {
+    scenario('fails on a closed file, and finishes pending calls first', async (use) => {
       const file = await use.open('a');
       const written = use.write(file, 0, 'x'.repeat(100_000));
       const closed = use.close(file);
@@ -201,7 +201,7 @@ export function diskConformance(name: string, make: () => DiskSubject): void {
       expect(textOf(await use.readFile('a'))).toBe('x'.repeat(100_000));
     });
 
-    it('calls back once, and never inside the call', async () => {
+    it('calls back once, and never synchronously', async () => {
       subject = make();
       const { disk, clock, run } = subject;
       const order: string[] = [];
@@ -233,27 +233,27 @@ function codeOf(promise: Promise<unknown>): Promise<string> {
   );
 }
 
-type PromisedDisk = ReturnType<typeof promisedDisk>;
+type AsyncDisk = ReturnType<typeof toAsyncDisk>;
 
-function promisedDisk(disk: Disk, clock: Clock) {
+function toAsyncDisk(disk: Disk, clock: Clock) {
   return {
-    open: (path: string) => promised<DiskFile>(clock, (done) => disk.open(path, done)),
-    readFile: (path: string) => promised<Uint8Array | null>(clock, (done) => disk.readFile(path, done)),
-    list: (path: string) => promised<readonly string[]>(clock, (done) => disk.list(path, done)),
-    makeDirectory: (path: string) => promised<void>(clock, (done) => disk.makeDirectory(path, done)),
-    rename: (from: string, to: string) => promised<void>(clock, (done) => disk.rename(from, to, done)),
-    remove: (path: string) => promised<void>(clock, (done) => disk.remove(path, done)),
-    syncDirectory: (path: string) => promised<void>(clock, (done) => disk.syncDirectory(path, done)),
-    lock: (path: string) => promised<DirectoryLock>(clock, (done) => disk.lock(path, done)),
-    release: (lock: DirectoryLock) => promised<void>(clock, (done) => lock.release(done)),
+    open: (path: string) => toPromise<DiskFile>(clock, (done) => disk.open(path, done)),
+    readFile: (path: string) => toPromise<Uint8Array | null>(clock, (done) => disk.readFile(path, done)),
+    list: (path: string) => toPromise<readonly string[]>(clock, (done) => disk.list(path, done)),
+    makeDirectory: (path: string) => toPromise<void>(clock, (done) => disk.makeDirectory(path, done)),
+    rename: (from: string, to: string) => toPromise<void>(clock, (done) => disk.rename(from, to, done)),
+    remove: (path: string) => toPromise<void>(clock, (done) => disk.remove(path, done)),
+    syncDirectory: (path: string) => toPromise<void>(clock, (done) => disk.syncDirectory(path, done)),
+    lock: (path: string) => toPromise<DirectoryLock>(clock, (done) => disk.lock(path, done)),
+    release: (lock: DirectoryLock) => toPromise<void>(clock, (done) => lock.release(done)),
     read: (file: DiskFile, position: number, length: number) =>
-      promised<Uint8Array>(clock, (done) => file.read(position, length, done)),
+      toPromise<Uint8Array>(clock, (done) => file.read(position, length, done)),
     write: (file: DiskFile, position: number, text: string) =>
-      promised<void>(clock, (done) => file.write(position, bytesOf(text), done)),
+      toPromise<void>(clock, (done) => file.write(position, bytesOf(text), done)),
     writeDurably: (file: DiskFile, position: number, text: string) =>
-      promised<void>(clock, (done) => file.writeDurably(position, bytesOf(text), done)),
-    truncate: (file: DiskFile, length: number) => promised<void>(clock, (done) => file.truncate(length, done)),
-    fdatasync: (file: DiskFile) => promised<void>(clock, (done) => file.fdatasync(done)),
-    close: (file: DiskFile) => promised<void>(clock, (done) => file.close(done)),
+      toPromise<void>(clock, (done) => file.writeDurably(position, bytesOf(text), done)),
+    truncate: (file: DiskFile, length: number) => toPromise<void>(clock, (done) => file.truncate(length, done)),
+    fdatasync: (file: DiskFile) => toPromise<void>(clock, (done) => file.fdatasync(done)),
+    close: (file: DiskFile) => toPromise<void>(clock, (done) => file.close(done)),
   };
 }

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ChaosError } from '../../../src/base/errors.ts';
-import { type Clock, promised, sleep } from '../../../src/base/ports/clock.ts';
+import { type Clock, sleep, toPromise } from '../../../src/base/ports/clock.ts';
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../../../src/base/ports/network.ts';
 
 export interface NetworkSubject {
@@ -13,18 +13,18 @@ export interface NetworkSubject {
   dispose(): void;
 }
 
-/** One end of a connection that notes what it is told. */
+/** One end of a connection, which records its events. */
 export interface End {
   readonly log: string[];
   connection: Connection;
   received(): string;
-  /** Resolves once `condition` holds; it is looked at after every event. */
+  /** Resolves once `condition` holds. It is checked after every event. */
   until(condition: () => boolean): Promise<void>;
   closed(): boolean;
   error(): ChaosError | null;
 }
 
-/** The promises of every network port. */
+/** The conformance suite for `Network`. */
 export function networkConformance(name: string, make: () => NetworkSubject): void {
   let subject: NetworkSubject | null = null;
   const scenario = (title: string, body: (net: TestNetwork) => Promise<void>): void => {
@@ -34,7 +34,7 @@ export function networkConformance(name: string, make: () => NetworkSubject): vo
     });
   };
 
-  describe(`${name} as a network`, () => {
+  describe(`${name} conforms to Network`, () => {
     afterEach(() => subject?.dispose());
 
     scenario('carries bytes both ways, in order', async (net) => {
@@ -52,7 +52,7 @@ export function networkConformance(name: string, make: () => NetworkSubject): vo
       expect(client.received()).toBe('<0><50><100><150><200><250><300><350><400><450>');
     });
 
-    scenario('tells only the end that asked that it is open', async (net) => {
+    scenario('reports `opened` only to the connecting side', async (net) => {
       const { client, server } = await net.pair();
       client.connection.write(bytesOf('x'));
       await server.until(() => server.received() === 'x');
@@ -68,7 +68,7 @@ export function networkConformance(name: string, make: () => NetworkSubject): vo
       expect(client.log).toEqual(['opened']);
     });
 
-    scenario('ends in good order for both when one closes, and what was written before arrives', async (net) => {
+    scenario('closes gracefully on both sides, after delivering written data', async (net) => {
       const { client, server } = await net.pair();
       client.connection.write(bytesOf('last words'));
       client.connection.close();
@@ -79,7 +79,7 @@ export function networkConformance(name: string, make: () => NetworkSubject): vo
       expect([client.error(), server.error()]).toEqual([null, null]);
     });
 
-    scenario('tells of the end once, and of nothing after it', async (net) => {
+    scenario('reports `closed` once, as the last event', async (net) => {
       const { client, server } = await net.pair();
       server.connection.write(bytesOf('x'));
       client.connection.close();
@@ -95,7 +95,7 @@ export function networkConformance(name: string, make: () => NetworkSubject): vo
       expect(server.log).toEqual(['closed']);
     });
 
-    scenario('never tells of an event inside a call', async (net) => {
+    scenario('never reports an event synchronously', async (net) => {
       const { client } = await net.pair();
       const before = client.log.length;
       client.connection.write(bytesOf('x'));
@@ -122,7 +122,7 @@ export function networkConformance(name: string, make: () => NetworkSubject): vo
       expect(client.error()?.code).toBe('ECONNREFUSED');
     });
 
-    scenario('a port is given to one listener at a time', async (net) => {
+    scenario('allows one listener per port', async (net) => {
       const first = await net.listen();
       expect(first.address.port).toBeGreaterThan(0);
       await expect(net.listen(first.address.port)).rejects.toMatchObject({ code: 'EADDRINUSE' });
@@ -131,7 +131,7 @@ export function networkConformance(name: string, make: () => NetworkSubject): vo
       expect((await net.listen(first.address.port)).address).toEqual(first.address);
     });
 
-    scenario('a listener that closes takes the connections it accepted with it', async (net) => {
+    scenario('closing a listener closes its accepted connections', async (net) => {
       const { client, server, listener } = await net.pair();
       listener.close();
       await server.until(server.closed);
@@ -139,7 +139,7 @@ export function networkConformance(name: string, make: () => NetworkSubject): vo
       expect(client.log).toEqual(['opened', 'closed']);
     });
 
-    scenario('has nothing buffered once everything has left', async (net) => {
+    scenario('has nothing buffered once everything is sent', async (net) => {
       const { client, server } = await net.pair();
       client.connection.write(bytesOf('x'.repeat(10_000)));
       await server.until(() => server.received().length === 10_000);
@@ -152,13 +152,13 @@ const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 type TestNetwork = ReturnType<typeof testNetwork>;
 
-/** Connections with ends that note what they are told; shared with the tests of the memory network. */
+/** Creates connections whose ends record their events. Shared with the tests of the simulated network. */
 export function testNetwork({ clock, client, server, serverHost }: Omit<NetworkSubject, 'run' | 'dispose'>) {
   const accepted: End[] = [];
   let onAccepted = (): void => {};
 
   const listen = (port = 0): Promise<Listener> =>
-    promised(clock, (done) => {
+    toPromise(clock, (done) => {
       const accept = (connection: Connection): void => {
         accepted.push(
           observedEnd(clock, (events) => {
@@ -195,7 +195,7 @@ export function testNetwork({ clock, client, server, serverHost }: Omit<NetworkS
       await end.until(() => end.log.includes('opened'));
       return { listener, client: end, server: peer };
     },
-    /** Long enough for what is still to come: in turns, so that a machine that stalls cannot skip them. */
+    /** Waits for pending events in several short steps, so that a stalled machine cannot skip them. */
     settle: async () => {
       for (let turn = 0; turn < 5; turn++) await sleep(clock, 10);
     },
@@ -208,7 +208,7 @@ function observedEnd(clock: Clock, start: (events: ConnectionEvents) => Connecti
   let error: ChaosError | null = null;
   let waiting: (() => void)[] = [];
   const note = (event: string): void => {
-    // Pieces have no meaning, so the log shows any number of them as one.
+    // Chunk boundaries are arbitrary, so consecutive chunks are logged as one.
     if (event !== 'received' || log.at(-1) !== 'received') log.push(event);
     const checks = waiting;
     waiting = [];

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ChaosError } from '../../../src/base/errors.ts';
-import { type Clock, promised, sleep } from '../../../src/base/ports/clock.ts';
+import { type Clock, sleep, toPromise } from '../../../src/base/ports/clock.ts';
 import type {
   Address,
   ApiHandler,
@@ -21,7 +21,7 @@ export interface RequestsSubject {
 
 const TIMEOUT_MS = 5000;
 
-/** The promises of every pair of a request client and a request server. */
+/** The conformance suite for `RequestClient` and `RequestServer`. */
 export function requestsConformance(name: string, make: () => RequestsSubject): void {
   let subject: RequestsSubject | null = null;
   const scenario = (title: string, body: (use: TestRequests) => Promise<void>): void => {
@@ -31,10 +31,10 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
     });
   };
 
-  describe(`${name} as client calls`, () => {
+  describe(`${name} conforms to RequestClient`, () => {
     afterEach(() => subject?.dispose());
 
-    scenario('carries a request to the handler and the answer back', async (use) => {
+    scenario('delivers a request to the handler and returns its response', async (use) => {
       const seen: ApiRequest[] = [];
       const { address } = await use.serve((request, respond) => {
         seen.push(request);
@@ -51,13 +51,13 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
       ]);
     });
 
-    scenario('passes an error of the API on as an answer', async (use) => {
+    scenario('returns an API error as a response', async (use) => {
       const body = { error: { code: 'not-leader', message: 'ask n2', definite: true } };
       const { address } = await use.serve((_request, respond) => respond({ status: 503, body }));
       expect(await use.call(address, { method: 'GET', path: '/' })).toEqual({ status: 503, body });
     });
 
-    scenario('answers each of many calls at a time with its own answer, whatever the order', async (use) => {
+    scenario('matches concurrent requests with their responses in any order', async (use) => {
       const { clock } = use;
       const { address } = await use.serve((request, respond) => {
         const number = Number(request.path.slice(1));
@@ -65,12 +65,12 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
       });
       const numbers = Array.from({ length: 40 }, (_, i) => i);
       for (let round = 0; round < 2; round++) {
-        const answers = await Promise.all(numbers.map((i) => use.call(address, { method: 'GET', path: `/${i}` })));
-        expect(answers.map((answer) => answer.body)).toEqual(numbers);
+        const responses = await Promise.all(numbers.map((i) => use.call(address, { method: 'GET', path: `/${i}` })));
+        expect(responses.map((answer) => answer.body)).toEqual(numbers);
       }
     });
 
-    scenario('carries large bodies, and refuses a request above the limit without handling it', async (use) => {
+    scenario('transfers large bodies, and rejects an oversized request without handling it', async (use) => {
       let handled = 0;
       const { address } = await use.serve((request, respond) => {
         handled += 1;
@@ -83,13 +83,13 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
       expect(handled).toBe(1);
     });
 
-    scenario('is refused where nothing serves: it certainly did not happen', async (use) => {
+    scenario('fails with connection-refused if nothing is listening', async (use) => {
       const { address, close } = await use.serve((_request, respond) => respond({ status: 200, body: 1 }));
       close();
       expect(await use.failureOf(address)).toBe('connection-refused');
     });
 
-    scenario('is lost when the server ends while the call is under way', async (use) => {
+    scenario('fails with connection-lost if the server stops during the call', async (use) => {
       const handled = use.signal();
       const { address, close } = await use.serve(() => handled.raise());
       const failed = use.failureOf(address);
@@ -98,7 +98,7 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
       expect(await failed).toBe('connection-lost');
     });
 
-    scenario('is refused, not lost, on a new connection after the server has ended', async (use) => {
+    scenario('fails with connection-refused on a new connection after the server has stopped', async (use) => {
       const { address, close } = await use.serve((_request, respond) => respond({ status: 200, body: 1 }));
       await use.call(address, { method: 'GET', path: '/' });
       close();
@@ -106,7 +106,7 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
       expect(await use.failureOf(address)).toBe('connection-refused');
     });
 
-    scenario('times out when no answer comes, and an answer that comes later is nobody’s', async (use) => {
+    scenario('times out without a response, and discards a late one', async (use) => {
       let respondLate = (): void => {};
       const { address } = await use.serve((request, respond) => {
         if (request.path === '/slow') respondLate = () => respond({ status: 200, body: 'slow' });
@@ -119,7 +119,7 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
       expect((await use.call(address, { method: 'GET', path: '/' })).body).toBe('quick');
     });
 
-    scenario('fails calls under way as lost when the client closes, and refuses later ones', async (use) => {
+    scenario('fails pending calls when the client closes, and refuses later ones', async (use) => {
       const handled = use.signal();
       const { address } = await use.serve(() => handled.raise());
       const failed = use.failureOf(address);
@@ -129,12 +129,12 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
       expect(await use.failureOf(address)).toBe('connection-refused');
     });
 
-    scenario('an address is served once at a time', async (use) => {
+    scenario('allows one server per address', async (use) => {
       const { address } = await use.serve(() => {});
       await expect(use.serve(() => {}, address.port)).rejects.toMatchObject({ code: 'EADDRINUSE' });
     });
 
-    scenario('calls back once, and never inside the call', async (use) => {
+    scenario('calls back once, and never synchronously', async (use) => {
       const { address, close } = await use.serve((_request, respond) => respond({ status: 200, body: 1 }));
       const order: string[] = [];
       const call = (title: string): Promise<void> =>
@@ -163,7 +163,7 @@ type TestRequests = ReturnType<typeof testRequests>;
 
 function testRequests({ clock, client, server, serverHost }: RequestsSubject) {
   const call = (address: Address, request: ApiRequest, timeoutMs = TIMEOUT_MS): Promise<ApiResponse> =>
-    promised(clock, (done) => client.call(address, request, timeoutMs, done));
+    toPromise(clock, (done) => client.call(address, request, timeoutMs, done));
   const failureOf = (
     address: Address,
     request: ApiRequest = { method: 'GET', path: '/' },
@@ -179,7 +179,7 @@ function testRequests({ clock, client, server, serverHost }: RequestsSubject) {
     call,
     failureOf,
     serve: (handler: ApiHandler, port = 0) =>
-      promised<{ readonly address: Address; close(): void }>(clock, (done) => {
+      toPromise<{ readonly address: Address; close(): void }>(clock, (done) => {
         server.serve({ host: serverHost, port }, handler, done);
       }),
     signal: () => {
@@ -189,7 +189,7 @@ function testRequests({ clock, client, server, serverHost }: RequestsSubject) {
       });
       return { raised, raise: () => raise() };
     },
-    /** Long enough for the other end to notice an end: in turns, so that a machine that stalls cannot skip them. */
+    /** Waits for the peer to notice a close, in several short steps so that a stalled machine cannot skip them. */
     settle: async () => {
       for (let turn = 0; turn < 5; turn++) await sleep(clock, 10);
     },

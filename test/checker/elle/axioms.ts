@@ -1,10 +1,10 @@
 import type { Operation } from '../../../src/history/operation.ts';
 import { type Attempt, attemptsOf } from './brute-force.ts';
 
-/** A set of transactions, by their places among the attempts. */
+/** A set of transactions, as indices into the attempts. */
 type Members = ReadonlySet<number>;
 
-/** A transaction that has its place in the order of commits, and the transactions that it saw. */
+/** A transaction in the commit order, and the transactions visible to it. */
 interface Committed {
   readonly number: number;
   readonly saw: Members;
@@ -12,7 +12,7 @@ interface Committed {
 
 interface Moment {
   readonly attempts: readonly Attempt[];
-  /** The transactions before this one, in the order of commits. */
+  /** The preceding transactions, in commit order. */
   readonly before: readonly Committed[];
   /** By key: the list so far, each element with the transaction that appended it. */
   readonly lists: ReadonlyMap<unknown, readonly Element[]>;
@@ -25,15 +25,15 @@ interface Element {
 
 /** A level's conditions. */
 export interface Axioms {
-  /** The transactions that one saw which commits at this moment, or null if it cannot commit there. */
+  /** Returns the transactions visible to one that commits at this point, or null if it cannot commit here. */
   readonly seenBy: (transaction: Attempt, moment: Moment) => Members | null;
-  /** Whether the order matters in which those before it committed, beyond the lists that it made. */
+  /** Whether the commit order of earlier transactions matters, apart from the resulting lists. */
   readonly isPrefix?: boolean;
 }
 
 /**
  * Whether some order of commits and some visibility fulfil the axioms (Cerone, Bernardi and Gotsman 2015). Tries all orders; an
- * indeterminate transaction may be left out. Nothing here knows of dependency graphs or cycles.
+ * indeterminate transaction may be left out. Uses no dependency graphs or cycles.
  */
 export function isAllowed(history: readonly Operation[], { seenBy, isPrefix = false }: Axioms): boolean {
   const attempts = attemptsOf(history);
@@ -61,15 +61,15 @@ export function isAllowed(history: readonly Operation[], { seenBy, isPrefix = fa
   return search({ attempts, before: [], lists: new Map() });
 }
 
-/** A read with the place in the list up to which others' appends show, or null if it is no state that was ever committed. */
+/** A read and the length of its prefix of external appends, or null if that state was never committed. */
 interface Shown {
   readonly key: unknown;
   readonly length: number;
 }
 
 /**
- * The states of others that each read shows, in the order of the transaction; null if one shows no committed state, or
- * lacks its own appends.
+ * Returns the external state that each read observed, in program order. Returns null if a read observed an uncommitted state
+ * or missed its own appends.
  */
 function shownBy({ value, isCommitted }: Attempt, { lists }: Moment): (Shown | null)[] | null {
   const own = new Map<unknown, unknown[]>();
@@ -84,9 +84,9 @@ function shownBy({ value, isCommitted }: Attempt, { lists }: Moment): (Shown | n
     const read = (argument as unknown[] | null) ?? [];
     const list = lists.get(key) ?? [];
     const length = read.length - appended.length;
-    // A version is the whole list up to some commit, so that what follows another's append stands after it.
+    // A version is the whole list up to some commit, so later appends come after it.
     const isWhole = length >= 0 && list[length - 1]?.writer !== list[length]?.writer;
-    const isFound = read.every((element, at) => element === (at < length ? list[at]?.value : appended[at - length]));
+    const isFound = read.every((element, i) => element === (i < length ? list[i]?.value : appended[i - length]));
     if (!(isWhole || length === 0) || !isFound || (appended.length > 0 && length !== list.length)) return null;
     shown.push({ key, length });
   }
@@ -103,17 +103,17 @@ function misses({ lists }: Moment, { key, length }: Shown, seen: Members): boole
 }
 
 interface Visibility {
-  /** Whether a transaction sees what those that it sees have seen (TRANSVIS). */
+  /** Whether visibility is transitive (TRANSVIS). */
   readonly isTransitive?: boolean;
-  /** Whether it sees all that committed before something that it sees (PREFIX). */
+  /** Whether a transaction sees a prefix of the commit order (PREFIX). */
   readonly isPrefix?: boolean;
-  /** Whether it sees those before it that wrote a key that it writes (NOCONFLICT). */
+  /** Whether a transaction sees all earlier writers of the keys it writes (NOCONFLICT). */
   readonly seesConflicts?: boolean;
-  /** Whether it sees those before it in its session (SESSION). */
+  /** Whether a transaction sees its session predecessors (SESSION). */
   readonly seesSession?: boolean;
 }
 
-/** Levels with atomic visibility: a transaction reads all that it sees, and nothing else. It sees no more than it must. */
+/** Levels with atomic visibility: a transaction reads from exactly the transactions visible to it, and visibility is minimal. */
 function atomic({ isTransitive, isPrefix = false, seesConflicts, seesSession }: Visibility): Axioms {
   const seenBy: Axioms['seenBy'] = (transaction, moment) => {
     const { attempts, before, lists } = moment;
@@ -146,7 +146,7 @@ function atomic({ isTransitive, isPrefix = false, seesConflicts, seesSession }: 
   return { seenBy, isPrefix };
 }
 
-/** Whether reads of one key show the same (INT). */
+/** Whether repeated reads of a key agree (INT). */
 function isRepeated(shown: readonly (Shown | null)[]): boolean {
   const lengths = new Map<unknown, number>();
   return shown.every((read) => {
@@ -158,14 +158,14 @@ function isRepeated(shown: readonly (Shown | null)[]): boolean {
 }
 
 interface Statements {
-  /** Whether it misses nothing of the transactions that it depends on by the time of the read. */
+  /** Whether a read must see every transaction that the reader depends on at that point. */
   readonly isAtomic?: boolean;
-  /** Whether what a read misses is also held against what the transaction saw later. */
+  /** Whether a read must also see the transactions that later reads observe. */
   readonly isWhole?: boolean;
-  /** Whether it depends on what those that it read or overwrote depend on. */
+  /** Whether dependencies are transitive through reads and overwrites. */
   readonly isTransitive?: boolean;
   readonly dependsOnOverwritten?: boolean;
-  /** Whether nobody may write a key between its read and its write of that key. */
+  /** Whether other writes are forbidden between a transaction's read and write of a key. */
   readonly keepsReads?: boolean;
 }
 
@@ -179,8 +179,8 @@ function byStatement(level: Statements): Axioms {
     const seen = new Set<number>();
     const read = new Map<unknown, number>();
     const missing: Shown[] = [];
-    for (const [at, [f, key]] of transaction.value.entries()) {
-      const found = shown[at] ?? null;
+    for (const [i, [f, key]] of transaction.value.entries()) {
+      const found = shown[i] ?? null;
       const list = lists.get(key) ?? [];
       if (keepsReads && f === 'append' && (read.get(key) ?? list.length) < list.length) return null;
       if (found !== null) read.set(key, found.length);
@@ -194,12 +194,12 @@ function byStatement(level: Statements): Axioms {
       missing.push(found);
       if (isAtomic && misses(moment, found, seen)) return null;
     }
-    return isWhole && missing.some((each) => misses(moment, each, seen)) ? null : seen;
+    return isWhole && missing.some((item) => misses(moment, item, seen)) ? null : seen;
   };
   return { seenBy };
 }
 
-/** By model: its axioms. */
+/** The axioms of each model. */
 export const levels: Readonly<Record<string, Axioms>> = {
   'read-committed': byStatement({}),
   'cursor-stability': byStatement({ keepsReads: true }),

@@ -1,11 +1,11 @@
 import type { Operation } from '../../../src/history/operation.ts';
 import type { MicroOperation } from './scripts.ts';
 
-/** A transaction of a small history, by itself: nothing here is shared with the checker. */
+/** A transaction in a small history. This file shares no code with the checker. */
 export interface Attempt {
   readonly value: readonly MicroOperation[];
   readonly isCommitted: boolean;
-  /** Places in the history; `ended` is infinite for what may still happen. */
+  /** Positions in the history. `ended` is Infinity for an indeterminate transaction. */
   readonly began: number;
   readonly ended: number;
   readonly process: number;
@@ -16,7 +16,7 @@ export function attemptsOf(history: readonly Operation[]): Attempt[] {
   const attempts: Attempt[] = [];
   history.forEach((invocation, began) => {
     if (invocation.type !== 'invoke') return;
-    const ended = history.findIndex((other, place) => place > began && other.process === invocation.process);
+    const ended = history.findIndex((other, index) => index > began && other.process === invocation.process);
     const completion = history[ended];
     if (completion?.type === 'fail') return;
     const isCommitted = completion?.type === 'ok';
@@ -33,7 +33,7 @@ export function attemptsOf(history: readonly Operation[]): Attempt[] {
 
 export type Store = ReadonlyMap<unknown, unknown>;
 
-/** The store after a transaction that runs by itself, or null if a read of it found something else. */
+/** Returns the store after running a transaction in isolation, or null if one of its reads does not match. */
 function run(store: Store, { value, isCommitted }: Attempt): Store | null {
   const next = new Map(store);
   for (const [f, key, argument] of value) {
@@ -48,20 +48,20 @@ function found(read: unknown): unknown {
   return Array.isArray(read) && read.length === 0 ? null : (read ?? null);
 }
 
-/** Whether some order of the transactions explains all reads; in time order where `isStrict`. Tries them all. */
+/** Whether some serial order explains all reads. If `isStrict`, it must also respect real time. Tries every order. */
 export function isSerializable(history: readonly Operation[], isStrict: boolean): boolean {
   const attempts = attemptsOf(history);
   const dead = new Set<string>();
   const search = (done: number, store: Store): boolean => {
-    const left = attempts.filter((_, at) => (done & (1 << at)) === 0);
+    const left = attempts.filter((_, i) => (done & (1 << i)) === 0);
     if (left.every(({ isCommitted }) => !isCommitted)) return true;
     const state = `${done} ${JSON.stringify([...store].sort())}`;
     if (dead.has(state)) return false;
     const isNext = ({ began }: Attempt): boolean => !isStrict || left.every((other) => other.ended > began);
-    for (const [at, attempt] of attempts.entries()) {
-      if ((done & (1 << at)) !== 0 || !isNext(attempt)) continue;
+    for (const [i, attempt] of attempts.entries()) {
+      if ((done & (1 << i)) !== 0 || !isNext(attempt)) continue;
       const next = run(store, attempt);
-      if (next !== null && search(done | (1 << at), next)) return true;
+      if (next !== null && search(done | (1 << i), next)) return true;
     }
     dead.add(state);
     return false;
@@ -78,25 +78,25 @@ export function isSnapshotIsolated(history: readonly Operation[], isStrong: bool
   const attempts = attemptsOf(history);
   const writes = attempts.map(({ value }) => new Set(value.filter(([f]) => f !== 'r').map(([, key]) => key)));
   const dead = new Set<string>();
-  const search = (started: readonly Store[], startedBits: number, done: number, at: Store, open: string): boolean => {
-    if (attempts.every(({ isCommitted }, each) => !isCommitted || (done & (1 << each)) !== 0)) return true;
-    const state = `${startedBits} ${done} ${open} ${JSON.stringify([...at].sort())}`;
+  const search = (started: readonly Store[], startedBits: number, done: number, i: Store, open: string): boolean => {
+    if (attempts.every(({ isCommitted }, item) => !isCommitted || (done & (1 << item)) !== 0)) return true;
+    const state = `${startedBits} ${done} ${open} ${JSON.stringify([...i].sort())}`;
     if (dead.has(state)) return false;
-    for (const [each, attempt] of attempts.entries()) {
-      if ((startedBits & (1 << each)) === 0) {
+    for (const [item, attempt] of attempts.entries()) {
+      if ((startedBits & (1 << item)) === 0) {
         const mustWait =
           isStrong && attempts.some((o, other) => o.ended < attempt.began && (done & (1 << other)) === 0);
-        if (mustWait || run(at, attempt) === null) continue;
-        const next = started.with(each, at);
-        if (search(next, startedBits | (1 << each), done, at, `${open}${each}:${JSON.stringify([...at].sort())}`))
+        if (mustWait || run(i, attempt) === null) continue;
+        const next = started.with(item, i);
+        if (search(next, startedBits | (1 << item), done, i, `${open}${item}:${JSON.stringify([...i].sort())}`))
           return true;
-      } else if ((done & (1 << each)) === 0) {
-        const base = started[each] as Store;
-        if ([...(writes[each] ?? [])].some((key) => base.get(key) !== at.get(key))) continue;
+      } else if ((done & (1 << item)) === 0) {
+        const base = started[item] as Store;
+        if ([...(writes[item] ?? [])].some((key) => base.get(key) !== i.get(key))) continue;
         const result = run(base, attempt) as Store;
-        const next = new Map(at);
-        for (const key of writes[each] ?? []) next.set(key, result.get(key));
-        if (search(started, startedBits, done | (1 << each), next, open)) return true;
+        const next = new Map(i);
+        for (const key of writes[item] ?? []) next.set(key, result.get(key));
+        if (search(started, startedBits, done | (1 << item), next, open)) return true;
       }
     }
     dead.add(state);
@@ -111,7 +111,7 @@ export function isSnapshotIsolated(history: readonly Operation[], isStrong: bool
   );
 }
 
-/** Whether reads show each element that a committed transaction appended, so that the order of all is known. */
+/** Whether every committed append was read, so that the version order is fully known. */
 export function isAllRead(history: readonly Operation[]): boolean {
   const committed = attemptsOf(history).filter(({ isCommitted }) => isCommitted);
   const seen = new Set<string>();

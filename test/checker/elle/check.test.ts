@@ -6,35 +6,32 @@ import type { CheckerResult } from '../../../src/checker/verdict.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { isLong } from '../../support/long.ts';
 import { atOnce, inSequence, type MicroOperation } from './scripts.ts';
-import { cycleFault, edgesOf } from './verify.ts';
+import { edgesOf, verifyCycle } from './verify.ts';
 
 function kindsOf({ anomalies }: CheckerResult): string[] {
   return [...new Set(anomalies.map(({ kind }) => kind))].sort();
 }
 
-describe('the request', () => {
+describe('the requested models and anomalies', () => {
   const writeSkew = atOnce('ax1ry', 'ay1rx');
 
-  it('alone decides the verdict; other findings are only mentioned', () => {
+  it('decide the verdict; other anomalies are only mentioned', () => {
     const result = checkListAppend(writeSkew, { consistencyModels: ['snapshot-isolation'] });
     expect(result).toMatchObject({
       valid: true,
       anomalies: [],
-      stats: { not: ['repeatable-read'], notAskedFor: { anomalies: [{ kind: 'G2-item' }] } },
+      stats: { not: ['repeatable-read'], unrequested: { anomalies: [{ kind: 'G2-item' }] } },
     });
-    expect(result.reason).toContain('beside what was asked for: 1 G2-item');
+    expect(result.reason).toContain('other anomalies (not requested): 1 G2-item');
   });
 
-  it('is strict serializability by default', () => {
-    expect(checkListAppend(writeSkew)).toMatchObject({ valid: false, stats: { asked: 'strong-serializable' } });
+  it('default to strict serializability', () => {
+    expect(checkListAppend(writeSkew)).toMatchObject({ valid: false, stats: { requested: 'strong-serializable' } });
   });
 
-  it.each(['PL-3', 'serializable', 'conflict-serializable', 'repeatable-read'])(
-    'can use another name of a model: %s',
-    (name) => {
-      expect(checkListAppend(writeSkew, { consistencyModels: [name] }).valid).toBe(false);
-    },
-  );
+  it.each(['PL-3', 'serializable', 'conflict-serializable', 'repeatable-read'])('can use a model alias: %s', (name) => {
+    expect(checkListAppend(writeSkew, { consistencyModels: [name] }).valid).toBe(false);
+  });
 
   it.each(['G2', 'G2-item', 'G2-item-process', 'G2-realtime'])(
     'can name an anomaly that the history has: %s',
@@ -43,12 +40,15 @@ describe('the request', () => {
     },
   );
 
-  it.each(['G0', 'G1', 'G-single-item', 'G-nonadjacent'])('can name an anomaly that the history lacks: %s', (name) => {
-    expect(checkListAppend(writeSkew, { anomalies: [name] }).valid).toBe(true);
-  });
+  it.each(['G0', 'G1', 'G-single-item', 'G-nonadjacent'])(
+    'can name an anomaly that the history does not have: %s',
+    (name) => {
+      expect(checkListAppend(writeSkew, { anomalies: [name] }).valid).toBe(true);
+    },
+  );
 
   it.each(['G-single-realtime', 'G-nonadjacent-realtime'])(
-    'is told where the same cycle is there without the order in time, and something worse beside it: %s',
+    'are reported even if the cycle exists without real-time edges, next to a more severe one: %s',
     (name) => {
       const history = inSequence('1:ax1ry', '2:ay1rx', 'fail 3:az1', '4:rz1', '5:rx1ry1');
       expect(kindsOf(checkListAppend(history))).toEqual(['G1a', 'G2-item']);
@@ -56,7 +56,7 @@ describe('the request', () => {
     },
   );
 
-  it('is told beside a worse cycle of the same transactions, where that is not asked for', () => {
+  it('are reported next to a more severe, unrequested cycle of the same transactions', () => {
     const history = atOnce('rzax1ay2', 'az1ax2ay1', 'rx12ry12');
     expect(kindsOf(checkListAppend(history))).toEqual(['G0']);
     expect(kindsOf(checkListAppend(history, { anomalies: ['G-single'] }))).toEqual(['G-single']);
@@ -77,18 +77,18 @@ describe('the request', () => {
     { consistencyModels: ['1SR'] },
     { consistencyModels: ['view-serializable'] },
     { consistencyModels: ['session-serializable'] },
-  ])('is what clients cannot tell from serializability: %j', (options) => {
+  ])('treat aliases of serializability alike: %j', (options) => {
     expect(checkListAppend(writeSkew, options).valid).toBe(false);
   });
 
-  it('is shown by a stronger model, if clients cannot decide it themselves', () => {
+  it('are confirmed through a stronger model if they cannot be checked directly', () => {
     for (const options of [{ anomalies: ['GSIa'] }, { consistencyModels: ['monotonic-snapshot-read'] }]) {
       expect(checkListAppend(writeSkew, options).valid).toBe(true);
     }
     expect(checkListAppend(atOnce('ax1ay1', 'ax2ry', 'rx12'), { consistencyModels: ['PL-MSR'] })).toMatchObject({
       valid: 'unknown',
       reason: expect.stringContaining(
-        'nothing was found against monotonic-snapshot-read, but a history shows it only if snapshot-isolation holds, which does not',
+        'no violation of monotonic-snapshot-read found, but it can only be confirmed through snapshot-isolation, which is violated',
       ),
     });
   });
@@ -98,7 +98,7 @@ describe('the request', () => {
     expect(() => checkListAppend([], { anomalies: ['G3'] })).toThrow('no anomaly "G3"');
   });
 
-  it('determines the scope in the names of cycles', () => {
+  it('determine the scope suffix of cycle names', () => {
     const staleRead = inSequence('1:ax1', '1:rx', '1:rx1');
     const kinds = (model: string) => kindsOf(checkListAppend(staleRead, { consistencyModels: [model] }));
     expect(kinds('strict-serializable')).toEqual(['G-single-realtime']);
@@ -150,13 +150,13 @@ describe('session guarantees', () => {
       'monotonic-writes',
       'non-monotonic-writes',
       inSequence('1:ax1', '1:ax2', '2:rx21'),
-      'Process 1 appended 1 to x in T1, then appended 2 to x in T3, which has its place before that.',
+      'Process 1 appended 1 to x in T1, then appended 2 to x in T3, which is ordered earlier in the list.',
     ],
     [
       'writes-follow-reads',
       'missing-read-write-dependency',
       inSequence('1:ax1', '2:rx12', '2:ax2'),
-      'Process 2 read x = [1 2] in T3, then appended 2 to x in T5, which has its place before that.',
+      'Process 2 read x = [1 2] in T3, then appended 2 to x in T5, which is ordered earlier in the list.',
     ],
   ])('%s', (model, kind, history, sentence) => {
     for (const name of [model, model === 'writes-follow-reads' ? 'causal' : 'PRAM']) {
@@ -176,7 +176,7 @@ describe('session guarantees', () => {
     const history = inSequence('1:ax1', '1:ay2', '2:ry2', '2:rx');
     expect(checkListAppend(history, { consistencyModels: ['PRAM'] })).toMatchObject({
       valid: 'unknown',
-      reason: expect.stringContaining('nothing was found against PRAM, but a history shows it only if'),
+      reason: expect.stringContaining('no violation of PRAM found, but it can only be confirmed through'),
     });
   });
 
@@ -213,9 +213,9 @@ describe('transactions of unknown outcome', () => {
 
 describe('the verdict is unknown', () => {
   it.each([
-    ['nothing', [], 'no committed transaction has read anything'],
-    ['appends alone', inSequence('ax1', 'ax2'), 'no committed transaction has read anything'],
-    ['reads of what nobody wrote to', inSequence('rx', 'ry'), 'nothing was put to the test'],
+    ['nothing', [], 'no committed transaction read anything'],
+    ['appends alone', inSequence('ax1', 'ax2'), 'no committed transaction read anything'],
+    ['reads of keys that were never written', inSequence('rx', 'ry'), 'no transaction read or overwrote'],
     [
       'an element appended twice',
       inSequence('1:ax1', '2:ax1', '3:rx1'),
@@ -233,7 +233,9 @@ describe('the verdict is unknown', () => {
 
   it('for a register whose initial value was also written', () => {
     const history = inSequence('wx1rx1', 'wx2rx2', 'wz1rx1');
-    expect(checkRwRegister(history, { initial: 1 }).reason).toContain('1 was written to x, which held it at first');
+    expect(checkRwRegister(history, { initial: 1 }).reason).toContain(
+      '1 was written to x, but is also its initial value',
+    );
     expect(checkRwRegister(history, { initial: 1 }).valid).toBe('unknown');
   });
 });
@@ -245,12 +247,12 @@ describe('registers', () => {
     expect(kindsOf(checkRwRegister(history))).toEqual(['garbage-read']);
   });
 
-  it('are checked for the order of writes that the model implies', () => {
+  it('are checked against the version order that the model implies', () => {
     const staleRead = inSequence('wx1', 'wx2', 'wy1rx2', 'wy2rx1');
-    const judged = (model: string) => checkRwRegister(staleRead, { consistencyModels: [model] });
-    expect(judged('serializable').valid).toBe(true);
-    expect(judged('strong-session-serializable').valid).toBe(true);
-    const strict = judged('strong-serializable');
+    const check = (model: string) => checkRwRegister(staleRead, { consistencyModels: [model] });
+    expect(check('serializable').valid).toBe(true);
+    expect(check('strong-session-serializable').valid).toBe(true);
+    const strict = check('strong-serializable');
     expect(strict).toMatchObject({ valid: false, stats: { not: ['strong-snapshot-isolation'] } });
     expect(strict.anomalies.map(({ kind, sentence }) => [kind, sentence])).toEqual([
       [
@@ -258,7 +260,7 @@ describe('registers', () => {
         'T7, T3 and T5 form a cycle: T7 read x = 1, before T3 wrote 2 (T1 had completed (operation 1) before T3 began (operation 2)); T5 read x = 2, which T3 wrote; T5 had completed (operation 5) before T7 began (operation 6).',
       ],
     ]);
-    expect(judged('strong-snapshot-isolation').anomalies).toMatchObject([{ kind: 'G-single-realtime' }]);
+    expect(check('strong-snapshot-isolation').anomalies).toMatchObject([{ kind: 'G-single-realtime' }]);
     const ofOne = inSequence('1:wx1', '1:wx2', '2:wy1rx2', '2:wy2rx1');
     expect(checkRwRegister(ofOne, { consistencyModels: ['causal'] }).valid).toBe(false);
     expect(checkRwRegister(ofOne, { consistencyModels: ['causal-cerone'] }).valid).toBe(true);
@@ -266,9 +268,9 @@ describe('registers', () => {
 
   it('keep the order of a session that has only completions', () => {
     const completions = inSequence('1:wx1', '1:wx2', '2:wy1rx2', '2:wy2rx1').filter(({ type }) => type === 'ok');
-    const judged = (model: string) => checkRwRegister(completions, { consistencyModels: [model] }).valid;
+    const check = (model: string) => checkRwRegister(completions, { consistencyModels: [model] }).valid;
     const models = ['serializable', 'causal', 'strong-session-serializable', 'strong-session-snapshot-isolation'];
-    expect(models.map(judged)).toEqual([true, false, false, false]);
+    expect(models.map(check)).toEqual([true, false, false, false]);
   });
 
   it('satisfy the session guarantees if they are causally consistent', () => {
@@ -284,32 +286,32 @@ describe('registers', () => {
 });
 
 describe('keys and values', () => {
-  const judged = (...values: readonly MicroOperation[][]) =>
+  const check = (...values: readonly MicroOperation[][]) =>
     checkListAppend(
-      values.flatMap((value, at): Operation[] => [
-        { index: 2 * at, type: 'invoke', process: at, f: 'txn', value },
-        { index: 2 * at + 1, type: 'ok', process: at, f: 'txn', value },
+      values.flatMap((value, i): Operation[] => [
+        { index: 2 * i, type: 'invoke', process: i, f: 'txn', value },
+        { index: 2 * i + 1, type: 'ok', process: i, f: 'txn', value },
       ]),
     );
 
   it('may have any type, and stay distinct', () => {
     const [one, other] = [9007199254740993n, 9007199254740992n];
-    expect(judged([['append', one, one]], [['r', one, [one]]], [['r', other, []]]).valid).toBe(true);
-    expect(judged([['append', 1, 1]], [['r', '1', []]], [['r', 1, [1]]]).valid).toBe(true);
-    expect(kindsOf(judged([['append', 1, 1]], [['r', 1, ['1']]]))).toContain('garbage-read');
-    expect(judged([['append', ['a', 1], { b: 1 }]], [['r', ['a', 1], [{ b: 1 }]]]).valid).toBe(true);
-    expect(judged([['append', 'k', 'v']], [['r', 'k', ['v', null]]]).anomalies).toMatchObject([
+    expect(check([['append', one, one]], [['r', one, [one]]], [['r', other, []]]).valid).toBe(true);
+    expect(check([['append', 1, 1]], [['r', '1', []]], [['r', 1, [1]]]).valid).toBe(true);
+    expect(kindsOf(check([['append', 1, 1]], [['r', 1, ['1']]]))).toContain('garbage-read');
+    expect(check([['append', ['a', 1], { b: 1 }]], [['r', ['a', 1], [{ b: 1 }]]]).valid).toBe(true);
+    expect(check([['append', 'k', 'v']], [['r', 'k', ['v', null]]]).anomalies).toMatchObject([
       { kind: 'garbage-read' },
     ]);
   });
 
   it('in malformed transactions are errors', () => {
-    const given = (value: unknown) => () => checkListAppend([{ index: 7, type: 'ok', process: 0, f: 'txn', value }]);
-    expect(given('x')).toThrow('operation 7 (txn): expected an array of micro-operations, found "x"');
-    expect(given([['w', 'x', 1]])).toThrow('expected ["append", key, value] or ["r", key, value]');
-    expect(given([['r', 'x', 1]])).toThrow('a read has a list, or null');
-    expect(given([['append', 'x', null]])).toThrow('writes nothing');
-    expect(given([['append']])).toThrow('expected ["append", key, value]');
+    const options = (value: unknown) => () => checkListAppend([{ index: 7, type: 'ok', process: 0, f: 'txn', value }]);
+    expect(options('x')).toThrow('operation 7 (txn): expected an array of micro-operations, found "x"');
+    expect(options([['w', 'x', 1]])).toThrow('expected ["append", key, value] or ["r", key, value]');
+    expect(options([['r', 'x', 1]])).toThrow('a read must return a list or null');
+    expect(options([['append', 'x', null]])).toThrow('writes null');
+    expect(options([['append']])).toThrow('expected ["append", key, value]');
   });
 });
 
@@ -337,7 +339,7 @@ describe('a witness', () => {
     ]);
   });
 
-  it('is not reported twice if the order in time adds nothing', () => {
+  it('is not reported twice if real-time edges add nothing', () => {
     const lostUpdate = inSequence('ax1', 'rx1ax2', 'rx1ax3');
     expect(kindsOf(checkListAppend(lostUpdate))).toEqual(['G2-item', 'lost-update']);
     const writeSkew = inSequence('ax1ry', 'ay1rx');
@@ -346,14 +348,14 @@ describe('a witness', () => {
 
   it.runIf(isLong)('is found in a component of thousands of transactions', () => {
     const count = isLong ? 3000 : 1500;
-    const history = Array.from({ length: count }, (_, at): Operation[] => {
+    const history = Array.from({ length: count }, (_, i): Operation[] => {
       const value = (read: unknown): MicroOperation[] => [
-        ['append', at, 1],
-        ['r', (at + 1) % count, read],
+        ['append', i, 1],
+        ['r', (i + 1) % count, read],
       ];
       return [
-        { index: 2 * at, type: 'invoke', process: at, f: 'txn', value: value(null) },
-        { index: 2 * at + 1, type: 'ok', process: at, f: 'txn', value: value([]) },
+        { index: 2 * i, type: 'invoke', process: i, f: 'txn', value: value(null) },
+        { index: 2 * i + 1, type: 'ok', process: i, f: 'txn', value: value([]) },
       ];
     }).flat();
     const result = checkListAppend(history, { consistencyModels: ['serializable'] });
@@ -364,7 +366,7 @@ describe('a witness', () => {
     expect(kindsOf(strict)).toEqual(['G-single-realtime', 'G2-item']);
     expect(strict.stats?.['largestComponent']).toBe(count);
     const [shortest] = strict.anomalies.filter(({ kind }) => kind === 'G-single-realtime');
-    expect(shortest && cycleFault(history, shortest)).toBeNull();
+    expect(shortest && verifyCycle(history, shortest)).toBeNull();
   });
 });
 
@@ -381,7 +383,7 @@ it('matches completions to invocations if a process has several open ones', () =
   expect(checkListAppend(b).stats).toMatchObject({ ok: 2, info: 0 });
 });
 
-it('reports the cycle found so far when the time is up', () => {
+it('reports the cycle found so far on timeout', () => {
   const budget = { deadlineReached: () => true, memoryBytes: 1e9 };
   expect(kindsOf(checkListAppend(atOnce('ax1ry', 'ay1rx'), { budget }))).toEqual(['G2-item']);
 });

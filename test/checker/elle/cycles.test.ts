@@ -5,8 +5,8 @@ import { withImplied } from '../../../src/checker/elle/anomalies.ts';
 import { type Scope, scopes } from '../../../src/checker/elle/cycles/cycle-classes.ts';
 import type { CycleStep } from '../../../src/checker/elle/cycles/cycle-search.ts';
 import { findCycles } from '../../../src/checker/elle/cycles/cycles.ts';
-import { type GraphBuilder, kinds } from '../../../src/checker/elle/cycles/graph.ts';
-import { resolveRequest } from '../../../src/checker/elle/request.ts';
+import { edgeKinds, type GraphBuilder } from '../../../src/checker/elle/cycles/graph.ts';
+import { resolveOptions } from '../../../src/checker/elle/request.ts';
 import { readTransactions } from '../../../src/checker/elle/transactions.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 
@@ -15,8 +15,8 @@ const runs = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 300);
 
 type Kind = CycleStep['kind'];
 
-/** As wherever a model is asked for. */
-const { forbidden, sought } = resolveRequest({});
+/** The anomalies that a request for a model forbids. */
+const { forbidden, targets } = resolveOptions({});
 
 /** Transactions without micro-operations: two processes take turns, or overlap. */
 function timesOf(overlaps: readonly boolean[]): Operation[] {
@@ -24,12 +24,12 @@ function timesOf(overlaps: readonly boolean[]): Operation[] {
   const record = (type: 'invoke' | 'ok', process: number): void => {
     history.push({ index: history.length, type, process, f: 'txn', value: [] });
   };
-  for (const [at, isOverlapping] of overlaps.entries()) {
+  for (const [i, isOverlapping] of overlaps.entries()) {
     if (isOverlapping) {
-      record('invoke', 2 * at);
-      record('invoke', 2 * at + 1);
-      record('ok', 2 * at);
-      record('ok', 2 * at + 1);
+      record('invoke', 2 * i);
+      record('invoke', 2 * i + 1);
+      record('ok', 2 * i);
+      record('ok', 2 * i + 1);
     } else {
       for (const process of [0, 1]) for (const type of ['invoke', 'ok'] as const) record(type, process);
     }
@@ -37,20 +37,20 @@ function timesOf(overlaps: readonly boolean[]): Operation[] {
   return history;
 }
 
-/** A graph with these dependencies; rw edges to several are added together, by nodes of their own. */
+/** A graph with these dependencies. Groups of rw edges are routed through helper nodes. */
 function analysisOf(history: readonly Operation[], data: readonly CycleStep[]): Analysis {
   const transactions = readTransactions(history, () => ({ write: 'append', operandOf: () => 0 }));
   return {
     transactions,
     report: () => {},
     reportSessions: () => {},
-    rule: null,
+    searchOrder: null,
     unfold: null,
     unreadWriters: () => [],
-    keptBy: () => null,
-    found: () => '',
+    survivalTest: () => null,
+    describeRead: () => '',
     addDependencies: (graph: GraphBuilder) => {
-      for (const { from, to, kind } of data) if (kind !== 'rw') graph.add(from, to, kinds[kind]);
+      for (const { from, to, kind } of data) if (kind !== 'rw') graph.add(from, to, edgeKinds[kind]);
       const rw = data.filter(({ kind }) => kind === 'rw');
       for (const reader of new Set(rw.map(({ from }) => from))) {
         graph.addAntiDependencies(
@@ -59,25 +59,23 @@ function analysisOf(history: readonly Operation[], data: readonly CycleStep[]): 
         );
       }
     },
-    reason: () => null,
-    unjudged: () => [],
+    explainEdge: () => null,
+    uncheckedReasons: () => [],
     stats: {},
   };
 }
 
-/** All edges, those of time included, as the definitions have them. */
+/** All edges, including process and real-time edges, computed directly from the definitions. */
 function allEdges(
   history: readonly Operation[],
   data: readonly CycleStep[],
-  scopesAsked: readonly Scope[],
+  requestedScopes: readonly Scope[],
 ): CycleStep[] {
   const times = new Map<number, { process: unknown; begin: number; end: number }>();
   let count = 0;
   history.forEach(({ type, process }, end) => {
     if (type !== 'ok') return;
-    const begin = history.findLastIndex(
-      (other, at) => at < end && other.process === process && other.type === 'invoke',
-    );
+    const begin = history.findLastIndex((other, i) => i < end && other.process === process && other.type === 'invoke');
     times.set(count++, { process, begin, end });
   });
   const edges = data.filter(
@@ -86,20 +84,20 @@ function allEdges(
   for (const [from, first] of times) {
     for (const [to, second] of times) {
       if (first.end >= second.begin) continue;
-      if (scopesAsked.includes('process') && first.process === second.process)
+      if (requestedScopes.includes('process') && first.process === second.process)
         edges.push({ from, to, kind: 'process' });
-      if (scopesAsked.includes('realtime')) edges.push({ from, to, kind: 'realtime' });
+      if (requestedScopes.includes('realtime')) edges.push({ from, to, kind: 'realtime' });
     }
   }
   return edges;
 }
 
-/** Every simple cycle, by its kind the length of the shortest. */
+/** Enumerates all simple cycles, and returns the shortest length for each kind. */
 function shortestByKind(edges: readonly CycleStep[], count: number): Map<string, number> {
   const shortest = new Map<string, number>();
-  const walk = (start: number, at: number, path: readonly Kind[], visited: number): void => {
+  const walk = (start: number, i: number, path: readonly Kind[], visited: number): void => {
     for (const { from, to, kind } of edges) {
-      if (from !== at || to < start) continue;
+      if (from !== i || to < start) continue;
       if (to === start) {
         const name = nameOf([...path, kind]);
         if (name !== null) shortest.set(name, Math.min(shortest.get(name) ?? count, path.length + 1));
@@ -113,45 +111,45 @@ function shortestByKind(edges: readonly CycleStep[], count: number): Map<string,
 function nameOf(path: readonly Kind[]): string | null {
   const scope = path.includes('realtime') ? '-realtime' : path.includes('process') ? '-process' : '';
   const antis = path.filter((kind) => kind === 'rw').length;
-  const isAdjacent = path.some((kind, at) => kind === 'rw' && path.at(at - 1) === 'rw');
+  const isAdjacent = path.some((kind, i) => kind === 'rw' && path.at(i - 1) === 'rw');
   if (antis > 0) return `${antis === 1 ? 'G-single' : isAdjacent ? 'G2-item' : 'G-nonadjacent'}${scope}`;
   if (path.includes('wr')) return `G1c${scope}`;
   return path.includes('ww') ? `G0${scope}` : null;
 }
 
 const edge = fc.record({ from: fc.nat(5), to: fc.nat(5), kind: fc.constantFrom('ww', 'wr', 'rw', 'rw', 'rw') });
-const asked = fc.subarray(scopes.slice(1));
+const requested = fc.subarray(scopes.slice(1));
 
-test(`the search finds what there is, and the shortest of it (seed ${seed})`, { timeout: 3_600_000 }, () => {
+test(`the search finds a shortest cycle of every kind that exists (seed ${seed})`, { timeout: 3_600_000 }, () => {
   fc.assert(
     fc.property(
       fc.array(edge, { maxLength: 14 }),
       fc.array(fc.boolean(), { minLength: 3, maxLength: 3 }),
-      asked,
+      requested,
       (drawn, overlaps, wider) => {
         const history = timesOf(overlaps);
         const data = drawn.filter(({ from, to }) => from !== to) as CycleStep[];
-        const scopesAsked: Scope[] = ['data', ...(wider as Scope[])];
+        const requestedScopes: Scope[] = ['data', ...(wider as Scope[])];
         const { found, undecided, components } = findCycles(analysisOf(history, data), {
-          scopes: scopesAsked,
+          scopes: requestedScopes,
           forbidden,
-          sought,
+          targets,
         });
-        const edges = allEdges(history, data, scopesAsked);
+        const edges = allEdges(history, data, requestedScopes);
         const existing = shortestByKind(edges, 6);
         expect(undecided.size).toBe(0);
         const kindsFound = found.map(({ kind }) => kind);
         for (const { kind, steps } of found) {
           expect(edges).toEqual(expect.arrayContaining([...steps]));
-          expect(steps.every(({ to }, at) => steps[(at + 1) % steps.length]?.from === to)).toBe(true);
-          // A cycle of process edges is one of the order in time as well, so that its class may be told by the other name.
+          expect(steps.every(({ to }, i) => steps[(i + 1) % steps.length]?.from === to)).toBe(true);
+          // A cycle with process edges is also a real-time cycle, so it may be reported under either name.
           expect(existing.has(kind)).toBe(true);
           if (components === 1) expect([kind, steps.length]).toEqual([kind, shortestOf(existing, kind)]);
         }
         const covered = withImplied(kindsFound);
         // Cycles without any rw edge rule out all that G-nonadjacent does, and may hide it.
         const isHidden = (kind: string): boolean =>
-          kind.startsWith('G-nonadjacent') && kindsFound.some((each) => /^G[01]/.test(each));
+          kind.startsWith('G-nonadjacent') && kindsFound.some((item) => /^G[01]/.test(item));
         expect([...existing.keys()].filter((kind) => !covered.has(kind) && !isHidden(kind))).toEqual([]);
       },
     ),
@@ -159,7 +157,7 @@ test(`the search finds what there is, and the shortest of it (seed ${seed})`, { 
   );
 });
 
-/** G2-item is looked for if there is no G-nonadjacent, so that either is as good. */
+/** G2-item is searched for only if there is no G-nonadjacent, so either is accepted. */
 function shortestOf(existing: ReadonlyMap<string, number>, kind: string): number | undefined {
   return existing.get(kind);
 }
@@ -183,15 +181,15 @@ test('anti-dependencies between many readers and writers need only a linear numb
     [[5, 6], [5]],
   ] as const) {
     const analysis = analysisOf(history, []);
-    // An edge back to each reader from each writer makes a cycle of each pair but a transaction with itself.
+    // An edge from each writer back to each reader creates a cycle for every pair of distinct transactions.
     for (const reader of readers) {
       for (const writer of writers) {
         const back: CycleStep[] = reader === writer ? [] : [{ from: writer, to: reader, kind: 'wr' }];
         const addDependencies = (graph: GraphBuilder): void => {
           graph.addAntiDependencies(readers, writers);
-          for (const { from, to } of back) graph.add(from, to, kinds.wr);
+          for (const { from, to } of back) graph.add(from, to, edgeKinds.wr);
         };
-        const { found } = findCycles({ ...analysis, addDependencies }, { scopes: ['data'], forbidden, sought });
+        const { found } = findCycles({ ...analysis, addDependencies }, { scopes: ['data'], forbidden, targets });
         const expected = back.length === 0 ? [] : [[{ from: reader, to: writer, kind: 'rw' }, ...back]];
         expect(found.filter(({ kind }) => kind === 'G-single').map(({ steps }) => steps)).toEqual(expected);
       }

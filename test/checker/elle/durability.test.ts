@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { analyzeHistory } from '../../../src/checker/analyze.ts';
 import { checkListAppend, checkRwRegister } from '../../../src/checker/elle/check.ts';
 import { consistencyModelNames } from '../../../src/checker/elle/models.ts';
-import { judge } from '../../../src/checker/judge.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { inSequence } from './scripts.ts';
 
@@ -13,8 +13,8 @@ function run(load: readonly string[], finalReads: readonly string[]): Operation[
   return parts.flat().map((operation, index) => ({ ...operation, index }));
 }
 
-/** The same of another tool: there is a pause instead of the recovery. */
-function foreign(pause: number, load: readonly string[], finalReads: readonly string[]): Operation[] {
+/** The same run from another tool, with a pause instead of a recovery marker. */
+function externalHistory(pause: number, load: readonly string[], finalReads: readonly string[]): Operation[] {
   const [before, after] = [inSequence(...load), inSequence(...finalReads)];
   return [...before, ...after].map((operation, index) => ({
     ...operation,
@@ -34,7 +34,7 @@ const registers = (history: readonly Operation[]): Operation[] =>
 const untimed = { consistencyModels: ['serializable'] };
 const load = ['0:ax1', '1:ay1', '2:ax2', '3:ay2'];
 
-describe('an acknowledged append that every final read lacks', () => {
+describe('an acknowledged append missing from every final read', () => {
   it.each(consistencyModelNames)('is lost under every consistency model: %s', (name) => {
     const result = checkListAppend(run(load, ['4:rx1ry12', '5:rx1ry12']), { consistencyModels: [name] });
     expect(result).toMatchObject({
@@ -44,7 +44,9 @@ describe('an acknowledged append that every final read lacks', () => {
   });
 
   it('is lost in a history of another tool, if the reads came after a pause', () => {
-    expect(checkListAppend(foreign(50, [...load, '3:rx12ry12'], ['4:rx1', '5:rx1']), untimed).valid).toBe(false);
+    expect(checkListAppend(externalHistory(50, [...load, '3:rx12ry12'], ['4:rx1', '5:rx1']), untimed).valid).toBe(
+      false,
+    );
   });
 
   it('is lost in a history of another tool, if its reads are marked as final', () => {
@@ -55,60 +57,61 @@ describe('an acknowledged append that every final read lacks', () => {
 
   it('is reported in the first sentence, with the share of lost writes', () => {
     const history = run(load, ['3:rx1ry12']);
-    const { summary } = judge(history, { append: (operations) => checkListAppend(operations, untimed) });
+    const { summary } = analyzeHistory(history, { append: (operations) => checkListAppend(operations, untimed) });
     expect(summary).toBe(
-      '25 % of the acknowledged transactions were lost (1 of 4 writes). T5 was acknowledged, but its write of 2 to x is gone: T11, a final read, found x = [1].',
+      '25 % of the acknowledged transactions were lost (1 of 4 writes). T5 was acknowledged, but its write of 2 to x is lost: T11, a final read, returned x = [1].',
     );
   });
 
   it('is reported in the first sentence if all writes are lost', () => {
     const history = run(load, ['3:rxry']);
-    const { summary } = judge(history, { append: (operations) => checkListAppend(operations, untimed) });
+    const { summary } = analyzeHistory(history, { append: (operations) => checkListAppend(operations, untimed) });
     expect(summary).toContain('All acknowledged transactions were lost (4 of 4 writes).');
   });
 });
 
-describe('a healthy system is not blamed', () => {
+describe('there is no false positive', () => {
   it.each([
     ['one of its nodes is behind', run(load, ['4:rx1ry1', '5:rx12ry12', '6:rx1ry1'])],
-    ['a read came so soon that a replica may have been behind', foreign(0, load, ['3:rx1ry12'])],
-    ['nobody knows when the reads came', inSequence(...load, '3:rx1ry12')],
+    ['a read came so soon that a replica may have been behind', externalHistory(0, load, ['3:rx1ry12'])],
+    ['the reads have no timestamps', inSequence(...load, '3:rx1ry12')],
     ['a write came after the reads', run(load, ['3:rx1ry12', '4:ax3'])],
     ['the append was not acknowledged', run(['0:ax1', 'info 1:ax2', 'fail 2:ax3'], ['3:rx1'])],
   ])('if %s', (_, history) => {
     expect(checkListAppend(history, untimed).valid).toBe(true);
   });
 
-  it('if a replica is behind, and there are few transactions a second', () => {
-    const slow = foreign(0, [...load, '3:ry12'], ['4:ry12', '5:rx1ry12']);
-    const history = slow.map((operation, at) => ({ ...operation, time: Math.floor(at / 2) * 100 + (at % 2) }));
+  it('if a replica lags and the transaction rate is low', () => {
+    const slow = externalHistory(0, [...load, '3:ry12'], ['4:ry12', '5:rx1ry12']);
+    const history = slow.map((operation, i) => ({ ...operation, time: Math.floor(i / 2) * 100 + (i % 2) }));
     expect(checkListAppend(history, untimed).valid).toBe(true);
   });
 
   it('does not check keys without a final read, and says so', () => {
     const { valid, reason } = checkListAppend(run(load, ['3:ry12']), untimed);
-    expect([valid, reason]).toEqual([true, expect.stringContaining('no final read tells of 2 acknowledged writes')]);
+    expect([valid, reason]).toEqual([true, expect.stringContaining('no final read covers 2 acknowledged writes')]);
   });
 });
 
 describe('a register', () => {
-  const judged = (before: readonly string[], after: readonly string[]) =>
+  const check = (before: readonly string[], after: readonly string[]) =>
     checkRwRegister(registers(run(before, after)), untimed);
 
   it('that still has its initial value lost every write', () => {
-    expect(judged(['0:wx1', '1:wx2', '2:wy1'], ['3:rxry1']).anomalies.map(({ details }) => details?.['value'])).toEqual(
-      ['1', '2'],
-    );
+    expect(check(['0:wx1', '1:wx2', '2:wy1'], ['3:rxry1']).anomalies.map(({ details }) => details?.['value'])).toEqual([
+      '1',
+      '2',
+    ]);
   });
 
   it('lost a write if it holds the version that the writer had replaced', () => {
-    expect(judged(['0:wx1', '1:rx1wx2', '2:rx2wx3'], ['3:rx1', '4:rx2'])).toMatchObject({
+    expect(check(['0:wx1', '1:rx1wx2', '2:rx2wx3'], ['3:rx1', '4:rx2'])).toMatchObject({
       valid: false,
       anomalies: [{ kind: 'lost', details: { value: '3' } }],
     });
   });
 
   it('may hold any of several concurrent writes', () => {
-    expect(judged(['0:wx1', '1:wx2', '2:wx3wx4'], ['3:rx1']).valid).toBe(true);
+    expect(check(['0:wx1', '1:wx2', '2:wx3wx4'], ['3:rx1']).valid).toBe(true);
   });
 });

@@ -3,7 +3,7 @@ import { checkListAppend, checkRwRegister, type RegisterOptions } from '../../..
 import type { CheckerResult } from '../../../src/checker/verdict.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { atOnce, inSequence, interleaved } from './scripts.ts';
-import { cycleFault } from './verify.ts';
+import { verifyCycle } from './verify.ts';
 
 function kindsOf({ anomalies }: CheckerResult): string[] {
   return [...new Set(anomalies.map(({ kind }) => kind))].sort();
@@ -50,7 +50,7 @@ describe('each anomaly of list-append', () => {
     expect([result.valid, kindsOf(result)]).toEqual([false, kinds]);
     expect(result.stats?.['not']).toEqual(not);
     for (const anomaly of result.anomalies) {
-      expect(cycleFault(history, anomaly)).toBeNull();
+      expect(verifyCycle(history, anomaly)).toBeNull();
       expect(anomaly.sentence).toMatch(/^T\d.*\.$/);
       expect(anomaly.operations.length).toBeGreaterThan(0);
     }
@@ -88,7 +88,7 @@ describe('the anomaly that defines a weak isolation level', () => {
       ['prefix'],
       ['parallel-snapshot-isolation', 'causal', 'update-serializable', 'consistent-view'],
     ],
-    // Only what stands before its own append shows that the third has seen the second.
+    // Only the elements before its own append show that the third transaction saw the second.
     ['long-fork', atOnce('ax1', 'ay1', 'ay2ry12rx', 'ryrx1'), ['prefix'], ['parallel-snapshot-isolation', 'causal']],
     ['G-update', atOnce('ax1ry', 'ay1rx'), ['update-serializable'], ['snapshot-isolation', 'prefix']],
     [
@@ -105,7 +105,7 @@ describe('the anomaly that defines a weak isolation level', () => {
       expect([model, result.valid]).toEqual([model, false]);
       expect(kindsOf(result)).toContain(kind);
       expect(result.stats?.['not']).toContain(model);
-      for (const anomaly of result.anomalies) expect(cycleFault(history, anomaly)).toBeNull();
+      for (const anomaly of result.anomalies) expect(verifyCycle(history, anomaly)).toBeNull();
     }
     for (const model of permittedBy) {
       expect([model, checkListAppend(history, { consistencyModels: [model] }).valid]).toEqual([model, true]);
@@ -118,15 +118,15 @@ describe('the anomaly that defines a weak isolation level', () => {
     expect(checkListAppend(history, { consistencyModels: ['prefix'] }).valid).toBe(true);
     const { valid, anomalies } = checkListAppend(history, { consistencyModels: ['parallel-snapshot-isolation'] });
     expect([valid, anomalies.map(({ kind }) => kind)]).toEqual([false, ['G-single']]);
-    expect(anomalies[0]?.sentence).toContain('no read shows their order, but every order makes a cycle');
+    expect(anomalies[0]?.sentence).toContain('no read shows their order, but every order creates a cycle');
     const lostUpdate = atOnce('ay1rzaz1', 'az2ry');
     expect(checkListAppend(lostUpdate, { consistencyModels: ['monotonic-view'] }).valid).toBe(true);
     expect(checkListAppend(lostUpdate, { consistencyModels: ['consistent-view'] }).valid).toBe(false);
   });
 });
 
-describe('cycles that need the order in time, or within a process', () => {
-  // Those of the second column are by one process if that is asked for.
+describe('cycles that need real-time or process order', () => {
+  // The transactions in the second column run in one process if process order is requested.
   const planted: readonly (readonly [kind: string, ofOne: readonly number[], history: Operation[], model: string])[] = [
     ['G0', [1, 2], inSequence('ax1', 'ax2', 'rx21'), 'read-uncommitted'],
     ['G1c', [1, 2], inSequence('rx1', 'ax1', 'rx1'), 'read-committed'],
@@ -146,8 +146,8 @@ describe('cycles that need the order in time, or within a process', () => {
     const inProcess = checkListAppend(ofOneProcess, session);
     expect(kindsOf(inProcess)).toEqual([`${kind}-process`]);
     expect(inProcess.stats?.['not']).toEqual([`strong-session-${model}`]);
-    for (const anomaly of inTime.anomalies) expect(cycleFault(history, anomaly)).toBeNull();
-    for (const anomaly of inProcess.anomalies) expect(cycleFault(ofOneProcess, anomaly)).toBeNull();
+    for (const anomaly of inTime.anomalies) expect(verifyCycle(history, anomaly)).toBeNull();
+    for (const anomaly of inProcess.anomalies) expect(verifyCycle(ofOneProcess, anomaly)).toBeNull();
     expect(checkListAppend(history, serializable).valid).toBe(true);
     expect(checkListAppend(history, session).valid).toBe(true);
   });

@@ -8,17 +8,17 @@ import { isAllowed, levels } from './axioms.ts';
 import { isAllRead, isSerializable, isSnapshotIsolated } from './brute-force.ts';
 import type { MicroOperation } from './scripts.ts';
 import { isolations, mutate, SimulatedStore } from './stores.ts';
-import { cycleFault } from './verify.ts';
+import { verifyCycle } from './verify.ts';
 
-// A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` runs it again, `RAFT_CHAOS_HISTORIES` says how many.
+// A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` replays it, and `RAFT_CHAOS_HISTORIES` sets the number of histories.
 const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
 const runs = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 100);
 const decisions = fc.array(fc.nat(119), { minLength: 120, maxLength: 400, size: 'max' });
 
-function property(name: string, judged: (choices: Choices) => void, share = 1): void {
+function property(name: string, check: (choices: Choices) => void, share = 1): void {
   test(`${name} (seed ${seed})`, { timeout: 3_600_000 }, () => {
     fc.assert(
-      fc.property(decisions, (numbers) => judged(new Choices(numbers))),
+      fc.property(decisions, (numbers) => check(new Choices(numbers))),
       { numRuns: Math.ceil(runs * share), seed },
     );
   });
@@ -33,14 +33,14 @@ function historyOf(choices: Choices, write: 'append' | 'w'): Operation[] {
   return history;
 }
 
-function told(history: readonly Operation[], { valid, reason }: CheckerResult): string {
+function format(history: readonly Operation[], { valid, reason }: CheckerResult): string {
   return `${valid}, ${reason}\n${history.map((operation) => JSON.stringify(operation)).join('\n')}`;
 }
 
-/** The checker says invalid if and only if brute force does, and each witness holds. */
+/** Asserts that the checker agrees with brute force, and verifies each witness. */
 function agrees(history: readonly Operation[], result: CheckerResult, isPossible: boolean): void {
-  expect(result.valid === false, told(history, result)).toBe(!isPossible);
-  for (const anomaly of result.anomalies) expect(cycleFault(history, anomaly), told(history, result)).toBeNull();
+  expect(result.valid === false, format(history, result)).toBe(!isPossible);
+  for (const anomaly of result.anomalies) expect(verifyCycle(history, anomaly), format(history, result)).toBeNull();
 }
 
 property('list-append agrees with brute force on serializability', (choices) => {
@@ -85,11 +85,11 @@ for (const [model, axioms] of Object.entries(levels)) {
 /** A history with all its updates, and only one of the transactions that read and write nothing. */
 function withOneReader(history: readonly Operation[], reader: number): Operation[] {
   const isUpdate = ({ value }: Operation): boolean => (value as MicroOperation[]).some(([f]) => f === 'append');
-  return history.filter((operation, place) => {
+  return history.filter((operation, index) => {
     const invoked =
       operation.type === 'invoke'
-        ? place
-        : history.findLastIndex((other, at) => at < place && other.process === operation.process);
+        ? index
+        : history.findLastIndex((other, i) => i < index && other.process === operation.process);
     return isUpdate(operation) || invoked === reader;
   });
 }
@@ -99,21 +99,21 @@ property(
   (choices) => {
     const history = historyOf(choices, 'append');
     const result = checkListAppend(history, { consistencyModels: ['update-serializable'] });
-    for (const anomaly of result.anomalies) expect(cycleFault(history, anomaly), told(history, result)).toBeNull();
-    if (result.valid === false) expect(isSerializable(history, false), told(history, result)).toBe(false);
+    for (const anomaly of result.anomalies) expect(verifyCycle(history, anomaly), format(history, result)).toBeNull();
+    if (result.valid === false) expect(isSerializable(history, false), format(history, result)).toBe(false);
     else {
-      const places = history.flatMap(({ type }, place) => (type === 'invoke' ? [place] : []));
-      for (const place of places)
-        expect(isSerializable(withOneReader(history, place), false), told(history, result)).toBe(true);
+      const places = history.flatMap(({ type }, index) => (type === 'invoke' ? [index] : []));
+      for (const index of places)
+        expect(isSerializable(withOneReader(history, index), false), format(history, result)).toBe(true);
     }
   },
   0.1,
 );
 
-property('strictly serializable histories keep the guarantees of sessions', (choices) => {
+property('strictly serializable histories satisfy the session guarantees', (choices) => {
   const history = historyOf(choices, 'append');
   const result = checkListAppend(history, { consistencyModels: ['PRAM', 'writes-follow-reads'] });
-  if (isSerializable(history, true)) expect(result.valid, told(history, result)).not.toBe(false);
+  if (isSerializable(history, true)) expect(result.valid, format(history, result)).not.toBe(false);
 });
 
 test('the random histories include all kinds of results', () => {

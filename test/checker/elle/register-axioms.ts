@@ -2,7 +2,7 @@ import type { Operation } from '../../../src/history/operation.ts';
 import { type Attempt, attemptsOf } from './brute-force.ts';
 
 /**
- * Levels of isolation for registers by their axioms, tried on every order of the transactions. Nothing here is shared with
+ * Checks isolation levels for registers by trying their axioms on every transaction order. Shares no code with
  * the checker. Sources: Biswas and Enea (2019) for all but the last two rows; Cerone and Gotsman (2016) for parallel snapshot
  * isolation; Cerone, Bernardi and Gotsman (2015) for update atomic.
  */
@@ -20,7 +20,7 @@ export type LevelName =
 
 export type ScopeName = 'data' | 'process' | 'realtime';
 
-/** Transactions by their places among those that happened. */
+/** Transactions are identified by their index among those that took effect. */
 interface Read {
   readonly reader: number;
   readonly key: unknown;
@@ -34,7 +34,7 @@ interface Case {
   readonly count: number;
   readonly writes: readonly ReadonlySet<unknown>[];
   readonly reads: readonly Read[];
-  /** By pair: whether the first was read by the second, or came before it in the scope. */
+  /** For each pair, whether the second read from the first, or follows it in process or real-time order. */
   readonly leads: readonly (readonly boolean[])[];
 }
 
@@ -50,7 +50,7 @@ export function holds(history: readonly Operation[], level: LevelName, scope: Sc
   return false;
 }
 
-/** Null if a read found what none of these left behind, or not what its own transaction had written. */
+/** Returns null if a read returned a value that none of these transactions installed, or missed its own write. */
 function caseOf(happened: readonly Attempt[], scope: ScopeName): Case | null {
   const last = happened.map(
     ({ value }) => new Map(value.filter(([f]) => f === 'w').map(([, key, written]) => [key, written])),
@@ -86,30 +86,30 @@ function caseOf(happened: readonly Attempt[], scope: ScopeName): Case | null {
 
 function hasOrder(found: Case, level: LevelName): boolean {
   const { count, leads } = found;
-  const places = new Array<number>(count).fill(-1);
-  const place = (next: number): boolean => {
-    if (next === count) return isAllowed(found, level, places);
-    for (let each = 0; each < count; each++) {
-      const mustWait = leads.some((row, other) => row[each] === true && places[other] === -1);
-      if (places[each] !== -1 || mustWait) continue;
-      places[each] = next;
-      if (place(next + 1)) return true;
-      places[each] = -1;
+  const positions = new Array<number>(count).fill(-1);
+  const index = (next: number): boolean => {
+    if (next === count) return isAllowed(found, level, positions);
+    for (let item = 0; item < count; item++) {
+      const mustWait = leads.some((row, other) => row[item] === true && positions[other] === -1);
+      if (positions[item] !== -1 || mustWait) continue;
+      positions[item] = next;
+      if (index(next + 1)) return true;
+      positions[item] = -1;
     }
     return false;
   };
-  return place(0);
+  return index(0);
 }
 
-/** A transaction that reads a key from one writer, and must know another, knows the other as the earlier. */
-function isAllowed(found: Case, level: LevelName, places: readonly number[]): boolean {
+/** If a transaction reads a key from one writer and must see another writer of it, the other write must be earlier. */
+function isAllowed(found: Case, level: LevelName, positions: readonly number[]): boolean {
   const { reads, writes } = found;
-  const isKnown = knowledge(found, level, places);
+  const isKnown = knowledge(found, level, positions);
   return reads.every((read) =>
     writes.every((keys, other) => {
       const isRival = keys.has(read.key) && other !== read.writer && other !== read.reader;
       if (!isRival || !isKnown(other, read)) return true;
-      return read.writer !== -1 && (places[other] as number) < (places[read.writer] as number);
+      return read.writer !== -1 && (positions[other] as number) < (positions[read.writer] as number);
     }),
   );
 }
@@ -117,11 +117,11 @@ function isAllowed(found: Case, level: LevelName, places: readonly number[]): bo
 function knowledge(
   { count, leads, writes }: Case,
   level: LevelName,
-  places: readonly number[],
+  positions: readonly number[],
 ): (other: number, read: Read) => boolean {
-  const isBefore = (a: number, b: number): boolean => (places[a] as number) < (places[b] as number);
+  const isBefore = (a: number, b: number): boolean => (positions[a] as number) < (positions[b] as number);
   const sharesKey = (a: number, b: number): boolean => [...(writes[a] ?? [])].some((key) => writes[b]?.has(key));
-  const all = Array.from({ length: count }, (_, each) => each);
+  const all = Array.from({ length: count }, (_, item) => item);
   const isLed = (a: number, b: number): boolean => leads[a]?.[b] === true;
   const conflicts = (a: number, b: number): boolean => isBefore(a, b) && sharesKey(a, b);
   switch (level) {

@@ -3,7 +3,7 @@ import type { Choices } from '../histories.ts';
 import type { MicroOperation } from './scripts.ts';
 import { isolations, mutate, SimulatedStore } from './stores.ts';
 
-/** A history of a store, some with a fault; or one in which each read found any state that a transaction can have left behind. */
+/** Generates a history of a possibly faulty store, or one in which each read returns any installed version. */
 export function registerHistory(choices: Choices): readonly Operation[] {
   if (choices.below(2) === 0) return historyOfAnyReads(choices);
   const store = new SimulatedStore(choices.pick(isolations) ?? 'serializable', 'w');
@@ -37,7 +37,7 @@ function historyOfAnyReads(choices: Choices): Operation[] {
   return interleave(plans, done, choices);
 }
 
-/** Three clients run the transactions in their turn; one in ten ends without an answer. */
+/** Interleaves the transactions over three clients. One in ten is indeterminate. */
 function interleave(
   plans: readonly MicroOperation[][],
   done: readonly MicroOperation[][],
@@ -47,22 +47,22 @@ function interleave(
   const record = (type: OperationType, process: number, value: unknown): void => {
     history.push({ index: history.length, process, type, f: 'txn', value });
   };
-  const underWay = new Map<number, number>();
-  for (let begun = 0; begun < plans.length || underWay.size > 0; ) {
+  const pending = new Map<number, number>();
+  for (let started = 0; started < plans.length || pending.size > 0; ) {
     const client = choices.below(3);
-    const transaction = underWay.get(client);
+    const transaction = pending.get(client);
     if (transaction !== undefined) {
       const isKnown = choices.below(10) > 0;
       record(isKnown ? 'ok' : 'info', client, (isKnown ? done : plans)[transaction]);
-      underWay.delete(client);
-    } else if (begun < plans.length) {
-      record('invoke', client, plans[begun]);
-      underWay.set(client, begun++);
+      pending.delete(client);
+    } else if (started < plans.length) {
+      record('invoke', client, plans[started]);
+      pending.set(client, started++);
     } else {
-      // Used up decisions are zeros: the last clients end in their order.
-      const [last] = underWay.keys();
-      record('ok', last ?? 0, done[underWay.get(last ?? 0) ?? 0]);
-      underWay.delete(last ?? 0);
+      // Once the random decisions are used up they are 0, so the last clients finish in order.
+      const [last] = pending.keys();
+      record('ok', last ?? 0, done[pending.get(last ?? 0) ?? 0]);
+      pending.delete(last ?? 0);
     }
   }
   return history;

@@ -9,12 +9,12 @@ import { registerHistory } from './register-histories.ts';
 import { atOnce, inSequence } from './scripts.ts';
 import { SimulatedStore } from './stores.ts';
 
-// A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` runs it again, `RAFT_CHAOS_HISTORIES` says how many.
+// A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` replays it, and `RAFT_CHAOS_HISTORIES` sets the number of histories.
 const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
 const runs = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 40);
 const decisions = fc.array(fc.nat(119), { minLength: 120, maxLength: 400, size: 'max' });
 
-function told(history: readonly Operation[], reason: string): string {
+function format(history: readonly Operation[], reason: string): string {
   return `${reason}\n${history.map((operation) => JSON.stringify(operation)).join('\n')}`;
 }
 
@@ -35,31 +35,31 @@ const levels: readonly (readonly [model: string, level: LevelName, scope: ScopeN
   ['strong-serializable', 'serial', 'realtime'],
 ];
 
-test.each(levels)(`%s is decided as its axioms say (seed ${seed})`, { timeout: 3_600_000 }, (model, level, scope) => {
-  const judge = (numbers: readonly number[]): void => {
+test.each(levels)(`%s agrees with its axioms (seed ${seed})`, { timeout: 3_600_000 }, (model, level, scope) => {
+  const check = (numbers: readonly number[]): void => {
     const history = registerHistory(new Choices(numbers));
     const { valid, reason } = checkRwRegister(history, { consistencyModels: [model] });
     const isPossible = holds(history, level, scope);
-    // A history in which nothing depends on anything is unknown, though it is possible.
-    if (isPossible) expect(valid, told(history, reason)).not.toBe(false);
-    else expect(valid, told(history, reason)).toBe(false);
-    if (valid === 'unknown') expect(reason, told(history, reason)).toMatch(nothingTested);
-    // Without its invocation, nobody knows when a transaction of unknown outcome can have begun.
+    // A history without dependencies is unknown, although it is legal.
+    if (isPossible) expect(valid, format(history, reason)).not.toBe(false);
+    else expect(valid, format(history, reason)).toBe(false);
+    if (valid === 'unknown') expect(reason, format(history, reason)).toMatch(nothingTested);
+    // Without an invocation, the start time of an indeterminate transaction is unknown.
     if (scope === 'realtime' || history.some(({ type }) => type === 'info')) return;
     const untimed = checkRwRegister(withoutTimes(history), { consistencyModels: [model] });
-    if (untimed.valid === 'unknown') expect(untimed.reason, told(history, untimed.reason)).toMatch(nothingTested);
-    else expect(untimed.valid, told(history, untimed.reason)).toBe(isPossible);
+    if (untimed.valid === 'unknown') expect(untimed.reason, format(history, untimed.reason)).toMatch(nothingTested);
+    else expect(untimed.valid, format(history, untimed.reason)).toBe(isPossible);
   };
-  fc.assert(fc.property(decisions, judge), { numRuns: runs, seed });
+  fc.assert(fc.property(decisions, check), { numRuns: runs, seed });
 });
 
-const nothingTested = /^no (committed )?transaction has read/;
+const nothingTested = /^no (committed )?transaction read/;
 
 function withoutTimes(history: readonly Operation[]): Operation[] {
   return history.filter(({ type }) => type !== 'invoke');
 }
 
-test('the order of sessions shows the isolation of a large history without times', () => {
+test('session order is enough to decide a large history without timestamps', () => {
   const random = seededRandom(29);
   const choices = new Choices(Array.from({ length: 40_000 }, () => random.integer(0, 999)));
   const store = new SimulatedStore(
@@ -73,9 +73,9 @@ test('the order of sessions shows the isolation of a large history without times
   expect(valid, reason).toBe(true);
 });
 
-test('versions stated by the database decide histories that reads alone do not', () => {
+test('revisions reported by the database decide histories that reads alone do not', () => {
   const history = atOnce('wx1wy1', 'wx2wy2', 'rx1ry1wz1', 'rx2ry2wz2');
-  const judge = (versions: readonly number[]) =>
+  const check = (versions: readonly number[]) =>
     checkRwRegister(
       history.map((operation) => {
         const version = versions[operation.index - 4];
@@ -83,26 +83,26 @@ test('versions stated by the database decide histories that reads alone do not',
       }),
       { consistencyModels: ['serializable'] },
     );
-  expect(judge([10, 11, 13, 14]).valid).toBe(true);
-  expect(judge([10, 11, 14, 13]).valid).toBe(false);
+  expect(check([10, 11, 13, 14]).valid).toBe(true);
+  expect(check([10, 11, 14, 13]).valid).toBe(false);
 });
 
 test('a transaction need not know the writer of an earlier version', () => {
   const history = atOnce('wx1', 'wx2', 'rx2wz1', 'rx1wz2').map((operation) =>
     operation.type === 'ok' ? { ...operation, version: operation.index } : operation,
   );
-  const judge = (model: string) => checkRwRegister(history, { consistencyModels: [model] }).valid;
-  expect(judge('causal')).toBe(true);
-  expect(judge('prefix')).toBe(true);
-  expect(judge('parallel-snapshot-isolation')).toBe(false);
+  const check = (model: string) => checkRwRegister(history, { consistencyModels: [model] }).valid;
+  expect(check('causal')).toBe(true);
+  expect(check('prefix')).toBe(true);
+  expect(check('parallel-snapshot-isolation')).toBe(false);
 });
 
 test.each([
-  ['read-your-writes', ['1:wx1', '1:rxwy1'], 'Process 1 wrote 1 to x in T1, then read x as it was at first in T3.'],
+  ['read-your-writes', ['1:wx1', '1:rxwy1'], 'Process 1 wrote 1 to x in T1, then read the initial value of x in T3.'],
   [
     'monotonic-reads',
     ['1:wx1', '2:rx1wy1', '2:rxwy2'],
-    'Process 2 read x = 1 in T3, then read x as it was at first in T5.',
+    'Process 2 read x = 1 in T3, then read the initial value of x in T5.',
   ],
   [
     'monotonic-reads',
@@ -120,7 +120,7 @@ test.each([
   expect(checkRwRegister(history, { consistencyModels: others }).valid).not.toBe(false);
 });
 
-test('reports a stated version that contradicts a write', () => {
+test('reports a revision that contradicts a write', () => {
   const read = (version: number) => [...inSequence('wx1', 'wx2'), ...readOf(2, version)];
   const stated = (version: number) =>
     checkRwRegister(

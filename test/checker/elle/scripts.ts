@@ -16,9 +16,9 @@ function txn(text: string): MicroOperation[] {
 /** A history with one transaction after another, each as `[type] [process:]micro-operations`, such as `fail 3:ax1`. */
 export function inSequence(...lines: readonly string[]): Operation[] {
   return lines
-    .flatMap((line, at) => {
-      const { type, process, value } = parse(line, at);
-      return [operation('invoke', process, asked(value)), operation(type, process, value)];
+    .flatMap((line, i) => {
+      const { type, process, value } = parse(line, i);
+      return [operation('invoke', process, withoutResults(value)), operation(type, process, value)];
     })
     .map(numbered);
 }
@@ -27,7 +27,7 @@ export function inSequence(...lines: readonly string[]): Operation[] {
 export function atOnce(...lines: readonly string[]): Operation[] {
   const parsed = lines.map(parse);
   return [
-    ...parsed.map(({ process, value }) => operation('invoke', process, asked(value))),
+    ...parsed.map(({ process, value }) => operation('invoke', process, withoutResults(value))),
     ...parsed.map(({ type, process, value }) => operation(type, process, value)),
   ].map(numbered);
 }
@@ -35,32 +35,32 @@ export function atOnce(...lines: readonly string[]): Operation[] {
 /** A history of these transactions, numbered from 1; `order` names each at its invocation and again at its completion. */
 export function interleaved(order: string, ...lines: readonly string[]): Operation[] {
   const parsed = lines.map(parse);
-  const begun = new Set<string>();
+  const started = new Set<string>();
   return order
     .split(' ')
     .map((number) => {
       const { type, process, value } = parsed[Number(number) - 1] as ReturnType<typeof parse>;
-      if (begun.has(number)) return operation(type, process, value);
-      begun.add(number);
-      return operation('invoke', process, asked(value));
+      if (started.has(number)) return operation(type, process, value);
+      started.add(number);
+      return operation('invoke', process, withoutResults(value));
     })
     .map(numbered);
 }
 
-function parse(line: string, at: number) {
+function parse(line: string, i: number) {
   const [, type = 'ok', process, text = ''] = /^(?:(ok|fail|info) )?(?:(\d+):)?(.*)$/.exec(line) ?? [];
-  return { type: type as OperationType, process: process === undefined ? at : Number(process), value: txn(text) };
+  return { type: type as OperationType, process: process === undefined ? i : Number(process), value: txn(text) };
 }
 
 function operation(type: OperationType, process: number, value: readonly MicroOperation[]) {
   return { type, process, f: 'txn', value };
 }
 
-/** The operations of the invocation: nothing has been read yet. */
-export function asked(value: readonly MicroOperation[]): MicroOperation[] {
-  return value.map((micro) => (micro[0] === 'r' ? ['r', micro[1], null] : micro));
+/** Returns the micro-operations as invoked, without read results. */
+export function withoutResults(value: readonly MicroOperation[]): MicroOperation[] {
+  return value.map((mop) => (mop[0] === 'r' ? ['r', mop[1], null] : mop));
 }
 
-function numbered(each: Omit<Operation, 'index'>, index: number): Operation {
-  return { index, ...each };
+function numbered(item: Omit<Operation, 'index'>, index: number): Operation {
+  return { index, ...item };
 }

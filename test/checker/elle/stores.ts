@@ -1,6 +1,6 @@
 import type { Operation, OperationType } from '../../../src/history/operation.ts';
 import type { Choices } from '../histories.ts';
-import { asked, type MicroOperation } from './scripts.ts';
+import { type MicroOperation, withoutResults } from './scripts.ts';
 
 export type Isolation =
   | 'serializable'
@@ -30,7 +30,7 @@ interface Running {
  * A store of lists or registers, and its clients. `serializable` runs each transaction whole; `snapshot` reads from the moment of
  * the invocation, and the first committer wins; `stale snapshot` may read from an earlier moment; `stale reads` runs each transaction
  * whole, but each read may find an earlier state; `read committed` reads and writes one micro-operation at a time, and shows its
- * writes when it commits; `read uncommitted` shows them at once, and takes nothing back.
+ * writes when it commits; `read uncommitted` shows them at once, and never rolls back.
  */
 export class SimulatedStore {
   readonly history: Operation[] = [];
@@ -48,25 +48,29 @@ export class SimulatedStore {
     this.#keys = keys;
   }
 
-  /** Runs so many transactions by clients, some of which crash. */
+  /** Runs the given number of transactions. Some clients crash. */
   run(choices: Choices, transactions: number, clientCount = 2 + choices.below(2)): void {
     const clients = Array.from({ length: clientCount }, () => ({
       process: this.#processes++,
       running: null as Running | null,
     }));
-    let begun = 0;
+    let started = 0;
     for (let step = 0; step < 12 * transactions; step++) {
       const client = clients[choices.below(clients.length)];
       if (client === undefined) break;
       if (client.running === null) {
-        if (begun === transactions) continue;
-        begun++;
+        if (started === transactions) continue;
+        started++;
         client.running = this.#begin(client.process, choices);
         continue;
       }
       const outcome = this.#advance(client.running, choices);
       if (outcome === null) continue;
-      this.#record(outcome, client.process, outcome === 'ok' ? client.running.done : asked(client.running.plan));
+      this.#record(
+        outcome,
+        client.process,
+        outcome === 'ok' ? client.running.done : withoutResults(client.running.plan),
+      );
       client.running = null;
       if (outcome === 'info') client.process = this.#processes++;
     }
@@ -83,7 +87,7 @@ export class SimulatedStore {
     return { plan, done: [], base: this.#earlier(age), written: new Map() };
   }
 
-  /** One step of a transaction; its outcome where it was the last. */
+  /** Executes one step of a transaction. Returns its outcome if that was the last step. */
   #advance(running: Running, choices: Choices): OperationType | null {
     const isWhole = this.#isolation === 'serializable' || this.#isolation === 'stale reads';
     if (isWhole && running.done.length === 0) running.base = this.#now;
@@ -134,11 +138,11 @@ export class SimulatedStore {
   #readAll(): void {
     const process = this.#processes++;
     const value = this.#keys.map((key): MicroOperation => ['r', key, this.#now.get(key) ?? null]);
-    this.#record('invoke', process, asked(value));
+    this.#record('invoke', process, withoutResults(value));
     this.#record('ok', process, value);
   }
 
-  /** The state so many commits ago. */
+  /** Returns the state from the given number of commits ago. */
   #earlier(commits: number): ReadonlyMap<string, unknown> {
     return this.#states[Math.max(0, this.#states.length - 1 - commits)] as ReadonlyMap<string, unknown>;
   }
@@ -152,13 +156,13 @@ export class SimulatedStore {
   }
 }
 
-/** Changes a history as no store may have: what was read, or how a transaction ended. */
+/** Corrupts a history by changing a read result or a transaction's outcome. */
 export function mutate(history: readonly Operation[], choices: Choices, write: 'append' | 'w'): Operation[] {
-  const at = choices.below(history.length);
-  return history.map((operation, place) => {
-    if (place !== at || operation.type === 'invoke') return operation;
+  const i = choices.below(history.length);
+  return history.map((operation, index) => {
+    if (index !== i || operation.type === 'invoke') return operation;
     const value = operation.value as MicroOperation[];
-    const micro = choices.below(Math.max(1, value.length));
+    const mop = choices.below(Math.max(1, value.length));
     switch (choices.below(5)) {
       case 0:
         return { ...operation, type: 'fail' };
@@ -167,15 +171,15 @@ export function mutate(history: readonly Operation[], choices: Choices, write: '
       default:
         return {
           ...operation,
-          value: value.map((each, other) => (other === micro ? misread(each, choices, write) : each)),
+          value: value.map((item, other) => (other === mop ? misread(item, choices, write) : item)),
         };
     }
   });
 }
 
-function misread(micro: MicroOperation, choices: Choices, write: 'append' | 'w'): MicroOperation {
-  const [f, key, found] = micro;
-  if (f !== 'r') return micro;
+function misread(mop: MicroOperation, choices: Choices, write: 'append' | 'w'): MicroOperation {
+  const [f, key, found] = mop;
+  if (f !== 'r') return mop;
   if (write === 'w') return ['r', key, choices.below(4) === 0 ? null : 1 + choices.below(8)];
   const read = (found as readonly unknown[] | null) ?? [];
   switch (choices.below(4)) {

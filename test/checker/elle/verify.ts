@@ -15,14 +15,14 @@ export function edgesOf(anomaly: Anomaly): readonly Edge[] | null {
 }
 
 /**
- * The error in the cycle of an anomaly of a list-append history, or null: whether it is a cycle of its kind, and each
- * edge agrees with the raw operations, by other means than the checker's.
+ * Verifies a reported list-append cycle independently of the checker: it must be a cycle of its kind, and each edge must match
+ * the raw operations. Returns an error message, or null.
  */
-export function cycleFault(history: readonly Operation[], anomaly: Anomaly): string | null {
+export function verifyCycle(history: readonly Operation[], anomaly: Anomaly): string | null {
   const edges = edgesOf(anomaly);
   if (edges === null) return null;
   const tos = edges.map(({ to }) => to);
-  if (edges.some(({ from }, at) => from !== tos.at(at - 1)) || new Set(tos).size !== tos.length) return 'no cycle';
+  if (edges.some(({ from }, i) => from !== tos.at(i - 1)) || new Set(tos).size !== tos.length) return 'no cycle';
   if (!isOfKind(anomaly.kind, edges)) return `no ${anomaly.kind}: ${edges.map(({ kind }) => kind)}`;
   const wrong = edges.find((edge) => !holds(history, edge));
   if (wrong !== undefined) return `no such edge: ${JSON.stringify(wrong)}`;
@@ -32,10 +32,10 @@ export function cycleFault(history: readonly Operation[], anomaly: Anomaly): str
 
 function isOfKind(kind: string, edges: readonly Edge[]): boolean {
   const kinds = edges.map((edge) => edge.kind);
-  const count = (name: string): number => kinds.filter((each) => each === name).length;
+  const count = (name: string): number => kinds.filter((item) => item === name).length;
   const [, name, scope = ''] = /^(.*?)(?:-(process|realtime))?$/.exec(kind) ?? [];
   if ((count('realtime') > 0 ? 'realtime' : count('process') > 0 ? 'process' : '') !== scope) return false;
-  const isAdjacent = kinds.some((each, at) => each === 'rw' && kinds.at(at - 1) === 'rw');
+  const isAdjacent = kinds.some((item, i) => item === 'rw' && kinds.at(i - 1) === 'rw');
   switch (name) {
     case 'observed-transaction-vanishes':
     case 'fractured-read':
@@ -45,7 +45,7 @@ function isOfKind(kind: string, edges: readonly Edge[]): boolean {
     case 'causality-violation':
       return count('rw') === 1 && count('ww') === 0;
     case 'long-fork':
-      return count('rw') > 0 && kinds.every((each, at) => each !== 'rw' || kinds.at(at - 1) === 'wr');
+      return count('rw') > 0 && kinds.every((item, i) => item !== 'rw' || kinds.at(i - 1) === 'wr');
     case 'G-update':
       return count('rw') > 0;
     case 'G0':
@@ -86,24 +86,24 @@ function hasDependency(
   second: Operation,
   kind: 'ww' | 'wr' | 'rw',
 ): boolean {
-  const microOf = (operation: Operation, f: string) =>
-    (operation.value as MicroOperation[]).filter((micro) => micro[0] === f);
+  const mopsOf = (operation: Operation, f: string) =>
+    (operation.value as MicroOperation[]).filter((mop) => mop[0] === f);
   const readsOf = (key: unknown): unknown[][] =>
     history
       .filter(({ type }) => type === 'ok')
-      .flatMap((operation) => microOf(operation, 'r'))
-      .filter((micro) => micro[1] === key)
-      .map((micro) => (micro[2] as unknown[] | null) ?? []);
+      .flatMap((operation) => mopsOf(operation, 'r'))
+      .filter((mop) => mop[1] === key)
+      .map((mop) => (mop[2] as unknown[] | null) ?? []);
   const longest = (key: unknown): unknown[] => readsOf(key).reduce((a, b) => (b.length > a.length ? b : a), []);
   const isSeen = (key: unknown, element: unknown): boolean => readsOf(key).some((list) => list.includes(element));
-  const appends = microOf(second, 'append');
+  const appends = mopsOf(second, 'append');
   switch (kind) {
     case 'wr':
-      return microOf(first, 'append').some(([, key, element]) =>
-        microOf(second, 'r').some((read) => read[1] === key && ((read[2] as unknown[] | null) ?? []).includes(element)),
+      return mopsOf(first, 'append').some(([, key, element]) =>
+        mopsOf(second, 'r').some((read) => read[1] === key && ((read[2] as unknown[] | null) ?? []).includes(element)),
       );
     case 'ww':
-      return microOf(first, 'append').some(([, key, element]) =>
+      return mopsOf(first, 'append').some(([, key, element]) =>
         appends.some(([, other, later]) => {
           const order = longest(key);
           const isAfter = order.includes(later) ? order.indexOf(later) > order.indexOf(element) : !isSeen(key, later);
@@ -112,11 +112,11 @@ function hasDependency(
         }),
       );
     case 'rw':
-      return microOf(first, 'r').some(([, key, read]) =>
+      return mopsOf(first, 'r').some(([, key, read]) =>
         appends.some(([, other, later]) => {
           const list = (read as unknown[] | null) ?? [];
           const order = longest(key);
-          const isPrefix = list.every((element, at) => order[at] === element);
+          const isPrefix = list.every((element, i) => order[i] === element);
           return key === other && isPrefix && !list.includes(later) && (order.includes(later) || !isSeen(key, later));
         }),
       );

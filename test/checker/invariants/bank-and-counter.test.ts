@@ -42,7 +42,7 @@ describe('bank', () => {
         { a: 15, b: -5 },
       ],
       [3],
-      /less than nothing on account b/,
+      /a negative balance for account b/,
     ],
     ['unexpected-account', [{ a: 10 }, { a: 5, c: 5 }], [1, 3], /account c, which should not exist/],
     [
@@ -113,12 +113,12 @@ describe('bank', () => {
       },
     };
     const history = randomHistory(choices, bank, 60);
-    const answers = bruteForcePairs(history, 'read').filter(({ isOk }) => isOk);
-    const wrong = answers.filter(
+    const okReads = bruteForcePairs(history, 'read').filter(({ isOk }) => isOk);
+    const wrong = okReads.filter(
       ({ completion }) => Object.values(completion?.value as object).reduce((a, b) => a + b, 0) !== 30,
     );
     const result = checkBank(history, { total: 30, negativeBalances: true });
-    expect(result.valid).toBe(answers.length === 0 ? 'unknown' : wrong.length === 0);
+    expect(result.valid).toBe(okReads.length === 0 ? 'unknown' : wrong.length === 0);
     expect(torn).toBeGreaterThanOrEqual(wrong.length);
   });
 });
@@ -146,7 +146,7 @@ describe('counter', () => {
     for (const value of [1, 3, 9, 11]) expect(checkCounter(read(value)).valid).toBe(true);
     // The addition that failed explains 12, and not 0.
     for (const [value, operations, why] of [
-      [0, [6, 8], /at least 1 was due.* is missing/],
+      [0, [6, 8], /at least 1 was expected.* is missing/],
       [12, [5, 6, 8], /at most 11 was possible.* had failed/],
       [16, [6, 8], /at most 11 was possible.* counted twice/],
     ] as const) {
@@ -165,7 +165,7 @@ describe('counter', () => {
     expect(checkCounter(script(['invoke', 1, 'read'], ['ok', 1, 'read', -1])).valid).toBe(false);
   });
 
-  it('adds up longs exactly', () => {
+  it('adds 64-bit integers exactly', () => {
     const big = 2n ** 53n;
     const adds = [0, 'add', big, big] as const;
     expect(checkCounter(sequential(adds, [0, 'add', 1, 1], [0, 'read', null, big + 1n])).valid).toBe(true);
@@ -198,10 +198,10 @@ describe('counter', () => {
     const adds = bruteForcePairs(history, 'add').filter(({ hasFailed }) => !hasFailed);
     const kinds = bruteForcePairs(history, 'read').map(({ isOk, invocation, completion }) => {
       if (!isOk || completion === undefined) return null;
-      const begun = adds.filter((add) => add.invocation.index < completion.index);
+      const invoked = adds.filter((add) => add.invocation.index < completion.index);
       const isCertain = (add: (typeof adds)[number]) => add.isOk && (add.completion?.index ?? 0) < invocation.index;
-      const certain = begun.filter(isCertain).reduce((total, add) => total + (add.invocation.value as number), 0);
-      const open = begun.filter((add) => !isCertain(add)).map((add) => add.invocation.value as number);
+      const certain = invoked.filter(isCertain).reduce((total, add) => total + (add.invocation.value as number), 0);
+      const open = invoked.filter((add) => !isCertain(add)).map((add) => add.invocation.value as number);
       const lower = open.filter((value) => value < 0).reduce((total, value) => total + value, certain);
       const upper = open.filter((value) => value > 0).reduce((total, value) => total + value, certain);
       const found = completion.value as number;

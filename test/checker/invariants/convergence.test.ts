@@ -36,7 +36,7 @@ describe.each([
     }
   });
 
-  it('say how long convergence took', () => {
+  it('report how long convergence took', () => {
     const { valid, summary } = check(...load, final('n2', stale), final('n1', complete), final('n2', complete));
     expect([valid, summary]).toEqual([true, expect.stringContaining('converged after 400 ms')]);
   });
@@ -74,7 +74,7 @@ describe('a history with few successes', () => {
   it('is unknown, like a run', () => {
     expect(check(...times(2, write), ...times(100, failed('write', 2))).summary).toContain('only 2 of 102 operations');
     expect(check(...times(10, write), ...times(100, failed('write', 2))).valid).toBe('unknown');
-    expect(check(...times(100, write), ...times(20, failed('read', null))).summary).toContain('not one read succeeded');
+    expect(check(...times(100, write), ...times(20, failed('read', null))).summary).toContain('no read ever succeeded');
   });
 
   it('is valid if the failures are results of a working system', () => {

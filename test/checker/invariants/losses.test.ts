@@ -16,7 +16,7 @@ describe('a bank', () => {
     });
   });
 
-  it('made a transfer twice if no choice of the unknown transfers explains the final balances', () => {
+  it('applied a transfer twice if no subset of the indeterminate transfers explains the final balances', () => {
     const unknown = script(
       ['invoke', 2, 'transfer', { from: 'a', to: 'b', amount: 3 }],
       ['info', 2, 'transfer', { from: 'a', to: 'b', amount: 3 }],

@@ -46,7 +46,7 @@ describe('long-fork', () => {
       ['ok', 1, 'read', [['r', 'x', 1]]],
     );
     expect(checkLongFork(failed).anomalies).toMatchObject([
-      { kind: 'garbage-read', sentence: expect.stringContaining('had certainly failed') },
+      { kind: 'garbage-read', sentence: expect.stringContaining('had definitely failed') },
     ]);
   });
 
@@ -143,13 +143,13 @@ describe('sessions', () => {
     ['monotonic-reads', [w(0, 1), w(1, 2), r(2, 1), r(2, 2), r(3, 2), r(3, 1)], [5, 7, 9, 11]],
     ['monotonic-reads', [w(0, 1), r(1, 1), r(1, null)], [3, 5]],
     ['writes-follow-reads', [r(0, 1), w(0, 2), r(1, 2), w(1, 1)], [1, 2, 5, 6]],
-  ])('finds that %s is broken', (kind, operations, cited) => {
+  ])('finds a violation of %s', (kind, operations, cited) => {
     const result = checkSessions(sequential(...operations));
     expect(result).toMatchObject({ valid: false, anomalies: [{ kind }] });
     expect(result.anomalies[0]?.operations).toEqual(expect.arrayContaining(cited));
   });
 
-  it('names the broken guarantees', () => {
+  it('names the violated guarantees', () => {
     const history = sequential(w(0, 1), w(0, 2), r(1, 2), r(1, 1));
     const [anomaly] = checkSessions(history).anomalies;
     expect(anomaly).toMatchObject({
@@ -160,7 +160,7 @@ describe('sessions', () => {
     expect(anomaly?.sentence).toContain('monotonic-reads and monotonic-writes cannot all hold');
   });
 
-  it('judges each key separately', () => {
+  it('checks each key separately', () => {
     const history = sequential(
       [0, 'write', 1, 1, 'x'],
       [0, 'write', 1, 1, 'y'],

@@ -16,7 +16,7 @@ describe('queue and total-queue', () => {
   const put = (value: unknown) => [0, 'enqueue', value, value] as const;
   const take = (value: unknown) => [1, 'dequeue', null, value] as const;
 
-  it('are valid if every element came out once, by dequeue or drain', () => {
+  it('are valid if every element was removed once, by dequeue or drain', () => {
     const history = [...sequential(put(1), put(2), put(2), take(2), [1, 'drain', null, [1, 2]])];
     expect(checkTotalQueue(history)).toMatchObject({
       valid: true,
@@ -25,7 +25,7 @@ describe('queue and total-queue', () => {
     expect(checkQueue(history).valid).toBe(true);
   });
 
-  it('count elements that came out although their enqueue was never acknowledged', () => {
+  it('count elements that were dequeued although their enqueue was never acknowledged', () => {
     const history = script(
       ['invoke', 0, 'enqueue', 1],
       ['info', 0, 'enqueue', 1],
@@ -88,7 +88,7 @@ describe('queue and total-queue', () => {
     const one = withOpenDequeue(sequential(put(1), put(2), take(1)));
     expect(checkTotalQueue(one)).toMatchObject({
       valid: 'unknown',
-      reason: expect.stringContaining('1 dequeue of unknown outcome'),
+      reason: expect.stringContaining('1 dequeue with an unknown outcome'),
     });
     const two = withOpenDequeue(sequential(put(1), put(2), put(3), take(1)));
     expect(checkTotalQueue(two).anomalies.map(({ kind }) => kind)).toEqual(['lost', 'lost']);

@@ -4,14 +4,14 @@ import type { NewOperation, Operation } from '../../../src/history/operation.ts'
 import { isLong } from '../../support/long.ts';
 import { Choices } from '../histories.ts';
 
-// A failing run prints its seed and the shrunk decisions; `RAFT_CHAOS_TEST_SEED` runs it again.
+// A failing run prints its seed and the shrunk choices. Set `RAFT_CHAOS_TEST_SEED` to reproduce it.
 const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
 const decisions = fc.array(fc.nat(119), { minLength: 20, maxLength: 200, size: 'max' });
 
-/** The short form takes a twentieth of the runs: each time others. */
+/** The short test suite does one twentieth of the runs, with a different seed each time. */
 export function checkRandomly(name: string, runs: number, property: (choices: Choices) => void): void {
   const numRuns = isLong ? runs : runs / 20;
-  test(`${name} (seed ${seed})`, { timeout: 60_000 }, () => {
+  test(`${name} (seed ${seed})`, () => {
     fc.assert(
       fc.property(decisions, (numbers) => property(new Choices(numbers))),
       { numRuns, seed },
@@ -19,7 +19,7 @@ export function checkRandomly(name: string, runs: number, property: (choices: Ch
   });
 }
 
-/** An object that clients share: what one does next, and what becomes of it if it takes effect. */
+/** A shared object: how to generate the next operation, and how to apply it. */
 export interface Shared {
   next(choices: Choices): Pick<Operation, 'f' | 'key' | 'value'>;
   apply(operation: Pick<Operation, 'f' | 'key' | 'value'>, process: number): unknown;
@@ -30,7 +30,7 @@ type Client =
   | { readonly state: 'begun'; readonly operation: Pick<Operation, 'f' | 'key' | 'value'> }
   | { readonly state: 'applied'; readonly operation: Pick<Operation, 'f' | 'key' | 'value'>; readonly value: unknown };
 
-/** The operations of three clients on an object, each at a moment between its ends: correct, crashes and failures included. */
+/** A linearizable history of three clients on one object, including crashes and failures. */
 export function randomHistory(choices: Choices, shared: Shared, steps: number): Operation[] {
   const history: Operation[] = [];
   const record = (operation: NewOperation): void => {
@@ -54,9 +54,9 @@ export function randomHistory(choices: Choices, shared: Shared, steps: number): 
       record({ type: 'invoke', process, ...operation });
       clients[at] = { state: 'begun', operation };
     } else if (client.state === 'begun') {
-      const fate = choices.below(10);
-      if (fate === 0) finish({ type: 'fail', value: client.operation.value });
-      else if (fate === 1) finish({ type: 'info', value: client.operation.value });
+      const roll = choices.below(10);
+      if (roll === 0) finish({ type: 'fail', value: client.operation.value });
+      else if (roll === 1) finish({ type: 'info', value: client.operation.value });
       else clients[at] = { ...client, state: 'applied', value: shared.apply(client.operation, process) };
     } else if (choices.below(10) === 0) finish({ type: 'info', value: client.operation.value });
     else finish({ type: 'ok', value: client.value });
@@ -68,7 +68,7 @@ function keyOf({ key }: Pick<Operation, 'key'>): Pick<Operation, 'key'> {
   return key === undefined ? {} : { key };
 }
 
-/** The same history with other values in some of the answers that the function can change. */
+/** Returns the same history with some response values mutated by the given function. */
 export function mutated(
   history: readonly Operation[],
   choices: Choices,
@@ -84,7 +84,7 @@ export function mutated(
   return copy;
 }
 
-/** Pairs by definition, not by the code under test. */
+/** Pairs operations independently of the code under test. */
 export function bruteForcePairs(history: readonly Operation[], f: string) {
   return history
     .filter((operation) => operation.type === 'invoke' && operation.f === f)
@@ -96,7 +96,7 @@ export function bruteForcePairs(history: readonly Operation[], f: string) {
     });
 }
 
-/** A history by hand: `['invoke', 0, 'add', 1]`, one millisecond after the other. */
+/** Builds a history from events such as `['invoke', 0, 'add', 1]`, one millisecond apart. */
 export function script(
   ...operations: readonly (readonly [
     type: Operation['type'],
@@ -117,7 +117,7 @@ export function script(
   }));
 }
 
-/** Each operation invoked and completed with success before the next begins. */
+/** Builds a sequential history in which every operation succeeds. */
 /** A run: the load, the recovery of the system, and the final reads. */
 export function wholeRun(load: readonly Operation[], finalReads: readonly Operation[]): Operation[] {
   const recovery = { index: 0, process: 'nemesis', type: 'info', f: 'recovery', value: {} } as const;

@@ -16,7 +16,7 @@ import {
 
 const kindsOf = ({ anomalies }: { anomalies: readonly { kind: string }[] }) => anomalies.map(({ kind }) => kind);
 
-/** A set that keeps its promises. */
+/** A correct set. */
 function correctSet(): Shared {
   const elements: number[] = [];
   let last = 0;
@@ -30,7 +30,7 @@ function correctSet(): Shared {
   };
 }
 
-/** An answer with an element less, twice, or too many. */
+/** Mutates a response by dropping, duplicating or adding an element. */
 function changedRead({ f, value }: Operation, choices: Choices): unknown {
   if (f !== 'read') return value;
   const elements = value as readonly number[];
@@ -98,7 +98,7 @@ describe('set', () => {
     expect(() => checkSet(sequential([0, 'read', null, 5]))).toThrow('the value of a read must be the list');
   });
 
-  it('distinguishes texts from numbers, and accepts lists and maps as elements', () => {
+  it('distinguishes strings from numbers, and accepts lists and maps as elements', () => {
     expect(kindsOf(checkSet(sequential([0, 'add', 1, 1], [0, 'read', null, ['1']]))).sort()).toEqual([
       'lost',
       'unexpected',
@@ -187,23 +187,23 @@ describe('set-full', () => {
     expect(kindsOf(checkSetFull(readsAfter([1], [1])))).toEqual(['lost']);
   });
 
-  it('does not judge elements without a later read', () => {
+  it('does not check elements without a later read', () => {
     const late = sequential([1, 'read', null, []], [0, 'add', 1, 1]);
     expect(checkSetFull(late)).toMatchObject({ valid: 'unknown', stats: { neverRead: 1 } });
     const some = sequential([0, 'add', 1, 1], [1, 'read', null, [1]], [0, 'add', 2, 2]);
     expect(checkSetFull(some)).toMatchObject({ valid: true, stats: { stable: 1, neverRead: 1 } });
   });
 
-  it("takes Maelstrom's broadcast for an add", () => {
+  it("treats Maelstrom's broadcast as an add", () => {
     const history = sequential([0, 'broadcast', 1, 1], [1, 'read', null, []], [1, 'read', null, []]);
     expect(kindsOf(checkSetFull(history))).toEqual(['lost']);
   });
 
   checkRandomly('agrees with its definition', 3000, (choices) => {
     const history = mutated(randomHistory(choices, correctSet(), 70), choices, changedRead);
-    const fates = fatesByDefinition(history);
+    const outcomes = expectedOutcomes(history);
     const result = checkSetFull(history);
-    const count = (fate: string): number => fates.filter((each) => each === fate).length;
+    const count = (fate: string): number => outcomes.filter((each) => each === fate).length;
     const found = (kind: string): unknown => result.stats?.[kind] ?? 0;
     expect([found('lost'), found('vanished')]).toEqual([count('lost'), count('vanished')]);
     expect(result.stats).toMatchObject({
@@ -222,14 +222,14 @@ describe('set-full', () => {
   });
 });
 
-function fatesByDefinition(history: readonly Operation[]): string[] {
+function expectedOutcomes(history: readonly Operation[]): string[] {
   const reads = bruteForcePairs(history, 'read').filter(({ isOk }) => isOk);
   return bruteForcePairs(history, 'add').map(({ invocation, completion, isOk }) => {
     const has = reads.filter((read) => ((read.completion?.value ?? []) as unknown[]).includes(invocation.value));
     const misses = reads.filter((read) => !has.includes(read) && (read.completion?.index ?? 0) > invocation.index);
-    const knowing = [...(isOk ? [completion?.index ?? 0] : []), ...has.map((read) => read.completion?.index ?? 0)];
-    if (knowing.length === 0) return 'unknown';
-    const known = Math.min(...knowing);
+    const knownIndices = [...(isOk ? [completion?.index ?? 0] : []), ...has.map((read) => read.completion?.index ?? 0)];
+    if (knownIndices.length === 0) return 'unknown';
+    const known = Math.min(...knownIndices);
     const lastOf = (pairs: typeof reads): number => Math.max(-1, ...pairs.map((read) => read.invocation.index));
     const [present, absent] = [lastOf(has), lastOf(misses)];
     if (known < absent && present < absent) return isOk && (completion?.index ?? 0) < absent ? 'lost' : 'vanished';

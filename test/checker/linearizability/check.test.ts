@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../../src/base/errors.ts';
-import { checkLinearizability, modelNamed } from '../../../src/checker/linearizability/check.ts';
+import { checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import { defaultSemantics, type Semantics } from '../../../src/checker/linearizability/model.ts';
 import { checkRegister } from '../../../src/checker/linearizability/register.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { failed, ok, pending, recorded, unlimited } from './histories.ts';
 
-const register = modelNamed('cas-register');
+const register = getModel('cas-register');
 
-describe('the workload register', () => {
+describe('the register workload', () => {
   it('is valid if every key is linearizable, and counts the operations', () => {
     const onKey = (key: string) => [ok('write', 1), ok('read', 1), ok('cas', [1, 2])].map((op) => ({ ...op, key }));
     const result = checkRegister(recorded(...onKey('a'), ...onKey('b')));
@@ -33,8 +33,8 @@ describe('the workload register', () => {
     ['nothing was read', [ok('write', 1)], 'no read succeeded'],
     ['nothing was written', [ok('read', null)], 'no write succeeded'],
     ['nothing succeeded', [pending('write', 1), failed('read', null)], 'no operation succeeded'],
-    ['there is nothing', [], 'no operation succeeded'],
-  ])('is unknown where %s', (_, operations, reason) => {
+    ['the history is empty', [], 'no operation succeeded'],
+  ])('is unknown if %s', (_, operations, reason) => {
     const result = checkRegister(recorded(...operations));
     expect(result.valid).toBe('unknown');
     expect(result.reason).toContain(reason);
@@ -50,7 +50,7 @@ describe('the workload register', () => {
   it('explains in one sentence what a failed cas contradicts', () => {
     const history = recorded(ok('write', 1), failed('cas', [1, 2]));
     expect(checkRegister(history).anomalies[0]?.sentence).toBe(
-      'Cas by process 1 found another value than 1 (operation 3), but write of 1 by process 0 (operation 1) had completed before it began.',
+      'Cas by process 1 found a value other than 1 (operation 3), but write of 1 by process 0 (operation 1) had completed before it began.',
     );
   });
 });
@@ -85,7 +85,7 @@ describe('conventions of different sources', () => {
   });
 
   it.each([
-    ['cas-register', recorded(ok('append', 1)), 'operation 0', 'cas-register cannot judge this operation'],
+    ['cas-register', recorded(ok('append', 1)), 'operation 0', 'cas-register does not support this operation'],
     ['cas-register', recorded(ok('cas', 1)), 'operation 0 (cas)', '[from, to]'],
     ['kv-append', recorded(ok('put', 1)), 'operation 0 (put)', 'must be a string'],
     ['multi-register', recorded(ok('txn', 'x')), 'operation 0 (txn)', 'must be a list'],
@@ -100,16 +100,16 @@ describe('conventions of different sources', () => {
       'operation 0',
       'a read or a write',
     ],
-  ])('%s: what it cannot take is bad input', (model, history, where, what) => {
-    const judge = () => checkLinearizability(history, modelNamed(model));
-    expect(judge).toThrow(UsageError);
-    expect(judge).toThrow(where);
-    expect(judge).toThrow(what);
+  ])('%s: an unsupported operation is a usage error', (model, history, where, label) => {
+    const check = () => checkLinearizability(history, getModel(model));
+    expect(check).toThrow(UsageError);
+    expect(check).toThrow(where);
+    expect(check).toThrow(label);
   });
 });
 
-describe('an exhausted budget', () => {
-  /** Pending writes of values that many reads alternate between: what each is needed for can only be tried. */
+describe('budgets', () => {
+  /** Pending writes with many alternating reads, which forces an exhaustive search. */
   const hard = (): Operation[] => {
     const writes = Array.from({ length: 60 }, (_, write) => pending('write', write % 20));
     const cas = Array.from({ length: 60 }, (_, write) => pending('cas', [write % 20, (write * 7) % 20]));
@@ -117,31 +117,33 @@ describe('an exhausted budget', () => {
     return recorded(ok('write', 0), ok('read', 0), ...writes, ...cas, ...reads);
   };
 
-  it('of time gives unknown, with the progress so far', () => {
-    let looks = 3;
-    const budget = { ...unlimited, workDone: () => --looks < 0 };
+  it('a timeout gives unknown and reports the progress', () => {
+    let checks = 3;
+    const budget = { ...unlimited, workLimitReached: () => --checks < 0 };
     const result = checkLinearizability(hard(), register, { budget });
     expect(result).toMatchObject({ valid: 'unknown', anomalies: [], stats: { undecided: 1 } });
     expect(result.reason).toMatch(
-      /^the time was up: the first \d+ operations of 302 are linearizable, read of \d+ \(operation \d+\) could not be placed yet; what may have happened or not: .* more$/,
+      /^the time limit was reached: the first \d+ operations of 302 are linearizable, read of \d+ \(operation \d+\) could not be linearized yet; indeterminate operations: .* more$/,
     );
   });
 
-  it('of time gives unknown, even if no operations overlap', () => {
-    const budget = { ...unlimited, workDone: () => true };
+  it('a timeout gives unknown even if no operations overlap', () => {
+    const budget = { ...unlimited, workLimitReached: () => true };
     const writes = Array.from({ length: 10_000 }, (_, value) => ok('write', value % 5));
     const result = checkLinearizability(recorded(...writes, ok('cas', [4, 0])), register, { budget });
-    expect(result.reason).toMatch(/^the time was up: the first \d{4} operations of 10001 are linearizable, write of /);
+    expect(result.reason).toMatch(
+      /^the time limit was reached: the first \d{4} operations of 10001 are linearizable, write of /,
+    );
   });
 
-  it('of memory gives unknown', () => {
+  it('the memory limit gives unknown', () => {
     const budget = { ...unlimited, memoryBytes: 1e6 };
     const result = checkLinearizability(hard(), register, { budget });
     expect(result.valid).toBe('unknown');
-    expect(result.reason).toMatch(/^the memory was used up \(limit: 1 MB\): the first \d+ operations/);
+    expect(result.reason).toMatch(/^the memory limit was reached \(limit: 1 MB\): the first \d+ operations/);
   });
 
-  it('for one key does not hide an anomaly of another', () => {
+  it('an undecided key does not hide an anomaly on another key', () => {
     const planned = hard().map((operation) => ({ ...operation, key: 'hard' }));
     const wrong = recorded({ ...ok('read', 99), key: 'wrong' }).map((operation) => ({
       ...operation,

@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
-import { checkLinearizability, modelNamed } from '../../../src/checker/linearizability/check.ts';
+import { checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import { defineModel } from '../../../src/checker/linearizability/define.ts';
 import { ok, pending, recorded } from './histories.ts';
 
 let calls = 0;
 
-/** A register that keeps the greatest of what was offered to it. */
+/** A register that keeps the maximum of all offered values. */
 const maximum = defineModel<number>({
   name: 'maximum',
   functions: ['offer', 'read'],
   reads: ['read'],
   initial: 0,
-  step: (state, { f, asked, found }) => {
-    if (f === 'offer') return Math.max(state, asked as number);
-    return found === undefined || found === state ? state : undefined;
+  step: (state, { f, input, output }) => {
+    if (f === 'offer') return Math.max(state, input as number);
+    return output === undefined || output === state ? state : undefined;
   },
 });
 
@@ -22,12 +22,12 @@ const accounts = defineModel<number>({
   functions: ['deposit', 'balance'],
   reads: ['balance'],
   initial: 0,
-  step: (state, { f, asked, found }) => {
-    const [, amount] = asked as [string, number];
+  step: (state, { f, input, output }) => {
+    const [, amount] = input as [string, number];
     if (f === 'deposit') return state + amount;
-    return found === state ? state : undefined;
+    return output === state ? state : undefined;
   },
-  partition: (_, asked) => (asked as [string, number])[0],
+  partition: (_, input) => (input as [string, number])[0],
 });
 
 describe('a user-defined model', () => {
@@ -47,8 +47,8 @@ describe('a user-defined model', () => {
     );
   });
 
-  it('judges each part separately', () => {
-    const balance = (who: string, value: number) => ({ ...ok('balance', value), asked: [who, 0] });
+  it('checks each partition separately', () => {
+    const balance = (who: string, value: number) => ({ ...ok('balance', value), input: [who, 0] });
     const history = recorded(ok('deposit', ['a', 1]), ok('deposit', ['b', 2]), balance('a', 1), balance('b', 0));
     const result = checkLinearizability(history, accounts);
     expect(result).toMatchObject({ valid: false, anomalies: [{ operations: [2, 3, 6, 7] }] });
@@ -60,10 +60,10 @@ describe('a user-defined model', () => {
       functions: ['name', 'named'],
       reads: ['named'],
       initial: new Map(),
-      step: (state, { f, asked, found }) => {
+      step: (state, { f, input, output }) => {
         if (f === 'named')
-          return found === [...state.values()].filter((held) => held.size > 0).length ? state : undefined;
-        const [name, number] = asked as [string, number];
+          return output === [...state.values()].filter((held) => held.size > 0).length ? state : undefined;
+        const [name, number] = input as [string, number];
         return new Map([...state, [name, new Set([...(state.get(name) ?? []), number])]]);
       },
     });
@@ -71,15 +71,15 @@ describe('a user-defined model', () => {
     expect(checkLinearizability(valid, names).valid).toBe(true);
     expect(checkLinearizability(recorded(ok('name', ['a', 1]), ok('named', 2)), names).valid).toBe(false);
     const wrote = recorded({ ...ok('write', new Map([[1, 2]])) }, ok('read', new Map([[1, 3]])));
-    expect(checkLinearizability(wrote, modelNamed('register')).valid).toBe(false);
+    expect(checkLinearizability(wrote, getModel('register')).valid).toBe(false);
   });
 
   it.each([
-    ['throws', (): number => JSON.parse('{'), /step threw SyntaxError: .* in the state 0 \(offer of 3\)/],
-    ['depends on more than its arguments', () => calls++, /step returned two different states for the same/],
-    ['returns a promise', async () => 0, /step returned what must be awaited/],
-    ['lets a read change the state', (state: unknown) => Number(state) + 1, /returned another state for one of reads/],
-  ])('says where its step %s', (_, step, message) => {
+    ['throws', (): number => JSON.parse('{'), /step threw SyntaxError: .* in state 0 \(offer of 3\)/],
+    ['depends on more than its arguments', () => calls++, /step is not deterministic/],
+    ['returns a promise', async () => 0, /step returned a promise/],
+    ['lets a read change the state', (state: unknown) => Number(state) + 1, /changed the state in a read/],
+  ])('is rejected if its step %s', (_, step, message) => {
     const model = defineModel<unknown>({ name: 'x', functions: ['offer', 'read'], reads: ['read'], initial: 0, step });
     const history = recorded(ok('offer', 3), ok('read', 1));
     expect(() => checkLinearizability(history, model)).toThrow(message);
@@ -89,7 +89,7 @@ describe('a user-defined model', () => {
     const parts = { name: 'x', functions: ['offer'], initial: 0, step: () => 0 };
     for (const missing of ['functions', 'step']) {
       const definition = Object.fromEntries(Object.entries(parts).filter(([part]) => part !== missing));
-      // As a program in JavaScript may call it.
+      // JavaScript callers are not type-checked.
       const make: (definition: never) => unknown = defineModel;
       expect(() => make(definition as never)).toThrow('functions or step is missing');
     }
@@ -100,11 +100,11 @@ describe('a user-defined model', () => {
       name: 'list',
       functions: ['push'],
       initial: [],
-      step: (state, { asked }) => {
-        state.push(asked);
+      step: (state, { input }) => {
+        state.push(input);
         return state;
       },
     });
-    expect(() => checkLinearizability(recorded(ok('push', 3)), list)).toThrow(/changed the state that it was given/);
+    expect(() => checkLinearizability(recorded(ok('push', 3)), list)).toThrow(/mutated its state argument/);
   });
 });

@@ -4,7 +4,7 @@ import * as known from '../../../src/checker/linearizability/check.ts';
 import * as decisions from '../../../src/checker/linearizability/decide.ts';
 import type { Problem, Semantics } from '../../../src/checker/linearizability/model.ts';
 import * as searches from '../../../src/checker/linearizability/search/search.ts';
-import { linearizationFault } from '../../../src/checker/linearizability/verify.ts';
+import { verifyLinearization } from '../../../src/checker/linearizability/verify.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import {
   eventsOfProblem,
@@ -15,17 +15,17 @@ import {
 import { unlimited } from './histories.ts';
 import { randomHistory, type Size } from './random-histories.ts';
 
-/** The code that is held against brute force: the checker's modules, or the same with a fault. */
+/** The code under test: the checker's modules, or a mutant of them. */
 export interface Subject {
-  readonly partsOf: typeof calls.partsOf;
+  readonly partitionHistory: typeof calls.partitionHistory;
   readonly search: typeof searches.search;
   readonly decide: typeof decisions.decide;
-  readonly modelNamed: typeof known.modelNamed;
+  readonly getModel: typeof known.getModel;
 }
 
 const checker: Subject = { ...calls, ...searches, ...decisions, ...known };
 
-/** The initial value of each model; after a comma, histories of some kind. */
+/** The initial value for each model. A suffix after a comma selects a variant of the histories. */
 export const initials: Readonly<Record<string, unknown>> = {
   register: null,
   'cas-register': null,
@@ -47,7 +47,7 @@ export const initials: Readonly<Record<string, unknown>> = {
   'set, unique': [],
 };
 
-/** A plain search gets nowhere with more: every order of calls leads to another state. */
+/** Limits the size for models in which every order leads to a different state, so that a plain search still finishes. */
 export function sizeFor(kind: string): Size {
   const operations = /^(fifo-queue|stack|priority-queue|log|counter)/.test(kind) ? 12 : 20;
   return { operations, clients: 6 };
@@ -56,32 +56,32 @@ export function sizeFor(kind: string): Size {
 export interface Tally {
   readonly linearizable: number;
   readonly not: number;
-  /** How many a quick way judged, and of how many of these it proved nothing. */
-  readonly quickly: number;
+  /** How many histories a fast path handled, and how many of those results could not be verified. */
+  readonly fastPath: number;
   readonly unproven: number;
 }
 
-/** Holds a checker to another way of judging, over random histories; throws if they differ. */
-export function compared(
+/** Compares a checker with an oracle on random histories. Throws if they disagree. */
+export function compareWithOracle(
   kind: string,
-  given: Semantics,
+  semanticsUsed: Semantics,
   size: Size,
   seeds: { readonly first: number; readonly count: number },
   isLinearizable: typeof linearizableByBruteForce,
   subject: Subject = checker,
 ): Tally {
-  const tally = { linearizable: 0, not: 0, quickly: 0, unproven: 0 };
+  const tally = { linearizable: 0, not: 0, fastPath: 0, unproven: 0 };
   const name = kind.replace(/,.*/, '');
   for (let seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
     const history = randomHistory(kind, seed, size);
-    const expected = historyByBruteForce(name, history, initials[kind], given, isLinearizable);
+    const expected = historyByBruteForce(name, history, initials[kind], semanticsUsed, isLinearizable);
     tally[expected ? 'linearizable' : 'not']++;
-    const verdicts = verdictsOf(subject, name, history, given);
-    for (const { quickly } of verdicts) {
-      if (quickly !== null) tally.quickly++;
-      if (quickly === 'unproven') tally.unproven++;
+    const verdicts = verdictsOf(subject, name, history, semanticsUsed);
+    for (const { fastPath } of verdicts) {
+      if (fastPath !== null) tally.fastPath++;
+      if (fastPath === 'unproven') tally.unproven++;
     }
-    if (verdicts.every(({ isRight }) => isRight) !== expected) {
+    if (verdicts.every(({ isRight: isCorrect }) => isCorrect) !== expected) {
       const lines = history.map((operation) => JSON.stringify(operation)).join('\n');
       throw new Error(`seed ${seed}: linearizable should be ${expected}, and the search says otherwise:\n${lines}`);
     }
@@ -91,33 +91,38 @@ export function compared(
 
 interface Verdict {
   readonly isRight: boolean;
-  /** Whether there is a quick way for the problem. */
-  readonly quickly: 'proven' | 'unproven' | null;
+  /** Whether a fast path applies to the problem. */
+  readonly fastPath: 'proven' | 'unproven' | null;
 }
 
-/** Of each part; what says yes has its order verified, and the quick way must agree with the search. */
-function verdictsOf(subject: Subject, name: string, history: readonly Operation[], given: Semantics): Verdict[] {
-  const model = subject.modelNamed(name).sequential;
-  return subject.partsOf(history, model, given).parts.map(({ problem }) => {
+/** Returns a verdict per partition. Verifies each linearization, and that the fast path agrees with the search. */
+function verdictsOf(
+  subject: Subject,
+  name: string,
+  history: readonly Operation[],
+  semanticsUsed: Semantics,
+): Verdict[] {
+  const model = subject.getModel(name).sequential;
+  return subject.partitionHistory(history, model, semanticsUsed).parts.map(({ problem }) => {
     const result = subject.search(problem, unlimited);
     const decided = subject.decide(problem, unlimited);
-    for (const one of [result, decided]) {
-      if (one.kind === 'linearizable') expect(linearizationFault(problem, one.order)).toBeNull();
+    for (const verdict of [result, decided]) {
+      if (verdict.kind === 'linearizable') expect(verifyLinearization(problem, verdict.order)).toBeNull();
     }
     expect(decided.kind).toBe(result.kind);
-    const proven = provenQuickly(problem);
+    const proven = verifiedFastPath(problem);
     if (proven !== null && proven !== 'unproven') expect(proven).toBe(result.kind);
-    const quickly = proven === null || proven === 'unproven' ? proven : 'proven';
-    return { isRight: result.kind === 'linearizable', quickly };
+    const fastPath = proven === null || proven === 'unproven' ? proven : 'proven';
+    return { isRight: result.kind === 'linearizable', fastPath };
   });
 }
 
-/** The answer of the quick way, if it proves it. */
-function provenQuickly<State, Action>(problem: Problem<State, Action>): string | null {
-  const decision = problem.model.decide?.(problem) ?? null;
+/** Returns the fast path's verdict if it can be verified. */
+function verifiedFastPath<State, Action>(problem: Problem<State, Action>): string | null {
+  const decision = problem.model.decide?.(problem, () => {}) ?? null;
   if (decision === null) return null;
   if (decision.kind === 'linearizable') {
-    return linearizationFault(problem, decision.order) === null ? 'linearizable' : 'unproven';
+    return verifyLinearization(problem, decision.order) === null ? 'linearizable' : 'unproven';
   }
   const { model, initial } = problem;
   const few = { model, initial, calls: decision.items.map(({ call }) => call) };

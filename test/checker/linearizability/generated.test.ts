@@ -1,28 +1,26 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { partsOf } from '../../../src/checker/linearizability/calls.ts';
-import { checkLinearizability, modelNamed } from '../../../src/checker/linearizability/check.ts';
+import { partitionHistory } from '../../../src/checker/linearizability/calls.ts';
+import { checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import { decide } from '../../../src/checker/linearizability/decide.ts';
 import { defaultSemantics } from '../../../src/checker/linearizability/model.ts';
 import { search } from '../../../src/checker/linearizability/search/search.ts';
-import { linearizationFault } from '../../../src/checker/linearizability/verify.ts';
+import { verifyLinearization } from '../../../src/checker/linearizability/verify.ts';
 import { JsonlParser } from '../../../src/history/formats/jsonl.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { isLong } from '../../support/long.ts';
-import { needsCorpus } from '../../support/needs.ts';
 import { historyByBruteForce, linearizableByPlainSearch } from './brute-force.ts';
 import { unlimited } from './histories.ts';
 
-const corpus = needsCorpus();
 const generator = join(import.meta.dirname, '../../../bench/checker/generate.mjs');
 
-function generated(words: string): Operation[] {
-  const text = execFileSync(process.execPath, [generator, ...words.split(' ')], {
+function generated(args: string): Operation[] {
+  const text = execFileSync(process.execPath, [generator, ...args.split(' ')], {
     encoding: 'utf8',
     maxBuffer: 1 << 30,
   });
-  const parser = new JsonlParser(words);
+  const parser = new JsonlParser(args);
   for (const line of text.split('\n')) parser.line(line);
   return [...parser.end().operations];
 }
@@ -38,18 +36,18 @@ const larger = [
   'kv 10000 20 --keys 100',
 ];
 
-describe.skipIf(corpus === false)('histories made by simulation', () => {
+describe('generated histories', () => {
   it.each(['register-unique 1000 30', 'cas 2000 10 --crash 0.02', ...(isLong ? larger : [])])(
     '%s: linearizable, and the order given is one',
-    (words) => {
-      const model = modelNamed('cas-register').sequential;
+    (args) => {
+      const model = getModel('cas-register').sequential;
       // A search that takes exponential time fails here instead of holding up all tests.
       const end = performance.now() + 60_000;
       const budget = { ...unlimited, deadlineReached: () => performance.now() > end };
-      for (const { problem } of partsOf(generated(words), model, defaultSemantics).parts) {
+      for (const { problem } of partitionHistory(generated(args), model, defaultSemantics).parts) {
         for (const result of [search(problem, budget), decide(problem, budget)]) {
           expect(result.kind).toBe('linearizable');
-          if (result.kind === 'linearizable') expect(linearizationFault(problem, result.order)).toBeNull();
+          if (result.kind === 'linearizable') expect(verifyLinearization(problem, result.order)).toBeNull();
         }
       }
     },
@@ -57,20 +55,20 @@ describe.skipIf(corpus === false)('histories made by simulation', () => {
 
   it.each(['register-unique 1000 10', ...(isLong ? ['register-unique 1000 30', 'register-unique 10000 10'] : [])])(
     '%s --bad: a stale read is found',
-    (words) => {
-      const result = checkLinearizability(generated(`${words} --bad`), modelNamed('register'));
+    (args) => {
+      const result = checkLinearizability(generated(`${args} --bad`), getModel('register'));
       expect(result.anomalies).toMatchObject([{ kind: 'stale-read' }]);
       expect(result.anomalies[0]?.sentence).toMatch(/^Read by process \d+ returned 1 \(operation \d+\), .*but /);
     },
   );
 
-  it.runIf(isLong)('agrees with a plain search where the planted value may pass', () => {
+  it.runIf(isLong)('agrees with a plain search if the injected value may be legal', () => {
     const verdicts = { true: 0, false: 0 };
     for (let seed = 1; seed <= 20; seed++) {
       const history = generated(`cas 60 4 --values 4 --crash 0.03 --bad --seed ${seed}`);
       const expected = historyByBruteForce('cas-register', history, null, defaultSemantics, linearizableByPlainSearch);
       verdicts[`${expected}`]++;
-      expect([seed, checkLinearizability(history, modelNamed('cas-register')).valid]).toEqual([seed, expected]);
+      expect([seed, checkLinearizability(history, getModel('cas-register')).valid]).toEqual([seed, expected]);
     }
     expect(Math.min(verdicts.true, verdicts.false)).toBeGreaterThan(0);
   });

@@ -2,41 +2,41 @@ import type { NewOperation, Operation } from '../../../src/history/operation.ts'
 
 export { unlimited } from '../../../src/checker/budget.ts';
 
-/** An operation to be recorded: how it is invoked, and how it ends, null for not at all. */
-export interface Planned extends Pick<NewOperation, 'f' | 'key' | 'node' | 'error'> {
-  readonly asked: unknown;
+/** An operation to record: its invocation and its completion. `type` is null if it never completes. */
+export interface OperationSpec extends Pick<NewOperation, 'f' | 'key' | 'node' | 'error'> {
+  readonly input: unknown;
   readonly type: 'ok' | 'fail' | null;
-  readonly found: unknown;
+  readonly output: unknown;
 }
 
-/** A read is asked nothing and finds the value; all others are asked it and confirm it. */
-export function ok(f: string, value: unknown): Planned {
-  return { f, asked: f === 'read' || f === 'get' ? null : value, type: 'ok', found: value };
+/** A successful operation. A read returns `value`; any other operation takes it as input and echoes it. */
+export function ok(f: string, value: unknown): OperationSpec {
+  return { f, input: f === 'read' || f === 'get' ? null : value, type: 'ok', output: value };
 }
 
-export function failed(f: string, value: unknown, code?: string): Planned {
+export function failed(f: string, value: unknown, code?: string): OperationSpec {
   return {
     f,
-    asked: value,
+    input: value,
     type: 'fail',
-    found: value,
+    output: value,
     ...(code === undefined ? {} : { error: { code, message: '' } }),
   };
 }
 
-/** It never completes. */
-export function pending(f: string, value: unknown): Planned {
-  return { f, asked: value, type: null, found: null };
+/** An operation that never completes. */
+export function pending(f: string, value: unknown): OperationSpec {
+  return { f, input: value, type: null, output: null };
 }
 
-/** Operations one after another, each by a process of its own. */
-export function recorded(...planned: readonly Planned[]): Operation[] {
+/** Records the operations sequentially, each with its own process. */
+export function recorded(...specs: readonly OperationSpec[]): Operation[] {
   const history: Operation[] = [];
-  planned.forEach(({ f, asked, type, found, error, ...rest }, process) => {
-    history.push({ index: history.length, type: 'invoke', process, f, ...rest, value: asked });
+  specs.forEach(({ f, input, type, output, error, ...rest }, process) => {
+    history.push({ index: history.length, type: 'invoke', process, f, ...rest, value: input });
     if (type === null) return;
     const end = error === undefined ? {} : { error };
-    history.push({ index: history.length, type, process, f, ...rest, value: found, ...end });
+    history.push({ index: history.length, type, process, f, ...rest, value: output, ...end });
   });
   return history;
 }

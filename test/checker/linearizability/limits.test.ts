@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import type { Budget } from '../../../src/checker/budget.ts';
-import { type AnyModel, checkLinearizability, modelNamed } from '../../../src/checker/linearizability/check.ts';
+import { type AnyModel, checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import { defineModel } from '../../../src/checker/linearizability/define.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { isLong } from '../../support/long.ts';
-import { ok, type Planned, pending, recorded, unlimited } from './histories.ts';
+import { type OperationSpec, ok, pending, recorded, unlimited } from './histories.ts';
 
 const stepMs = 100;
-/** Between the limits of time that are tried: the short form tries some of them. */
+/** The interval between the time limits that are tried. The short test run tries fewer. */
 const apartMs = isLong ? stepMs : 7 * stepMs;
 
-/** A model whose steps take long, by a clock that only they move. */
+/** A model with slow steps, measured by a fake clock that only the steps advance. */
 function slowRegister(): {
   readonly model: AnyModel;
   readonly elapsedMs: () => number;
@@ -22,10 +22,10 @@ function slowRegister(): {
     functions: ['write', 'read'],
     reads: ['read'],
     initial: 0,
-    step: (state, { f, asked, found }) => {
+    step: (state, { f, input, output }) => {
       nowMs += stepMs;
-      if (f === 'write') return asked as number;
-      return found === undefined || found === state ? state : undefined;
+      if (f === 'write') return input as number;
+      return output === undefined || output === state ? state : undefined;
     },
   });
   const budget = (timeMs: number): Budget => ({ ...unlimited, timeMs, deadlineReached: () => nowMs > timeMs });
@@ -44,24 +44,25 @@ describe('a time limit', () => {
   it.each([
     ['overlapping calls, valid', overlapping(1), true],
     ['overlapping calls, invalid', overlapping(3), false],
-    ['calls one after another, valid', oneByOne(5), true],
-    ['calls one after another, invalid', oneByOne(4), false],
-  ])('holds for slow models whenever it comes, and no verdict is wrong for it: %s', (_, history, valid) => {
+    ['sequential calls, valid', oneByOne(5), true],
+    ['sequential calls, invalid', oneByOne(4), false],
+  ])('is enforced for slow models and never causes a wrong verdict: %s', (_, history, valid) => {
     const verdicts = new Set<unknown>();
     for (let timeMs = 0; ; timeMs += apartMs) {
       const { model, elapsedMs, budget } = slowRegister();
       const result = checkLinearizability(history, model, { budget: budget(timeMs) });
-      // `defineModel` asks for each step twice; no other begins once the time is up.
+      // `defineModel` runs each step twice. No further step starts after the deadline.
       expect(elapsedMs()).toBeLessThanOrEqual(timeMs + 2 * stepMs);
       expect(['unknown', valid]).toContain(result.valid);
       verdicts.add(result.valid);
-      if (result.valid === 'unknown') expect(result.reason).toContain(`the time was up (limit: ${timeMs / 1000} s)`);
+      if (result.valid === 'unknown')
+        expect(result.reason).toContain(`the time limit was reached (limit: ${timeMs / 1000} s)`);
       if (elapsedMs() < timeMs) break;
     }
     expect([...verdicts]).toEqual(['unknown', valid]);
   });
 
-  it('does not change the verdict if it is reached while a contradiction is reduced, and is mentioned', () => {
+  it('keeps the verdict, with a note, if it expires while the counterexample is shrunk', () => {
     const { model, elapsedMs } = slowRegister();
     const history = overlapping(3);
     checkLinearizability(history, model, { budget: unlimited });
@@ -72,20 +73,21 @@ describe('a time limit', () => {
       const { valid, anomalies } = checkLinearizability(history, slow.model, { budget: slow.budget(timeMs) });
       if (valid === false) sentences.add(anomalies[0]?.sentence);
     }
-    expect([...sentences].some((sentence) => sentence?.includes('cut short'))).toBe(true);
+    expect([...sentences].some((sentence) => sentence?.includes('may not be minimal'))).toBe(true);
   });
 });
 
-describe('once a key is broken', () => {
-  const on = (key: string, ...calls: readonly Planned[]): Planned[] => calls.map((call) => ({ ...call, key }));
-  /** Nobody knows which of the additions took effect, and no sum of them is right. */
-  const additions = Array.from({ length: 12 }, (_, place) => pending('add', 2 ** place));
+describe('after one key is found non-linearizable', () => {
+  const on = (key: string, ...calls: readonly OperationSpec[]): OperationSpec[] =>
+    calls.map((call) => ({ ...call, key }));
+  /** The additions are all indeterminate, and no subset of them has the sum that was read. */
+  const additions = Array.from({ length: 12 }, (_, index) => pending('add', 2 ** index));
   const hard = on('hard', ...additions, ok('read', 0), ok('read', 2 ** 12));
   const history = recorded(...hard, ...on('broken', ok('add', 1), ok('read', 0)));
-  const reasonOf = (budget: Budget): string => checkLinearizability(history, modelNamed('counter'), { budget }).reason;
+  const reasonOf = (budget: Budget): string => checkLinearizability(history, getModel('counter'), { budget }).reason;
 
   it('the other keys are searched only for a short time, and the verdict says so', () => {
-    expect(reasonOf(unlimited)).toBe('1 of 2 keys are not linearizable; of 1 key the search was ended early');
+    expect(reasonOf(unlimited)).toBe('1 of 2 keys are not linearizable; the search stopped early for 1 key');
   });
 
   it('a time limit determines how long the others are searched', () => {
@@ -94,22 +96,22 @@ describe('once a key is broken', () => {
 });
 
 describe('a memory limit', () => {
-  it('holds for a model with large states', () => {
+  it('is enforced for a model with large states', () => {
     let states = 0;
     const model = defineModel<string>({
       name: 'large',
       functions: ['add'],
       initial: '',
-      step: (state, { asked }) => {
+      step: (state, { input }) => {
         states++;
-        return `${state}${String(asked).repeat(100_000)}`;
+        return `${state}${String(input).repeat(100_000)}`;
       },
     });
-    const adds = Array.from({ length: 12 }, (_, at) => pending('add', at));
+    const adds = Array.from({ length: 12 }, (_, i) => pending('add', i));
     const result = checkLinearizability(recorded(ok('add', 'x'), ...adds, ok('add', 'y')), model, {
       budget: { ...unlimited, memoryBytes: 1e7 },
     });
-    expect(result.reason).toContain('the memory was used up (limit: 10 MB)');
+    expect(result.reason).toContain('the memory limit was reached (limit: 10 MB)');
     expect(states).toBeLessThan(200);
   });
 });

@@ -4,17 +4,17 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { defaultSemantics } from '../../../src/checker/linearizability/model.ts';
 import { isLong } from '../../support/long.ts';
 import { linearizableByPlainSearch } from './brute-force.ts';
-import { compared, type Subject } from './differential.ts';
+import { compareWithOracle, type Subject } from './differential.ts';
 import type { Size } from './random-histories.ts';
 
-/** A rule of the search made wrong, in the text of its compiled file, and histories that show it. */
+/** A bug injected into the text of a compiled file, and the kind of history that exposes it. */
 interface Mutant {
   readonly fault: string;
   readonly file: string;
   readonly from: string;
   readonly to: string;
   readonly kind: string;
-  /** Of the histories. */
+  /** The size of the histories. */
   readonly size?: Size;
 }
 
@@ -27,10 +27,10 @@ const mutants: readonly Mutant[] = [
     kind: 'cas-register',
   },
   {
-    fault: 'of configurations, one that allows less stands for one that allows more',
+    fault: 'a configuration with fewer optional calls covers one with more',
     file: 'search/memo.js',
-    from: '(may[word] & ~chunk[sets + word]) === 0',
-    to: '(chunk[sets + word] & ~may[word]) === 0',
+    from: '(optional[word] & ~chunk[setOffset + word]) === 0',
+    to: '(chunk[setOffset + word] & ~optional[word]) === 0',
     kind: 'cas-register',
     size: { operations: 24, clients: 5 },
   },
@@ -42,101 +42,101 @@ const mutants: readonly Mutant[] = [
     kind: 'cas-register',
   },
   {
-    fault: 'a call that overwrites can wait though one must be overwritten now',
+    fault: 'an overwrite is deferred although it must hide the next write to complete',
     file: 'search/candidates.js',
     from: 'call !== first && !(overwrites && firstIsDue)',
     to: 'call !== first',
     kind: 'cas-register',
   },
   {
-    fault: 'after an overwrite that nobody saw, not even calls that do not overwrite come',
+    fault: 'after an unobserved overwrite, calls that do not overwrite are skipped too',
     file: 'search/candidates.js',
-    from: 'if (overwrites && here.invoked(call) < unseenSince)',
-    to: 'if (here.invoked(call) < unseenSince)',
+    from: 'if (overwrites && config.invoked(call) < unseenSince)',
+    to: 'if (config.invoked(call) < unseenSince)',
     kind: 'cas-register',
   },
   {
-    fault: 'an overwrite that was seen counts as unseen',
+    fault: 'an observed overwrite counts as unobserved',
     file: 'search/search.js',
-    from: 'const unseen = here.overwrites[call] === 1 && !observed;',
-    to: 'const unseen = here.overwrites[call] === 1;',
+    from: 'const unseen = config.overwrites[call] === 1 && !observed;',
+    to: 'const unseen = config.overwrites[call] === 1;',
     kind: 'cas-register',
   },
   {
-    fault: 'a state is given up though another call can bring it back',
-    file: 'search/needs.js',
-    from: 'if (this.#given[state] !== 0)',
+    fault: 'leaving a state is a dead end although another call can restore it',
+    file: 'search/state-demand.js',
+    from: 'if (this.#producers[state] !== 0)',
     to: 'if (false)',
     kind: 'cas-register',
   },
   {
-    fault: 'no call that brings about a state is let go',
-    file: 'search/needs.js',
-    from: 'return to === none || to === state || this.#needed[to] === 0 || this.#given[to] > 1;',
+    fault: 'a call that produces a state is never skipped',
+    file: 'search/state-demand.js',
+    from: 'return to === none || to === state || this.#consumers[to] === 0 || this.#producers[to] > 1;',
     to: 'return to === none || to === state;',
     kind: 'cas-register',
   },
   {
-    fault: 'only calls that ask for one state see it',
+    fault: 'only calls that need one specific state can observe it',
     file: 'search/candidates.js',
     from: 'if (transitions.step(state, action[call]) !== none)',
     to: 'if (asks === null)',
     kind: 'cas-register',
   },
   {
-    fault: 'what nobody looks for is dropped though a failed cas may need it',
+    fault: 'an unobserved write is dropped although a failed cas may need it',
     file: 'models/register.js',
-    from: 'for (let settled = anyDiffers || !anyMayHave; !settled;)',
-    to: 'for (let settled = !anyMayHave; !settled;)',
+    from: 'for (let settled = hasFailedCas || !hasOptional; !settled;)',
+    to: 'for (let settled = !hasOptional; !settled;)',
     kind: 'cas-register',
   },
   {
-    fault: 'a string only grows, whatever a cas does',
-    file: 'search/outlook.js',
+    fault: 'lookahead ignores that a cas can shrink a string',
+    file: 'search/lookahead.js',
     from: 'overwrites[call] === 1 || (observes[call] === 0 && isBlind[call] === 0)',
     to: 'overwrites[call] === 1',
     kind: 'kv-append, cas',
   },
   {
-    fault: 'what had completed before another began may come after it',
+    fault: 'a call may be ordered after one that was invoked after it completed',
     file: 'search/timeline.js',
     from: 'calls[next].invoked < time; next++',
     to: 'calls[next].invoked < time + 2; next++',
     kind: 'register',
   },
   {
-    fault: 'calls of a stretch come in any order',
-    file: 'search/stretches.js',
-    from: '|| (all > 1 && !mayComeNext(trying.calls, number, way.done, from, end))',
+    fault: 'the calls of a segment ignore real-time order',
+    file: 'search/segments.js',
+    from: '|| (fullMask > 1 && !mayComeNext(context.calls, id, prefix.applied, from, end))',
     to: '',
     kind: 'cas-register',
   },
   {
-    fault: 'ways to one state count as the same whatever has happened',
-    file: 'search/stretches.js',
-    from: 'other.done === done && ',
+    fault: 'candidates with the same state are merged although they applied different calls',
+    file: 'search/segments.js',
+    from: 'other.applied === applied && ',
     to: '',
     kind: 'cas-register',
   },
   {
-    fault: 'a stretch ends though a call before the last is open',
-    file: 'search/stretches.js',
+    fault: 'a segment ends although an earlier call is still open',
+    file: 'search/segments.js',
     from: 'if (completed > latest)',
     to: 'if (true)',
     kind: 'cas-register',
   },
 ];
 
-const quickWays: readonly Mutant[] = [
+const fastPathMutants: readonly Mutant[] = [
   {
-    fault: 'zones that overlap are passed over',
+    fault: 'overlapping zones are ignored',
     file: 'unique/register.js',
-    from: 'this.#begin[former] > this.#end[next]',
-    to: 'former === next',
+    from: 'this.#begin[previous] > this.#end[next]',
+    to: 'previous === next',
     kind: 'register',
   },
   {
-    fault: 'a backward zone within a forward one is passed over',
+    fault: 'a backward zone inside a forward zone is ignored',
     file: 'unique/register.js',
     from: 'if (zoneEnd > end)',
     to: 'if (zoneEnd > end + 4)',
@@ -158,12 +158,12 @@ mkdirSync(work, { recursive: true });
 const root = mkdtempSync(join(work, 'of-'));
 afterAll(() => rmSync(root, { recursive: true }));
 
-/** The checker with the fault, loaded from a copy of its modules. */
+/** Loads the mutated checker from a copy of its modules. */
 async function subjectWith({ file, from, to }: Mutant, name: string): Promise<Subject> {
   const checker = join(root, name, 'checker');
   const folder = join(checker, 'linearizability');
   cpSync(join(source, 'checker/linearizability'), folder, { recursive: true });
-  // All else is as it is.
+  // The other modules are unchanged.
   for (const other of ['base', 'history']) symlinkSync(join(source, other), join(root, name, other));
   for (const other of readdirSync(join(source, 'checker'))) {
     if (other !== 'linearizability') symlinkSync(join(source, 'checker', other), join(checker, other));
@@ -176,33 +176,40 @@ async function subjectWith({ file, from, to }: Mutant, name: string): Promise<Su
 }
 
 const small: Size = { operations: 10, clients: 4 };
-const most = 12_000;
+const maxHistories = 12_000;
 
-describe.runIf(isLong)('random histories reveal a wrong rule in the search', () => {
+describe.runIf(isLong)('random histories kill each mutant of the search', () => {
   it.each(mutants.map((mutant, number) => ({ ...mutant, number })))('$fault', async ({ number, ...mutant }) => {
     const subject = await subjectWith(mutant, `wrong-${number}`);
-    const judge = () =>
-      compared(
+    const run = () =>
+      compareWithOracle(
         mutant.kind,
         defaultSemantics,
         mutant.size ?? small,
-        { first: 1, count: most },
+        { first: 1, count: maxHistories },
         linearizableByPlainSearch,
         subject,
       );
-    expect(judge).toThrow();
+    expect(run).toThrow();
   });
 });
 
-describe('errors of a quick way do not change the verdict', () => {
-  it.each(quickWays.slice(isLong ? 0 : -1).map((mutant, number) => ({ ...mutant, number })))(
+describe('a bug in a fast path does not change the verdict', () => {
+  it.each(fastPathMutants.slice(isLong ? 0 : -1).map((mutant, number) => ({ ...mutant, number })))(
     '$fault',
     async ({ number, ...mutant }) => {
       const subject = await subjectWith(mutant, `quick-${number}`);
       for (let seed = 1; seed <= 200; seed++) {
         const count = 1;
         const outcome = verdictOf(() =>
-          compared(mutant.kind, defaultSemantics, small, { first: seed, count }, linearizableByPlainSearch, subject),
+          compareWithOracle(
+            mutant.kind,
+            defaultSemantics,
+            small,
+            { first: seed, count },
+            linearizableByPlainSearch,
+            subject,
+          ),
         );
         expect(outcome).not.toMatch(/should be/);
       }
@@ -210,11 +217,11 @@ describe('errors of a quick way do not change the verdict', () => {
   );
 });
 
-function verdictOf(judge: () => unknown): string {
+function verdictOf(run: () => unknown): string {
   try {
-    judge();
+    run();
     return '';
-  } catch (thrown) {
-    return String(thrown);
+  } catch (error) {
+    return String(error);
   }
 }

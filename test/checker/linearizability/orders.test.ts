@@ -12,7 +12,7 @@ interface Action {
   readonly value: number;
 }
 
-/** The least that the search for orders asks of a model. */
+/** The minimal model that the order enumeration needs. */
 const register = {
   step: (state: number, { f, value }: Action) => (f === 'write' ? [value] : value === state ? [state] : []),
   stateKey: String,
@@ -30,25 +30,25 @@ const calls = fc
   )
   .map((drawn) =>
     drawn
-      .map(({ f, value, at, lasts }, place): Call<Action> => {
-        // Beginnings are even and ends odd, and no two are equal.
-        const invoked = 20 * at + 2 * place;
+      .map(({ f, value, at: i, lasts }, index): Call<Action> => {
+        // Invocation times are even and completion times odd, so that all are distinct.
+        const invoked = 20 * i + 2 * index;
         return { action: { f, value }, invoked, completed: invoked + 20 * lasts + 1, required: true };
       })
       .sort((a, b) => a.invoked - b.invoked),
   );
 
-/** The calls that time allows next: those that began before any that is left had completed. */
+/** The calls that real-time order allows next: those invoked before any remaining call completed. */
 function allowed(left: readonly Call<Action>[]): readonly Call<Action>[] {
   return left.filter((call) => left.every(({ completed }) => completed > call.invoked));
 }
 
-function mostPlaced(left: readonly Call<Action>[], state: number): number {
+function maxLinearized(left: readonly Call<Action>[], state: number): number {
   const lengths = allowed(left).flatMap((call) =>
     register.step(state, call.action).map(
       (next) =>
         1 +
-        mostPlaced(
+        maxLinearized(
           left.filter((other) => other !== call),
           next,
         ),
@@ -62,19 +62,19 @@ it('finds the longest valid orders, and the operations that cannot follow them',
     const problem: Problem<number, Action> = { model: register, initial: 0, calls: drawn };
     const orders = longestOrders(problem, unlimited) ?? [];
     expect(orders.length).toBeGreaterThan(0);
-    for (const { steps, stuck } of orders) {
-      expect(steps.length).toBe(mostPlaced(drawn, 0));
+    for (const { steps, blocked } of orders) {
+      expect(steps.length).toBe(maxLinearized(drawn, 0));
       let left: readonly Call<Action>[] = drawn;
       let state = 0;
       for (const step of steps) {
-        const call = drawn[step.place] as Call<Action>;
+        const call = drawn[step.index] as Call<Action>;
         expect(allowed(left)).toContain(call);
         expect(register.step(state, call.action)).toEqual([step.state]);
         left = left.filter((other) => other !== call);
         state = step.state as number;
       }
-      expect(stuck.map((place) => drawn[place])).toEqual(allowed(left));
-      for (const place of stuck) expect(register.step(state, (drawn[place] as Call<Action>).action)).toEqual([]);
+      expect(blocked.map((index) => drawn[index])).toEqual(allowed(left));
+      for (const index of blocked) expect(register.step(state, (drawn[index] as Call<Action>).action)).toEqual([]);
     }
   });
   fc.assert(property, { seed, numRuns });

@@ -2,8 +2,8 @@ import { type Random, seededRandom } from '../../../src/base/random.ts';
 import type { NewOperation, Operation } from '../../../src/history/operation.ts';
 
 /**
- * Small histories of an object that may or may not misbehave: a few clients call at random, each call takes effect at some
- * moment while it is under way (or, where it is lost, now or later or never), and now and then what is returned is changed.
+ * Generates small histories of an object that may be faulty. A few clients make random calls. Each call takes effect while it is
+ * in flight; a lost call may take effect later or never. Occasionally a result is corrupted.
  */
 export function randomHistory(modelName: string, seed: number, { operations, clients }: Size): Operation[] {
   const random = seededRandom(seed);
@@ -13,7 +13,7 @@ export function randomHistory(modelName: string, seed: number, { operations, cli
   );
 }
 
-/** At most so many. */
+/** The maximum number of operations. */
 export interface Size {
   readonly operations: number;
   readonly clients: number;
@@ -21,23 +21,23 @@ export interface Size {
 
 interface Kind {
   readonly initial: unknown;
-  /** `place`: how many were called before. */
-  next(random: Random, place: number): { readonly f: string; readonly value?: unknown };
+  /** `index`: the number of earlier calls. */
+  next(random: Random, index: number): { readonly f: string; readonly value?: unknown };
   /** The next state and the returned value; null if the call fails. */
   apply(state: unknown, f: string, value: unknown): { readonly state: unknown; readonly value: unknown } | null;
-  /** Something else that might have been returned. */
-  lie(random: Random, f: string, value: unknown): unknown;
+  /** Returns a corrupted result. */
+  corrupt(random: Random, f: string, value: unknown): unknown;
 }
 
 const small = (random: Random): number => random.integer(0, 2);
 
 const kinds: Readonly<Record<string, Kind>> = {
-  // Of so many values, most are written once or never, and many are never read.
+  // With this many values, most are written at most once, and many are never read.
   register: {
     initial: null,
     next: (random) => (random.integer(0, 1) === 0 ? { f: 'read' } : { f: 'write', value: random.integer(0, 15) }),
     apply: (state, f, value) => (f === 'read' ? { state, value: state } : { state: value, value }),
-    lie: (random, f, value) => (f === 'read' ? random.integer(0, 15) : value),
+    corrupt: (random, f, value) => (f === 'read' ? random.integer(0, 15) : value),
   },
   'cas-register': {
     initial: null,
@@ -55,7 +55,7 @@ const kinds: Readonly<Record<string, Kind>> = {
       const [from, to] = value as [unknown, unknown];
       return from === state ? { state: to, value } : null;
     },
-    lie: (random, f, value) => (f === 'read' ? (random.integer(0, 3) === 0 ? null : small(random)) : value),
+    corrupt: (random, f, value) => (f === 'read' ? (random.integer(0, 3) === 0 ? null : small(random)) : value),
   },
   'kv-append': {
     initial: '',
@@ -67,7 +67,7 @@ const kinds: Readonly<Record<string, Kind>> = {
       if (f === 'get') return { state, value: state };
       return { state: f === 'put' ? value : `${state}${value}`, value };
     },
-    lie: (random, f, value) => (f === 'get' ? random.pick(['', 'a', 'b', 'ab', `${value}a`]) : value),
+    corrupt: (random, f, value) => (f === 'get' ? random.pick(['', 'a', 'b', 'ab', `${value}a`]) : value),
   },
   'kv-append, cas': {
     initial: '',
@@ -82,7 +82,7 @@ const kinds: Readonly<Record<string, Kind>> = {
       const [from, to] = value as [unknown, unknown];
       return from === state ? { state: to, value } : null;
     },
-    lie: (random, f, value) => (f === 'get' ? random.pick(['', 'a', 'b', 'ab', `${value}a`]) : value),
+    corrupt: (random, f, value) => (f === 'get' ? random.pick(['', 'a', 'b', 'ab', `${value}a`]) : value),
   },
   'fifo-queue': container('enqueue', 'dequeue', () => 0),
   'fifo-queue, unique': container('enqueue', 'dequeue', () => 0, true),
@@ -103,7 +103,7 @@ const kinds: Readonly<Record<string, Kind>> = {
       if (f === 'decrement') return { state: (state as number) - 1, value: (state as number) - 1 };
       return { state: (state as number) + (f === 'add' ? (value as number) : 1), value };
     },
-    lie: (random, f, value) => (f === 'read' || f === 'decrement' ? random.integer(-1, 5) : value),
+    corrupt: (random, f, value) => (f === 'read' || f === 'decrement' ? random.integer(-1, 5) : value),
   },
   set: {
     initial: [],
@@ -112,23 +112,23 @@ const kinds: Readonly<Record<string, Kind>> = {
       return f === 'read' ? { f } : { f, value: small(random) };
     },
     apply: setApply,
-    lie: setLie,
+    corrupt: corruptSet,
   },
   'set, by element': {
     initial: [],
     next: (random) => ({ f: random.pick(['add', 'remove', 'contains']), value: small(random) }),
     apply: setApply,
-    lie: setLie,
+    corrupt: corruptSet,
   },
   'set, unique': {
     initial: [],
-    next: (random, place) => (random.integer(0, 2) === 0 ? { f: 'read' } : { f: 'add', value: place }),
+    next: (random, index) => (random.integer(0, 2) === 0 ? { f: 'read' } : { f: 'add', value: index }),
     apply: (state, f, value) => {
       const elements = state as number[];
       if (f === 'read') return { state, value: elements };
       return { state: [...elements, value as number].sort(), value };
     },
-    lie: (random, f, value) => (f === 'read' ? mangled(random, value as number[]) : value),
+    corrupt: (random, f, value) => (f === 'read' ? mangled(random, value as number[]) : value),
   },
   mutex: {
     initial: 'free',
@@ -138,7 +138,7 @@ const kinds: Readonly<Record<string, Kind>> = {
       if (f === 'release' && state === 'free') return null;
       return { state: f === 'acquire' ? 'held' : 'free', value: undefined };
     },
-    lie: (_random, f, value) => (f === 'acquire' && value === undefined ? false : undefined),
+    corrupt: (_random, f, value) => (f === 'acquire' && value === undefined ? false : undefined),
   },
   'multi-register': {
     initial: { x: 0, y: 0 },
@@ -151,13 +151,13 @@ const kinds: Readonly<Record<string, Kind>> = {
     }),
     apply: (state, _f, value) => {
       const registers = { ...(state as Record<string, unknown>) };
-      const found = (value as [string, string, unknown][]).map(([f, register, written]) => {
+      const output = (value as [string, string, unknown][]).map(([f, register, written]) => {
         if (f === 'write') registers[register] = written;
         return [f, register, registers[register]];
       });
-      return { state: registers, value: found };
+      return { state: registers, value: output };
     },
-    lie: (random, _f, value) =>
+    corrupt: (random, _f, value) =>
       (value as [string, string, unknown][]).map(([f, register, held]) => [
         f,
         register,
@@ -169,24 +169,24 @@ const kinds: Readonly<Record<string, Kind>> = {
 function container(
   insert: string,
   remove: string,
-  placeOfNext: (values: readonly number[]) => number,
+  nextIndex: (values: readonly number[]) => number,
   unique = false,
 ): Kind {
   return {
     initial: [],
-    next: (random, place) => {
-      // Of a few priorities only, which are not in the order of time.
-      const value = unique ? ((place * 7) % 31) + 1 : small(random);
+    next: (random, index) => {
+      // Only a few priorities, unrelated to invocation order.
+      const value = unique ? ((index * 7) % 31) + 1 : small(random);
       return random.integer(0, 1) === 0 ? { f: insert, value } : { f: remove };
     },
     apply: (state, f, value) => {
       const values = state as number[];
       if (f === insert) return { state: [...values, value], value };
-      const place = placeOfNext(values);
+      const index = nextIndex(values);
       if (values.length === 0) return { state, value: null };
-      return { state: values.toSpliced(place, 1), value: values[place] };
+      return { state: values.toSpliced(index, 1), value: values[index] };
     },
-    lie: (random, f, value) => {
+    corrupt: (random, f, value) => {
       if (f === insert) return value;
       return random.pick([null, undefined, 1, unique ? 8 : 2, unique ? 15 : 0]);
     },
@@ -196,15 +196,15 @@ function container(
 function log(unique: boolean): Kind {
   return {
     initial: [],
-    next: (random, place) => {
+    next: (random, index) => {
       if (random.integer(0, 2) === 0) return { f: 'read' };
-      return { f: 'append', value: unique ? place : small(random) };
+      return { f: 'append', value: unique ? index : small(random) };
     },
     apply: (state, f, value) => {
       const values = state as number[];
       return f === 'read' ? { state, value: values } : { state: [...values, value], value };
     },
-    lie: (random, f, value) => (f === 'read' ? mangled(random, value as number[]) : value),
+    corrupt: (random, f, value) => (f === 'read' ? mangled(random, value as number[]) : value),
   };
 }
 
@@ -216,29 +216,29 @@ function setApply(state: unknown, f: string, value: unknown): { readonly state: 
   const others = elements.filter((element) => element !== value);
   const changed = isIn !== (f === 'add');
   const next = f === 'add' ? [...others, value as number].sort() : others;
-  // Some sets answer, others do not.
+  // Some sets report whether they changed, and others do not.
   return { state: next, value: (elements.length + (value as number)) % 2 === 0 ? changed : value };
 }
 
-function setLie(random: Random, f: string, value: unknown): unknown {
+function corruptSet(random: Random, f: string, value: unknown): unknown {
   if (f === 'read') return mangled(random, value as number[]);
   return f === 'contains' || typeof value === 'boolean' ? random.integer(0, 1) === 0 : value;
 }
 
-/** Something left out, put in, or exchanged. */
+/** Removes, inserts or swaps an element. */
 function mangled(random: Random, values: readonly number[]): unknown {
-  const place = random.integer(0, Math.max(0, values.length - 1));
+  const index = random.integer(0, Math.max(0, values.length - 1));
   switch (random.integer(0, 2)) {
     case 0:
-      return values.toSpliced(place, 1);
+      return values.toSpliced(index, 1);
     case 1:
-      return values.toSpliced(place, 0, random.integer(0, 3));
+      return values.toSpliced(index, 0, random.integer(0, 3));
     default:
       return values.length < 2 ? values : [...values.slice(0, -2), values.at(-1), values.at(-2)];
   }
 }
 
-interface UnderWay {
+interface PendingCall {
   readonly process: number;
   readonly f: string;
   readonly value: unknown;
@@ -249,8 +249,8 @@ class Recording {
   readonly #random: Random;
   readonly #kind: Kind;
   readonly #history: Operation[] = [];
-  readonly #underWay: UnderWay[] = [];
-  readonly #lost: UnderWay[] = [];
+  readonly #pending: PendingCall[] = [];
+  readonly #lost: PendingCall[] = [];
   #state: unknown;
   #processes = 0;
 
@@ -261,11 +261,11 @@ class Recording {
   }
 
   run(operations: number, clients: number): Operation[] {
-    for (let begun = 0; begun < operations || this.#underWay.length > 0; ) {
+    for (let started = 0; started < operations || this.#pending.length > 0; ) {
       const choice = this.#random.integer(0, 9);
-      if (choice < 4 && begun < operations && this.#underWay.length < clients) {
+      if (choice < 4 && started < operations && this.#pending.length < clients) {
         this.#invoke();
-        begun++;
+        started++;
       } else if (choice < 7) this.#takeEffect();
       else this.#complete();
     }
@@ -276,11 +276,11 @@ class Recording {
     const { f, value } = this.#kind.next(this.#random, this.#processes);
     const process = this.#processes++;
     this.#record({ process, type: 'invoke', f, value: value ?? null });
-    this.#underWay.push({ process, f, value, done: null });
+    this.#pending.push({ process, f, value, done: null });
   }
 
   #takeEffect(): void {
-    const late = this.#random.integer(0, 5) === 0 ? this.#lost : this.#underWay;
+    const late = this.#random.integer(0, 5) === 0 ? this.#lost : this.#pending;
     const waiting = late.filter(({ done }) => done === null);
     if (waiting.length === 0) return;
     const call = this.#random.pick(waiting);
@@ -290,22 +290,26 @@ class Recording {
   }
 
   #complete(): void {
-    if (this.#underWay.length === 0) return;
-    const call = this.#random.pick(this.#underWay);
+    if (this.#pending.length === 0) return;
+    const call = this.#random.pick(this.#pending);
     const { process, f, value, done } = call;
     const common = { process, f };
     if (this.#random.integer(0, 7) === 0) {
       this.#lost.push(call);
       if (this.#random.integer(0, 1) === 0) this.#record({ ...common, type: 'info', value: value ?? null });
     } else if (done === 'failed') {
-      const lies = this.#random.integer(0, 11) === 0;
-      this.#record({ ...common, value, ...(lies ? { type: 'ok' } : { type: 'fail', ...this.#reason() }) });
+      const isFaulty = this.#random.integer(0, 11) === 0;
+      this.#record({ ...common, value, ...(isFaulty ? { type: 'ok' } : { type: 'fail', ...this.#reason() }) });
     } else if (done === null) return;
     else {
-      const lies = this.#random.integer(0, 11) === 0;
-      this.#record({ ...common, type: 'ok', value: lies ? this.#kind.lie(this.#random, f, done.value) : done.value });
+      const isFaulty = this.#random.integer(0, 11) === 0;
+      this.#record({
+        ...common,
+        type: 'ok',
+        value: isFaulty ? this.#kind.corrupt(this.#random, f, done.value) : done.value,
+      });
     }
-    this.#underWay.splice(this.#underWay.indexOf(call), 1);
+    this.#pending.splice(this.#pending.indexOf(call), 1);
   }
 
   #reason(): Pick<NewOperation, 'error'> {

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { checkLinearizability, modelNamed } from '../../../src/checker/linearizability/check.ts';
+import { checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import type { Operation } from '../../../src/history/operation.ts';
-import { ok, type Planned, pending, recorded, unlimited } from './histories.ts';
+import { type OperationSpec, ok, pending, recorded, unlimited } from './histories.ts';
 
-/** Each operation with the next one under way, so that there is much to be placed. */
-function overlapping(planned: readonly Planned[]): Operation[] {
+/** Makes each operation overlap the next, so that many orders are possible. */
+function overlapping(planned: readonly OperationSpec[]): Operation[] {
   const history: Operation[] = [];
-  const end = ({ f, type, found }: Planned, process: number): void => {
-    if (type !== null) history.push({ index: history.length, type, process, f, value: found });
+  const end = ({ f, type, output }: OperationSpec, process: number): void => {
+    if (type !== null) history.push({ index: history.length, type, process, f, value: output });
   };
   planned.forEach((one, process) => {
-    history.push({ index: history.length, type: 'invoke', process, f: one.f, value: one.asked });
+    history.push({ index: history.length, type: 'invoke', process, f: one.f, value: one.input });
     const former = planned[process - 1];
     if (former !== undefined) end(former, process - 1);
   });
@@ -19,12 +19,12 @@ function overlapping(planned: readonly Planned[]): Operation[] {
   return history;
 }
 
-const took = (f: string, value: unknown): Planned => ({ ...ok(f, null), found: value });
+const took = (f: string, value: unknown): OperationSpec => ({ ...ok(f, null), output: value });
 const pairs = 2000;
 const numbers = Array.from({ length: pairs }, (_, number) => number + 1);
 
-/** Long histories: a search would find no end in most of them, were it not for the quick way. */
-const long: readonly [model: string, operations: readonly Planned[], wrong: Planned, sentence: RegExp][] = [
+/** Long histories, most of which the general search could not decide without the fast path. */
+const long: readonly [model: string, operations: readonly OperationSpec[], wrong: OperationSpec, sentence: RegExp][] = [
   [
     'register',
     numbers.flatMap((number) => [ok('write', number), ok('read', number)]),
@@ -52,13 +52,13 @@ const long: readonly [model: string, operations: readonly Planned[], wrong: Plan
 ];
 
 describe.each(long)('%s with unique values', (name, operations, wrong, sentence) => {
-  const model = modelNamed(name);
+  const model = getModel(name);
 
   it('is decided for long histories', () => {
     expect(checkLinearizability(overlapping(operations), model, { budget: unlimited }).valid).toBe(true);
   });
 
-  it('explains a wrong operation at the end by a few others', () => {
+  it('explains an illegal last operation with a small counterexample', () => {
     const history = recorded(...operations, wrong);
     const { valid, anomalies } = checkLinearizability(history, model, { budget: unlimited });
     expect([valid, anomalies.length]).toEqual([false, 1]);
@@ -75,7 +75,7 @@ describe('operations that never returned', () => {
       ...lost,
       ...numbers.slice(20).map((number) => took('dequeue', number)),
     ];
-    const model = modelNamed('fifo-queue');
+    const model = getModel('fifo-queue');
     expect(checkLinearizability(recorded(...operations), model, { budget: unlimited }).valid).toBe(true);
   });
 
@@ -86,7 +86,7 @@ describe('operations that never returned', () => {
       ok('read', 5),
       ok('read', 3),
     ];
-    const result = checkLinearizability(recorded(...operations), modelNamed('register'), { budget: unlimited });
+    const result = checkLinearizability(recorded(...operations), getModel('register'), { budget: unlimited });
     expect(result).toMatchObject({ valid: false, anomalies: [{ kind: 'stale-read' }] });
   });
 });

@@ -1,31 +1,31 @@
 import { describe, expect, it } from 'vitest';
-import { type ObjectCalls, partsOf } from '../../../src/checker/linearizability/calls.ts';
-import { checkLinearizability, modelNamed } from '../../../src/checker/linearizability/check.ts';
+import { type ObjectCalls, partitionHistory } from '../../../src/checker/linearizability/calls.ts';
+import { checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import { decide } from '../../../src/checker/linearizability/decide.ts';
-import { anomalyOf } from '../../../src/checker/linearizability/explain.ts';
+import { describeViolation } from '../../../src/checker/linearizability/explain.ts';
 import { defaultSemantics, type Problem } from '../../../src/checker/linearizability/model.ts';
 import { casRegister } from '../../../src/checker/linearizability/models/register.ts';
 import { search } from '../../../src/checker/linearizability/search/search.ts';
-import { prefixUpTo, problemWith } from '../../../src/checker/linearizability/weaken.ts';
+import { prefixUpTo, toProblem } from '../../../src/checker/linearizability/weaken.ts';
 import { findWitness } from '../../../src/checker/linearizability/witness.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { isLong } from '../../support/long.ts';
 import { eventsOfProblem, linearizableByBruteForce, linearizableByPlainSearch } from './brute-force.ts';
-import { ok, type Planned, pending, recorded, unlimited } from './histories.ts';
+import { type OperationSpec, ok, pending, recorded, unlimited } from './histories.ts';
 import { randomHistory } from './random-histories.ts';
 
 const histories = Number(process.env['RAFT_CHAOS_HISTORIES'] ?? 50);
 
-/** The problem with less asked of one call: what it saw is left out, or that it took effect. */
-function askedLess<State, Action>(problem: Problem<State, Action>): Problem<State, Action>[] {
+/** Weakens one call of the problem: drops its result, or makes it optional. */
+function weakenCall<State, Action>(problem: Problem<State, Action>): Problem<State, Action>[] {
   const { model, calls } = problem;
   return [...calls.keys()]
-    .filter((place) => calls[place]?.required)
-    .map((place) => ({
+    .filter((index) => calls[index]?.required)
+    .map((index) => ({
       ...problem,
       calls: calls.flatMap((call, other) => {
-        const action = other === place ? model.pending(call.action) : call.action;
-        return action === null ? [] : [{ ...call, action, required: call.required && other !== place }];
+        const action = other === index ? model.withoutResult(call.action) : call.action;
+        return action === null ? [] : [{ ...call, action, required: call.required && other !== index }];
       }),
     }));
 }
@@ -50,59 +50,56 @@ describe.each([
   'set',
   'set, unique',
 ])('witnesses of %s', (name) => {
-  it('contradict themselves, while everything before them can be explained', () => {
-    let found = 0;
+  it('are non-linearizable and minimal, and the prefix before them is linearizable', () => {
+    let output = 0;
     let calls = 0;
     for (let seed = 1; seed <= histories; seed++) {
       const history = randomHistory(name, seed, { operations: 12, clients: 5 });
-      const model = modelNamed(name.replace(/,.*/, '')).sequential;
-      const [part] = partsOf(history, model, defaultSemantics).parts;
+      const model = getModel(name.replace(/,.*/, '')).sequential;
+      const [part] = partitionHistory(history, model, defaultSemantics).parts;
       if (part === undefined) continue;
       const result = decide(part.problem, unlimited);
       if (result.kind !== 'not-linearizable') continue;
       const witness = findWitness(part.problem, result, unlimited);
-      const { problem, unplaced, numbers, explained } = witness;
-      found++;
+      const { problem, unplaced, ids: numbers, explained } = witness;
+      output++;
       calls += problem.calls.filter((call) => call.required).length;
       expect([seed, explainable(problem)]).toEqual([seed, false]);
-      for (const fewer of askedLess(problem)) expect([seed, explainable(fewer)]).toEqual([seed, true]);
+      for (const fewer of weakenCall(problem)) expect([seed, explainable(fewer)]).toEqual([seed, true]);
       expect(problem.calls[unplaced]?.required).toBe(true);
-      problem.calls.forEach((call, place) => {
-        const original = part.problem.calls[numbers[place] ?? -1];
+      problem.calls.forEach((call, index) => {
+        const original = part.problem.calls[numbers[index] ?? -1];
         expect([call.invoked, call.required && !original?.required]).toEqual([original?.invoked, false]);
       });
-      // All calls that complete before the one that cannot be placed can be explained.
+      // All calls that complete before the failing one are linearizable.
       const ends = part.problem.calls.map(({ completed }) => completed).filter(Number.isFinite);
       ends.sort((a, b) => a - b);
       expect([seed, ends[explained]]).toEqual([seed, problem.calls[unplaced]?.completed]);
       const before = prefixUpTo(part.problem, ends[explained - 1] ?? -1);
-      expect([seed, explainable(problemWith(model, part.problem.initial, before))]).toEqual([seed, true]);
+      expect([seed, explainable(toProblem(model, part.problem.initial, before))]).toEqual([seed, true]);
     }
-    process.stderr.write(`${name}: ${found} witnesses of ${(calls / found).toFixed(1)} operations on average\n`);
-    expect(found).toBeGreaterThanOrEqual(histories / 50);
+    process.stderr.write(`${name}: ${output} witnesses of ${(calls / output).toFixed(1)} operations on average\n`);
+    expect(output).toBeGreaterThanOrEqual(histories / 50);
   });
 });
 
-it('contradict themselves in every initial state if they begin with the unknown state', () => {
+it('are non-linearizable from every state if they start from the wildcard state', () => {
   for (let seed = 1; seed <= histories; seed++) {
     const history = randomHistory('cas-register', seed, { operations: 14, clients: 5 });
-    for (const { problem } of partsOf(history, casRegister, defaultSemantics).parts) {
+    for (const { problem } of partitionHistory(history, casRegister, defaultSemantics).parts) {
       const result = search(problem, unlimited);
       if (result.kind !== 'not-linearizable') continue;
       const witness = findWitness(problem, result, unlimited).problem;
-      if (witness.initial !== casRegister.anything) continue;
+      if (witness.initial !== casRegister.anyState) continue;
       const events = eventsOfProblem(witness);
       for (const initial of ['null', '0', '1', '2', '3']) expect(linearizableByBruteForce(events, initial)).toBe(false);
     }
   }
 });
 
-describe('in words', () => {
-  const sentences = (name: string, history: readonly Planned[]): (readonly [string, string])[] =>
-    checkLinearizability(recorded(...history), modelNamed(name)).anomalies.map(({ kind, sentence }) => [
-      kind,
-      sentence,
-    ]);
+describe('messages', () => {
+  const sentences = (name: string, history: readonly OperationSpec[]): (readonly [string, string])[] =>
+    checkLinearizability(recorded(...history), getModel(name)).anomalies.map(({ kind, sentence }) => [kind, sentence]);
 
   it.each([
     [
@@ -115,19 +112,19 @@ describe('in words', () => {
       ],
     ],
     [
-      'a value from nowhere',
+      'a thin-air read',
       'register',
       [ok('write', 1), ok('read', 7)],
-      ['thin-air-read', 'Read by process 1 returned 7 (operation 3), but nothing had written that.'],
+      ['thin-air-read', 'Read by process 1 returned 7 (operation 3), but that value was never written.'],
     ],
     [
-      'a value from nowhere at first',
+      'a thin-air read as the first operation',
       'register',
       [ok('read', 7)],
-      ['thin-air-read', 'Read by process 0 returned 7 (operation 1), but nothing had written that.'],
+      ['thin-air-read', 'Read by process 0 returned 7 (operation 1), but that value was never written.'],
     ],
     [
-      'a value that goes back',
+      'a value that reverts',
       'cas-register',
       [ok('write', 1), pending('write', 2), ok('read', 2), ok('read', 1)],
       [
@@ -139,7 +136,7 @@ describe('in words', () => {
       'a lock held twice',
       'mutex',
       [ok('acquire', null), ok('acquire', null)],
-      ['nonlinearizable', 'The lock went to process 1, though process 0 had it.'],
+      ['nonlinearizable', 'The lock went to process 1, while process 0 held it.'],
     ],
     [
       'a lost append',
@@ -151,7 +148,7 @@ describe('in words', () => {
       ],
     ],
     [
-      'a transaction torn apart',
+      'a fractured transaction',
       'multi-register',
       [
         ok('txn', [
@@ -165,25 +162,25 @@ describe('in words', () => {
       ],
       [
         'nonlinearizable',
-        'Txn by process 1 did read x=1, read y=0 (operation 3), but txn (write x=1, write y=1) by process 0 (operation 1) had completed before it began.',
+        'Txn by process 1 executed read x=1, read y=0 (operation 3), but txn (write x=1, write y=1) by process 0 (operation 1) had completed before it began.',
       ],
     ],
   ] as const)('%s', (_, name, operations, expected) => {
     expect(sentences(name, [...operations])).toEqual([expected]);
   });
 
-  it('names the operations that leave no place for another one', () => {
+  it('names the operations that make another one impossible', () => {
     const history = recorded(ok('write', 4), pending('write', 2), ok('read', 2), ok('write', 4), ok('read', 2));
-    const [anomaly] = checkLinearizability(history, modelNamed('register')).anomalies;
+    const [anomaly] = checkLinearizability(history, getModel('register')).anomalies;
     expect(anomaly?.sentence).toBe(
       'Read by process 4 returned 2 (operation 8), which process 1 had begun to write (operation 2), but no order explains that together with read of 2 (operation 4) and write of 4 (operation 6).',
     );
-    expect(anomaly?.details).toMatchObject({ explainedBefore: 3, unplaced: 8, statesThen: null });
+    expect(anomaly?.details).toMatchObject({ linearizablePrefix: 3, unplaced: 8, possibleStates: null });
   });
 });
 
 describe('the search for a witness in a long history', () => {
-  /** A lock that is taken and released again and again, and once taken twice. */
+  /** A lock that is repeatedly acquired and released, with one double acquire. */
   function lockedTwice(times: number, twiceAfter: number): ObjectCalls {
     const functions = Array.from({ length: times }, (_, turn) =>
       turn === twiceAfter ? ['acquire', 'acquire', 'release'] : ['acquire', 'release'],
@@ -192,11 +189,11 @@ describe('the search for a witness in a long history', () => {
       { index: 2 * number, type: 'invoke', process: 0, f },
       { index: 2 * number + 1, type: 'ok', process: 0, f },
     ]);
-    const model = modelNamed('mutex').sequential;
-    return partsOf(history, model, defaultSemantics).parts[0] as ObjectCalls;
+    const model = getModel('mutex').sequential;
+    return partitionHistory(history, model, defaultSemantics).parts[0] as ObjectCalls;
   }
 
-  it.runIf(isLong)('stops when the time is up, and returns the best witness so far', () => {
+  it.runIf(isLong)('stops at the deadline and returns the best witness so far', () => {
     const part = lockedTwice(20_000, 18_000);
     let steps = 0;
     const model = {
@@ -209,12 +206,12 @@ describe('the search for a witness in a long history', () => {
     const timeIsUp = { ...unlimited, deadlineReached: () => true };
     const witness = findWitness({ ...part.problem, model }, { explained: 36_001 }, timeIsUp);
     expect(steps).toBe(0);
-    expect(anomalyOf(part, witness).operations).toHaveLength(2 * part.problem.calls.length);
+    expect(describeViolation(part, witness).operations).toHaveLength(2 * part.problem.calls.length);
   });
 
   it('finds the few relevant operations', () => {
     const part = lockedTwice(40_000, 20_000);
     const witness = findWitness(part.problem, { explained: 40_001 }, unlimited);
-    expect(anomalyOf(part, witness).operations).toEqual([80_000, 80_001, 80_002, 80_003]);
+    expect(describeViolation(part, witness).operations).toEqual([80_000, 80_001, 80_002, 80_003]);
   });
 });

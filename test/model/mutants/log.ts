@@ -1,7 +1,7 @@
-import type { Beginning } from '../../../src/model/raft/scope.ts';
+import type { InitialCluster } from '../../../src/model/raft/scope.ts';
 import { latestConfiguration } from '../../../src/raft/protocol/configuration.ts';
 import type { Effect, Transition } from '../../../src/raft/protocol/events.ts';
-import type { Answer, Entry, Message } from '../../../src/raft/protocol/messages.ts';
+import type { Entry, Message, RequestReply } from '../../../src/raft/protocol/messages.ts';
 import type { State } from '../../../src/raft/protocol/state.ts';
 import { recover, step } from '../../../src/raft/protocol/step.ts';
 import { termAt } from '../../../src/raft/protocol/step-context.ts';
@@ -12,18 +12,18 @@ import {
   diskWith,
   durableOn,
   elections,
-  heldByMajority,
   type Mutant,
   mutant,
   noop,
+  quorumIndex,
   receives,
-  sendAtOnce,
+  sendImmediately,
   withEffects,
 } from './planting.ts';
 import { conflicting } from './snapshots.ts';
 
-/** Faults of elections, replication, delivery and reads. */
-export const mutantsOfTheLog: readonly Mutant[] = [
+/** Bugs in elections, replication, delivery and reads. */
+export const logMutants: readonly Mutant[] = [
   {
     name: 'vote-not-kept',
     summary: 'a vote is forgotten over a restart',
@@ -55,7 +55,7 @@ export const mutantsOfTheLog: readonly Mutant[] = [
     summary: 'a leader commits entries of earlier terms by counting the nodes that have them',
     protocol: mutant((state, event) => commitByCounting(step(state, event))),
     // Figure 8 of the paper, from (b) on.
-    scope: { ...elections, maxTerm: 4, entriesPerMessage: 1, beginning: deposed([noop(1)], [noop(2)]) },
+    scope: { ...elections, maxTerm: 4, entriesPerMessage: 1, initialCluster: deposed([noop(1)], [noop(2)]) },
   },
   {
     name: 'not-truncated',
@@ -64,7 +64,7 @@ export const mutantsOfTheLog: readonly Mutant[] = [
       if (!receives(event, 'append-entries')) return null;
       return step(state, { ...event, message: withOwnEntries(state, event.message) });
     }),
-    scope: { ...elections, maxTerm: 3, beginning: deposed([noop(1)], [noop(2)]) },
+    scope: { ...elections, maxTerm: 3, initialCluster: deposed([noop(1)], [noop(2)]) },
   },
   {
     name: 'commit-beyond-match',
@@ -76,12 +76,12 @@ export const mutantsOfTheLog: readonly Mutant[] = [
         return next;
       return committing(next, Math.min(event.message.leaderCommit, next.state.log.last));
     }),
-    // The heartbeat of a leader that sends a snapshot meanwhile compares nothing.
-    scope: { ...elections, maxTerm: 3, heartbeats: 1, symmetry: false, beginning: conflicting },
+    // Heartbeats sent during a snapshot transfer skip the consistency check.
+    scope: { ...elections, maxTerm: 3, heartbeats: 1, symmetry: false, initialCluster: conflicting },
   },
   {
     name: 'heartbeat-promises-log',
-    summary: 'a follower answers a heartbeat with what it has of the log, also what its disk may still lose',
+    summary: 'a heartbeat response acknowledges entries that are not durable yet',
     protocol: mutant((state, event) => {
       if (!receives(event, 'append-entries') || event.message.entries.length > 0) return null;
       const { prevLogIndex } = event.message;
@@ -96,7 +96,7 @@ export const mutantsOfTheLog: readonly Mutant[] = [
   {
     name: 'vote-before-durable',
     summary: 'a vote is sent that the disk may still lose',
-    protocol: mutant((state, event) => sendAtOnce(step(state, event), 'vote')),
+    protocol: mutant((state, event) => sendImmediately(step(state, event), 'vote')),
     scope: { ...crashing, maxTerm: 1 },
   },
   {
@@ -129,13 +129,13 @@ export const mutantsOfTheLog: readonly Mutant[] = [
   {
     name: 'errors-definite',
     summary: 'every error is called definite, also of a broadcast that may still be committed',
-    protocol: mutant((state, event) => withEffects(step(state, event), calledDefinite)),
+    protocol: mutant((state, event) => withEffects(step(state, event), markDefinite)),
     scope: broadcasting,
   },
 ];
 
 /** The disks after n1 has led term 1 and n2, by the vote of n3, term 2. */
-function deposed(first: readonly Entry[], second: readonly Entry[]): Beginning {
+function deposed(first: readonly Entry[], second: readonly Entry[]): InitialCluster {
   const disks = [diskWith(2, null, first), diskWith(2, 'n2', second), diskWith(2, 'n2', [])];
   return { disks, committed: [] };
 }
@@ -143,7 +143,7 @@ function deposed(first: readonly Entry[], second: readonly Entry[]): Beginning {
 function commitByCounting(next: Transition): Transition {
   const { state } = next;
   if (state.role.name !== 'leader') return next;
-  return committing(next, heldByMajority(latestConfiguration(state).map(({ id }) => durableOn(next, id))));
+  return committing(next, quorumIndex(latestConfiguration(state).map(({ id }) => durableOn(next, id))));
 }
 
 /** The message with the follower's own entries in place of those that conflict with them. */
@@ -171,13 +171,13 @@ function deliveredTwice(effect: Effect): Effect {
   return { ...effect, deliveries: effect.deliveries.flatMap((delivery) => [delivery, delivery]) };
 }
 
-export function calledDefinite(effect: Effect): Effect {
-  if (effect.type === 'answer') return { ...effect, answer: definitely(effect.answer) };
-  if (effect.type !== 'send' || effect.message.kind !== 'forward-answers') return effect;
-  const answers = effect.message.answers.map(({ requestId, answer }) => ({ requestId, answer: definitely(answer) }));
-  return { ...effect, message: { ...effect.message, answers } };
+export function markDefinite(effect: Effect): Effect {
+  if (effect.type === 'reply') return { ...effect, reply: definitely(effect.reply) };
+  if (effect.type !== 'send' || effect.message.kind !== 'forward-responses') return effect;
+  const responses = effect.message.responses.map(({ requestId, reply }) => ({ requestId, reply: definitely(reply) }));
+  return { ...effect, message: { ...effect.message, responses } };
 }
 
-function definitely(answer: Answer): Answer {
-  return answer.ok ? answer : { ...answer, definite: true };
+function definitely(reply: RequestReply): RequestReply {
+  return reply.ok ? reply : { ...reply, definite: true };
 }

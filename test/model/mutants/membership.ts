@@ -1,8 +1,8 @@
 import type { Protocol, RaftScope } from '../../../src/model/raft/scope.ts';
 import {
+  finalConfiguration,
   isJoint,
   latestConfiguration,
-  settledConfiguration,
   votersOf,
 } from '../../../src/raft/protocol/configuration.ts';
 import type { Effect, Step, Transition } from '../../../src/raft/protocol/events.ts';
@@ -12,23 +12,23 @@ import { Sequence } from '../../../src/raft/protocol/sequence.ts';
 import type { State } from '../../../src/raft/protocol/state.ts';
 import { recover, step } from '../../../src/raft/protocol/step.ts';
 import { configurationsIn } from '../../../src/raft/protocol/step-context.ts';
-import { calledDefinite } from './log.ts';
+import { markDefinite } from './log.ts';
 import {
   committing,
   crashing,
   diskWith,
   durableOn,
   elections,
-  heldByMajority,
   type Mutant,
   membersOf,
   mutant,
   noop,
+  quorumIndex,
   withEffects,
 } from './planting.ts';
 import { logWithChange } from './snapshots.ts';
 
-/** n1 alone is a member, and n2 alone is to be. */
+/** Changes the membership from {n1} to {n2}. */
 export const replacing: RaftScope = {
   ...crashing,
   symmetry: false,
@@ -37,17 +37,17 @@ export const replacing: RaftScope = {
   changes: [membersOf('n2')],
 };
 
-/** Faults of changes of the membership. */
-export const mutantsOfMembership: readonly Mutant[] = [
+/** Bugs in membership changes. */
+export const membershipMutants: readonly Mutant[] = [
   {
     name: 'change-in-one-step',
-    summary: 'the new members take over from the old ones at once, without deciding jointly',
+    summary: 'the membership changes in one step, without joint consensus',
     protocol: mutant((state, event) => withoutJoint(step(state, event))),
     scope: replacing,
   },
   {
     name: 'joint-by-new-alone',
-    summary: 'while the old and the new members decide jointly, a majority of the new ones is enough to commit',
+    summary: 'during joint consensus, a majority of the new ones is enough to commit',
     protocol: mutant((state, event) => {
       const next = step(state, event);
       return isJoint(latestConfiguration(next.state)) ? committedBy(next, incoming(next.state)) : next;
@@ -75,7 +75,7 @@ export const mutantsOfMembership: readonly Mutant[] = [
       nodes: 2,
       members: 1,
       maxTerm: 3,
-      beginning: {
+      initialCluster: {
         disks: [diskWith(1, 'n1', logWithChange()), diskWith(1, null, logWithChange())],
         committed: [],
       },
@@ -96,7 +96,7 @@ export const mutantsOfMembership: readonly Mutant[] = [
       symmetry: false,
       members: 1,
       maxTerm: 3,
-      beginning: {
+      initialCluster: {
         disks: ['n1', null, null].map((votedFor) => diskWith(1, votedFor, [noop(1), members('n1', 'n2~', 'n3~')])),
         committed: [],
       },
@@ -105,24 +105,24 @@ export const mutantsOfMembership: readonly Mutant[] = [
   {
     name: 'change-definitely-lost',
     summary: 'a client that asked a deposed leader for new members is told that the change is off for certain',
-    protocol: mutant((state, event) => withEffects(step(state, event), calledDefinite)),
+    protocol: mutant((state, event) => withEffects(step(state, event), markDefinite)),
     scope: { ...elections, symmetry: false, nodes: 2, members: 2, changes: [membersOf('n2')] },
   },
 ];
 
-function members(...words: readonly string[]): Entry {
-  return { kind: 'configuration', term: 1, configuration: membersOf(...words) };
+function members(...specs: readonly string[]): Entry {
+  return { kind: 'configuration', term: 1, configuration: membersOf(...specs) };
 }
 
-/** The voters once a change is through. */
+/** The voters after the change completes. */
 function incoming(state: State): NodeId[] {
-  return votersOf(settledConfiguration(latestConfiguration(state)));
+  return votersOf(finalConfiguration(latestConfiguration(state)));
 }
 
-/** A leader commits what a majority of `count` has among these. */
+/** A leader commits an entry once a majority of `count` among these nodes has it. */
 function committedBy(next: Transition, ids: readonly NodeId[], count = ids.length): Transition {
   if (next.state.role.name !== 'leader') return next;
-  const held = heldByMajority(
+  const held = quorumIndex(
     ids.map((id) => durableOn(next, id)),
     count,
   );
@@ -130,7 +130,7 @@ function committedBy(next: Transition, ids: readonly NodeId[], count = ids.lengt
   return held > logStart.index && log.get(held).term === term ? committing(next, held) : next;
 }
 
-/** In place of the joint configuration stands what it leads to. */
+/** Replaces the joint configuration with the final one. */
 function withoutJoint(next: Transition): Transition {
   const { log } = next.state;
   const entries = log.slice(log.first, log.last);
@@ -139,16 +139,14 @@ function withoutJoint(next: Transition): Transition {
     { ...next.state, log: Sequence.of(log.first, settled) },
     next.state.configurations.map(({ index, configuration }) => ({
       index,
-      configuration: settledConfiguration(configuration),
+      configuration: finalConfiguration(configuration),
     })),
   );
   return withEffects({ state, effects: next.effects }, settledEffect);
 }
 
 function withSettled(entry: Entry): Entry {
-  return entry.kind === 'configuration'
-    ? { ...entry, configuration: settledConfiguration(entry.configuration) }
-    : entry;
+  return entry.kind === 'configuration' ? { ...entry, configuration: finalConfiguration(entry.configuration) } : entry;
 }
 
 function settledEffect(effect: Effect): Effect {
@@ -159,14 +157,14 @@ function settledEffect(effect: Effect): Effect {
   return { ...effect, message: { ...effect.message, entries: effect.message.entries.map(withSettled) } };
 }
 
-/** The leader goes on with what it knows of each. */
+/** The leader keeps its replication progress for each member. */
 function usingConfigurations(state: State, configurations: State['configurations']): State {
   const before = latestConfiguration(state);
   const next = { ...state, configurations };
   const { role } = state;
   if (role.name !== 'leader') return next;
-  const progress = leaderProgress(next).map((unknown, place) => {
-    const id = latestConfiguration(next)[place]?.id;
+  const progress = leaderProgress(next).map((unknown, index) => {
+    const id = latestConfiguration(next)[index]?.id;
     return role.progress[before.findIndex((member) => member.id === id)] ?? unknown;
   });
   return { ...next, role: { ...role, progress } };

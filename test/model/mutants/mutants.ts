@@ -1,16 +1,16 @@
 import { present } from '../../../src/base/assert.ts';
-import { noSuchName } from '../../../src/base/errors.ts';
+import { unknownNameError } from '../../../src/base/errors.ts';
 import type { RaftScope } from '../../../src/model/raft/scope.ts';
-import { protocolBugs } from '../../../src/node/program/bugs-of-the-protocol.ts';
+import { protocolBugs } from '../../../src/node/program/protocol-bugs.ts';
 import { recover, step } from '../../../src/raft/protocol/step.ts';
-import { mutantsOfTheLog } from './log.ts';
-import { mutantsOfMembership, replacing } from './membership.ts';
+import { logMutants } from './log.ts';
+import { membershipMutants, replacing } from './membership.ts';
 import { broadcasting, crashing, elections, type Mutant } from './planting.ts';
-import { mutantsOfRequests } from './requests.ts';
-import { mutantsOfSnapshots } from './snapshots.ts';
+import { requestMutants } from './requests.ts';
+import { snapshotMutants } from './snapshots.ts';
 
 /** For the bugs that are planted in runs too. */
-const scopesOfBugs: Readonly<Record<string, RaftScope>> = {
+const bugScopes: Readonly<Record<string, RaftScope>> = {
   'early-ack': crashing,
   'lost-ack': broadcasting,
   'stale-read': { ...broadcasting, reads: 1, maxTerm: 1 },
@@ -21,21 +21,21 @@ const scopesOfBugs: Readonly<Record<string, RaftScope>> = {
 };
 
 export const mutants: readonly Mutant[] = [
-  ...mutantsOfTheLog,
-  ...mutantsOfRequests,
-  ...mutantsOfSnapshots,
-  ...mutantsOfMembership,
+  ...logMutants,
+  ...requestMutants,
+  ...snapshotMutants,
+  ...membershipMutants,
   ...protocolBugs.map(({ name, summary, plant }) => ({
     name,
     summary,
     protocol: { step: plant(step), recover },
-    scope: present(scopesOfBugs[name], () => `there is a scope for the planted bug ${name}`),
+    scope: present(bugScopes[name], () => `there is a scope for the planted bug ${name}`),
   })),
 ];
 
 export function mutantNamed(name: string): Mutant {
   const found = mutants.find((known) => known.name === name);
   if (found !== undefined) return found;
-  const known = mutants.map((each) => each.name);
-  throw noSuchName('unknown-mutant', 'mutant', name, known);
+  const known = mutants.map((mutant) => mutant.name);
+  throw unknownNameError('unknown-mutant', 'mutant', name, known);
 }

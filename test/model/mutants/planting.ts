@@ -1,4 +1,4 @@
-import { type DiskContent, dataOf, emptyDisk } from '../../../src/model/raft/disk.ts';
+import { type DiskContent, emptyDisk, encodeMessages } from '../../../src/model/raft/disk.ts';
 import { defaultScope, type Protocol, type RaftScope } from '../../../src/model/raft/scope.ts';
 import { commitTo } from '../../../src/raft/protocol/commitment.ts';
 import { latestConfiguration } from '../../../src/raft/protocol/configuration.ts';
@@ -9,27 +9,27 @@ import { recover, step } from '../../../src/raft/protocol/step.ts';
 import { StepContext } from '../../../src/raft/protocol/step-context.ts';
 
 /**
- * Cores with a fault each, of the kinds that implementations of Raft have had, to show that the model finds them. They are
- * made from the shipped core from outside: a transition changed, so that the core itself stays unmarked.
+ * Protocol cores with one bug each, modeled on bugs in real Raft implementations, to show that the model finds them. Each
+ * wraps the real core and alters one transition, so the core itself needs no test hooks.
  */
 export interface Mutant {
   readonly name: string;
   readonly summary: string;
   readonly protocol: Protocol;
-  /** A scope that shows it, as small as it may be. */
+  /** The smallest scope that exposes the bug. */
   readonly scope: RaftScope;
 }
 
-/** Two terms and no messages of clients. */
+/** Two terms and no client messages. */
 export const crashing: RaftScope = { ...defaultScope, broadcasts: 0, symmetry: true };
 
-/** Nothing fails, and the disk takes no time. */
+/** No faults, and writes are durable immediately. */
 export const elections: RaftScope = { ...crashing, crashes: 0, lostWrites: false };
 
 /** One message, nothing fails. */
 export const broadcasting: RaftScope = { ...elections, broadcasts: 1 };
 
-/** The shipped core but for the events for which `change` has something else. */
+/** The real core, except for events that `change` overrides. */
 export function mutant(change: (state: State, event: Event) => Transition | null): Protocol {
   const changed: Step = (state, event) => change(state, event) ?? step(state, event);
   return { step: changed, recover };
@@ -41,7 +41,7 @@ export function receives<K extends Message['kind']>(event: Event, kind: K): even
   return event.type === 'receive' && event.message.kind === kind;
 }
 
-/** It commits as the core does, up to this index. */
+/** Commits up to this index, as the core would. */
 export function committing({ state, effects }: Transition, index: number): Transition {
   if (index <= state.commitIndex) return { state, effects };
   const context = new StepContext(state);
@@ -57,11 +57,11 @@ export function durableOn({ state }: Transition, id: NodeId): number {
 }
 
 /** The highest of the numbers that a majority of `count` has reached. */
-export function heldByMajority(numbers: readonly number[], count = numbers.length): number {
+export function quorumIndex(numbers: readonly number[], count = numbers.length): number {
   return [...numbers].sort((a, b) => b - a)[Math.floor(count / 2)] ?? 0;
 }
 
-export function sendAtOnce(next: Transition, kind: Message['kind']): Transition {
+export function sendImmediately(next: Transition, kind: Message['kind']): Transition {
   return withEffects(next, (effect) =>
     effect.type === 'send' && effect.message.kind === kind ? { ...effect, afterWrite: 0 } : effect,
   );
@@ -82,7 +82,7 @@ export function diskWithSnapshot(
   { messages, members }: { readonly messages: readonly number[]; readonly members: Configuration },
 ): DiskContent {
   const snapshot = { ...at, position: messages.length, configuration: members, sessions: [] };
-  return { term, votedFor, logStart: at, entries, snapshots: [{ snapshot, data: dataOf(messages) }] };
+  return { term, votedFor, logStart: at, entries, snapshots: [{ snapshot, data: encodeMessages(messages) }] };
 }
 
 export function noop(term: number): Entry {
@@ -92,12 +92,12 @@ export function noop(term: number): Entry {
 /** Message 1, as a client without a session broadcasts it. */
 export const message: Entry = { kind: 'message', term: 1, payload: Uint8Array.of(1), stamp: null };
 
-/** `n1`, `n2~`, `n3+`, `n4-`: a voter, a learner, one that comes and one that goes. */
-export function membersOf(...words: readonly string[]): Configuration {
-  const standings = { '~': 'learner', '+': 'incoming', '-': 'outgoing' } as const;
-  return words.map((word) => {
-    const mark = word.at(-1) as keyof typeof standings;
-    const standing = standings[mark] ?? 'voter';
-    return { id: word.replace(/[~+-]$/, ''), address: '', standing };
+/** `n1`, `n2~`, `n3+`, `n4-`: a voter, a learner, an incoming and an outgoing voter. */
+export function membersOf(...specs: readonly string[]): Configuration {
+  const roles = { '~': 'learner', '+': 'incoming', '-': 'outgoing' } as const;
+  return specs.map((spec) => {
+    const mark = spec.at(-1) as keyof typeof roles;
+    const role = roles[mark] ?? 'voter';
+    return { id: spec.replace(/[~+-]$/, ''), address: '', role };
   });
 }

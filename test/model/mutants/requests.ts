@@ -4,11 +4,11 @@ import type { State } from '../../../src/raft/protocol/state.ts';
 import { step } from '../../../src/raft/protocol/step.ts';
 import { broadcasting, elections, type Mutant, mutant, receives } from './planting.ts';
 
-/** Faults of reads, sessions, prevotes and transfers. */
-export const mutantsOfRequests: readonly Mutant[] = [
+/** Bugs in reads, sessions, prevotes and transfers. */
+export const requestMutants: readonly Mutant[] = [
   {
     name: 'read-without-round',
-    summary: 'a leader serves reads at once, without asking whether it still is the leader',
+    summary: 'a leader serves reads without confirming its leadership',
     protocol: mutant((state, event) => {
       if (event.type !== 'read' || state.role.name !== 'leader' || state.commitIndex < state.role.termStart)
         return null;
@@ -42,11 +42,11 @@ export const mutantsOfRequests: readonly Mutant[] = [
   },
   {
     name: 'stamp-ignored',
-    summary: 'a message that a client sends again is delivered again',
+    summary: 'a retried message is delivered twice',
     protocol: mutant((state, event) => {
-      if (event.type === 'request') return step(state, { ...event, asked: event.asked.map(unstamped) });
+      if (event.type === 'request') return step(state, { ...event, requests: event.requests.map(unstamped) });
       if (!receives(event, 'forward')) return null;
-      return step(state, { ...event, message: { ...event.message, asked: event.message.asked.map(unstamped) } });
+      return step(state, { ...event, message: { ...event.message, requests: event.message.requests.map(unstamped) } });
     }),
     scope: { ...elections, nodes: 1, members: 1, retries: 1 },
   },
@@ -72,8 +72,8 @@ export const mutantsOfRequests: readonly Mutant[] = [
 ];
 
 function readServed({ commitIndex, applied }: State, requestId: number): Effect {
-  const answer = { ok: true, index: commitIndex, position: applied.position } as const;
-  return { type: 'answer', requestId, answer, afterWrite: 0 };
+  const reply = { ok: true, index: commitIndex, position: applied.position } as const;
+  return { type: 'reply', requestId, reply, afterWrite: 0 };
 }
 
 function unstamped({ requestId, request }: ClientRequest): ClientRequest {

@@ -1,5 +1,5 @@
 import { emptyDisk } from '../../../src/model/raft/disk.ts';
-import type { Beginning, Protocol, RaftScope } from '../../../src/model/raft/scope.ts';
+import type { InitialCluster, Protocol, RaftScope } from '../../../src/model/raft/scope.ts';
 import type { Effect, Event, Transition } from '../../../src/raft/protocol/events.ts';
 import type { Configuration, Entry, Message, SnapshotMeta } from '../../../src/raft/protocol/messages.ts';
 import { Sequence } from '../../../src/raft/protocol/sequence.ts';
@@ -23,10 +23,10 @@ import {
 const withLearner = membersOf('n1', 'n2~');
 const three = membersOf('n1', 'n2', 'n3');
 
-/** n1 has compacted what it has led in term 1, when it was alone and added n2 as a learner, which has nothing of it yet. */
+/** n1, the only voter, led term 1, added n2 as a learner and compacted its log. n2's log is empty. */
 const behind: RaftScope = { ...elections, nodes: 2, members: 1, symmetry: false };
 
-function compacted(messages: readonly number[]): Beginning {
+function compacted(messages: readonly number[]): InitialCluster {
   const added: Entry = { kind: 'configuration', term: 1, configuration: withLearner };
   const committed = [noop(1), added, ...messages.map(() => message)];
   const at = { index: committed.length, term: 1 };
@@ -36,8 +36,8 @@ function compacted(messages: readonly number[]): Beginning {
   };
 }
 
-/** n1 has compacted what it has led in term 2, by the vote of n3; n2 has what it has led in term 1. */
-export const conflicting: Beginning = {
+/** n1 won term 2 with n3's vote and compacted its log. n2 still has its own entries from term 1. */
+export const conflicting: InitialCluster = {
   disks: [
     diskWithSnapshot(diskWith(2, 'n1', []), { index: 1, term: 2 }, { messages: [], members: three }),
     diskWith(1, 'n2', [noop(1), message]),
@@ -46,8 +46,8 @@ export const conflicting: Beginning = {
   committed: [noop(2)],
 };
 
-/** Faults of snapshots and of the compaction of the log. */
-export const mutantsOfSnapshots: readonly Mutant[] = [
+/** Bugs in snapshots and log compaction. */
+export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'older-snapshot-installed',
     summary: 'a snapshot is installed also where more is committed already',
@@ -56,7 +56,7 @@ export const mutantsOfSnapshots: readonly Mutant[] = [
       const isOlder = isFromLeader(event) && event.snapshot.index < state.commitIndex;
       return isOlder ? installed(state, event.snapshot) : null;
     }),
-    scope: { ...behind, broadcasts: 1, network: 'unordered-duplicating', beginning: compacted([]) },
+    scope: { ...behind, broadcasts: 1, network: 'unordered-duplicating', initialCluster: compacted([]) },
   },
   {
     name: 'conflicting-suffix-kept',
@@ -66,7 +66,7 @@ export const mutantsOfSnapshots: readonly Mutant[] = [
       ...elections,
       maxTerm: 3,
       symmetry: false,
-      beginning: conflicting,
+      initialCluster: conflicting,
     },
   },
   {
@@ -79,13 +79,13 @@ export const mutantsOfSnapshots: readonly Mutant[] = [
       const stored = step(next.state, { type: 'snapshot-stored', snapshot: event.message.snapshot, origin: 'leader' });
       return { state: stored.state, effects: [...next.effects, ...stored.effects] };
     }),
-    scope: { ...behind, crashes: 1, lostWrites: true, beginning: compacted([]) },
+    scope: { ...behind, crashes: 1, lostWrites: true, initialCluster: compacted([]) },
   },
   {
     name: 'compacted-beyond-commit',
-    summary: 'a snapshot takes the place of all of the log, committed or not',
+    summary: 'compaction also discards uncommitted entries',
     protocol: mutant((state, event) => {
-      if (event.type !== 'snapshot-stored' || event.origin !== 'here') return null;
+      if (event.type !== 'snapshot-stored' || event.origin !== 'local') return null;
       const { last } = state.log;
       return step(state, { ...event, snapshot: { ...event.snapshot, index: last, term: termAt(state, last) } });
     }),
@@ -99,7 +99,7 @@ export const mutantsOfSnapshots: readonly Mutant[] = [
       const offset = state.role.receiving?.received ?? event.message.offset;
       return step(state, { ...event, message: { ...event.message, offset } });
     }),
-    scope: { ...behind, network: 'unordered-duplicating', beginning: compacted([1]) },
+    scope: { ...behind, network: 'unordered-duplicating', initialCluster: compacted([1]) },
   },
   {
     name: 'sessions-not-restored',
@@ -112,14 +112,14 @@ export const mutantsOfSnapshots: readonly Mutant[] = [
   },
   {
     name: 'members-not-restored',
-    summary: 'a node that starts from a snapshot takes the first members for the present ones',
+    summary: 'a node that restores a snapshot reverts to the initial configuration',
     protocol: restoring((snapshot, initial) => ({ ...snapshot, configuration: initial })),
     scope: {
       ...elections,
       nodes: 2,
       members: 1,
       symmetry: false,
-      beginning: {
+      initialCluster: {
         disks: [
           diskWithSnapshot(diskWith(1, 'n1', []), { index: 4, term: 1 }, { messages: [], members: membersOf('n2') }),
           diskWith(1, null, logWithChange()),
@@ -130,7 +130,7 @@ export const mutantsOfSnapshots: readonly Mutant[] = [
   },
 ];
 
-/** n1 alone, then n2 alone, by way of both. */
+/** {n1}, then the joint configuration, then {n2}. */
 export function logWithChange(): Entry[] {
   const configurations = [withLearner, membersOf('n1-', 'n2+'), membersOf('n2')];
   return [
@@ -143,7 +143,7 @@ function isFromLeader(event: Event): event is Event & { readonly type: 'snapshot
   return event.type === 'snapshot-stored' && event.origin === 'leader';
 }
 
-/** Also a snapshot of what is committed is stored. */
+/** Stores a snapshot even if its entries are already committed. */
 function storedAgain(state: State, install: Message & { kind: 'install-snapshot' }, next: Transition): Transition {
   const { snapshot, offset, data, last } = install;
   if (install.term < state.term || snapshot.index > state.commitIndex) return next;
@@ -156,22 +156,22 @@ function installed(state: State, snapshot: SnapshotMeta): Transition {
   const context = new StepContext(state);
   context.restartLog({ index, term });
   context.update({ commitIndex: index, applied: { position, sessions }, configurations: [{ index, configuration }] });
-  context.effect({ type: 'restore', snapshot });
+  context.emit({ type: 'restore', snapshot });
   return { state: context.state, effects: context.effects };
 }
 
-/** The log goes on behind the snapshot with what it had there. */
+/** Keeps the old log suffix after the snapshot. */
 function withSuffixOf(before: State, next: Transition): Transition {
   const { log, logStart } = next.state;
   if (log.last >= before.log.last || logStart.index === before.logStart.index) return next;
   const suffix = before.log.slice(log.last + 1, before.log.last);
-  const kept = withEffects(next, (effect) =>
+  const retained = withEffects(next, (effect) =>
     effect.type === 'persist' ? { ...effect, write: { ...effect.write, entries: suffix } } : effect,
   );
-  return { state: { ...kept.state, log: Sequence.of(log.first, suffix) }, effects: kept.effects };
+  return { state: { ...retained.state, log: Sequence.of(log.first, suffix) }, effects: retained.effects };
 }
 
-/** Restores something else than the snapshot stands for. */
+/** Restores a state that differs from the snapshot. */
 function restoring(change: (snapshot: SnapshotMeta, initial: Configuration) => SnapshotMeta): Protocol {
   return {
     step: (state, event) => {

@@ -6,21 +6,21 @@ import type { ActorAction } from '../../../src/model/actors/transitions.ts';
 import { type Path, statesAlong } from '../../../src/model/path.ts';
 import { equalPlain } from '../../../src/model/plain-hash.ts';
 import { type DiskContent, emptyDisk } from '../../../src/model/raft/disk.ts';
-import { inputsOf, type RaftInput, transferRequest } from '../../../src/model/raft/inputs.ts';
+import { inputsOf, type RaftInput, transferRequestId } from '../../../src/model/raft/inputs.ts';
 import type { RaftLocal } from '../../../src/model/raft/local-state.ts';
-import { timerNames } from '../../../src/model/raft/node-run.ts';
-import { chosen, configsOf, transfereesOf } from '../../../src/model/raft/raft-actor.ts';
+import { timerNames } from '../../../src/model/raft/node-stepper.ts';
+import { configsOf, decodeChoice, transfereesOf } from '../../../src/model/raft/raft-actor.ts';
 import type { RaftModel } from '../../../src/model/raft/raft-model.ts';
-import { beginningOf, type Protocol, type RaftScope } from '../../../src/model/raft/scope.ts';
+import { initialClusterOf, type Protocol, type RaftScope } from '../../../src/model/raft/scope.ts';
 import type { Message } from '../../../src/raft/protocol/messages.ts';
 import type { ProtocolConfig } from '../../../src/raft/protocol/state.ts';
 import { RequestNames } from './request-names.ts';
 import { ScriptedNode } from './scripted-node.ts';
 
 /**
- * Replays a path on the library's own driver, one for each node and each of its lives, with the same messages,
- * time-outs, syncs and crashes; an assertion fails if any node is other than the model has it. So what the model finds
- * is not of its own making: its rules for effects that wait, for the disk and for crashes are those of the driver.
+ * Replays a path on the library's own driver, one per node incarnation, with the same messages,
+ * timeouts, syncs and crashes; an assertion fails if any node differs from the model. So the model's findings
+ * are not modeling artifacts: it handles held effects, the disk and crashes exactly as the driver does.
  */
 export async function replayOnDrivers(
   model: RaftModel,
@@ -40,7 +40,7 @@ export async function replayOnDrivers(
 }
 
 function viewOf(model: RaftModel, state: SystemState | undefined): readonly ActorView<RaftLocal>[] {
-  return model.view(present(state, 'a path has a state before and behind each step')).nodes;
+  return model.view(present(state, 'a path has a state before and after each step')).nodes;
 }
 
 class ScriptedCluster {
@@ -58,7 +58,7 @@ class ScriptedCluster {
     this.#names = nodeNames(scope.nodes);
     this.#requests = new RequestNames(this.#names);
     this.#boots = this.#names.map(() => 0);
-    const disks = beginningOf(scope)?.disks;
+    const disks = initialClusterOf(scope)?.disks;
     for (const id of this.#names.keys()) this.#boot(id, disks?.[id] ?? emptyDisk);
   }
 
@@ -67,25 +67,25 @@ class ScriptedCluster {
       case 'deliver': {
         const { from, to, message } = this.#onNetwork(model, action.envelope, false);
         this.#node(to).receive(present(this.#names[from], 'the sender is a node'), message);
-        this.#settleDisk(to);
+        this.#flushDisk(to);
         return;
       }
       case 'drop':
         this.#onNetwork(model, action.envelope, true);
         return;
       case 'timeout':
-        this.#node(action.node).timeout(present(timerNames[action.which], 'the timer is known'));
-        this.#settleDisk(action.node);
+        this.#node(action.node).timeout(present(timerNames[action.index], 'the timer is known'));
+        this.#flushDisk(action.node);
         return;
       case 'input':
-        this.#input(action.node, present(inputsOf(this.#scope)[action.which], 'the input is known').input);
-        this.#settleDisk(action.node);
+        this.#input(action.node, present(inputsOf(this.#scope)[action.index], 'the input is known').input);
+        this.#flushDisk(action.node);
         return;
       case 'choice':
-        this.#choose(action.node, localOf(before, action.node), action.which);
+        this.#choose(action.node, localOf(before, action.node), action.index);
         return;
       case 'crash':
-        this.#crash(action.node, localOf(before, action.node), action.which);
+        this.#crash(action.node, localOf(before, action.node), action.index);
         return;
       case 'recover':
         this.#boot(action.node, localOf(before, action.node).disk);
@@ -105,7 +105,7 @@ class ScriptedCluster {
       const name = this.#names[id];
       assert(equalPlain(node.disk.content, local.disk), () => `the disk of ${name} is as the model has it: ${when}`);
       if (!up) continue;
-      assert(node.failed === local.failed, () => `${name} fails as in the model: ${when}`);
+      assert(node.failed === local.failure, () => `${name} fails as in the model: ${when}`);
       if (node.failed !== null) continue;
       const state = this.#requests.inState(id, node.state);
       assert(equalPlain(state, local.state), () => `${name} is as the model has it: ${when}`);
@@ -113,7 +113,7 @@ class ScriptedCluster {
     }
   }
 
-  /** The message as a driver has sent it; it is gone afterwards, unless the network keeps it. */
+  /** Returns the message that a driver sent, and removes it unless the network duplicates messages. */
   #onNetwork(model: RaftModel, id: number, lost: boolean): { from: number; to: number; message: Message } {
     const envelope = model.envelope(id);
     const found = this.#network.findIndex((sent) => equalPlain(this.#requests.inMessage(sent), envelope));
@@ -134,7 +134,7 @@ class ScriptedCluster {
 
   #choose(id: number, local: RaftLocal, choice: number): void {
     const node = this.#node(id);
-    const done = chosen(local, choice);
+    const done = decodeChoice(local, choice);
     switch (done.kind) {
       case 'sync':
         node.sync(done.count);
@@ -143,25 +143,25 @@ class ScriptedCluster {
         node.storeSnapshot(present(local.snapshotWrites[0], 'there is a snapshot to store').snapshot.index);
         return;
       case 'transfer': {
-        const to = present(transfereesOf(this.#scope, id, local)[done.transferee], 'the choice is one of those');
-        this.#requests.add(id, this.#boots[id] ?? 0, transferRequest);
+        const to = present(transfereesOf(this.#scope, id, local)[done.transferee], 'the transferee exists');
+        this.#requests.add(id, this.#boots[id] ?? 0, transferRequestId);
         node.request({ type: 'transfer-leadership', to });
-        this.#settleDisk(id);
+        this.#flushDisk(id);
         return;
       }
     }
   }
 
   /** A crash of the disk, with the choices that RaftActor has. */
-  #crash(id: number, { snapshotWrites }: RaftLocal, which: number): void {
+  #crash(id: number, { snapshotWrites }: RaftLocal, index: number): void {
     const [first] = snapshotWrites;
-    const ways = first === undefined ? 1 : 2;
-    const keepsSnapshot = which % ways === 1;
-    this.#node(id).crash(Math.floor(which / ways), keepsSnapshot ? (first?.snapshot.index ?? null) : null);
+    const outcomes = first === undefined ? 1 : 2;
+    const keepsSnapshot = index % outcomes === 1;
+    this.#node(id).crash(Math.floor(index / outcomes), keepsSnapshot ? (first?.snapshot.index ?? null) : null);
   }
 
-  /** If the scope has disks that take no time, every write is synced at once. */
-  #settleDisk(id: number): void {
+  /** Syncs every write immediately if the scope has no lost writes. */
+  #flushDisk(id: number): void {
     const node = this.#node(id);
     while (!this.#scope.lostWrites && node.failed === null) {
       const [index] = node.disk.unstored;
@@ -182,10 +182,10 @@ class ScriptedCluster {
   }
 
   #node(id: number): ScriptedNode {
-    return present(this.#nodes[id], 'the node is one of the scope');
+    return present(this.#nodes[id], 'the node is in the scope');
   }
 }
 
 function localOf(nodes: readonly ActorView<RaftLocal>[], id: number): RaftLocal {
-  return present(nodes[id], 'the node is one of the scope').local;
+  return present(nodes[id], 'the node is in the scope').local;
 }

@@ -1,12 +1,12 @@
 import { present } from '../../../src/base/assert.ts';
-import { type PlainRole, type PlainState, plainOfState } from '../../../src/model/raft/local-state.ts';
+import { type PlainRole, type PlainState, toPlainState } from '../../../src/model/raft/local-state.ts';
 import type { Message } from '../../../src/raft/protocol/messages.ts';
 import type { State } from '../../../src/raft/protocol/state.ts';
 
-/** The model's names of requests that drivers number for themselves, by node and boot. */
+/** Maps the drivers' request IDs, which are per node and boot, to the model's. */
 export class RequestNames {
   readonly #nodes: readonly string[];
-  /** How many requests the present life of a node has had. */
+  /** The number of requests that each node has received since it last started. */
   readonly #counts: number[];
   readonly #known: Map<number, number>[];
 
@@ -23,7 +23,7 @@ export class RequestNames {
     this.#known[node]?.set(boot * 2 ** 32 + count, requestId);
   }
 
-  /** A new life of a node numbers from 1 again, with its boot before. */
+  /** A restarted node numbers its requests from 1 again, prefixed with its boot count. */
   forget(node: number): void {
     this.#counts[node] = 0;
   }
@@ -33,9 +33,9 @@ export class RequestNames {
     const ofNode = (node: number) => this.#naming(node);
     switch (message.kind) {
       case 'forward':
-        return { ...sent, message: { ...message, asked: message.asked.map(ofNode(from)) } };
-      case 'forward-answers':
-        return { ...sent, message: { ...message, answers: message.answers.map(ofNode(to)) } };
+        return { ...sent, message: { ...message, requests: message.requests.map(ofNode(from)) } };
+      case 'forward-responses':
+        return { ...sent, message: { ...message, responses: message.responses.map(ofNode(to)) } };
       case 'forward-read':
         return { ...sent, message: ofNode(from)(message) };
       case 'read-index':
@@ -46,7 +46,7 @@ export class RequestNames {
   }
 
   inState(node: number, state: State): PlainState {
-    const plain = plainOfState(state);
+    const plain = toPlainState(state);
     const draining = plain.draining && {
       ...plain.draining,
       requestIds: plain.draining.requestIds.map((id) => this.#name(node, id)),

@@ -4,21 +4,21 @@ import {
   applyWrite,
   type DiskContent,
   durableStateOf,
-  recovered,
+  recoverDisk,
   type StoredSnapshot,
   storeSnapshot,
 } from '../../../src/model/raft/disk.ts';
 import type { Write } from '../../../src/raft/protocol/events.ts';
 import type { DurableState } from '../../../src/raft/protocol/state.ts';
 import type {
-  Recovered,
-  SnapshotPiece,
+  RecoveredState,
+  SnapshotChunk,
+  SnapshotChunkWrite,
   Storage,
   StorageEvents,
-  StoredPiece,
 } from '../../../src/raft/storage/storage.ts';
 
-/** Storage that writes when it is told to. */
+/** Storage whose writes complete only when the script says so. */
 export class ScriptedDisk implements Storage {
   readonly #writes: Write[] = [];
   readonly #snapshots: (StoredSnapshot & { readonly done: Callback<void> })[] = [];
@@ -27,7 +27,7 @@ export class ScriptedDisk implements Storage {
   #events: StorageEvents | null = null;
 
   constructor(content: DiskContent) {
-    this.#content = recovered(content);
+    this.#content = recoverDisk(content);
   }
 
   get content(): DiskContent {
@@ -49,7 +49,7 @@ export class ScriptedDisk implements Storage {
 
   sync(count: number): void {
     const write = this.#write(count);
-    present(this.#events, 'the node has started').durable(write);
+    present(this.#events, 'the node has started').onDurable(write);
   }
 
   storeSnapshot(index: number): void {
@@ -59,10 +59,10 @@ export class ScriptedDisk implements Storage {
   crash(keptWrites: number, keptSnapshot: number | null): void {
     if (keptWrites > 0) this.#write(keptWrites);
     if (keptSnapshot !== null) this.#store(keptSnapshot);
-    this.#content = recovered(this.#content);
+    this.#content = recoverDisk(this.#content);
   }
 
-  open(events: StorageEvents, done: Callback<Recovered>): void {
+  open(events: StorageEvents, done: Callback<RecoveredState>): void {
     this.#events = events;
     done(success({ durable: this.durableState, tornBytes: 0 }));
   }
@@ -71,18 +71,18 @@ export class ScriptedDisk implements Storage {
     this.#writes.push(write);
   }
 
-  /** The states of the model are a few bytes, which come in one piece. */
-  saveSnapshot({ snapshot, data }: StoredPiece, done: Callback<void>): void {
+  /** The states of the model are a few bytes, so they fit in one chunk. */
+  saveSnapshot({ snapshot, data }: SnapshotChunkWrite, done: Callback<void>): void {
     this.#snapshots.push({ snapshot, data, done });
   }
 
-  receiveSnapshot({ snapshot, offset, data, last }: StoredPiece, done: Callback<void>): void {
+  receiveSnapshot({ snapshot, offset, data, last }: SnapshotChunkWrite, done: Callback<void>): void {
     this.#received = [...(offset === 0 ? [] : this.#received), ...data];
     if (last) this.#snapshots.push({ snapshot, data: Uint8Array.from(this.#received), done });
     else done(success(undefined));
   }
 
-  readSnapshot(index: number, offset: number, maxBytes: number, done: Callback<SnapshotPiece | null>): void {
+  readSnapshot(index: number, offset: number, maxBytes: number, done: Callback<SnapshotChunk | null>): void {
     const stored = [...this.#content.snapshots, ...this.#snapshots].find(({ snapshot }) => snapshot.index === index);
     if (stored === undefined) {
       done(success(null));

@@ -4,7 +4,7 @@ import { type Callback, success } from '../../../src/base/errors.ts';
 import type { Clock, Timer } from '../../../src/base/ports/clock.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { messageNumberOf } from '../../../src/model/raft/deliveries.ts';
-import { type DiskContent, dataOf, messagesIn } from '../../../src/model/raft/disk.ts';
+import { type DiskContent, decodeMessages, encodeMessages } from '../../../src/model/raft/disk.ts';
 import type { Protocol } from '../../../src/model/raft/scope.ts';
 import type { Application } from '../../../src/raft/driver/application-queue.ts';
 import { RaftDriver } from '../../../src/raft/driver/driver.ts';
@@ -15,21 +15,21 @@ import type { TransportEvents } from '../../../src/raft/transport/transport.ts';
 import { ScriptedDisk } from './scripted-disk.ts';
 
 /**
- * Timers are told apart by how long they are. The clock stands still: what is left of a time below a millisecond does not
- * keep a timer of the driver from firing. Election time-outs may be many times as long after elections that have failed.
+ * Timers are identified by their delay. The clock never advances, and a remainder below a millisecond does not
+ * keep a driver's timer from firing. Election timeouts back off after failed elections.
  */
-const delaysMs = { election: 0.01, heartbeat: 0.5, request: 3 } as const;
+const delaysMs = { election: 0.01, voteResend: 0.4, heartbeat: 0.5, request: 3 } as const;
 
-/** One life of a node: the library's own driver, whose time, disk and network do what a script says, when it says so. */
+/** One incarnation of a node: the library's real driver with a scripted clock, disk and network. */
 export class ScriptedNode {
   readonly #driver: RaftDriver;
   readonly #disk: ScriptedDisk;
   readonly #timers = new Map<TimerName, () => void>();
-  /** The work of the driver for the end of a turn. */
-  readonly #soon: (() => void)[] = [];
+  /** The driver's end-of-turn callbacks. */
+  readonly #endOfTurnTasks: (() => void)[] = [];
   /** Read by the driver after each turn: changed to have it take a snapshot. */
   readonly #settings: { snapshotEvery: number | null };
-  /** The state that a mutant makes of the disk, until its first step. */
+  /** The state that a mutant recovers from disk, until its first step. */
   #recovered: State | null;
   #messages: number[] = [];
   #transport: TransportEvents | null = null;
@@ -45,10 +45,10 @@ export class ScriptedNode {
     this.#disk = new ScriptedDisk(disk);
     this.#recovered = recover(config, this.#disk.durableState, 0).state;
     const timing = {
-      electionTimeoutMs: [delaysMs.election, delaysMs.election] as const,
+      electionTimeoutMs: [delaysMs.election, delaysMs.voteResend] as const,
       heartbeatIntervalMs: delaysMs.heartbeat,
     };
-    const bytes = { snapshotBytes: Number.POSITIVE_INFINITY, mostChunkBytes: config.chunkBytes };
+    const bytes = { snapshotBytes: Number.POSITIVE_INFINITY, maxChunkBytes: config.chunkBytes };
     const settings = { config, boot, hasLog: false, timing, snapshotEvery: null as number | null, ...bytes };
     this.#settings = settings;
     const fromRecovered: Step = (state, event) => {
@@ -58,7 +58,7 @@ export class ScriptedNode {
     };
     const ports = {
       clock: this.#clock(),
-      random: leastRandom,
+      random: minRandom,
       storage: this.#disk,
       transport: {
         start: (events: TransportEvents, done: Callback<void>) => {
@@ -66,7 +66,7 @@ export class ScriptedNode {
           done(success(undefined));
         },
         setPeers: () => undefined,
-        backlogged: () => [],
+        backloggedPeers: () => [],
         joinLog: () => true,
         send,
         stop: () => undefined,
@@ -74,9 +74,9 @@ export class ScriptedNode {
       step: fromRecovered,
     };
     this.#driver = new RaftDriver(settings, ports, this.#application(), {
-      noticed: () => undefined,
-      failed: (error) => {
-        assert(error.code === 'broken-invariant', () => `the driver stopped for something else: ${error.message}`);
+      onNotice: () => undefined,
+      onFailure: (error) => {
+        assert(error.code === 'invariant-violation', () => `the driver stopped for something else: ${error.message}`);
         this.#failed = error.message;
       },
       trace: null,
@@ -103,7 +103,7 @@ export class ScriptedNode {
   }
 
   receive(from: string, message: Message): void {
-    present(this.#transport, 'the node has started').received(from, message, '');
+    present(this.#transport, 'the node has started').onReceived(from, message, '');
     this.#settle();
   }
 
@@ -124,7 +124,7 @@ export class ScriptedNode {
     this.#settle();
   }
 
-  /** Drivers look at the end of a turn whether it is time for one: here is a turn that does nothing else. */
+  /** The driver checks at the end of each turn whether a snapshot is due, so this triggers an empty turn. */
   takeSnapshot(): void {
     // Overdue, so that it is taken also while one is being sent.
     this.#settings.snapshotEvery = 0.01;
@@ -142,20 +142,20 @@ export class ScriptedNode {
     this.#settle();
   }
 
-  /** The disk keeps so many of the writes under way, and the snapshot up to this index, if any. */
+  /** The disk keeps this many pending writes, and the snapshot up to this index, if any. */
   crash(keptWrites: number, keptSnapshot: number | null): void {
     this.#driver.stop();
     this.#disk.crash(keptWrites, keptSnapshot);
   }
 
-  /** Lets the driver finish what waits for a promise: it restores snapshots in pieces. */
+  /** Waits for the driver's asynchronous work, such as restoring a snapshot in chunks. */
   async settled(): Promise<void> {
     await setImmediate();
     this.#settle();
   }
 
   #settle(): void {
-    for (let next = this.#soon.shift(); next !== undefined; next = this.#soon.shift()) next();
+    for (let next = this.#endOfTurnTasks.shift(); next !== undefined; next = this.#endOfTurnTasks.shift()) next();
   }
 
   #application(): Application {
@@ -164,9 +164,9 @@ export class ScriptedNode {
         this.#messages = [...this.#messages, ...deliveries.map(({ payload }) => messageNumberOf(payload))];
         return deliveries.length;
       },
-      snapshot: () => dataOf(this.#messages),
+      snapshot: () => encodeMessages(this.#messages),
       restore: (data) => {
-        this.#messages = messagesIn(data);
+        this.#messages = decodeMessages(data);
       },
     };
   }
@@ -176,7 +176,7 @@ export class ScriptedNode {
       nowNs: () => 0,
       wallMs: () => 0,
       setTimer: (delayMs, fire): Timer => {
-        const isElection = delayMs >= delaysMs.election && delayMs < delaysMs.heartbeat;
+        const isElection = delayMs >= delaysMs.election && delayMs < delaysMs.voteResend;
         const name = isElection ? 'election' : delayMs === delaysMs.heartbeat ? 'heartbeat' : null;
         if (name !== null) this.#timers.set(name, fire);
         return {
@@ -186,18 +186,18 @@ export class ScriptedNode {
         };
       },
       soon: (callback) => {
-        this.#soon.push(callback);
+        this.#endOfTurnTasks.push(callback);
       },
       promise: (executor) => new Promise(executor),
     };
   }
 }
 
-/** Draws the least of everything: nothing of what is drawn matters here. */
-const leastRandom: Random = {
+/** Always returns the minimum, because random values do not matter here. */
+const minRandom: Random = {
   integer: (low) => low,
   fraction: () => 0,
   pick: (items) => present(items[0], 'there is one'),
   shuffle: (items) => [...items],
-  fork: () => leastRandom,
+  fork: () => minRandom,
 };

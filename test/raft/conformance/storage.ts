@@ -4,22 +4,22 @@ import type { Clock } from '../../../src/base/ports/clock.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { Storage } from '../../../src/raft/storage/storage.ts';
 import { isLong } from '../../support/long.ts';
-import * as lives from '../storage-life.ts';
+import * as lives from '../storage-incarnation.ts';
 
-const { appending, bytes, empty, everyEntry, Life, message, snapshotOf, writing } = lives;
+const { appending, bytes, empty, everyEntry, StorageIncarnation: Incarnation, message, snapshotOf, writing } = lives;
 
-/** A place where storage is kept. */
+/** A storage location under test. */
 export interface StorageSubject {
   readonly clock: Clock;
   run<T>(scenario: Promise<T>): Promise<T>;
-  /** Another storage for the same place. */
+  /** Creates another storage at the same location. */
   storage(): Storage;
-  /** Ends whatever has been opened, as hard as it can be done here, and keeps what is durable. */
-  crash(opened: lives.Life): Promise<void>;
+  /** Crashes every open storage, keeping only durable data. */
+  crash(opened: lives.StorageIncarnation): Promise<void>;
   dispose(): Promise<void>;
 }
 
-/** The promises of every storage. */
+/** The conformance tests for a storage. */
 export function storageConformance(name: string, make: () => StorageSubject): void {
   let subject: StorageSubject | null = null;
   const scenario = (title: string, body: (use: Use) => Promise<void>): void => {
@@ -50,18 +50,18 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
 
     scenario('reports durable writes in order, and the last one always', async (use) => {
       await use.open();
-      const { life } = use;
+      const { life: incarnation } = use;
       for (let write = 1; write <= 20; write++) {
-        if (write % 5 === 0) await life.commit(appending(write, message(1, `${write}`)));
-        else life.storage.append(appending(write, message(1, `${write}`)));
+        if (write % 5 === 0) await incarnation.commit(appending(write, message(1, `${write}`)));
+        else incarnation.storage.append(appending(write, message(1, `${write}`)));
       }
-      expect(life.durable).toEqual(life.durable.toSorted((a, b) => a - b));
-      expect(life.durable.at(-1)).toBe(20);
-      expect(life.failed).toEqual([]);
+      expect(incarnation.durable).toEqual(incarnation.durable.toSorted((a, b) => a - b));
+      expect(incarnation.durable.at(-1)).toBe(20);
+      expect(incarnation.failed).toEqual([]);
       expect((await use.durable()).entries).toEqual(Array.from({ length: 20 }, (_, at) => message(1, `${at + 1}`)));
     });
 
-    scenario('truncates where a write says so, also in a later one that is committed with it', async (use) => {
+    scenario('truncates as a write requests, even within a group commit', async (use) => {
       await use.open();
       await use.life.commit(appending(1, message(1, 'a'), message(1, 'b'), message(1, 'c')));
       await use.life.commit(
@@ -83,7 +83,9 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       const snapshot = snapshotOf(3, 1, { sessions: [session] });
       await use.life.save(snapshot, bytes(10));
       expect(await use.durable()).toEqual({
-        ...{ term: 1, votedFor: 'a', snapshot },
+        term: 1,
+        votedFor: 'a',
+        snapshot,
         entries: [message(1, '4'), message(1, '5')],
       });
       expect(await use.life.readAll(3, 4)).toEqual([...bytes(10)]);
@@ -111,9 +113,9 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
           [0, 0],
         ],
       ] as [number, number][]) {
-        const piece = await use.life.read(2, offset, maxBytes);
-        const same = Buffer.compare(piece?.data ?? bytes(1), data.slice(offset, offset + maxBytes)) === 0;
-        expect([same, piece?.last], `${offset}`).toEqual([true, offset + maxBytes >= data.length]);
+        const chunk = await use.life.read(2, offset, maxBytes);
+        const same = Buffer.compare(chunk?.data ?? bytes(1), data.slice(offset, offset + maxBytes)) === 0;
+        expect([same, chunk?.last], `${offset}`).toEqual([true, offset + maxBytes >= data.length]);
       }
       expect(await use.life.read(1, 0, 10)).toBeNull();
       await use.life.save(snapshotOf(1, 1), new Uint8Array(0));
@@ -126,8 +128,8 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       for (const index of [1, 2, 4]) await use.life.save(snapshotOf(index, 1), bytes(10, index));
       await use.life.save(snapshotOf(3, 1), bytes(10, 3));
       for (const _ of [1, 2]) {
-        const kept = await Promise.all([1, 2, 3, 4].map((index) => use.life.readAll(index, 100)));
-        expect(kept).toEqual([null, null, [...bytes(10, 3)], [...bytes(10, 4)]]);
+        const retained = await Promise.all([1, 2, 3, 4].map((index) => use.life.readAll(index, 100)));
+        expect(retained).toEqual([null, null, [...bytes(10, 3)], [...bytes(10, 4)]]);
         expect((await use.durable()).snapshot?.index).toBe(4);
       }
       await use.life.save(snapshotOf(4, 1, { position: 1 }), bytes(3));
@@ -135,7 +137,7 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       expect(await use.life.readAll(4, 100)).toEqual([...bytes(3)]);
     });
 
-    scenario('takes a snapshot in pieces, and has it once the last is there', async (use) => {
+    scenario('takes a snapshot in chunks, and completes it with the last one', async (use) => {
       await use.open();
       await use.life.commit(appending(1, message(1, 'a')));
       const snapshot = snapshotOf(7, 2);
@@ -153,7 +155,7 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       expect(await use.life.readAll(8, 2)).toEqual([...bytes(3)]);
     });
 
-    scenario('forgets a snapshot of which the last piece has not come', async (use) => {
+    scenario('discards a snapshot whose last chunk never arrived', async (use) => {
       await use.open();
       await use.life.receive(snapshotOf(7, 2), 0, bytes(100), false);
       expect(await use.durable()).toEqual(empty);
@@ -162,7 +164,7 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       expect((await use.durable()).snapshot?.index).toBe(7);
     });
 
-    scenario('goes on after a snapshot where a write says so', async (use) => {
+    scenario('restarts the log after a snapshot as a write requests', async (use) => {
       await use.open();
       await use.life.commit(appending(1, message(1, 'a'), message(1, 'b'), message(1, 'c')));
       const snapshot = snapshotOf(2, 5);
@@ -172,7 +174,9 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       await use.life.commit(appending(1, message(5, 'x'), message(5, 'y')));
       await use.life.commit(writing(2, { term: 6, truncateFrom: 4, entries: [message(6, 'z')] }));
       expect(await use.durable()).toEqual({
-        ...{ term: 6, votedFor: 'a', snapshot },
+        term: 6,
+        votedFor: 'a',
+        snapshot,
         entries: [message(5, 'x'), message(6, 'z')],
       });
     });
@@ -188,7 +192,7 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
         await use.life.commit(appending(1, message(1, 'a'), message(1, 'b'), message(2, 'c')));
         await use.life.receive(snapshot, 0, bytes(10), true);
         expect(await use.durable()).toEqual({ term: 2, votedFor: 'a', snapshot, entries });
-        // Either way the log goes on from there.
+        // Either way the log continues from there.
         await use.life.commit(appending(1, message(3, 'd')));
         const more = { term: 3, votedFor: 'a', snapshot, entries: [...entries, message(3, 'd')] };
         expect(await use.durable()).toEqual(more);
@@ -196,23 +200,23 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       });
     }
 
-    scenario('keeps others out until it is closed', async (use) => {
+    scenario('stays locked until it is closed', async (use) => {
       await use.open();
       await use.life.commit(appending(1, message(1, 'a')));
-      const other = new Life(use.subject.clock, use.subject.storage());
-      const refusal: ChaosError = await other.open().then(
+      const other = new Incarnation(use.subject.clock, use.subject.storage());
+      const rejection: ChaosError = await other.open().then(
         () => expect.unreachable(),
         (error) => error,
       );
-      expect(refusal.code).toBe('directory-in-use');
-      expect(refusal.remedy).toMatch(/\w/);
+      expect(rejection.code).toBe('directory-in-use');
+      expect(rejection.remedy).toMatch(/\w/);
       await use.life.commit(appending(2, message(1, 'b')));
       use.life.storage.append(appending(3, message(1, 'c')));
       await use.life.close();
       expect((await use.open()).durable.entries.slice(0, 2)).toEqual([message(1, 'a'), message(1, 'b')]);
     });
 
-    scenario('calls back once, and never inside the call', async (use) => {
+    scenario('calls back once, and never synchronously', async (use) => {
       await use.open();
       const { clock } = use.subject;
       const order: string[] = [];
@@ -240,17 +244,17 @@ export function storageConformance(name: string, make: () => StorageSubject): vo
       'keeps everything that was written, seed %i',
       async (seed) => {
         subject = make();
-        await subject.run(randomLives(new Use(subject), seed));
+        await subject.run(randomIncarnations(new Use(subject), seed));
       },
     );
   });
 }
 
-/** Some lives in which everything that is done is waited for at the end. */
-async function randomLives(use: Use, seed: number): Promise<void> {
+/** Random incarnations, each of which awaits all its operations. */
+async function randomIncarnations(use: Use, seed: number): Promise<void> {
   const random = seededRandom(seed);
   let contents = lives.nothing;
-  for (let life = 0; life < 5; life++) {
+  for (let incarnation = 0; incarnation < 5; incarnation++) {
     const found = (await use.again()).durable;
     expect(lives.textOf(found), `seed ${seed}`).toBe(lives.textOf(lives.recovered(contents)));
     const { snapshot, entries } = found;
@@ -289,18 +293,18 @@ async function randomLives(use: Use, seed: number): Promise<void> {
   }
 }
 
-/** One place, and the storage that is open there now. */
+/** One location and its currently open storage. */
 class Use {
   readonly subject: StorageSubject;
-  life: lives.Life;
+  life: lives.StorageIncarnation;
 
   constructor(subject: StorageSubject) {
     this.subject = subject;
-    this.life = new Life(subject.clock, subject.storage());
+    this.life = new Incarnation(subject.clock, subject.storage());
   }
 
   async open() {
-    this.life = new Life(this.subject.clock, this.subject.storage());
+    this.life = new Incarnation(this.subject.clock, this.subject.storage());
     this.#opened = true;
     return await this.life.open();
   }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Clock, promised, sleep } from '../../../src/base/ports/clock.ts';
+import { type Clock, sleep, toPromise } from '../../../src/base/ports/clock.ts';
 import type { Message, NodeId } from '../../../src/raft/protocol/messages.ts';
 import type { Peer, Transport } from '../../../src/raft/transport/transport.ts';
 import { message } from '../messages.ts';
@@ -9,7 +9,7 @@ export interface TransportSubject {
   readonly clock: Clock;
   /** The addresses of four nodes. */
   readonly addresses: readonly string[];
-  /** The messages that arrive unaltered: all, unless told otherwise. */
+  /** The messages that arrive unaltered: all by default. */
   readonly messages?: fc.Arbitrary<Message>;
   /** A transport that is not started. The ids are a, b, c and x. */
   make(settings: MemberSettings): Transport;
@@ -24,7 +24,7 @@ export interface MemberSettings {
   readonly address: string;
 }
 
-/** A started transport and what it has told. */
+/** A started transport and the events that it has reported. */
 interface Member extends Peer {
   readonly transport: Transport;
   readonly received: { readonly from: NodeId; readonly message: Message; readonly id: string }[];
@@ -33,7 +33,7 @@ interface Member extends Peer {
   readonly noticed: string[];
 }
 
-/** The promises of every transport, and the nodes that it hears. */
+/** The conformance tests for a transport, including which nodes it accepts. */
 export function transportConformance(name: string, make: () => TransportSubject | Promise<TransportSubject>): void {
   let dispose = (): void => {};
   const scenario = (title: string, body: (cluster: Cluster) => Promise<void>): void => {
@@ -55,23 +55,23 @@ export function transportConformance(name: string, make: () => TransportSubject 
   describe(`${name} as a transport`, () => {
     afterEach(() => dispose());
 
-    scenario('carries messages of every kind both ways, unaltered, under one name on both sides', async (cluster) => {
+    scenario('carries messages of every kind both ways, unaltered, with the same id on both sides', async (cluster) => {
       const { a, b } = await cluster.pair();
-      const words = fc.sample(cluster.messages, { numRuns: 300, seed: 1 });
+      const args = fc.sample(cluster.messages, { numRuns: 300, seed: 1 });
       for (const [from, to] of [[a, b] as const, [b, a] as const]) {
         const before = { sent: from.sent.length, received: to.received.length };
-        for (const word of words) from.transport.send(to.id, word);
-        await cluster.until(() => to.received.length === before.received + words.length);
+        for (const word of args) from.transport.send(to.id, word);
+        await cluster.until(() => to.received.length === before.received + args.length);
         const received = to.received.slice(before.received);
-        const byId = new Map(received.map((one) => [one.id, one]));
+        const byId = new Map(received.map((item) => [item.id, item]));
         const names = from.sent.slice(before.sent);
-        expect(names.map((id) => byId.get(id)?.message)).toEqual(words);
-        expect(new Set(received.map((one) => one.from))).toEqual(new Set([from.id]));
+        expect(names.map((id) => byId.get(id)?.message)).toEqual(args);
+        expect(new Set(received.map((item) => item.from))).toEqual(new Set([from.id]));
       }
       expect([a.dropped, b.dropped, a.noticed, b.noticed]).toEqual([[], [], [], []]);
     });
 
-    scenario('never hands anything over inside a call', async (cluster) => {
+    scenario('never delivers synchronously', async (cluster) => {
       const { a, b } = await cluster.pair();
       const before = b.received.length;
       a.transport.send('b', word(1));
@@ -79,19 +79,19 @@ export function transportConformance(name: string, make: () => TransportSubject 
       await cluster.until(() => b.received.length > before);
     });
 
-    scenario('drops what is for nobody known', async (cluster) => {
+    scenario('drops messages to unknown nodes', async (cluster) => {
       const { a } = await cluster.pair();
       const { length } = a.sent;
       a.transport.send('c', word(1));
       expect([a.sent.length, a.dropped]).toEqual([length, [`a.1.${length + 1}`]]);
     });
 
-    scenario('keeps to its own address', async (cluster) => {
+    scenario('binds its address exclusively', async (cluster) => {
       const { a } = await cluster.pair();
       await expect(cluster.start('x', { address: a.address })).rejects.toMatchObject({ code: 'EADDRINUSE' });
     });
 
-    scenario('hears no unknown node, and notices it once', async (cluster) => {
+    scenario('rejects an unknown node, with one notice', async (cluster) => {
       const { b } = await cluster.pair();
       const x = await cluster.start('x');
       x.transport.setPeers([b], 0);
@@ -100,21 +100,25 @@ export function transportConformance(name: string, make: () => TransportSubject 
       expect(b.dropped).toHaveLength(1);
     });
 
-    scenario('hears no node of another cluster', async (cluster) => {
+    scenario('rejects a node of another cluster', async (cluster) => {
       const { b } = await cluster.pair();
       const x = await cluster.start('x', { clusterId: 'elsewhere' });
       x.transport.setPeers([b], 9);
       await cluster.knock(x, b, /^refused a node of another cluster, elsewhere$/);
     });
 
-    scenario('hears no node that looks for another one', async (cluster) => {
+    scenario('rejects a connection meant for another node', async (cluster) => {
       const { a, b } = await cluster.pair();
       a.transport.setPeers([{ id: 'c', address: b.address }], 0);
-      // If names are proved, the one that looks sees it first.
-      await cluster.knock(a, { ...b, id: 'c' }, /^refused a, which looks for c$|^does not connect to c .* is of b$/);
+      // With TLS, the connecting node detects the mismatch first.
+      await cluster.knock(
+        a,
+        { ...b, id: 'c' },
+        /^refused a, which looks for c$|^refuses to connect to c .* was issued to b$/,
+      );
     });
 
-    scenario('hears a node that knows a newer configuration, and answers it', async (cluster) => {
+    scenario('accepts a node that knows a newer configuration, and can reply to it', async (cluster) => {
       const { a, b } = await cluster.pair();
       b.transport.setPeers([a], 3);
       const x = await cluster.start('x');
@@ -124,21 +128,24 @@ export function transportConformance(name: string, make: () => TransportSubject 
       expect(b.noticed).toEqual([]);
     });
 
-    scenario('hears it until it knows that configuration too, in which it is no peer', async (cluster) => {
-      const { a, b } = await cluster.pair();
-      const x = await cluster.start('x');
-      x.transport.setPeers([b], 4);
-      await cluster.meet(x, b);
-      b.transport.setPeers([a], 3);
-      await cluster.meet(x, b);
-      b.transport.setPeers([a], 4);
-      await cluster.knock(x, b, /^refused x, which is no member$/);
-      const { length } = b.dropped;
-      b.transport.send('x', word(1));
-      expect(b.dropped).toHaveLength(length + 1);
-    });
+    scenario(
+      'accepts that node until it learns the configuration, in which that node is not a peer',
+      async (cluster) => {
+        const { a, b } = await cluster.pair();
+        const x = await cluster.start('x');
+        x.transport.setPeers([b], 4);
+        await cluster.meet(x, b);
+        b.transport.setPeers([a], 3);
+        await cluster.meet(x, b);
+        b.transport.setPeers([a], 4);
+        await cluster.knock(x, b, /^refused x, which is no member$/);
+        const { length } = b.dropped;
+        b.transport.send('x', word(1));
+        expect(b.dropped).toHaveLength(length + 1);
+      },
+    );
 
-    scenario('goes on with it where it is a peer in that configuration', async (cluster) => {
+    scenario('keeps accepting that node if it is a peer in that configuration', async (cluster) => {
       const { a, b } = await cluster.pair();
       const x = await cluster.start('x');
       x.transport.setPeers([b], 4);
@@ -148,7 +155,7 @@ export function transportConformance(name: string, make: () => TransportSubject 
       await cluster.meet(b, x);
     });
 
-    scenario('lets one that knows nobody be heard by whoever adds it', async (cluster) => {
+    scenario('lets a joining node communicate with the node that adds it', async (cluster) => {
       const { a, b } = await cluster.pair();
       const x = await cluster.start('x');
       a.transport.setPeers([b, x], 1);
@@ -160,7 +167,7 @@ export function transportConformance(name: string, make: () => TransportSubject 
       await cluster.meet(b, x);
     });
 
-    scenario('hears a removed peer no more, and again once it is back', async (cluster) => {
+    scenario('rejects a removed peer until it is added again', async (cluster) => {
       const { a, b } = await cluster.pair();
       b.transport.setPeers([], 1);
       await cluster.knock(a, b, /^refused a, which (is no member|was removed from the members)$/);
@@ -181,7 +188,7 @@ export function transportConformance(name: string, make: () => TransportSubject 
       await cluster.meet(moved, a);
     });
 
-    scenario('hears a node in its next life, and then not in the one before', async (cluster) => {
+    scenario('accepts a new incarnation of a node, and then rejects the previous one', async (cluster) => {
       const { a, b } = await cluster.pair();
       a.transport.stop();
       const again = await cluster.start('a', { boot: 2, address: a.address });
@@ -236,13 +243,13 @@ class Cluster {
     const member: Member = { id, address, transport, received: [], sent: [], dropped: [], noticed: [] };
     this.members.push(member);
     const events = {
-      received: (from: NodeId, what: Message, name: string) =>
-        void member.received.push({ from, message: what, id: name }),
-      sent: (_to: NodeId, _message: Message, name: string) => void member.sent.push(name),
-      dropped: (_to: NodeId, _message: Message, name: string) => void member.dropped.push(name),
-      noticed: (what: string) => void member.noticed.push(what),
+      onReceived: (from: NodeId, description: Message, name: string) =>
+        void member.received.push({ from, message: description, id: name }),
+      onSent: (_to: NodeId, _message: Message, name: string) => void member.sent.push(name),
+      onDropped: (_to: NodeId, _message: Message, name: string) => void member.dropped.push(name),
+      onNotice: (description: string) => void member.noticed.push(description),
     };
-    await promised<void>(this.#subject.clock, (done) => transport.start(events, done));
+    await toPromise<void>(this.#subject.clock, (done) => transport.start(events, done));
     return member;
   }
 
@@ -262,7 +269,7 @@ class Cluster {
   /** Sends until something arrives: a connection may have to be made, and what is sent before may get lost. */
   async meet(from: Member, to: Member): Promise<void> {
     const { length } = to.received;
-    const heard = (): boolean => to.received.slice(length).some((one) => one.from === from.id);
+    const heard = (): boolean => to.received.slice(length).some((item) => item.from === from.id);
     while (!heard()) {
       from.transport.send(to.id, word(0));
       await sleep(this.#subject.clock, 10);
@@ -270,11 +277,11 @@ class Cluster {
     await this.settle();
   }
 
-  /** Sends until it is refused, and some more: nothing is heard, and it is noticed once. */
+  /** Sends until it is rejected, and some more: nothing is heard, and it is noticed once. */
   async knock(from: Member, to: Member, notice: RegExp): Promise<void> {
     const { length } = to.received;
-    const told = (): string[] => [...to.noticed, ...from.noticed].filter((what) => notice.test(what));
-    while (told().length === 0) {
+    const reported = (): string[] => [...to.noticed, ...from.noticed].filter((description) => notice.test(description));
+    while (reported().length === 0) {
       from.transport.send(to.id, word(0));
       await sleep(this.#subject.clock, 10);
     }
@@ -282,8 +289,8 @@ class Cluster {
       from.transport.send(to.id, word(0));
       await sleep(this.#subject.clock, 20);
     }
-    expect(to.received.slice(length).filter((one) => one.from === from.id)).toEqual([]);
-    expect(told()).toHaveLength(1);
+    expect(to.received.slice(length).filter((item) => item.from === from.id)).toEqual([]);
+    expect(reported()).toHaveLength(1);
   }
 
   async until(condition: () => boolean): Promise<void> {

@@ -2,16 +2,16 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Step } from '../../../src/raft/protocol/events.ts';
 import { isLong } from '../../support/long.ts';
-import { Player, type Schedule, schedules } from './happenings.ts';
 import { mutants } from './mutants.ts';
+import { Player, type Schedule, schedules } from './schedules.ts';
 
 const count = Number(process.env['RAFT_CHAOS_SCHEDULES'] ?? 150);
 
 /** The cluster's invariants throw at once where they are broken. */
-function play({ config, happenings }: Schedule, step?: Step): Player {
+function play({ config, events }: Schedule, step?: Step): Player {
   const player = new Player(config, step && { step });
-  for (const happening of happenings) player.play(happening);
-  player.demandLiveness();
+  for (const scheduleEvent of events) player.play(scheduleEvent);
+  player.assertLiveness();
   return player;
 }
 
@@ -31,10 +31,10 @@ describe('any schedule', () => {
       { numRuns: count },
     );
     // A property that nothing exercises proves nothing.
-    for (const [what, count] of Object.entries(seen)) expect(count, what).toBeGreaterThan(20);
+    for (const [description, count] of Object.entries(seen)) expect(count, description).toBeGreaterThan(20);
   });
 
-  it.each(mutants.filter((_, place) => isLong || place < 2))('finds out where $name', ({ step }) => {
+  it.each(mutants.filter((_, index) => isLong || index < 2))('detects the mutant: $name', ({ step }) => {
     const caught = fc.check(
       fc.property(schedules, (schedule) => void play(schedule, step)),
       { numRuns: 2000, endOnFailure: true },

@@ -5,7 +5,7 @@ import { cautious } from './setup.ts';
 const checkQuorum = { config: { checkQuorum: true } };
 
 describe('a leader checks its quorum (dissertation, section 6.2)', () => {
-  it('steps down if nobody has answered for an election time-out, and informs its clients', () => {
+  it('steps down if nobody has responded for an election timeout, and informs its clients', () => {
     const cluster = led(five, checkQuorum);
     cluster.cutOff('a', 'b');
     cluster.broadcast('a', 1);
@@ -21,7 +21,7 @@ describe('a leader checks its quorum (dissertation, section 6.2)', () => {
     expect(cluster.answers.get(2)).toEqual({ ok: false, code: 'no-leader', definite: true });
   });
 
-  it('stays while a majority answers, even if there is nothing new', () => {
+  it('stays while a majority responds, even if there is nothing new', () => {
     const cluster = led(five, checkQuorum);
     cluster.cutOff('d', 'e');
     for (let i = 0; i < 5; i++) {
@@ -31,7 +31,7 @@ describe('a leader checks its quorum (dissertation, section 6.2)', () => {
     expect(roleOf(cluster, 'a')).toBe('leader');
   });
 
-  it('stays while the disks of its followers hang, because they still answer heartbeats', () => {
+  it('stays while the disks of its followers hang, because they still respond heartbeats', () => {
     const cluster = led(three, checkQuorum);
     cluster.broadcast('a', 1);
     cluster.sync('a');
@@ -73,7 +73,7 @@ describe('a leader checks its quorum (dissertation, section 6.2)', () => {
 });
 
 describe('a node that hears from a leader does not vote (dissertation, section 4.2.3)', () => {
-  it('neither votes nor adopts a term, until the shortest election time-out has passed', () => {
+  it('neither votes nor adopts a term, until the shortest election timeout has passed', () => {
     const cluster = led(three, checkQuorum);
     cluster.timeout('c');
     cluster.settle();
@@ -100,7 +100,7 @@ describe('a node that hears from a leader does not vote (dissertation, section 4
     expect(cluster.state('b').term).toBe(1);
   });
 
-  it('accepts a node with a higher term again: its refusal deposes the leader, and all continue in that term', () => {
+  it('accepts a node with a higher term again: its rejection deposes the leader, and all continue in that term', () => {
     const cluster = led(three, checkQuorum);
     cluster.timeout('c');
     cluster.settle();
@@ -113,7 +113,7 @@ describe('a node that hears from a leader does not vote (dissertation, section 4
     expect(cluster.answers.get(1)).toMatchObject({ ok: true });
   });
 
-  it('keeps the promise even if another message has raised the term', () => {
+  it('still withholds its vote if another message has raised the term', () => {
     const cluster = led(three, checkQuorum);
     cluster.event('b', {
       type: 'receive',

@@ -1,20 +1,20 @@
 import { assert, present } from '../../../src/base/assert.ts';
-import type { BrokenRule } from '../../../src/checker/protocol.ts';
+import type { RuleViolation } from '../../../src/checker/protocol.ts';
 import type { ProtocolObserver } from '../../../src/node/program/node-observer.ts';
-import { ProtocolWatch } from '../../../src/node/rules/protocol-watch.ts';
+import { ProtocolMonitor } from '../../../src/node/rules/protocol-monitor.ts';
 import type { DriverTrace } from '../../../src/raft/driver/driver-ports.ts';
-import type { Told } from '../../../src/raft/member.ts';
+import type { RequestResult } from '../../../src/raft/member.ts';
 import { latestConfiguration } from '../../../src/raft/protocol/configuration.ts';
+import { EffectQueue } from '../../../src/raft/protocol/effect-queue.ts';
 import type { Event, Step, TimerName, Transition } from '../../../src/raft/protocol/events.ts';
-import { HeldEffects } from '../../../src/raft/protocol/held-effects.ts';
 import type {
-  Answer,
   ClientRequest,
   Configuration,
   Message,
   NodeId,
   Request,
-  Stamp,
+  RequestReply,
+  SessionStamp,
 } from '../../../src/raft/protocol/messages.ts';
 import { isPlausible } from '../../../src/raft/protocol/plausibility.ts';
 import { snapshotOf } from '../../../src/raft/protocol/snapshots.ts';
@@ -33,8 +33,8 @@ export interface Envelope {
   readonly id: string;
 }
 
-/** Everything that was ever asked, and of whom. */
-export interface Ask {
+/** Every request so far, with the node that received it. */
+export interface PendingRequest {
   readonly node: NodeId;
   readonly request: Request | 'read';
 }
@@ -50,17 +50,17 @@ export class ProtocolCluster {
   readonly names: readonly NodeId[];
   readonly initial: Configuration;
   network: Envelope[] = [];
-  readonly asks = new Map<number, Ask>();
-  readonly answers = new Map<number, Answer>();
+  readonly pendingRequests = new Map<number, PendingRequest>();
+  readonly answers = new Map<number, RequestReply>();
   /** Requests that were lost with a message, or with the node that was asked. */
   readonly unheard = new Set<number>();
   readonly invariants = new Invariants(this);
-  /** The rules of Raft that the nodes have broken, as the watch of simulated runs tells them. */
-  readonly brokenRules: BrokenRule[] = [];
-  readonly #watch = new ProtocolWatch((broken) => this.brokenRules.push(broken));
+  /** The Raft invariant violations reported by the protocol monitor. */
+  readonly violations: RuleViolation[] = [];
+  readonly #watch = new ProtocolMonitor((broken) => this.violations.push(broken));
   readonly #observers = new Map<NodeId, ProtocolObserver>();
-  /** Tells the watch what the caller of a request is told. */
-  readonly #callers = new Map<number, (told: Told, applied: number) => void>();
+  /** Reports the outcome of each request to the monitor. */
+  readonly #callers = new Map<number, (reported: RequestResult, applied: number) => void>();
   readonly #traceOf: ClusterOptions['traceOf'];
   readonly #traces = new Map<NodeId, DriverTrace>();
   #messages = 0;
@@ -70,7 +70,7 @@ export class ProtocolCluster {
   readonly #step: Step;
   readonly config: Omit<ProtocolConfig, 'id' | 'initial'>;
   readonly #joining: readonly NodeId[];
-  readonly #goesOn: boolean;
+  readonly #continues: boolean;
   #draw: number;
   readonly #postponed: { readonly name: NodeId; readonly event: Event }[] = [];
 
@@ -93,7 +93,7 @@ export class ProtocolCluster {
     this.#step = step;
     this.#draw = seed;
     this.#traceOf = traceOf;
-    this.#goesOn = goesOn;
+    this.#continues = goesOn;
     for (const name of this.names) {
       const disk = new ProtocolDisk((logs[name] ?? []).map(messageOf));
       const first = recover(this.#configOf(name), disk.recover(), 0).state;
@@ -124,7 +124,7 @@ export class ProtocolCluster {
   }
 
   /** From now on its clock goes `rate` times as fast as time. */
-  quicken(name: NodeId, rate: number): void {
+  speedUpClock(name: NodeId, rate: number): void {
     this.member(name).clock = { rate, fromMs: this.nowMs, atMs: this.clock(name) };
   }
 
@@ -134,8 +134,8 @@ export class ProtocolCluster {
     const before = member.state;
     const transition = this.#step(before, event);
     for (const observers of [this.#observers, this.#traces])
-      observers.get(name)?.stepped(before, transition.state, [event], transition.effects);
-    this.#checkRules();
+      observers.get(name)?.onStep(before, transition.state, [event], transition.effects);
+    this.#checkInvariants();
     this.invariants.afterStep(name, before, transition.state);
     this.#take(name, member, transition);
     for (let next = this.#postponed.shift(); next !== undefined; next = this.#postponed.shift()) {
@@ -153,28 +153,28 @@ export class ProtocolCluster {
   }
 
   /** Several requests in one event. */
-  requests(name: NodeId, asked: readonly ClientRequest[]): void {
+  requests(name: NodeId, requested: readonly ClientRequest[]): void {
     if (!this.member(name).up) return;
-    for (const { requestId, request } of asked) this.#ask(name, requestId, request);
-    this.event(name, { type: 'request', asked });
+    for (const { requestId, request } of requested) this.#submit(name, requestId, request);
+    this.event(name, { type: 'request', requests: requested });
   }
 
-  broadcast(name: NodeId, requestId: number, text = `m${requestId}`, stamp: Stamp | null = null): void {
+  broadcast(name: NodeId, requestId: number, text = `m${requestId}`, stamp: SessionStamp | null = null): void {
     this.request(name, requestId, { type: 'broadcast', payload: new TextEncoder().encode(text), stamp });
   }
 
   read(name: NodeId, requestId: number): void {
     if (!this.member(name).up) return;
-    this.#ask(name, requestId, 'read');
+    this.#submit(name, requestId, 'read');
     this.event(name, { type: 'read', requestId, nowMs: this.clock(name) });
   }
 
-  /** Makes the oldest `count` unsynced writes durable; all of them unless told otherwise. */
+  /** Makes the oldest `count` unsynced writes durable; all of them by default. */
   sync(name: NodeId, count = Number.POSITIVE_INFINITY): void {
     const member = this.member(name);
     const write = member.disk.sync(count);
     if (write === null) return;
-    member.effects.durable(write);
+    member.effects.onDurable(write);
     this.event(name, { type: 'persisted', write });
   }
 
@@ -184,8 +184,8 @@ export class ProtocolCluster {
     const snapshot = snapshotOf(state);
     if (!up || snapshot === null || snapshot.index === (state.snapshot?.index ?? 0)) return;
     this.invariants.snapshotTaken(name, snapshot);
-    this.#observers.get(name)?.kept(snapshot.position);
-    disk.storing.push({ snapshot, data: encodeState(name, this.nowMs, delivered), origin: 'here' });
+    this.#observers.get(name)?.onPersisted(snapshot.position);
+    disk.storing.push({ snapshot, data: encodeState(name, this.nowMs, delivered), origin: 'local' });
   }
 
   /** Makes the oldest snapshot that is being stored durable. */
@@ -196,11 +196,11 @@ export class ProtocolCluster {
     this.event(name, { type: 'snapshot-stored', snapshot, origin });
   }
 
-  crash(name: NodeId, writesThatMadeIt = 0, snapshotsThatMadeIt = 0): void {
+  crash(name: NodeId, survivingWrites = 0, survivingSnapshots = 0): void {
     const member = this.member(name);
     member.up = false;
-    for (const [requestId, { node }] of this.asks) if (node === name) this.unheard.add(requestId);
-    member.disk.crash(writesThatMadeIt, snapshotsThatMadeIt);
+    for (const [requestId, { node }] of this.pendingRequests) if (node === name) this.unheard.add(requestId);
+    member.disk.crash(survivingWrites, survivingSnapshots);
   }
 
   restart(name: NodeId): void {
@@ -217,16 +217,16 @@ export class ProtocolCluster {
     this.#take(name, member, recover(this.#configOf(name), member.disk.recover(), this.clock(name)));
   }
 
-  /** Delivers one message of the network, by place. */
-  deliver(place: number): void {
-    const [envelope] = this.network.splice(place, 1);
+  /** Delivers one message of the network, by index. */
+  deliver(index: number): void {
+    const [envelope] = this.network.splice(index, 1);
     if (envelope === undefined) return;
     const { from, to, message, id } = envelope;
     if (this.isCut(from, to) || !this.member(to).up) {
       this.#lose(envelope);
       return;
     }
-    this.#traces.get(to)?.message('receive', from, to, message, id);
+    this.#traces.get(to)?.onMessage('receive', from, to, message, id);
     // A driver would drop what no node of the same cluster can send.
     assert(isPlausible(this.state(to), message), () => `${to} can take ${JSON.stringify(message)} for a true message`);
     this.event(to, { type: 'receive', from, message, nowMs: this.clock(to) });
@@ -258,7 +258,7 @@ export class ProtocolCluster {
     throw new Error('the cluster does not settle');
   }
 
-  /** It is later, and nothing else. */
+  /** Advances time without firing timers. */
   wait(ms: number): void {
     this.nowMs += ms;
   }
@@ -280,10 +280,12 @@ export class ProtocolCluster {
     this.nowMs = end;
   }
 
-  /** How many requests of a type were answered well. */
+  /** How many requests of a type have succeeded. */
   done(type: Request['type'] | 'read'): number {
-    const asked = [...this.asks].filter(([, { request }]) => (request === 'read' ? 'read' : request.type) === type);
-    return asked.filter(([requestId]) => this.answers.get(requestId)?.ok).length;
+    const requested = [...this.pendingRequests].filter(
+      ([, { request }]) => (request === 'read' ? 'read' : request.type) === type,
+    );
+    return requested.filter(([requestId]) => this.answers.get(requestId)?.ok).length;
   }
 
   /** The deliveries of a node, as text. */
@@ -296,19 +298,19 @@ export class ProtocolCluster {
     return entriesOf(this.state(name)).map((entry) => entry.term);
   }
 
-  #ask(node: NodeId, requestId: number, request: Request | 'read'): void {
-    this.asks.set(requestId, { node, request });
+  #submit(node: NodeId, requestId: number, request: Request | 'read'): void {
+    this.pendingRequests.set(requestId, { node, request });
     if (request !== 'read' && request.type !== 'broadcast') return;
-    const told = this.#observers.get(node)?.asked(request === 'read' ? null : request);
-    if (told !== undefined) this.#callers.set(requestId, told);
+    const reported = this.#observers.get(node)?.onRequest(request === 'read' ? null : request);
+    if (reported !== undefined) this.#callers.set(requestId, reported);
   }
 
-  /** The caller of a request gets its answer. */
-  answer(name: NodeId, requestId: number, answer: Answer): void {
-    this.invariants.answered(name, requestId, answer);
-    this.answers.set(requestId, answer);
-    this.#callers.get(requestId)?.(answer, this.member(name).delivered.length);
-    this.#checkRules();
+  /** The caller of a request gets its response. */
+  answer(name: NodeId, requestId: number, reply: RequestReply): void {
+    this.invariants.answered(name, requestId, reply);
+    this.answers.set(requestId, reply);
+    this.#callers.get(requestId)?.(reply, this.member(name).delivered.length);
+    this.#checkInvariants();
   }
 
   /** If a request is lost on its way, its client hears nothing of it. */
@@ -329,27 +331,27 @@ export class ProtocolCluster {
     return { ...this.config, id, initial: this.#joining.includes(id) ? [] : this.initial };
   }
 
-  #effectsOf(name: NodeId): HeldEffects {
-    return new HeldEffects((effect) => perform(this, name, this.member(name), effect));
+  #effectsOf(name: NodeId): EffectQueue {
+    return new EffectQueue((effect) => perform(this, name, this.member(name), effect));
   }
 
   #take(name: NodeId, member: ClusterMember, { state, effects }: Transition): void {
     member.state = state;
-    member.effects.take(effects);
+    member.effects.submit(effects);
     check(latestConfiguration(state) === member.configured, `${name} was configured otherwise`);
   }
 
-  #checkRules(): void {
-    const [broken] = this.brokenRules;
-    check(this.#goesOn || broken === undefined, () => `${broken?.rule}: ${broken?.sentence}`);
+  #checkInvariants(): void {
+    const [broken] = this.violations;
+    check(this.#continues || broken === undefined, () => `${broken?.rule}: ${broken?.sentence}`);
   }
 
   /** A message is on its way. */
   post(from: NodeId, to: NodeId, message: Message): void {
     const id = String(++this.#messages);
-    this.#observers.get(from)?.message('send', from, to, message, id);
-    this.#traces.get(from)?.message('send', from, to, message, id);
-    this.#checkRules();
+    this.#observers.get(from)?.onMessage('send', from, to, message, id);
+    this.#traces.get(from)?.onMessage('send', from, to, message, id);
+    this.#checkInvariants();
     this.network.push({ from, to, message, id });
   }
 
@@ -358,7 +360,7 @@ export class ProtocolCluster {
     this.#postponed.push({ name, event });
   }
 
-  /** In time, and an election time-out drawn anew. */
+  /** The timer's duration. An election timeout is randomized each time. */
   durationOf(timer: TimerName): number {
     if (timer === 'heartbeat') return heartbeatIntervalMs;
     this.#draw = (Math.imul(this.#draw, 1_664_525) + 1_013_904_223) >>> 0;
@@ -366,9 +368,9 @@ export class ProtocolCluster {
   }
 }
 
-/** The requests in this message, or those that it answers. */
+/** The requests in this message, or those that it responds. */
 function requestsIn(message: Message): readonly number[] {
-  if (message.kind === 'forward') return message.asked.map(({ requestId }) => requestId);
-  if (message.kind === 'forward-answers') return message.answers.map(({ requestId }) => requestId);
+  if (message.kind === 'forward') return message.requests.map(({ requestId }) => requestId);
+  if (message.kind === 'forward-responses') return message.responses.map(({ requestId }) => requestId);
   return message.kind === 'forward-read' || message.kind === 'read-index' ? [message.requestId] : [];
 }

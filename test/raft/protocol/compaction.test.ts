@@ -24,27 +24,27 @@ describe('compaction (section 7)', () => {
     cluster.snapshot('a');
     cluster.store('a');
     expect(cluster.state('a').logStart).toEqual({ index: 5, term: 1 });
-    const pieces = counted(cluster, 'install-snapshot', () => beat(cluster, 'a'));
-    expect(pieces).toBe(0);
+    const chunks = counted(cluster, 'install-snapshot', () => beat(cluster, 'a'));
+    expect(chunks).toBe(0);
     expect(cluster.delivered('c')).toHaveLength(9);
   });
 
-  it('keeps more entries for a lagging follower, but only if it answers', () => {
-    for (const answers of [true, false]) {
+  it('keeps more entries for a lagging follower, but only if it responds', () => {
+    for (const replies of [true, false]) {
       const cluster = led(three, { config: { keptEntries: 2, keptForFollowers: 8, checkQuorum: true } });
       broadcastMany(cluster, 'a', 6, ['c']);
-      // A look at the quorum, after which nobody has answered yet, says nothing; the second one does.
+      // The first quorum check only resets the counters; the second one detects the silence.
       cluster.timeout('a');
-      if (!answers) {
+      if (!replies) {
         beat(cluster, 'a', ['c']);
         cluster.timeout('a');
       }
       cluster.settle(['c']);
       cluster.snapshot('a');
       cluster.store('a');
-      expect(cluster.state('a').logStart).toEqual({ index: answers ? 1 : 5, term: 1 });
-      const pieces = counted(cluster, 'install-snapshot', () => beat(cluster, 'a'));
-      expect(pieces > 0).toBe(!answers);
+      expect(cluster.state('a').logStart).toEqual({ index: replies ? 1 : 5, term: 1 });
+      const chunks = counted(cluster, 'install-snapshot', () => beat(cluster, 'a'));
+      expect(chunks > 0).toBe(!replies);
       expect(cluster.delivered('c')).toHaveLength(6);
     }
   });
@@ -73,13 +73,13 @@ describe('compaction (section 7)', () => {
   });
 
   it('loses nothing in a crash, whether the snapshot was durable or not', () => {
-    for (const madeIt of [0, 1]) {
+    for (const survived of [0, 1]) {
       const cluster = led(three);
       broadcastMany(cluster, 'a', 5);
       cluster.snapshot('b');
-      cluster.crash('b', 0, madeIt);
+      cluster.crash('b', 0, survived);
       cluster.restart('b');
-      expect(cluster.delivered('b')).toHaveLength(madeIt * 5);
+      expect(cluster.delivered('b')).toHaveLength(survived * 5);
       beat(cluster, 'a');
       expect(cluster.delivered('b')).toHaveLength(5);
     }

@@ -2,13 +2,13 @@ import { assert } from '../../../src/base/assert.ts';
 import type { Effect, Write } from '../../../src/raft/protocol/events.ts';
 import type { Entry, NodeId, SnapshotMeta } from '../../../src/raft/protocol/messages.ts';
 import type { DurableState, LogStart } from '../../../src/raft/protocol/state.ts';
-import type { SnapshotPiece } from '../../../src/raft/storage/storage.ts';
+import type { SnapshotChunk } from '../../../src/raft/storage/storage.ts';
 
 /** A snapshot on its way to the disk, or on it. */
 export interface StoredSnapshot {
   readonly snapshot: SnapshotMeta;
   readonly data: Uint8Array;
-  readonly origin: 'here' | 'leader';
+  readonly origin: 'local' | 'leader';
 }
 
 type StoreSnapshot = Effect & { readonly type: 'store-snapshot' };
@@ -53,7 +53,7 @@ export class ProtocolDisk {
   /** Makes the oldest snapshot that is being stored durable. */
   store(): StoredSnapshot | null {
     const stored = this.storing.shift() ?? null;
-    // Two of the same index say the same; the first stays, for it may be being read.
+    // Snapshots with the same index are equivalent. Keep the first, because it may be in use.
     if (stored !== null && this.find(stored.snapshot.index) === null) {
       this.#stored = [...this.#stored, stored].sort((a, b) => a.snapshot.index - b.snapshot.index).slice(-2);
     }
@@ -64,17 +64,17 @@ export class ProtocolDisk {
     return this.#stored.find(({ snapshot }) => snapshot.index === index) ?? null;
   }
 
-  read(index: number, offset: number, maxBytes: number): SnapshotPiece | null {
+  read(index: number, offset: number, maxBytes: number): SnapshotChunk | null {
     const found = this.find(index);
     if (found === null) return null;
     const data = found.data.subarray(offset, offset + maxBytes);
     return { data, last: offset + data.length >= found.data.length };
   }
 
-  /** Loses what is not durable, but for what became so without anybody being told. */
-  crash(writesThatMadeIt: number, snapshotsThatMadeIt: number): void {
-    this.sync(writesThatMadeIt);
-    for (let i = 0; i < snapshotsThatMadeIt; i++) this.store();
+  /** Loses unsynced data, except what was persisted without being reported. */
+  crash(survivingWrites: number, survivingSnapshots: number): void {
+    this.sync(survivingWrites);
+    for (let i = 0; i < survivingSnapshots; i++) this.store();
     this.unsynced.length = 0;
     this.storing.length = 0;
     this.#received = null;
@@ -110,8 +110,8 @@ export class ProtocolDisk {
       this.#start = write.restartAfter;
       this.#entries = [];
     }
-    const kept = write.truncateFrom === null ? this.#entries.length : write.truncateFrom - 1 - this.#start.index;
-    assert(kept >= 0 && kept <= this.#entries.length, `truncated from ${write.truncateFrom}`);
-    this.#entries = [...this.#entries.slice(0, kept), ...write.entries];
+    const retained = write.truncateFrom === null ? this.#entries.length : write.truncateFrom - 1 - this.#start.index;
+    assert(retained >= 0 && retained <= this.#entries.length, `truncated from ${write.truncateFrom}`);
+    this.#entries = [...this.#entries.slice(0, retained), ...write.entries];
   }
 }

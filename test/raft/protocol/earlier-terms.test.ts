@@ -20,7 +20,7 @@ function leadAgain(cluster: ProtocolCluster, apart: readonly string[] = []): voi
 }
 
 describe('a response to a request of an earlier term', () => {
-  it.each([null, 60])('confirms no read of a node that leads again (leaseMs %s)', (leaseMs) => {
+  it.each([null, 60])('confirms no read of a re-elected leader (leaseMs %s)', (leaseMs) => {
     const cluster = new ProtocolCluster(three, { config: { ...cautious, leaseMs } });
     cluster.wait(1000);
     cluster.timeout('a');
@@ -53,7 +53,7 @@ describe('a response to a request of an earlier term', () => {
   it.each<Message>([
     { kind: 'append-entries', term: 1, prevLogIndex: 9, prevLogTerm: 1, entries: [], leaderCommit: 1, round: 7 },
     { kind: 'install-snapshot', term: 1, snapshot, offset: 0, data: Uint8Array.of(1), last: false, round: 7 },
-  ])('changes nothing in a node that leads again: $kind', (message) => {
+  ])('changes nothing in a re-elected leader: $kind', (message) => {
     const cluster = led(three, { config: cautious });
     leadAgain(cluster);
     cluster.timeout('a');
@@ -73,8 +73,8 @@ describe('a response to a request of an earlier term', () => {
     cluster.snapshot('a');
     cluster.store('a');
     cluster.timeout('a', 'heartbeat');
-    while (!cluster.network.some(({ message }) => message.kind === 'snapshot-taken')) cluster.deliver(0);
-    deliverOne(cluster, 'snapshot-taken', 'c', 'a');
+    while (!cluster.network.some(({ message }) => message.kind === 'snapshot-ack')) cluster.deliver(0);
+    deliverOne(cluster, 'snapshot-ack', 'c', 'a');
     const chunks = delay(cluster).filter(({ message }) => message.kind === 'install-snapshot');
     expect(chunks).toMatchObject([{ message: { round: 1 } }]);
     leadAgain(cluster, ['c']);
@@ -82,7 +82,7 @@ describe('a response to a request of an earlier term', () => {
     cluster.network.push(...chunks);
     cluster.deliver(0);
     cluster.deliver(0);
-    deliverOne(cluster, 'snapshot-taken', 'c', 'a');
+    deliverOne(cluster, 'snapshot-ack', 'c', 'a');
     expect(progressOf(cluster.state('a'), 'c').round).toBe(0);
   });
 

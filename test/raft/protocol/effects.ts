@@ -7,7 +7,7 @@ import { type ClusterMember, decodeState } from './member.ts';
 
 type SendSnapshot = Effect & { readonly type: 'send-snapshot' };
 
-/** Does what a node asks for, in a cluster with nothing real in it. */
+/** Performs a node's effects in the test cluster. */
 export function perform(cluster: ProtocolCluster, name: NodeId, member: ClusterMember, effect: Effect): void {
   switch (effect.type) {
     case 'persist':
@@ -16,8 +16,8 @@ export function perform(cluster: ProtocolCluster, name: NodeId, member: ClusterM
     case 'send':
       cluster.post(name, effect.to, effect.message);
       return;
-    case 'answer':
-      cluster.answer(name, effect.requestId, effect.answer);
+    case 'reply':
+      cluster.answer(name, effect.requestId, effect.reply);
       return;
     case 'deliver':
       for (const { position, index, payload } of effect.deliveries) {
@@ -55,7 +55,7 @@ export function perform(cluster: ProtocolCluster, name: NodeId, member: ClusterM
 
 function sendSnapshot(cluster: ProtocolCluster, name: NodeId, disk: ProtocolDisk, effect: SendSnapshot): void {
   const { to, term, snapshot, offset, round } = effect;
-  const piece = disk.read(snapshot.index, offset, cluster.config.chunkBytes);
-  if (piece === null) cluster.postpone(name, { type: 'snapshot-gone', to });
-  else cluster.post(name, to, { kind: 'install-snapshot', term, snapshot, offset, ...piece, round });
+  const chunk = disk.read(snapshot.index, offset, cluster.config.chunkBytes);
+  if (chunk === null) cluster.postpone(name, { type: 'snapshot-deleted', to });
+  else cluster.post(name, to, { kind: 'install-snapshot', term, snapshot, offset, ...chunk, round });
 }

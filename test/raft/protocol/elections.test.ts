@@ -16,7 +16,7 @@ describe('election (section 5.2)', () => {
     expect(cluster.answers.get(1)).toEqual({ ok: true, index: 2, position: 1 });
   });
 
-  it('asks for votes only when its own vote is durable', () => {
+  it('requests votes only when its own vote is durable', () => {
     const cluster = new ProtocolCluster(three);
     cluster.timeout('a');
     expect(cluster.network).toEqual([]);

@@ -14,12 +14,13 @@ describe('the hidden classes of V8', () => {
     const cluster = led(three);
     broadcastMany(cluster, 'a', 1);
     const { log } = cluster.state('a');
-    const made = log.slice(log.first, log.last);
+    const created = log.slice(log.first, log.last);
     const writer = new ByteWriter(1000);
-    entries.write(writer, made);
+    entries.write(writer, created);
     const read = entries.read(new ByteReader(writer.finish()));
-    expect(made.map(({ kind }) => kind)).toEqual(['noop', 'message']);
-    for (const [place, entry] of made.entries()) expect(haveSameClass(entry, read[place] ?? {}), entry.kind).toBe(true);
+    expect(created.map(({ kind }) => kind)).toEqual(['noop', 'message']);
+    for (const [index, entry] of created.entries())
+      expect(haveSameClass(entry, read[index] ?? {}), entry.kind).toBe(true);
   });
 
   it('are the same for all states, and for all that a leader knows of its followers', () => {

@@ -1,10 +1,10 @@
 import { present } from '../../../src/base/assert.ts';
 import type {
-  Answer,
   Configuration,
   Entry,
   NodeId,
   Request,
+  RequestReply,
   SnapshotMeta,
 } from '../../../src/raft/protocol/messages.ts';
 import type { State } from '../../../src/raft/protocol/state.ts';
@@ -17,7 +17,7 @@ interface Delivered extends DeliveredText {
 
 /**
  * What snapshots contain, and what members and sessions come of requests, over everything that has ever happened in a cluster. All other rules are
- * those of `ProtocolWatch`.
+ * those of `ProtocolMonitor`.
  */
 export class Invariants {
   /** How many snapshots of others were installed, or found at a restart. */
@@ -74,11 +74,11 @@ export class Invariants {
     check(this.#committed[index - 1]?.term === term, `${name} restores what was not committed, up to ${index}`);
   }
 
-  answered(name: NodeId, requestId: number, answer: Answer): void {
-    const { node, request } = present(this.#cluster.asks.get(requestId), `${requestId} was asked`);
+  answered(name: NodeId, requestId: number, reply: RequestReply): void {
+    const { node, request } = present(this.#cluster.pendingRequests.get(requestId), `${requestId} was asked`);
     check(node === name, `${name} answers request ${requestId} of ${node}`);
     check(!this.#cluster.answers.has(requestId), `request ${requestId} is answered twice`);
-    if (request !== 'read' && answer.ok) this.#checkDone(request, answer.index);
+    if (request !== 'read' && reply.ok) this.#checkDone(request, reply.index);
   }
 
   #checkDone(request: Request, index: number): void {
@@ -106,7 +106,7 @@ export class Invariants {
 }
 
 export function describeConfiguration(configuration: Configuration): string {
-  return configuration.map(({ id, standing }) => (standing === 'voter' ? id : `${id}:${standing}`)).join(' ');
+  return configuration.map(({ id, role }) => (role === 'voter' ? id : `${id}:${role}`)).join(' ');
 }
 
 export function check(holds: boolean, broken: string | (() => string)): asserts holds {

@@ -6,7 +6,7 @@ import { ProtocolCluster } from './cluster.ts';
 import { beat, five, three } from './scenes.ts';
 import { cautious } from './setup.ts';
 
-/** `a` leads and holds a lease from now on: whoever has just started does not vote, so that some time has passed. */
+/** `a` leads and holds a lease from now on: time is advanced first, because a freshly started node does not vote. */
 function leasing(names: readonly NodeId[] = three, leaseMs = 60): ProtocolCluster {
   const cluster = new ProtocolCluster(names, { config: { ...cautious, leaseMs } });
   cluster.nowMs = 1000;
@@ -82,8 +82,8 @@ describe('reads under a lease (dissertation, section 6.4.1)', () => {
   });
 });
 
-/** Time goes on, things get lost, nodes restart and hand over; no timer fires before it is due by its node's clock. */
-const deeds = fc.constantFrom(
+/** Time passes, messages are lost, nodes restart and transfer leadership; no timer fires before it is due by its node's clock. */
+const actions = fc.constantFrom(
   'wait',
   'wait',
   'flow',
@@ -97,20 +97,28 @@ const deeds = fc.constantFrom(
   'crash',
   'hand-over',
 );
-const lives = fc.array(fc.record({ deed: deeds, pick: fc.nat(1000) }), { minLength: 50, maxLength: 250, size: 'max' });
+const incarnations = fc.array(fc.record({ deed: actions, pick: fc.nat(1000) }), {
+  minLength: 50,
+  maxLength: 250,
+  size: 'max',
+});
 
 /** The clocks of the others go `drift` times as fast as that of `a`. The reads that were served are counted. */
-function live(life: typeof lives extends fc.Arbitrary<infer T> ? T : never, drift: number, leaseMs: number): number {
+function live(
+  incarnation: typeof incarnations extends fc.Arbitrary<infer T> ? T : never,
+  drift: number,
+  leaseMs: number,
+): number {
   const cluster = leasing(five, leaseMs);
-  for (const name of five) if (name !== 'a') cluster.quicken(name, drift);
+  for (const name of five) if (name !== 'a') cluster.speedUpClock(name, drift);
   let request = 0;
-  for (const { deed, pick } of life) {
+  for (const { deed, pick } of incarnation) {
     const name = five[pick % 5] ?? 'a';
     if (deed === 'wait') cluster.nowMs += pick % 70;
     fireDue(cluster);
     if (deed === 'flow') flow(cluster, pick % 60);
     if (deed === 'broadcast') cluster.broadcast(cluster.leader ?? name, ++request);
-    if (deed === 'read') for (const one of five) cluster.read(one, ++request);
+    if (deed === 'read') for (const item of five) cluster.read(item, ++request);
     if (deed === 'cut') cluster.cutOff(...(pick % 3 === 0 ? [name] : [cluster.leader ?? name, name]));
     if (deed === 'heal') cluster.heal();
     if (deed === 'crash') {
@@ -141,12 +149,12 @@ function fireDue(cluster: ProtocolCluster): void {
 }
 
 describe('leases and clocks', () => {
-  /** Election time-outs are 100 ms at least: a lease of 60 bears a clock that goes 1.6 times as fast as another. */
+  /** Election timeouts are 100 ms at least: a lease of 60 tolerates a clock that goes 1.6 times as fast as another. */
   it.runIf(isLong)('serve no stale read while the clocks drift less than the lease allows', () => {
     let served = 0;
     fc.assert(
-      fc.property(lives, (life) => {
-        served += live(life, 1.6, 60);
+      fc.property(incarnations, (incarnation) => {
+        served += live(incarnation, 1.6, 60);
       }),
       { numRuns: 300 },
     );
@@ -155,10 +163,12 @@ describe('leases and clocks', () => {
 
   it('fail if the clocks drift more', () => {
     const cluster = leasing(five, 95);
-    for (const name of five) if (name !== 'a') cluster.quicken(name, 4);
+    for (const name of five) if (name !== 'a') cluster.speedUpClock(name, 4);
     cluster.cutOff('a');
     cluster.nowMs += 30;
     cluster.timeout('c');
-    expect(() => cluster.settle()).toThrow('a may still serve reads under its lease of term 1, and c leads term 2');
+    expect(() => cluster.settle()).toThrow(
+      'a may still serve reads under its lease for term 1, while c is leader of term 2',
+    );
   });
 });

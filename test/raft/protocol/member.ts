@@ -1,5 +1,5 @@
+import type { EffectQueue } from '../../../src/raft/protocol/effect-queue.ts';
 import type { TimerName } from '../../../src/raft/protocol/events.ts';
-import type { HeldEffects } from '../../../src/raft/protocol/held-effects.ts';
 import type { Configuration } from '../../../src/raft/protocol/messages.ts';
 import type { State } from '../../../src/raft/protocol/state.ts';
 import type { ProtocolDisk } from './disk.ts';
@@ -13,7 +13,7 @@ export interface DeliveredText {
 export interface ClusterMember {
   state: State;
   readonly disk: ProtocolDisk;
-  effects: HeldEffects;
+  effects: EffectQueue;
   delivered: DeliveredText[];
   up: boolean;
   /** When each timer that is set was set, by this member's clock, and when it is due in `pass`. */
@@ -23,7 +23,7 @@ export interface ClusterMember {
   configured: Configuration;
 }
 
-/** Every part says who took the snapshot and when: pieces of different snapshots must not be put together. */
+/** Every part identifies its snapshot, so that mixed chunks are detected. */
 export function encodeState(by: string, nowMs: number, delivered: readonly DeliveredText[]): Uint8Array {
   const parts = delivered.map(({ position, text }) => `${by}@${nowMs}|${position}|${text}`);
   return new TextEncoder().encode(parts.join('\n'));

@@ -10,11 +10,11 @@ function latest(cluster: ProtocolCluster, name: NodeId): string {
   return describeConfiguration(latestConfiguration(cluster.state(name)));
 }
 
-/** Goes on, message by message, until this is the latest configuration there. */
+/** Delivers messages one by one until this is the latest configuration there. */
 function until(cluster: ProtocolCluster, name: NodeId, configuration: string): void {
   for (let i = 0; i < 500; i++) {
     if (latest(cluster, name) === configuration) return;
-    for (const one of cluster.names) if (cluster.member(one).up) cluster.sync(one);
+    for (const item of cluster.names) if (cluster.member(item).up) cluster.sync(item);
     cluster.deliver(0);
   }
   throw new Error(`${name} does not come to ${configuration}, but to ${latest(cluster, name)}`);
@@ -123,7 +123,7 @@ describe('a new leader', () => {
 });
 
 describe('a node that was removed', () => {
-  it('does not disturb the cluster: it asks in vain, and changes no term', () => {
+  it('does not disturb the cluster: its pre-votes fail, and no term changes', () => {
     const cluster = led(five, { config: cautious });
     cluster.request('a', 100, { type: 'change-membership', members: members(...three) });
     cluster.settle();
@@ -134,7 +134,7 @@ describe('a node that was removed', () => {
     expect(roleOf(cluster, 'd')).toBe('pre-candidate');
   });
 
-  it('does not disturb the cluster without prevotes either, while the others hear from their leader', () => {
+  it('does not disturb the cluster without pre-votes either, while the others hear from their leader', () => {
     const cluster = led(five, { config: { checkQuorum: true } });
     cluster.request('a', 100, { type: 'change-membership', members: members(...three) });
     cluster.settle();

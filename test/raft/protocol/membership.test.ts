@@ -19,7 +19,7 @@ function configurationsOf(cluster: ProtocolCluster, name: NodeId): string[] {
   );
 }
 
-/** Everything but what `apart` sends and is sent comes to its end. */
+/** Settles everything except messages to and from `apart`. */
 function settleOthers(cluster: ProtocolCluster, apart: NodeId): void {
   const next = () => cluster.network.findIndex(({ from, to }) => from !== apart && to !== apart);
   do {
@@ -99,7 +99,9 @@ describe('joint consensus (section 6)', () => {
 
   it('adds learners and changes addresses without a joint configuration, because the voters stay the same', () => {
     const cluster = led(three, { joining });
-    const moved = members(...three, ['d', 'learner']).map((one) => (one.id === 'b' ? { ...one, address: 'b:2' } : one));
+    const moved = members(...three, ['d', 'learner']).map((item) =>
+      item.id === 'b' ? { ...item, address: 'b:2' } : item,
+    );
     change(cluster, 'a', 100, moved);
     cluster.settle();
     expect(configurationsOf(cluster, 'a')).toEqual(['a b c d:learner']);
@@ -129,8 +131,8 @@ describe('joint consensus (section 6)', () => {
   });
 });
 
-describe('a change of the membership is refused for', () => {
-  it('no voter, a repeated member, or a standing of joint configurations', () => {
+describe('a membership change is rejected for', () => {
+  it('no voter, a repeated member, or a role of joint configurations', () => {
     const cluster = led(three);
     const [a] = members('a');
     const bad = [members(['a', 'learner']), [], a === undefined ? [] : [a, a], members('a', ['b', 'outgoing'])];
@@ -175,14 +177,14 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
   });
 
   for (const slow of [false, true]) {
-    it(`and are given a vote after ten rounds ${slow ? 'unless the last one was long' : 'if the last one was short'}`, () => {
+    it(`and are promoted after ten rounds ${slow ? 'unless the last one was long' : 'if the last one was short'}`, () => {
       const cluster = led(three, { joining, config: { checkQuorum: true } });
       change(cluster, 'a', 100, members(...three, 'd'));
       for (let round = 0; round < 40 && !cluster.answers.has(100); round++) {
         for (let count = 0; count < 8; count++) cluster.broadcast('a', 1000 + 8 * round + count);
         settleOthers(cluster, 'd');
         if (slow) {
-          for (let look = 0; look < 2; look++) {
+          for (let inspect = 0; inspect < 2; inspect++) {
             cluster.timeout('a', 'heartbeat');
             settleOthers(cluster, 'd');
             cluster.timeout('a');
@@ -198,7 +200,7 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
     });
   }
 
-  it('and who asks for the same members meanwhile waits along', () => {
+  it('and a concurrent request for the same members waits for the same change', () => {
     const cluster = led(three, { joining });
     change(cluster, 'a', 100, members(...three, 'd'));
     cluster.settle(['d']);
@@ -209,7 +211,7 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
     for (const id of [100, 101]) expect(cluster.answers.get(id)).toMatchObject({ ok: true });
   });
 
-  it('and who asks for others meanwhile has them instead', () => {
+  it('and a concurrent request for other members replaces the change', () => {
     const cluster = led(three, { joining });
     change(cluster, 'a', 100, members(...three, 'd'));
     cluster.settle(['d']);
@@ -221,7 +223,7 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
     expect(latest(cluster, 'a')).toBe('a b c e');
   });
 
-  it('from a snapshot, where the log does not go back', () => {
+  it('from a snapshot, if the log is compacted', () => {
     const cluster = led(three, { joining });
     broadcastMany(cluster, 'a', 20);
     cluster.snapshot('a');
@@ -233,7 +235,7 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
   });
 
   for (const checkQuorum of [true, false]) {
-    it(`and where one is silent for long the change is given up, and others may follow (check-quorum ${checkQuorum})`, () => {
+    it(`and if one stays unresponsive the change is aborted, and others may follow (check-quorum ${checkQuorum})`, () => {
       const cluster = led(three, { joining, config: { checkQuorum } });
       broadcastMany(cluster, 'a', 20);
       cluster.crash('d');
@@ -248,7 +250,7 @@ describe('learners catch up before they vote (dissertation, section 4.2.1)', () 
     });
   }
 
-  it('however short the log is: a node that was never there does not get a vote that the others would wait for', () => {
+  it('however short the log is: a node that never responded is not promoted', () => {
     const cluster = led(['a'], { joining });
     cluster.crash('d');
     change(cluster, 'a', 100, members('a', 'd'));

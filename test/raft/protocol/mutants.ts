@@ -1,25 +1,25 @@
-import { isJoint, latestConfiguration, settledConfiguration } from '../../../src/raft/protocol/configuration.ts';
+import { finalConfiguration, isJoint, latestConfiguration } from '../../../src/raft/protocol/configuration.ts';
 import type { Effect, Event, Step, Transition } from '../../../src/raft/protocol/events.ts';
 import type { Configuration, Entry } from '../../../src/raft/protocol/messages.ts';
 import { Sequence } from '../../../src/raft/protocol/sequence.ts';
 import type { State } from '../../../src/raft/protocol/state.ts';
 import { step } from '../../../src/raft/protocol/step.ts';
 
-/** Protocols that are wrong in one way each, made from the right one: whatever is to find bugs has to find these. */
+/** Mutants of the protocol, with one bug each. The tests must detect all of them. */
 export const mutants: readonly { readonly name: string; readonly step: Step }[] = [
   {
     name: 'a follower accepts before it has written',
-    step: changingEffects((effect) =>
+    step: mapEffects((effect) =>
       effect.type === 'send' && effect.message.kind === 'append-accepted' ? { ...effect, afterWrite: 0 } : effect,
     ),
   },
   {
     name: 'a node forgets whom it has voted for',
-    step: changingState((state) => ({ ...state, votedFor: null })),
+    step: mapState((state) => ({ ...state, votedFor: null })),
   },
   {
     name: 'a node votes for any log',
-    step: changingEvents((event) =>
+    step: mapEvents((event) =>
       event.type === 'receive' && event.message.kind === 'request-vote'
         ? { ...event, message: { ...event.message, lastLogTerm: Number.POSITIVE_INFINITY } }
         : event,
@@ -36,34 +36,32 @@ export const mutants: readonly { readonly name: string; readonly step: Step }[] 
     name: 'every node answers reads by itself',
     step: (state, event) => {
       if (event.type !== 'read') return step(state, event);
-      const answer = { ok: true, index: state.commitIndex, position: state.applied.position } as const;
-      return { state, effects: [{ type: 'answer', requestId: event.requestId, answer, afterWrite: 0 }] };
+      const reply = { ok: true, index: state.commitIndex, position: state.applied.position } as const;
+      return { state, effects: [{ type: 'reply', requestId: event.requestId, reply, afterWrite: 0 }] };
     },
   },
   {
     name: 'a session forgets what it has delivered',
-    step: changingState((state) => ({
+    step: mapState((state) => ({
       ...state,
-      applied: { ...state.applied, sessions: state.applied.sessions.map((one) => ({ ...one, delivered: [] })) },
+      applied: { ...state.applied, sessions: state.applied.sessions.map((item) => ({ ...item, delivered: [] })) },
     })),
   },
   {
     name: 'a snapshot comes without the sessions',
-    step: changingEvents((event) =>
+    step: mapEvents((event) =>
       event.type === 'snapshot-stored' ? { ...event, snapshot: { ...event.snapshot, sessions: [] } } : event,
     ),
   },
   {
     name: 'an answer is called certain that is not',
-    step: changingEffects((effect) =>
-      effect.type === 'answer' && !effect.answer.ok
-        ? { ...effect, answer: { ...effect.answer, definite: true } }
-        : effect,
+    step: mapEffects((effect) =>
+      effect.type === 'reply' && !effect.reply.ok ? { ...effect, reply: { ...effect.reply, definite: true } } : effect,
     ),
   },
   {
     name: 'a leader does not tell what a read must see',
-    step: changingEffects((effect) =>
+    step: mapEffects((effect) =>
       effect.type === 'send' && effect.message.kind === 'read-index' && effect.message.index !== null
         ? { ...effect, message: { ...effect.message, index: 0 } }
         : effect,
@@ -74,7 +72,7 @@ export const mutants: readonly { readonly name: string; readonly step: Step }[] 
     step: (before, event) => {
       const { state, effects } = step(before, event);
       const isDeposed = before.role.name === 'leader' && state.role.name !== 'leader';
-      return { state, effects: isDeposed ? effects.filter(({ type }) => type !== 'answer') : effects };
+      return { state, effects: isDeposed ? effects.filter(({ type }) => type !== 'reply') : effects };
     },
   },
   {
@@ -92,18 +90,18 @@ export const mutants: readonly { readonly name: string; readonly step: Step }[] 
   },
 ];
 
-function changingEvents(change: (event: Event) => Event): Step {
+function mapEvents(change: (event: Event) => Event): Step {
   return (state, event) => step(state, change(event));
 }
 
-function changingState(change: (state: State) => State): Step {
+function mapState(change: (state: State) => State): Step {
   return (before, event) => {
     const { state, effects } = step(before, event);
     return { state: change(state), effects };
   };
 }
 
-function changingEffects(change: (effect: Effect) => Effect): Step {
+function mapEffects(change: (effect: Effect) => Effect): Step {
   return (before, event) => {
     const { state, effects } = step(before, event);
     return { state, effects: effects.map(change) };
@@ -120,7 +118,7 @@ const settled = new WeakMap<Configuration, Configuration>();
 /** Instead of a joint configuration, the next one is there already. */
 function settle(configuration: Configuration): Configuration {
   if (!isJoint(configuration)) return configuration;
-  const after = settled.get(configuration) ?? settledConfiguration(configuration);
+  const after = settled.get(configuration) ?? finalConfiguration(configuration);
   settled.set(configuration, after);
   return after;
 }
@@ -135,7 +133,7 @@ function withoutJoint({ state, effects }: Transition): Transition {
     state: {
       ...state,
       log: Sequence.of(log.first, entries),
-      configurations: state.configurations.map((one) => ({ ...one, configuration: settle(one.configuration) })),
+      configurations: state.configurations.map((item) => ({ ...item, configuration: settle(item.configuration) })),
       role: role.name === 'leader' ? { ...role, progress: role.progress.filter((_, at) => stays[at]) } : role,
     },
     effects: effects.filter(({ type }) => type !== 'send').map(settleEffect),

@@ -3,7 +3,7 @@ import { ProtocolCluster } from './cluster.ts';
 import { beat, deliverOne, five, inFlight, led, roleOf, three } from './scenes.ts';
 import { cautious } from './setup.ts';
 
-describe('prevotes (dissertation, section 9.6)', () => {
+describe('pre-votes (dissertation, section 9.6)', () => {
   it('are requested first, without changing the term, and an election follows once a majority would vote', () => {
     const cluster = new ProtocolCluster(three, { config: { preVote: true } });
     cluster.timeout('a');
@@ -42,7 +42,7 @@ describe('prevotes (dissertation, section 9.6)', () => {
     expect(roleOf(cluster, 'a')).toBe('follower');
   });
 
-  it('are refused for a shorter log, so that the longer one wins', () => {
+  it('are rejected for a shorter log, so that the longer one wins', () => {
     const cluster = led(three, { config: { preVote: true } });
     cluster.broadcast('a', 1);
     cluster.settle(['c']);
@@ -56,11 +56,11 @@ describe('prevotes (dissertation, section 9.6)', () => {
     expect(cluster.terms('c')).toEqual(cluster.terms('b'));
   });
 
-  it('let a longer log of a lower term win, because each refusal contains the current term', () => {
+  it('let a longer log of a lower term win, because each rejection contains the current term', () => {
     const cluster = led(three, { config: { preVote: true } });
     cluster.broadcast('a', 1);
     cluster.settle(['c']);
-    // c won the prevotes, and has a term of its own by itself.
+    // c won the pre-votes, and has a term of its own by itself.
     cluster.crash('a');
     cluster.timeout('c');
     cluster.drop(() => true);

@@ -24,7 +24,7 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: true });
   });
 
-  it('need answers to messages that were sent after the request', () => {
+  it('need responses to messages that were sent after the request', () => {
     const cluster = led(three);
     cluster.timeout('a', 'heartbeat');
     for (const name of ['b', 'c']) {
@@ -67,7 +67,7 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     expect(cluster.answers.get(1)).toMatchObject({ ok: true });
   });
 
-  it('wait until the asked node has applied the log far enough', () => {
+  it('wait until the contacted node has applied the log far enough', () => {
     const cluster = led(three);
     cluster.broadcast('a', 1);
     cluster.settle(['c']);
@@ -116,7 +116,7 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     cluster.sync('c');
     deliverOne(cluster, 'vote', 'c', 'b');
     deliverOne(cluster, 'append-entries', 'b', 'c');
-    // Its refusal confirms that b led; but with b goes all that c would have to wait for.
+    // Its rejection confirms b's leadership, but the entries that c must wait for are lost with b.
     cluster.read('c', 11);
     deliverOne(cluster, 'forward-read', 'c', 'b');
     cluster.sync('c');

@@ -4,13 +4,13 @@ import { beat, broadcastMany, counted, deliverOne, five, inFlight, led, three } 
 import { entriesOf } from './setup.ts';
 
 describe('replication (section 5.3)', () => {
-  it('delivers the same order on all nodes, whichever node is asked', () => {
+  it('delivers the same order on all nodes, whichever node receives the request', () => {
     const cluster = led(five);
-    for (const [place, name] of five.entries()) cluster.broadcast(name, place + 1);
+    for (const [index, name] of five.entries()) cluster.broadcast(name, index + 1);
     cluster.settle();
     for (const name of five) expect(cluster.delivered(name)).toEqual(cluster.delivered('a'));
     expect(cluster.delivered('a').toSorted()).toEqual(['m1', 'm2', 'm3', 'm4', 'm5']);
-    expect([...cluster.answers.values()].every((answer) => answer.ok)).toBe(true);
+    expect([...cluster.answers.values()].every((reply) => reply.ok)).toBe(true);
   });
 
   it('acknowledges only what a majority holds durably, the leader itself included', () => {
@@ -60,7 +60,7 @@ describe('replication (section 5.3)', () => {
     expect(cluster.delivered('c')).toHaveLength(40);
   });
 
-  it('sends no entries to a follower that does not answer', () => {
+  it('sends no entries to a follower that does not respond', () => {
     const cluster = led(three);
     cluster.crash('c');
     broadcastMany(cluster, 'a', 8);
@@ -118,11 +118,11 @@ describe('pipelining', () => {
     expect(cluster.delivered('b')).toHaveLength(3);
   });
 
-  it('does not confuse the answer to a heartbeat with one to entries in flight', () => {
+  it('does not confuse the response to a heartbeat with one to entries in flight', () => {
     const cluster = led(three, { config: { maxEntriesPerMessage: 1 } });
     for (let i = 1; i <= 6; i++) cluster.broadcast('a', i);
     for (let i = 0; i < 3; i++) deliverOne(cluster, 'append-entries', 'a', 'b');
-    // The disk of b stands still: it answers heartbeats only.
+    // The disk of b is stalled: it responds heartbeats only.
     for (let i = 0; i < 4; i++) {
       cluster.timeout('a', 'heartbeat');
       deliverOne(cluster, 'append-entries', 'a', 'b');
@@ -133,7 +133,7 @@ describe('pipelining', () => {
     expect(cluster.delivered('b')).toHaveLength(6);
   });
 
-  it('keeps the allowed number of messages in flight, and sends more after each answer', () => {
+  it('keeps the allowed number of messages in flight, and sends more after each response', () => {
     const cluster = led(three, { config: { maxEntriesPerMessage: 1 } });
     for (let i = 1; i <= 6; i++) cluster.broadcast('a', i);
     const toB = () => inFlight(cluster).filter((message) => message === 'a>b append-entries');
@@ -160,11 +160,11 @@ describe('pipelining', () => {
     broadcastMany(slow, 'a', 9, ['c']);
     slow.timeout('a', 'heartbeat');
     const deliver = slow.deliver.bind(slow);
-    slow.deliver = (place) => {
-      const { message, to } = slow.network[place] ?? {};
+    slow.deliver = (index) => {
+      const { message, to } = slow.network[index] ?? {};
       if (message?.kind === 'append-entries' && to === 'c' && message.entries.length > 0)
         sizes.push(message.entries.length);
-      deliver(place);
+      deliver(index);
     };
     slow.settle();
     beat(slow, 'a');

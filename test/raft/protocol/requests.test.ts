@@ -30,12 +30,12 @@ describe('requests', () => {
     ]);
   });
 
-  it('are forwarded to the leader in one message, and so are their answers', () => {
+  it('are forwarded to the leader in one message, and so are their responses', () => {
     const cluster = led(three);
     cluster.requests('b', broadcasts(1, 3));
     expect(inFlight(cluster)).toEqual(['b>a forward']);
-    const answers = counted(cluster, 'forward-answers', () => cluster.settle());
-    expect(answers).toBe(1);
+    const replies = counted(cluster, 'forward-responses', () => cluster.settle());
+    expect(replies).toBe(1);
     expect(cluster.answers.size).toBe(3);
   });
 
@@ -47,7 +47,7 @@ describe('requests', () => {
     expect([...cluster.answers.values()].every(({ ok }) => ok)).toBe(true);
   });
 
-  it('are not forwarded twice: a node that does not lead refuses them', () => {
+  it('are not forwarded twice: a non-leader rejects them', () => {
     const cluster = led(three);
     cluster.broadcast('b', 1);
     cluster.timeout('c');
@@ -55,14 +55,14 @@ describe('requests', () => {
     deliverOne(cluster, 'request-vote', 'c', 'a');
     deliverOne(cluster, 'forward', 'b', 'a');
     cluster.drop(({ from }) => from === 'c');
-    expect(inFlight(cluster)).toContain('a>b forward-answers');
-    // The answer comes with the later term, and b still waits for it.
+    expect(inFlight(cluster)).toContain('a>b forward-responses');
+    // The response comes with the later term, and b still waits for it.
     cluster.settle();
     expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'not-leader', definite: true });
     expect(cluster.delivered('a')).toEqual([]);
   });
 
-  it('are refused while there are too many uncommitted entries', () => {
+  it('are rejected while there are too many uncommitted entries', () => {
     const cluster = led(three, { config: { maxUncommittedBytes: 150 } });
     for (let id = 1; id <= 3; id++) cluster.broadcast('a', id);
     cluster.broadcast('a', 4);
@@ -91,7 +91,7 @@ describe('requests', () => {
     expect(cluster.answers.has(3)).toBe(false);
   });
 
-  it('get the leader’s own answer if it has stepped down in the same term', () => {
+  it('get the leader’s own response if it has stepped down in the same term', () => {
     const cluster = led(three, { config: { checkQuorum: true } });
     cluster.timeout('a');
     cluster.timeout('a');
@@ -101,7 +101,7 @@ describe('requests', () => {
     expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'not-leader', definite: true });
   });
 
-  it('that were forwarded end as unknown once their leader is not followed any more', () => {
+  it('that were forwarded have an unknown outcome once the node stops following that leader', () => {
     const cluster = led(three);
     cluster.broadcast('b', 1);
     cluster.read('b', 2);
@@ -122,7 +122,7 @@ describe('requests', () => {
     expect(cluster.state('b').role).toMatchObject({ forwarded: [] });
   });
 
-  it('of a deposed leader end as unknown', () => {
+  it('of a deposed leader have an unknown outcome', () => {
     const cluster = led(three);
     cluster.broadcast('a', 1);
     cluster.drop(() => true);

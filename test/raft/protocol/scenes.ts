@@ -20,14 +20,14 @@ export function broadcastMany(
   count: number,
   apart: readonly NodeId[] = [],
 ): void {
-  const before = cluster.asks.size;
+  const before = cluster.pendingRequests.size;
   for (let i = 1; i <= count; i++) {
     cluster.broadcast(name, before + i);
     cluster.settle(apart);
   }
 }
 
-/** The leader's heartbeat is due, and all that comes of it. */
+/** The leader's heartbeat is due, then settles the cluster. */
 export function beat(cluster: ProtocolCluster, leader: NodeId, apart: readonly NodeId[] = []): void {
   cluster.timeout(leader, 'heartbeat');
   cluster.settle(apart);
@@ -35,16 +35,16 @@ export function beat(cluster: ProtocolCluster, leader: NodeId, apart: readonly N
 
 /** Delivers the oldest message of this kind between these two, wherever it stands in the network. */
 export function deliverOne(cluster: ProtocolCluster, kind: Message['kind'], from: NodeId, to: NodeId): void {
-  const place = cluster.network.findIndex(isOne(kind, from, to));
-  if (place === -1) throw new Error(`no ${kind} from ${from} to ${to}`);
-  cluster.deliver(place);
+  const index = cluster.network.findIndex(isOne(kind, from, to));
+  if (index === -1) throw new Error(`no ${kind} from ${from} to ${to}`);
+  cluster.deliver(index);
 }
 
 function isOne(kind: Message['kind'], from: NodeId, to: NodeId): (envelope: Envelope) => boolean {
   return (envelope) => envelope.message.kind === kind && envelope.from === from && envelope.to === to;
 }
 
-/** The messages under way, as `a>b append-entries`. */
+/** The messages in flight, as `a>b append-entries`. */
 export function inFlight(cluster: ProtocolCluster): string[] {
   return cluster.network.map(({ from, to, message }) => `${from}>${to} ${message.kind}`);
 }
@@ -53,9 +53,9 @@ export function inFlight(cluster: ProtocolCluster): string[] {
 export function counted(cluster: ProtocolCluster, kind: Message['kind'], during: () => void): number {
   let count = 0;
   const deliver = cluster.deliver.bind(cluster);
-  cluster.deliver = (place) => {
-    if (cluster.network[place]?.message.kind === kind) count++;
-    deliver(place);
+  cluster.deliver = (index) => {
+    if (cluster.network[index]?.message.kind === kind) count++;
+    deliver(index);
   };
   during();
   cluster.deliver = deliver;

@@ -7,8 +7,8 @@ import { beat, broadcastMany, led, three } from './scenes.ts';
 function open(cluster: ProtocolCluster, name: NodeId, requestId: number): number {
   cluster.request(name, requestId, { type: 'open-session' });
   cluster.settle();
-  const answer = cluster.answers.get(requestId);
-  return answer?.ok ? answer.index : 0;
+  const reply = cluster.answers.get(requestId);
+  return reply?.ok ? reply.index : 0;
 }
 
 function send(
@@ -22,7 +22,7 @@ function send(
 }
 
 describe('a session (dissertation, section 6.3)', () => {
-  it('delivers a message once, however often it is sent, with the same answer each time', () => {
+  it('delivers a message once, however often it is sent, with the same response each time', () => {
     const cluster = led(three);
     const session = open(cluster, 'b', 1);
     for (const [at, name] of three.entries()) {

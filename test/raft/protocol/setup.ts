@@ -1,6 +1,6 @@
 import type { DriverTrace } from '../../../src/raft/driver/driver-ports.ts';
 import type { Step } from '../../../src/raft/protocol/events.ts';
-import type { Configuration, Entry, NodeId, Standing } from '../../../src/raft/protocol/messages.ts';
+import type { Configuration, Entry, MemberRole, NodeId } from '../../../src/raft/protocol/messages.ts';
 import type { ProtocolConfig, State } from '../../../src/raft/protocol/state.ts';
 
 export interface ClusterOptions {
@@ -11,13 +11,13 @@ export interface ClusterOptions {
   readonly logs?: Readonly<Record<NodeId, readonly number[]>>;
   readonly step?: Step;
   readonly seed?: number;
-  /** Goes on after a broken rule of Raft, which otherwise throws. */
+  /** Continue after an invariant violation instead of throwing. */
   readonly goesOn?: boolean;
-  /** Called at each start of a node. It gives the observer of that life. */
+  /** Called at each start of a node. Returns the observer for that incarnation. */
   readonly traceOf?: (name: NodeId) => DriverTrace;
 }
 
-/** Small, so that everything has to be done in several pieces. */
+/** Small, so that everything has to be done in several chunks. */
 export const smallConfig = {
   newLogId: null,
   maxEntriesPerMessage: 4,
@@ -35,7 +35,7 @@ export const smallConfig = {
   leaseMs: null,
 };
 
-/** How cautious a cluster may be. */
+/** The combinations of pre-vote and check-quorum. */
 export const cautious: Partial<ProtocolConfig> = { preVote: true, checkQuorum: true };
 
 export function entriesOf(state: State): Entry[] {
@@ -46,10 +46,10 @@ export function messageOf(term: number, at: number): Entry {
   return { kind: 'message', term, payload: new TextEncoder().encode(`${at + 1}.${term}`), stamp: null };
 }
 
-/** A configuration of voters, and of others if told: `members('a', 'b', ['c', 'learner'])`. */
-export function members(...listed: readonly (NodeId | readonly [NodeId, Standing])[]): Configuration {
+/** A configuration of voters, and optionally other roles: `members('a', 'b', ['c', 'learner'])`. */
+export function members(...listed: readonly (NodeId | readonly [NodeId, MemberRole])[]): Configuration {
   return listed
-    .map((one) => (typeof one === 'string' ? ([one, 'voter'] as const) : one))
-    .map(([id, standing]) => ({ id, address: `${id}:1`, standing }))
+    .map((item) => (typeof item === 'string' ? ([item, 'voter'] as const) : item))
+    .map(([id, role]) => ({ id, address: `${id}:1`, role }))
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 }

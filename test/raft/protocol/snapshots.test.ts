@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ProtocolCluster } from './cluster.ts';
 import { beat, broadcastMany, counted, deliverOne, inFlight, led, three } from './scenes.ts';
 
-/** `a` leads, `c` is down and has missed so much that the log of `a` does not go back to it. */
+/** `a` leads, `c` is down and needs entries that `a` has compacted. */
 function behind(messages = 8): ProtocolCluster {
   const cluster = led(three);
   cluster.crash('c');
@@ -15,29 +15,29 @@ function behind(messages = 8): ProtocolCluster {
   return cluster;
 }
 
-/** The first piece is with `c`, and its answer under way. */
-function begun(): ProtocolCluster {
+/** The first chunk is with `c`, and its response in flight. */
+function started(): ProtocolCluster {
   const cluster = behind();
   cluster.timeout('a', 'heartbeat');
-  while (!inFlight(cluster).includes('c>a snapshot-taken')) {
+  while (!inFlight(cluster).includes('c>a snapshot-ack')) {
     cluster.sync('c');
     cluster.deliver(0);
   }
   return cluster;
 }
 
-/** The pieces of snapshots that a node gets from now on. */
-function piecesTo(cluster: ProtocolCluster, to: string): { readonly from: string; readonly offset: number }[] {
-  const pieces: { from: string; offset: number }[] = [];
+/** The chunks of snapshots that a node gets from now on. */
+function chunksTo(cluster: ProtocolCluster, to: string): { readonly from: string; readonly offset: number }[] {
+  const chunks: { from: string; offset: number }[] = [];
   const deliver = cluster.deliver.bind(cluster);
-  cluster.deliver = (place) => {
-    const envelope = cluster.network[place];
+  cluster.deliver = (index) => {
+    const envelope = cluster.network[index];
     if (envelope?.message.kind === 'install-snapshot' && envelope.to === to) {
-      pieces.push({ from: envelope.from, offset: envelope.message.offset });
+      chunks.push({ from: envelope.from, offset: envelope.message.offset });
     }
-    deliver(place);
+    deliver(index);
   };
-  return pieces;
+  return chunks;
 }
 
 function beats(cluster: ProtocolCluster, leader: string, count: number): void {
@@ -45,10 +45,10 @@ function beats(cluster: ProtocolCluster, leader: string, count: number): void {
 }
 
 describe('a snapshot is installed (figure 13)', () => {
-  it('in pieces if the log no longer has the missing entries, and the log continues after it', () => {
+  it('in chunks if the log no longer has the missing entries, and the log continues after it', () => {
     const cluster = behind();
-    const pieces = counted(cluster, 'install-snapshot', () => beats(cluster, 'a', 2));
-    expect(pieces).toBeGreaterThan(2);
+    const chunks = counted(cluster, 'install-snapshot', () => beats(cluster, 'a', 2));
+    expect(chunks).toBeGreaterThan(2);
     expect(cluster.delivered('c')).toEqual(cluster.delivered('a'));
     expect(cluster.state('c')).toMatchObject({ commitIndex: 9, logStart: { index: 9, term: 1 } });
     broadcastMany(cluster, 'a', 1);
@@ -60,7 +60,7 @@ describe('a snapshot is installed (figure 13)', () => {
     expect(cluster.delivered('c')).toHaveLength(9);
   });
 
-  it('and continues after a time-out of the receiver, if the leader stays the same', () => {
+  it('and continues after a timeout of the receiver, if the leader stays the same', () => {
     const cluster = led(three, { config: { preVote: true, checkQuorum: true } });
     cluster.crash('c');
     broadcastMany(cluster, 'a', 8);
@@ -70,7 +70,7 @@ describe('a snapshot is installed (figure 13)', () => {
     }
     cluster.restart('c');
     cluster.timeout('a', 'heartbeat');
-    while (!inFlight(cluster).includes('c>a snapshot-taken')) {
+    while (!inFlight(cluster).includes('c>a snapshot-ack')) {
       cluster.sync('c');
       cluster.deliver(0);
     }
@@ -78,10 +78,10 @@ describe('a snapshot is installed (figure 13)', () => {
     expect(cluster.state('c').role).toMatchObject({ name: 'pre-candidate', receiving: { from: 'a', received: 25 } });
     const offsets: number[] = [];
     const deliver = cluster.deliver.bind(cluster);
-    cluster.deliver = (place) => {
-      const message = cluster.network[place]?.message;
+    cluster.deliver = (index) => {
+      const message = cluster.network[index]?.message;
       if (message?.kind === 'install-snapshot') offsets.push(message.offset);
-      deliver(place);
+      deliver(index);
     };
     beats(cluster, 'a', 2);
     expect(offsets[0]).toBe(25);
@@ -90,32 +90,32 @@ describe('a snapshot is installed (figure 13)', () => {
   });
 
   it('and continues under a new leader, from the former one', () => {
-    const cluster = begun();
-    const pieces = piecesTo(cluster, 'c');
+    const cluster = started();
+    const chunks = chunksTo(cluster, 'c');
     cluster.timeout('b');
     cluster.settle();
     beats(cluster, 'b', 3);
     expect(cluster.state('b').role.name).toBe('leader');
-    expect(pieces.filter(({ from }) => from === 'a').map(({ offset }) => offset)[0]).toBe(25);
-    expect(pieces.filter(({ from, offset }) => from === 'b' && offset > 0)).toEqual([]);
+    expect(chunks.filter(({ from }) => from === 'a').map(({ offset }) => offset)[0]).toBe(25);
+    expect(chunks.filter(({ from, offset }) => from === 'b' && offset > 0)).toEqual([]);
     expect(cluster.delivered('c')).toEqual(cluster.delivered('b'));
     broadcastMany(cluster, 'b', 1);
     expect(cluster.delivered('c')).toHaveLength(9);
   });
 
   it('and starts again under a new leader if the former one is down', () => {
-    const cluster = begun();
+    const cluster = started();
     cluster.crash('a');
-    const pieces = piecesTo(cluster, 'c');
+    const chunks = chunksTo(cluster, 'c');
     cluster.timeout('b');
     cluster.settle();
     beats(cluster, 'b', 40);
-    expect(pieces.some(({ from, offset }) => from === 'b' && offset > 0)).toBe(true);
+    expect(chunks.some(({ from, offset }) => from === 'b' && offset > 0)).toBe(true);
     expect(cluster.delivered('c')).toEqual(cluster.delivered('b'));
   });
 
   it('only once it is durable, and is not acknowledged before', () => {
-    const cluster = begun();
+    const cluster = started();
     for (let i = 0; i < 100 && cluster.network.length > 0; i++) {
       cluster.sync('c');
       cluster.deliver(0);
@@ -132,22 +132,22 @@ describe('a snapshot is installed (figure 13)', () => {
   });
 
   it('while the leader continues: the follower gets heartbeats, and new entries afterwards', () => {
-    const cluster = begun();
+    const cluster = started();
     broadcastMany(cluster, 'a', 3);
     beats(cluster, 'a', 2);
     expect(cluster.delivered('c')).toHaveLength(11);
   });
 
-  it('although any piece or any answer is lost', () => {
-    for (const kind of ['install-snapshot', 'snapshot-taken'] as const) {
+  it('although any chunk or any response is lost', () => {
+    for (const kind of ['install-snapshot', 'snapshot-ack'] as const) {
       for (let lost = 0; lost < 5; lost++) {
         const cluster = behind();
         let seen = 0;
         const deliver = cluster.deliver.bind(cluster);
-        cluster.deliver = (place) => {
-          const envelope = cluster.network[place];
-          if (envelope?.message.kind === kind && seen++ === lost) cluster.drop((one) => one === envelope);
-          else deliver(place);
+        cluster.deliver = (index) => {
+          const envelope = cluster.network[index];
+          if (envelope?.message.kind === kind && seen++ === lost) cluster.drop((item) => item === envelope);
+          else deliver(index);
         };
         beats(cluster, 'a', 14);
         expect(cluster.delivered('c'), `${kind} ${lost}`).toHaveLength(8);
@@ -155,7 +155,7 @@ describe('a snapshot is installed (figure 13)', () => {
     }
   });
 
-  it('although pieces are repeated and reordered', () => {
+  it('although chunks are repeated and reordered', () => {
     const cluster = behind();
     const sent: (typeof cluster.network)[number][] = [];
     for (let i = 0; i < 30; i++) {
@@ -170,7 +170,7 @@ describe('a snapshot is installed (figure 13)', () => {
   });
 
   it('from the beginning, after a crash in the middle', () => {
-    const cluster = begun();
+    const cluster = started();
     cluster.crash('c');
     cluster.drop(() => true);
     cluster.restart('c');
@@ -179,7 +179,7 @@ describe('a snapshot is installed (figure 13)', () => {
   });
 
   it('after a crash between the writes of the snapshot and of the log', () => {
-    const cluster = begun();
+    const cluster = started();
     for (let i = 0; i < 100 && cluster.member('c').disk.storing.length === 0; i++) {
       cluster.sync('c');
       cluster.deliver(0);
@@ -193,8 +193,8 @@ describe('a snapshot is installed (figure 13)', () => {
     expect(cluster.delivered('c')).toHaveLength(9);
   });
 
-  it('from the beginning by the next leader: pieces of two leaders are not mixed', () => {
-    const cluster = begun();
+  it('from the beginning by the next leader: chunks of two leaders are not mixed', () => {
+    const cluster = started();
     cluster.settle(['c']);
     cluster.crash('a');
     cluster.drop(() => true);
@@ -209,7 +209,7 @@ describe('a snapshot is installed (figure 13)', () => {
   });
 
   it("even if the old leader's snapshot becomes durable only under the next leader", () => {
-    const cluster = begun();
+    const cluster = started();
     for (let i = 0; i < 100 && cluster.member('c').disk.storing.length === 0; i++) {
       cluster.sync('c');
       cluster.deliver(0);
@@ -231,7 +231,7 @@ describe('a snapshot is installed (figure 13)', () => {
   });
 
   it('although the leader takes newer ones: the one in progress is completed', () => {
-    const cluster = begun();
+    const cluster = started();
     broadcastMany(cluster, 'a', 2, ['c']);
     cluster.snapshot('a');
     cluster.store('a');
@@ -241,7 +241,7 @@ describe('a snapshot is installed (figure 13)', () => {
   });
 
   it('from the newest one, if the one in progress was deleted', () => {
-    const cluster = begun();
+    const cluster = started();
     for (let i = 0; i < 2; i++) {
       broadcastMany(cluster, 'a', 2, ['c']);
       cluster.snapshot('a');

@@ -11,7 +11,7 @@ function transfer(cluster: ProtocolCluster, name: NodeId, requestId: number, to:
 
 describe('the leadership is transferred (dissertation, section 3.10)', () => {
   for (const config of [{}, cautious]) {
-    it(`to a node that is up to date: it stands at once, and all vote (check-quorum ${'checkQuorum' in config})`, () => {
+    it(`to a node that is up to date: it starts an election immediately, and all vote (check-quorum ${'checkQuorum' in config})`, () => {
       const cluster = led(five, { config });
       transfer(cluster, 'a', 1, 'c');
       expect(inFlight(cluster)).toEqual(['a>c timeout-now']);
@@ -74,9 +74,9 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     cluster.request('a', 1, { type: 'change-membership', members: members('a', 'b', 'c', 'd') });
     cluster.settle(['d']);
     transfer(cluster, 'a', 100, 'c');
-    const told = cluster.network.splice(0);
+    const reported = cluster.network.splice(0);
     beat(cluster, 'a', ['b', 'c']);
-    cluster.network.push(...told);
+    cluster.network.push(...reported);
     cluster.settle();
     expect(cluster.state('a').log.last).toBe(cluster.state('c').log.last);
     expect(cluster.leader).toBe('c');
@@ -95,7 +95,7 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     expect(cluster.leader).toBe('c');
   });
 
-  it('not to a node that is down: it fails after an election time-out, and the leader stays', () => {
+  it('not to a node that is down: it fails after an election timeout, and the leader stays', () => {
     const cluster = led(three);
     cluster.crash('c');
     broadcastMany(cluster, 'a', 1);
@@ -107,19 +107,19 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     expect(cluster.delivered('b')).toHaveLength(2);
   });
 
-  it('perhaps, if the other node was asked and is silent: it may still start an election', () => {
+  it('with an unknown outcome, if the target was sent TimeoutNow and is silent: it may still start an election', () => {
     const cluster = led(three);
     transfer(cluster, 'a', 100, 'c');
-    const told = [...cluster.network];
+    const reported = [...cluster.network];
     cluster.drop(() => true);
     cluster.timeout('a');
     expect(cluster.answers.get(100)).toEqual({ ok: false, code: 'transfer-failed', definite: false });
-    cluster.network.push(...told);
+    cluster.network.push(...reported);
     cluster.settle();
     expect(cluster.leader).toBe('c');
   });
 
-  it('and new requests are refused in the meantime, while earlier ones are completed', () => {
+  it('and new requests are rejected in the meantime, while earlier ones are completed', () => {
     const cluster = led(three);
     cluster.broadcast('a', 1);
     transfer(cluster, 'a', 2, 'c');

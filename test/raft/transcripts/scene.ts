@@ -1,13 +1,13 @@
 import { present } from '../../../src/base/assert.ts';
-import type { NodeId, Request, Standing } from '../../../src/raft/protocol/messages.ts';
+import type { MemberRole, NodeId, Request } from '../../../src/raft/protocol/messages.ts';
 import type { ProtocolConfig } from '../../../src/raft/protocol/state.ts';
 import { type Envelope, ProtocolCluster } from '../protocol/cluster.ts';
 import { members } from '../protocol/setup.ts';
-import { wordsOfAnswer, wordsOfEnvelope, wordsOfMember, wordsOfMembership } from './words.ts';
+import { formatEnvelope, formatMember, formatMembership, formatReply } from './format.ts';
 
-type Command = (words: readonly string[]) => readonly string[] | undefined;
+type Command = (args: readonly string[]) => readonly string[] | undefined;
 
-/** A cluster that is told what happens by the commands of a transcript, and tells what came of each. */
+/** A cluster that executes the commands of a transcript and reports the result of each. */
 export class Scene {
   #cluster: ProtocolCluster | null = null;
   #names: readonly NodeId[] = [];
@@ -16,8 +16,8 @@ export class Scene {
   #config: Partial<ProtocolConfig> = {};
   #disksAreQuick = false;
   #requests: string[] = [];
-  #told = new Map<NodeId, string>();
-  #answered = new Set<number>();
+  #reported = new Map<NodeId, string>();
+  #replied = new Set<number>();
 
   readonly #commands: Readonly<Record<string, Command>> = {
     // The cluster, before anything happens: a new one with each `nodes`.
@@ -34,12 +34,12 @@ export class Scene {
     pass: ([ms]) => this.#summarize((cluster) => cluster.pass(Number(ms))),
 
     // The commands for the network and the disks.
-    deliver: (words) => this.#watch((cluster) => cluster.deliver(cluster.network.indexOf(this.#find(words)))),
-    drop: (words) => this.#watch((cluster) => this.#drop(cluster, words)),
+    deliver: (args) => this.#watch((cluster) => cluster.deliver(cluster.network.indexOf(this.#find(args)))),
+    drop: (args) => this.#watch((cluster) => this.#drop(cluster, args)),
     exchange: (names) => this.#summarize((cluster) => exchange(cluster, names, () => true)),
     votes: (names) => this.#summarize((cluster) => exchange(cluster, names, isAboutVotes)),
     settle: () => this.#summarize((cluster) => cluster.settle()),
-    partition: (words) => this.#watch((cluster) => partition(cluster, words)),
+    partition: (args) => this.#watch((cluster) => partition(cluster, args)),
     heal: () => this.#watch((cluster) => cluster.heal()),
     sync: ([name = '']) => this.#watch((cluster) => cluster.sync(name)),
     snapshot: ([name = '']) => this.#watch((cluster) => cluster.snapshot(name)),
@@ -49,30 +49,30 @@ export class Scene {
 
     // The commands for requests of clients.
     broadcast: ([name = '', text = '']) =>
-      this.#ask(`broadcast ${text}`, (cluster, id) => cluster.broadcast(name, id, text)),
-    read: ([name = '']) => this.#ask(`read at ${name}`, (cluster, id) => cluster.read(name, id)),
+      this.#submit(`broadcast ${text}`, (cluster, id) => cluster.broadcast(name, id, text)),
+    read: ([name = '']) => this.#submit(`read at ${name}`, (cluster, id) => cluster.read(name, id)),
     'open-session': ([name = '']) => this.#request(name, 'open session', { type: 'open-session' }),
-    /** `send a 2 1 0 x`: the message x, which is number 1 of session 2, whose client knows the answers up to 0. */
+    /** `send a 2 1 0 x`: the message x, which is number 1 of session 2, whose client knows the responses up to 0. */
     send: ([name = '', session, sequence, acknowledged, text = '']) => {
       const stamp = { session: Number(session), sequence: Number(sequence), acknowledged: Number(acknowledged) };
-      return this.#ask(`send ${text}`, (cluster, id) => cluster.broadcast(name, id, text, stamp));
+      return this.#submit(`send ${text}`, (cluster, id) => cluster.broadcast(name, id, text, stamp));
     },
     transfer: ([name = '', to = '']) => this.#request(name, `transfer to ${to}`, { type: 'transfer-leadership', to }),
-    change: ([name = '', ...words]) => {
-      const target = members(...words.map(memberOf));
-      return this.#request(name, `change to ${words.join(' ')}`, { type: 'change-membership', members: target });
+    change: ([name = '', ...args]) => {
+      const target = members(...args.map(memberOf));
+      return this.#request(name, `change to ${args.join(' ')}`, { type: 'change-membership', members: target });
     },
 
-    // Questions.
-    show: () => this.#each((name, cluster) => wordsOfMember(name, cluster.member(name))),
-    members: () => this.#each((name, cluster) => wordsOfMembership(name, cluster.member(name))),
-    network: () => this.#now.network.map(wordsOfEnvelope),
+    // Queries.
+    show: () => this.#each((name, cluster) => formatMember(name, cluster.member(name))),
+    members: () => this.#each((name, cluster) => formatMembership(name, cluster.member(name))),
+    network: () => this.#now.network.map(formatEnvelope),
   };
 
   command(line: string): readonly string[] {
-    const [name = '', ...words] = line.split(/\s+/);
+    const [name = '', ...args] = line.split(/\s+/);
     const command = present(this.#commands[name], () => `no such command: ${name}`);
-    return command(words) ?? [];
+    return command(args) ?? [];
   }
 
   get #now(): ProtocolCluster {
@@ -88,8 +88,8 @@ export class Scene {
     [this.#cluster, this.#names, this.#joining, this.#logs, this.#config] = [null, names, [], {}, {}];
     this.#disksAreQuick = false;
     this.#requests = [];
-    this.#told.clear();
-    this.#answered.clear();
+    this.#reported.clear();
+    this.#replied.clear();
   }
 
   #prepare(prepare: () => unknown): undefined {
@@ -97,60 +97,60 @@ export class Scene {
     prepare();
   }
 
-  /** Tells of whoever changed, of what was sent, and of answers. */
+  /** Reports changed nodes, sent messages and replies. */
   #watch(happen: (cluster: ProtocolCluster) => void): string[] {
-    return this.#tell((cluster) => {
+    return this.#report((cluster) => {
       const before = new Set(cluster.network);
       happen(cluster);
       if (this.#disksAreQuick) syncAll(cluster);
-      return cluster.network.filter((envelope) => !before.has(envelope)).map(wordsOfEnvelope);
+      return cluster.network.filter((envelope) => !before.has(envelope)).map(formatEnvelope);
     });
   }
 
-  /** The same if much happens: of the messages nothing is told. */
+  /** The same, but without the messages. */
   #summarize(happen: (cluster: ProtocolCluster) => void): string[] {
-    return this.#tell((cluster) => {
+    return this.#report((cluster) => {
       happen(cluster);
       return [];
     });
   }
 
-  #tell(happen: (cluster: ProtocolCluster) => readonly string[]): string[] {
+  #report(happen: (cluster: ProtocolCluster) => readonly string[]): string[] {
     const cluster = this.#now;
-    if (this.#told.size === 0) this.#changes(cluster);
+    if (this.#reported.size === 0) this.#changes(cluster);
     const messages = happen(cluster);
     return [...this.#changes(cluster), ...messages, ...this.#answers(cluster)];
   }
 
   #changes(cluster: ProtocolCluster): string[] {
     return cluster.names.flatMap((name) => {
-      const words = wordsOfMember(name, cluster.member(name));
-      const isNew = this.#told.get(name) !== words;
-      this.#told.set(name, words);
-      return isNew ? [words] : [];
+      const args = formatMember(name, cluster.member(name));
+      const isNew = this.#reported.get(name) !== args;
+      this.#reported.set(name, args);
+      return isNew ? [args] : [];
     });
   }
 
   #answers(cluster: ProtocolCluster): string[] {
-    const fresh = [...cluster.answers].filter(([requestId]) => !this.#answered.has(requestId));
-    return fresh.map(([requestId, answer]) => {
-      this.#answered.add(requestId);
-      return `answer to ${this.#requests[requestId - 1]}: ${wordsOfAnswer(answer)}`;
+    const fresh = [...cluster.answers].filter(([requestId]) => !this.#replied.has(requestId));
+    return fresh.map(([requestId, reply]) => {
+      this.#replied.add(requestId);
+      return `answer to ${this.#requests[requestId - 1]}: ${formatReply(reply)}`;
     });
   }
 
-  #ask(request: string, ask: (cluster: ProtocolCluster, requestId: number) => void): string[] {
+  #submit(request: string, ask: (cluster: ProtocolCluster, requestId: number) => void): string[] {
     return this.#watch((cluster) => ask(cluster, this.#requests.push(request)));
   }
 
-  #request(name: NodeId, words: string, request: Request): string[] {
-    return this.#ask(words, (cluster, id) => cluster.request(name, id, request));
+  #request(name: NodeId, args: string, request: Request): string[] {
+    return this.#submit(args, (cluster, id) => cluster.request(name, id, request));
   }
 
-  #each(words: (name: NodeId, cluster: ProtocolCluster) => string): string[] {
+  #each(args: (name: NodeId, cluster: ProtocolCluster) => string): string[] {
     const cluster = this.#now;
     this.#changes(cluster);
-    return cluster.names.map((name) => words(name, cluster));
+    return cluster.names.map((name) => args(name, cluster));
   }
 
   /** `a->b`, or `a->b vote`: the oldest such message. */
@@ -161,10 +161,10 @@ export class Scene {
     return present(found, `no such message is under way: ${link} ${kind ?? ''}`);
   }
 
-  #drop(cluster: ProtocolCluster, words: readonly string[]): void {
-    if (words[0] === 'all') cluster.drop(() => true);
+  #drop(cluster: ProtocolCluster, args: readonly string[]): void {
+    if (args[0] === 'all') cluster.drop(() => true);
     else {
-      const dropped = this.#find(words);
+      const dropped = this.#find(args);
       cluster.drop((envelope) => envelope === dropped);
     }
   }
@@ -175,10 +175,10 @@ function optionOf(word: string | undefined): boolean | number {
 }
 
 /** `d`, or `d:learner`. */
-function memberOf(word: string): readonly [NodeId, Standing] {
-  const [id = '', standing = 'voter'] = word.split(':');
-  if (standing !== 'voter' && standing !== 'learner') throw new Error(`no such standing: ${standing}`);
-  return [id, standing];
+function memberOf(word: string): readonly [NodeId, MemberRole] {
+  const [id = '', role = 'voter'] = word.split(':');
+  if (role !== 'voter' && role !== 'learner') throw new Error(`no such role: ${role}`);
+  return [id, role];
 }
 
 function syncAll(cluster: ProtocolCluster): void {
@@ -189,11 +189,11 @@ function syncAll(cluster: ProtocolCluster): void {
 function exchange(cluster: ProtocolCluster, names: readonly NodeId[], isMeant: (envelope: Envelope) => boolean): void {
   for (let i = 0; i < 10_000; i++) {
     for (const name of names) cluster.sync(name);
-    const place = cluster.network.findIndex(
+    const index = cluster.network.findIndex(
       (envelope) => names.includes(envelope.from) && names.includes(envelope.to) && isMeant(envelope),
     );
-    if (place === -1) return;
-    cluster.deliver(place);
+    if (index === -1) return;
+    cluster.deliver(index);
   }
   throw new Error('they do not come to an end');
 }
@@ -203,8 +203,8 @@ function isAboutVotes({ message }: Envelope): boolean {
 }
 
 /** `partition a b | c d e` */
-function partition(cluster: ProtocolCluster, words: readonly string[]): void {
-  const sides = words.join(' ').split('|');
+function partition(cluster: ProtocolCluster, args: readonly string[]): void {
+  const sides = args.join(' ').split('|');
   const sideOf = (name: NodeId) => sides.findIndex((side) => side.split(' ').includes(name));
   cluster.isCut = (from, to) => sideOf(from) !== sideOf(to);
 }

@@ -1,7 +1,7 @@
 import { Scene } from './scene.ts';
 
 /**
- * A transcript is a story of a cluster in plain text. Lines that begin with `>` are commands; what comes of each stands below
+ * A transcript is a trace of a cluster in plain text. Lines that begin with `>` are commands; the output of each follows
  * it. Lines that begin with `#` are for the reader. The commands are those of scene.ts.
  */
 export function play(transcript: string): string {

@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { findPrograms } from '../../../src/simulator/databases/postgres/installed/programs.ts';
-import { virtualSql } from '../../../src/simulator/databases/postgres/installed/virtual-sql.ts';
+import { rewriteSql } from '../../../src/simulator/databases/postgres/installed/virtual-sql.ts';
 import { isLong } from '../../support/long.ts';
 import { needsPostgres } from '../../support/needs.ts';
 import { besidePostgres } from '../../support/postgres-world.ts';
@@ -15,7 +15,7 @@ import { specOf } from '../../support/spec.ts';
 
 const programAt = (name: string): string => join(import.meta.dirname, 'programs', name);
 
-it('says how to install a server if there is none', () => {
+it('explains how to install PostgreSQL if it is missing', () => {
   const expected = { name: 'UsageError', code: 'no-postgres', remedy: expect.stringContaining('apt install') };
   expect(() => findPrograms([import.meta.dirname])).toThrow(expect.objectContaining(expected));
 });
@@ -27,14 +27,14 @@ it.each([
   [`select 'it''s current_date', e'\\' current_date', $$current_date$$, "current_date" -- current_date`, null],
   ['select t.current_date, 1 as localtime, my_current_date', null],
   ['update jobs set lock_timeout = 5', null],
-])('rewrites only what reads the real clock: %s', (given, expected) => {
-  expect(virtualSql(given).sql).toBe(expected ?? given);
+])('rewrites only what reads the real clock: %s', (input, expected) => {
+  expect(rewriteSql(input).sql).toBe(expected ?? input);
 });
 
 describe.skipIf(!needsPostgres())('an installed server', () => {
   const server = true;
 
-  it('lets transactions overlap, in virtual time and repeatably', async () => {
+  it('lets transactions overlap, deterministically and in virtual time', async () => {
     const lines = await besidePostgres(programAt('overlaps.mjs'), { server });
     expect(lines).toEqual([
       'different rows: ["ok 0","ok 0"]',
@@ -56,7 +56,7 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
     }
   });
 
-  it.runIf(isLong)('tells clients the same as PGlite, where PGlite can', async () => {
+  it.runIf(isLong)('gives the same results as PGlite for what PGlite supports', async () => {
     const clients = programAt('clients.mjs');
     expect(await besidePostgres(clients, { server })).toEqual(await besidePostgres(clients));
   });
@@ -76,17 +76,17 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
   it.runIf(isLong).each([
     [{ sql: 'create tabel' }, 'bad-system', 'syntax error at or near "tabel"'],
     [{ settings: { work_mem: 'much' } }, 'not-simulated', 'invalid value for parameter "work_mem"'],
-  ])('says what is wrong with %j', async (options, code, text) => {
+  ])('reports an error for %j', async (options, code, text) => {
     const run = besidePostgres(programAt('writer.mjs'), { server, ...options });
     await expect(run).rejects.toMatchObject({ name: 'UsageError', code, message: expect.stringContaining(text) });
   });
 
-  it.runIf(isLong)('finds the counts that the example loses, and none with FOR UPDATE', async () => {
+  it.runIf(isLong)('finds the lost updates in the example, and none with FOR UPDATE', async () => {
     const system = await loadSystem(join(import.meta.dirname, '../../../examples/counts.ts'));
     const run = (read: string) => {
       const load = { timeLimitMs: 3000, rate: 60, latencyUs: { link: [5000, 10_000] } } as const;
-      const given = { backend: 'sim', system, systemOptions: { read }, nemeses: ['kill:nodes=db'], ...load } as const;
-      return simulateRun(specOf(given, 1), { system: system.definition });
+      const input = { backend: 'sim', system, systemOptions: { read }, nemeses: ['kill:nodes=db'], ...load } as const;
+      return simulateRun(specOf(input, 1), { system: system.definition });
     };
     expect((await run('plain')).results.anomalies.map(({ kind }) => kind)).toContain('out-of-bounds');
     const locked = await run('for-update');

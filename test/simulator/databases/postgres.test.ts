@@ -4,14 +4,14 @@ import { simulateRun } from '../../../src/controller/simulation.ts';
 import { preparedSystem } from '../../../src/controller/spec/user-module.ts';
 import { postgres } from '../../../src/simulator/databases/postgres.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
-import { withProgramFiles } from '../../support/hosted-world.ts';
 import { isLong } from '../../support/long.ts';
 import { besidePostgres } from '../../support/postgres-world.ts';
+import { withProgramFiles } from '../../support/sim-programs.ts';
 import { specOf } from '../../support/spec.ts';
 
 const clients = join(import.meta.dirname, 'programs/clients.mjs');
 
-it('gives each client what PostgreSQL keeps for it', async () => {
+it('keeps session state per client', async () => {
   const lines = await besidePostgres(clients);
   expect(lines).toEqual([
     'names of prepared statements: [1,2,1]',
@@ -37,7 +37,7 @@ it('gives each client what PostgreSQL keeps for it', async () => {
   expect(await besidePostgres(clients)).toEqual(lines);
 });
 
-/** Each case has what the refusal names, and the requests of the clients a, b and a again. They follow each other after 200 ms. */
+/** Each case has the expected error text, and the requests of clients a, b and a again, sent 200 ms apart. */
 const refused = [
   ['an open transaction', 'begin; select 1', 'select 1'],
   ['pg_sleep()', 'do $$ begin perform pg_sleep(0.01); exception when others then null; end $$'],
@@ -61,7 +61,7 @@ const refused = [
   ['extension "postgis"', 'create extension postgis'],
 ];
 
-it.each(isLong ? refused : refused.slice(0, 2))('refuses %s: %s', async (what, ...requests) => {
+it.each(isLong ? refused : refused.slice(0, 2))('rejects %s: %s', async (feature, ...requests) => {
   const program = `import { connect } from ${JSON.stringify(join(import.meta.dirname, 'programs/queries.mjs'))};
     const clients = [await connect(), await connect()];
     for (const [index, sql] of ${JSON.stringify(requests)}.entries()) {
@@ -71,11 +71,11 @@ it.each(isLong ? refused : refused.slice(0, 2))('refuses %s: %s', async (what, .
   await withProgramFiles({ 'program.mjs': program }, async (folder) => {
     const [line] = await besidePostgres(join(folder, 'program.mjs'));
     expect(line).toContain('cannot simulate');
-    expect(line).toContain(what);
+    expect(line).toContain(feature);
   });
 });
 
-it.runIf(isLong)('warns in the verdict that races were not tried, and gives no verdict after a refusal', async () => {
+it.runIf(isLong)('warns that race conditions were not tested, and gives no verdict for unsupported SQL', async () => {
   const main = `import http from 'node:http';
     import { connect } from ${JSON.stringify(join(import.meta.dirname, 'programs/queries.mjs'))};
     const db = await connect();
@@ -95,7 +95,7 @@ it.runIf(isLong)('warns in the verdict that races were not tried, and gives no v
     };
     expect((await run('select 1')).results).toMatchObject({
       valid: true,
-      neverHit: [expect.stringMatching(/^races .* not tried.*server: true/)],
+      warnings: [expect.stringMatching(/^races .* not tried.*server: true/)],
     });
     await expect(run('select pg_sleep(1)')).rejects.toMatchObject({
       code: 'not-simulated',
@@ -106,7 +106,7 @@ it.runIf(isLong)('warns in the verdict that races were not tried, and gives no v
 
 const writer = join(import.meta.dirname, 'programs/writer.mjs');
 const sql = 'create table rows (value int)';
-const seeds = Array.from({ length: isLong ? 40 : 1 }, (_, place) => place + 1);
+const seeds = Array.from({ length: isLong ? 40 : 1 }, (_, index) => index + 1);
 
 it.each(seeds)('keeps all acknowledged rows through kills and power cuts: seed %i', async (seed) => {
   const ends = [
@@ -117,19 +117,19 @@ it.each(seeds)('keeps all acknowledged rows through kills and power cuts: seed %
   expect(await besidePostgres(writer, { seed, sql, ends })).toEqual(['true 0']);
 });
 
-it('loses the last rows of a killed server if it commits before it has written them', async () => {
+it('loses the last rows on a kill if synchronous_commit is off', async () => {
   const [line = ''] = await besidePostgres(writer, {
     sql,
     ends: [[3000, 'crash']],
     settings: { synchronous_commit: 'off' },
   });
   const [, lost] = line.split(' ');
-  // PostgreSQL's documentation promises at most three times `wal_writer_delay`, which is 200 ms.
+  // PostgreSQL's documentation guarantees at most three times `wal_writer_delay`, which is 200 ms.
   expect(Number(lost)).toBeGreaterThan(0);
   expect(Number(lost)).toBeLessThan(30);
 });
 
-it.runIf(isLong)('has the database that was described, and keeps no shared memory of killed servers', async () => {
+it.runIf(isLong)('creates the configured database, and frees the shared memory of killed servers', async () => {
   const program = join(import.meta.dirname, 'programs/after-kills.mjs');
   const described = { database: "o'shop", sql };
   const lines = await besidePostgres(program, described);

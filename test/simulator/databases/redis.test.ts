@@ -25,8 +25,8 @@ function cacheWorld(settings: Readonly<Record<string, string>> = {}) {
     return redis(settings).simulate?.({ ...ports, ...rest, exit } as unknown as SimulatedMachine);
   };
   /** Sends commands over a new connection, and returns what came back within the given time, in lines. */
-  const ask = async (forMs: number, ...commands: readonly string[]) => {
-    let answers = '';
+  const sendCommands = async (durationMs: number, ...commands: readonly string[]) => {
+    let replies = '';
     const nothing = () => undefined;
     const socket = client.sockets.connect(
       { host: 'cache', port: 6379 },
@@ -34,38 +34,45 @@ function cacheWorld(settings: Readonly<Record<string, string>> = {}) {
         ...{ ended: nothing, drained: nothing, failed: nothing },
         opened: () => socket.write(Buffer.from(commands.map((command) => `${command}\r\n`).join(''))),
         received: (bytes) => {
-          answers += Buffer.from(bytes).toString();
+          replies += Buffer.from(bytes).toString();
         },
       },
     );
-    await world.clock.run(world.clock.nowNs() + forMs * 1e6);
+    await world.clock.run(world.clock.nowNs() + durationMs * 1e6);
     socket.close();
-    return answers.split('\r\n').slice(0, -1);
+    return replies.split('\r\n').slice(0, -1);
   };
-  return { host, begin, ask };
+  return { host, begin, ask: sendCommands };
 }
 
 describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
-  it('runs scripts and transactions, and keeps its deadlines in virtual time', async () => {
-    const { begin, ask } = cacheWorld();
+  it('runs scripts and transactions, and expires keys in virtual time', async () => {
+    const { begin, ask: sendCommands } = cacheWorld();
     await begin();
-    expect(await ask(20, 'EVAL "return redis.call(\'incr\', KEYS[1]) + 1" 1 n', 'SET k v PX 50')).toEqual([
+    expect(await sendCommands(20, 'EVAL "return redis.call(\'incr\', KEYS[1]) + 1" 1 n', 'SET k v PX 50')).toEqual([
       ':2',
       '+OK',
     ]);
-    expect(await ask(5, 'EVAL "return {pcall(error, \'no\')}" 0')).toEqual(['*2', '$-1', '$2', 'no']);
-    expect(await ask(5, 'MULTI', 'INCR n', 'EXEC', 'GET k')).toEqual(['+OK', '+QUEUED', '*1', ':2', '$1', 'v']);
-    expect(await ask(100, 'GET missing')).toEqual(['$-1']);
-    expect(await ask(5, 'GET k')).toEqual(['$-1']);
-    expect(await ask(900, 'BLPOP list 1')).toEqual([]);
-    expect(await ask(1200, 'BLPOP list 1')).toEqual(['*-1']);
+    expect(await sendCommands(5, 'EVAL "return {pcall(error, \'no\')}" 0')).toEqual(['*2', '$-1', '$2', 'no']);
+    expect(await sendCommands(5, 'MULTI', 'INCR n', 'EXEC', 'GET k')).toEqual([
+      '+OK',
+      '+QUEUED',
+      '*1',
+      ':2',
+      '$1',
+      'v',
+    ]);
+    expect(await sendCommands(100, 'GET missing')).toEqual(['$-1']);
+    expect(await sendCommands(5, 'GET k')).toEqual(['$-1']);
+    expect(await sendCommands(900, 'BLPOP list 1')).toEqual([]);
+    expect(await sendCommands(1200, 'BLPOP list 1')).toEqual(['*-1']);
   });
 
-  it('has the integers of a 64-bit server', async () => {
-    const { begin, ask } = cacheWorld();
+  it('uses 64-bit integers', async () => {
+    const { begin, ask: sendCommands } = cacheWorld();
     await begin();
     const lua = (expression: string): string => `EVAL "return ${expression}" 0`;
-    await ask(
+    await sendCommands(
       20,
       'RPUSH l a b',
       'ZADD z 1 m',
@@ -75,7 +82,7 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
       'SET n -5',
       'SET big 2147483647',
     );
-    const answers = {
+    const replies = {
       [lua("string.format('%d %x %x', 1767225600123, 2^40, -1)")]: '1767225600123 10000000000 ffffffffffffffff',
       [lua("tonumber('1ffffffffff', 16)")]: ':2199023255551',
       [lua("string.sub('abc', 2, 2^40)")]: 'bc',
@@ -98,64 +105,66 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
       'CONFIG GET maxmemory': 'maxmemory 0',
       'CONFIG SET client-query-buffer-limit 4gb': '+OK',
     };
-    for (const [command, answer] of Object.entries(answers)) {
-      const values = (await ask(20, command)).filter((line) => !/^[*$]/.test(line));
-      expect(values.join(' '), command).toBe(answer);
+    for (const [command, reply] of Object.entries(replies)) {
+      const values = (await sendCommands(20, command)).filter((line) => !/^[*$]/.test(line));
+      expect(values.join(' '), command).toBe(reply);
     }
   });
 
-  it('saves in the background, and has the data when it starts again after a power cut', async () => {
-    const { host, begin, ask } = cacheWorld();
+  it('saves in the background, and recovers the data after a power loss', async () => {
+    const { host, begin, ask: sendCommands } = cacheWorld();
     await begin();
-    expect(await ask(300, 'SET a 1', 'BGSAVE')).toEqual(['+OK', '+Background saving started']);
-    await ask(5, 'SET b 2');
+    expect(await sendCommands(300, 'SET a 1', 'BGSAVE')).toEqual(['+OK', '+Background saving started']);
+    await sendCommands(5, 'SET b 2');
     host.powerLoss();
     await begin();
-    expect(await ask(5, 'GET a', 'GET b')).toEqual(['$1', '1', '$-1']);
+    expect(await sendCommands(5, 'GET a', 'GET b')).toEqual(['$1', '1', '$-1']);
   });
 
-  it('rewrites its log while it serves clients, and loses nothing', async () => {
-    const { host, begin, ask } = cacheWorld({ appendonly: 'yes', appendfsync: 'always' });
+  it('rewrites its AOF under load without losing data', async () => {
+    const { host, begin, ask: sendCommands } = cacheWorld({ appendonly: 'yes', appendfsync: 'always' });
     await begin();
-    await ask(500, 'SET a 1', 'BGREWRITEAOF', 'SET b 2');
-    expect((await ask(5, 'INFO persistence')).filter((line) => /rewrites:|bgrewrite_status/.test(line))).toEqual([
-      'aof_last_bgrewrite_status:ok',
-      'aof_rewrites:1',
-    ]);
+    await sendCommands(500, 'SET a 1', 'BGREWRITEAOF', 'SET b 2');
+    expect(
+      (await sendCommands(5, 'INFO persistence')).filter((line) => /rewrites:|bgrewrite_status/.test(line)),
+    ).toEqual(['aof_last_bgrewrite_status:ok', 'aof_rewrites:1']);
     host.powerLoss();
     await begin();
-    expect(await ask(5, 'MGET a b')).toEqual(['*2', '$1', '1', '$1', '2']);
+    expect(await sendCommands(5, 'MGET a b')).toEqual(['*2', '$1', '1', '$1', '2']);
   });
 
   // Redis syncs in the first tick of its timer, which comes every 100 ms, in each new second.
   it.each([
     ['always', 0],
     ['everysec', 1100],
-  ])('with appendfsync %s, starts after each power cut and has all but the last %i ms', async (appendfsync, mostMs) => {
-    const { host, begin, ask } = cacheWorld({ appendonly: 'yes', appendfsync });
-    await begin();
-    const stepMs = 20;
-    const lostMs: number[] = [];
-    for (let cut = 0; cut < (isLong ? 40 : 6); cut++) {
-      const acknowledged = 60 + ((cut * 17) % 100);
-      for (let count = 1; count <= acknowledged; count++)
-        expect(await ask(stepMs, `INCR n${cut}`)).toEqual([`:${count}`]);
-      host.powerLoss();
+  ])(
+    'with appendfsync %s, recovers from each power loss and loses at most the last %i ms',
+    async (appendfsync, maxLostMs) => {
+      const { host, begin, ask: sendCommands } = cacheWorld({ appendonly: 'yes', appendfsync });
       await begin();
-      const [, kept] = await ask(500, `GET n${cut}`);
-      lostMs.push((acknowledged - Number(kept)) * stepMs);
-    }
-    expect(Math.max(...lostMs)).toBeLessThanOrEqual(mostMs);
-    expect(Math.max(...lostMs)).toBeGreaterThanOrEqual(mostMs / 4);
-  });
+      const stepMs = 20;
+      const lostMs: number[] = [];
+      for (let cut = 0; cut < (isLong ? 40 : 6); cut++) {
+        const acknowledged = 60 + ((cut * 17) % 100);
+        for (let count = 1; count <= acknowledged; count++)
+          expect(await sendCommands(stepMs, `INCR n${cut}`)).toEqual([`:${count}`]);
+        host.powerLoss();
+        await begin();
+        const [, survivors] = await sendCommands(500, `GET n${cut}`);
+        lostMs.push((acknowledged - Number(survivors)) * stepMs);
+      }
+      expect(Math.max(...lostMs)).toBeLessThanOrEqual(maxLostMs);
+      expect(Math.max(...lostMs)).toBeGreaterThanOrEqual(maxLostMs / 4);
+    },
+  );
 
-  it('says that replicas are not simulated, instead of blaming Redis', async () => {
-    const { begin, ask } = cacheWorld();
+  it('reports replicas as not simulated, not as a crash', async () => {
+    const { begin, ask: sendCommands } = cacheWorld();
     await begin();
-    await expect(ask(2000, 'REPLICAOF other 6379')).rejects.toMatchObject({ code: 'ERR_NOT_SIMULATED' });
+    await expect(sendCommands(2000, 'REPLICAOF other 6379')).rejects.toMatchObject({ code: 'ERR_NOT_SIMULATED' });
   });
 
-  it('keeps what it has acknowledged to ioredis, in the same way again', async () => {
+  it('keeps the writes acknowledged to ioredis, deterministically', async () => {
     const system = await loadSystem(join(import.meta.dirname, '../../support/cache.ts'));
     const nemeses = ['power:every=1:for=0.3', 'kill:every=2:for=0.3'];
     const options = specOf({ backend: 'sim', system, timeLimitMs: 2000, rate: 50, nemeses }, 1);

@@ -1,32 +1,32 @@
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { runHosted, withProgramFiles } from '../../support/hosted-world.ts';
 import { isLong } from '../../support/long.ts';
+import { runSimulated, withProgramFiles } from '../../support/sim-programs.ts';
 
 const remedy = /is not simulated \(called at .*main\.js:1:\d+\).* node-sqlite3-wasm/;
 
-it.runIf(isBuiltin('node:sqlite'))('refuses node:sqlite when it is used, and says what works instead', async () => {
+it.runIf(isBuiltin('node:sqlite'))('rejects node:sqlite on use, and suggests an alternative', async () => {
   const main =
     "const sqlite = require('node:sqlite'); console.log('loaded'); new sqlite.DatabaseSync(__dirname + '/x');";
   await withProgramFiles({ 'main.js': main }, async (folder) => {
-    const lines = await runHosted({ n1: join(folder, 'main.js') });
+    const lines = await runSimulated({ n1: join(folder, 'main.js') });
     expect(lines[0]).toContain('loaded');
     expect(lines.at(-1)).toMatch(remedy);
   });
 });
 
-it('refuses the add-on of better-sqlite3 aloud, even if the program catches the error', async () => {
+it('reports the better-sqlite3 add-on as unsupported, even if the program catches the error', async () => {
   const files = { 'main.js': "try { require('./better_sqlite3.node'); } catch {}", 'better_sqlite3.node': '' };
   await withProgramFiles(files, async (folder) => {
-    expect(await runHosted({ n1: join(folder, 'main.js') })).toEqual([expect.stringMatching(remedy)]);
+    expect(await runSimulated({ n1: join(folder, 'main.js') })).toEqual([expect.stringMatching(remedy)]);
   });
 });
 
-/** Returns the number of committed rows that node-sqlite3-wasm lacks after a power cut. */
+/** Returns the number of committed rows that node-sqlite3-wasm has lost after a power cut. */
 async function lostRows(seed: number, pragma: string): Promise<number> {
   const cutMs = 150 + 7 * seed;
-  const lines = await runHosted(
+  const lines = await runSimulated(
     { n1: join(import.meta.dirname, 'programs/sqlite-writer.mjs') },
     { seed, timeMs: cutMs + 100, endsMs: { n1: [cutMs, 'powerLoss'] }, environment: { PRAGMA: pragma } },
   );

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { DiskImpairment } from '../../../src/base/ports/conditions.ts';
-import { hostedMachine, runHosted, withProgramFiles } from '../../support/hosted-world.ts';
+import type { DiskFault } from '../../../src/base/ports/conditions.ts';
 import { isLong } from '../../support/long.ts';
+import { createSimProgram, runSimulated, withProgramFiles } from '../../support/sim-programs.ts';
 
 type FileOperation = readonly [form: string, name: string, ...given: unknown[]];
 const runnerFile = join(import.meta.dirname, 'random-file-operations.cjs');
@@ -62,12 +62,12 @@ const operation = fc.oneof(
   // Only these functions take descriptors; with callbacks, Node 20 reports their errors wrongly.
   fc.tuple(fc.constant('sync'), fc.constant('writeFile'), fd, text),
   fc.tuple(fc.constant('sync'), fc.constant('readFile'), fd, fc.constant('utf8')),
-  ...operations.map(([name, ...given]) =>
-    fc.tuple(fc.constantFrom('sync', 'callback', 'promise'), fc.constant(name), ...given),
+  ...operations.map(([name, ...args]) =>
+    fc.tuple(fc.constantFrom('sync', 'callback', 'promise'), fc.constant(name), ...args),
   ),
 ) as fc.Arbitrary<FileOperation>;
 
-it('does with files what a real disk does', async () => {
+it('matches a real disk on random file operations', async () => {
   const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 1e9);
   const numRuns = isLong ? 3000 : 60;
   const cases = fc.sample(fc.array(operation, { minLength: 5, maxLength: 25 }), { seed, numRuns });
@@ -83,12 +83,12 @@ it('does with files what a real disk does', async () => {
   try {
     await withProgramFiles({ 'main.js': main, 'cases.json': JSON.stringify(cases) }, async (folder) => {
       copyFileSync(runnerFile, join(folder, 'run.cjs'));
-      const lines = await runHosted({ n1: join(folder, 'main.js') });
+      const lines = await runSimulated({ n1: join(folder, 'main.js') });
       for (const [number, operations] of cases.entries()) {
-        const place = join(base, String(number));
-        mkdirSync(place);
+        const index = join(base, String(number));
+        mkdirSync(index);
         const simulated = JSON.parse(lines[number]?.replace(/^\S+ n1: /, '') ?? 'null');
-        const real = JSON.parse(JSON.stringify(await runFileOperations(fs, place, operations)));
+        const real = JSON.parse(JSON.stringify(await runFileOperations(fs, index, operations)));
         expect(simulated, `seed ${seed}, case ${number}: ${JSON.stringify(operations)}`).toEqual(real);
       }
     });
@@ -101,21 +101,21 @@ describe('no function reaches the real disk', () => {
   /** The functions of an object, and one that a newer version of Node might have. */
   const functionsOf = (real: object): string[] =>
     Object.getOwnPropertyNames(real).filter((name) => typeof Reflect.get(real, name) === 'function');
-  const computing = ['Stats', 'Dirent', 'Dir', '_toUnixTimestamp'];
+  const pureFunctions = ['Stats', 'Dirent', 'Dir', '_toUnixTimestamp'];
 
   it.each([
     ['fs', fs, (files: typeof fs) => files],
     ['fs.promises', fs.promises, (files: typeof fs) => files.promises],
-  ])('each function of %s is simulated or refused', async (prefix, real, ofProgram) => {
+  ])('each function of %s is simulated or throws', async (prefix, real, simulatedModule) => {
     Object.defineProperty(real, 'newInNode', { value: () => 'reached', configurable: true, enumerable: true });
     try {
       await withProgramFiles({ 'package.json': '{}', 'main.js': '' }, async (folder) => {
-        const program = hostedMachine({ file: join(folder, 'main.js') });
-        const simulated = ofProgram(program.builtin('fs') as typeof fs) as object;
+        const program = createSimProgram({ file: join(folder, 'main.js') });
+        const simulated = simulatedModule(program.builtin('fs') as typeof fs) as object;
         const names = functionsOf(real);
         expect(names.length).toBeGreaterThan(30);
         const same = names.filter((name) => Reflect.get(simulated, name) === Reflect.get(real, name));
-        expect(same.filter((name) => !computing.includes(name))).toEqual([]);
+        expect(same.filter((name) => !pureFunctions.includes(name))).toEqual([]);
         expect(() => (Reflect.get(simulated, 'newInNode') as () => unknown)()).toThrow(
           `${prefix}.newInNode is not simulated`,
         );
@@ -125,7 +125,7 @@ describe('no function reaches the real disk', () => {
     }
   });
 
-  it('calls of all functions leave a real folder as it was', async () => {
+  it('no fs function modifies a real folder', async () => {
     // Each function gets paths of the program's own folder in all forms that it may take.
     const main = `
       const fs = require('fs');
@@ -157,7 +157,7 @@ describe('no function reaches the real disk', () => {
             return [name, mode, size, mtimeMs];
           });
       const before = tree();
-      const lines = await runHosted({ n1: join(folder, 'main.js') });
+      const lines = await runSimulated({ n1: join(folder, 'main.js') });
       expect(tree()).toEqual(before);
       const refused = lines.find((line) => line.includes('refused: '))?.split(' ') ?? [];
       expect(refused).toEqual(expect.arrayContaining(['fs.watch', 'fs.symlinkSync', 'fs.promises.symlink']));
@@ -179,24 +179,24 @@ it.each([
   ["process.binding('fs')", 'process.binding is not simulated'],
   ["process.report.writeReport('report')", 'process.report.writeReport is not simulated'],
   ["require('v8').writeHeapSnapshot('snapshot')", 'v8.writeHeapSnapshot is not simulated'],
-])('programs find no other way to the real disk: %s', async (code, outcome) => {
+])('blocks other routes to the real disk: %s', async (code, outcome) => {
   const folderBefore = process.cwd();
   await withProgramFiles({ 'package.json': '{}', 'main.js': `console.log(${code});` }, async (folder) => {
-    expect((await runHosted({ n1: join(folder, 'main.js') })).join('\n')).toContain(outcome);
+    expect((await runSimulated({ n1: join(folder, 'main.js') })).join('\n')).toContain(outcome);
   });
   expect(process.cwd()).toBe(folderBefore);
 });
 
-it('a program does not end before its file operations have', async () => {
+it('pending file operations keep a program alive', async () => {
   const main = `require('fs').writeFile('/data/x', 'text', () => require('fs').promises.readFile('/data/x', 'utf8').then(console.log));`;
   await withProgramFiles({ 'package.json': '{}', 'main.js': main }, async (folder) => {
-    const lines = await runHosted({ n1: join(folder, 'main.js') }, { endsWhenIdle: true });
+    const lines = await runSimulated({ n1: join(folder, 'main.js') }, { exitsWhenIdle: true });
     expect(lines.map((line) => line.replace(/^.*n1: /, ''))).toEqual(['text', expect.stringContaining('status 0')]);
   });
 });
 
-describe('files of a machine', () => {
-  /** Writes a file in one way, and after the next start tells what is left of it. */
+describe('files on a simulated disk', () => {
+  /** Writes a file, restarts the machine, and returns what survived. */
   const outcomesOf = async (write: string, end: 'crash' | 'powerLoss'): Promise<string[]> => {
     const main = `
       const fs = require('fs');
@@ -214,7 +214,7 @@ describe('files of a machine', () => {
     return withProgramFiles({ 'package.json': '{}', 'main.js': main }, async (folder) => {
       const left = new Set<string>();
       for (let seed = 1; seed <= 20; seed++) {
-        const lines = await runHosted(
+        const lines = await runSimulated(
           { n1: join(folder, 'main.js') },
           { seed, timeMs: 1000, endsMs: { n1: [500, end] } },
         );
@@ -226,7 +226,7 @@ describe('files of a machine', () => {
   };
   const write = `fs.writeFileSync('/data/file', 'new');`;
 
-  it('all stay when the process is killed', async () => {
+  it('survive a kill', async () => {
     expect(await outcomesOf(write, 'crash')).toEqual(['new']);
   });
 
@@ -234,11 +234,11 @@ describe('files of a machine', () => {
     expect(await outcomesOf(write, 'powerLoss')).toEqual(['', 'new', 'none']);
   });
 
-  it('may lose their name if only their content was synced', async () => {
+  it('may lose their directory entry if only the file was synced', async () => {
     expect(await outcomesOf(`${write} sync('/data/file');`, 'powerLoss')).toEqual(['new', 'none']);
   });
 
-  it('stay if they and their directory were synced', async () => {
+  it('survive if the file and its directory were synced', async () => {
     expect(await outcomesOf(`${write} sync('/data/file'); sync('/data');`, 'powerLoss')).toEqual(['new']);
   });
 
@@ -254,14 +254,14 @@ describe('files of a machine', () => {
       }, 1000);`;
     await withProgramFiles({ 'package.json': '{}', 'main.js': main }, async (folder) => {
       const operations = ['fdatasync'] as const;
-      const impairments: readonly DiskImpairment[] = [
+      const impairments: readonly DiskFault[] = [
         { kind: 'full' },
         { kind: 'error', code: 'EIO', ratio: 1, operations },
         { kind: 'slow', extra: { kind: 'constant', ns: 600e6 }, operations },
       ];
       const outcomes = [];
       for (const impairment of impairments) {
-        const lines = await runHosted(
+        const lines = await runSimulated(
           { n1: join(folder, 'main.js') },
           { timeMs: 1900, impairments: { n1: impairment } },
         );
@@ -271,7 +271,7 @@ describe('files of a machine', () => {
     });
   });
 
-  it('are replaced as a whole if a synced file is renamed onto them', async () => {
+  it('are replaced atomically if a synced file is renamed onto them', async () => {
     const replace = `${write} sync('/data/file'); sync('/data'); fs.writeFileSync('/data/next', 'two'); sync('/data/next'); fs.renameSync('/data/next', '/data/file');`;
     expect(await outcomesOf(replace, 'powerLoss')).toEqual(['new', 'two']);
   });

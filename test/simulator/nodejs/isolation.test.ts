@@ -18,7 +18,7 @@ function evaluated(expression: string, files = {}, environment = {}): Promise<st
   );
 }
 
-it('refuses child processes by every route', () => {
+it('blocks every way to spawn a child process', () => {
   const routes = `const cp = require('child_process'), { promisify } = require('util'), file = __dirname + '/escaped';
     const extra = () => 0;
     for (const route of [
@@ -126,7 +126,7 @@ it('shows both copies of the module the same variables, and stores them for repl
       MODE: 'lax',
       API_TOKEN: 'hunter2',
     });
-    expect(replayed.stdout).toContain('1 of 1 made the same history');
+    expect(replayed.stdout).toContain('1 of 1 had the same history');
     expect(replayed.stderr).toContain('the run read DATABASE, which may be a secret');
   });
 });

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { runHosted, withProgramFiles } from '../../support/hosted-world.ts';
+import { runSimulated, withProgramFiles } from '../../support/sim-programs.ts';
 
 const server = `
 import { createServer } from 'node:http';
@@ -20,17 +20,17 @@ const ask = async () => {
 setInterval(ask, 1000);
 `;
 
-it('runs unmodified programs on virtual time, the same way for the same seed', async () => {
+it('runs unmodified programs deterministically in virtual time', async () => {
   await withProgramFiles({ 'server.ts': server, 'client.js': client }, async (folder) => {
     const programs = { server: join(folder, 'server.ts'), client: join(folder, 'client.js') };
-    const lines = await runHosted(programs, { timeMs: 3500 });
+    const lines = await runSimulated(programs, { timeMs: 3500 });
     expect(lines).toHaveLength(4);
     expect(lines[0]).toBe('0.000 server: listens');
     expect(lines[3]).toMatch(
       /^300\d\.\d+ client: 200 {"received":\["0\.\d+","0\.\d+","0\.\d+"\],"from":"10\.0\.0\.2"} Tue, 01 Dec 2026 00:00:03 GMT 2026-12-01T00:00:03/,
     );
-    expect(await runHosted(programs, { timeMs: 3500 })).toEqual(lines);
-    expect(await runHosted(programs, { timeMs: 3500, seed: 8 })).not.toEqual(lines);
+    expect(await runSimulated(programs, { timeMs: 3500 })).toEqual(lines);
+    expect(await runSimulated(programs, { timeMs: 3500, seed: 8 })).not.toEqual(lines);
   });
 });
 
@@ -41,11 +41,11 @@ it('gives all exports of a CommonJS module as its default export', async () => {
     'package.json': '{}',
   };
   await withProgramFiles(files, async (folder) => {
-    expect(await runHosted({ n1: join(folder, 'program.mjs') })).toEqual(['0.000 n1: 1']);
+    expect(await runSimulated({ n1: join(folder, 'program.mjs') })).toEqual(['0.000 n1: 1']);
   });
 });
 
-it('gives each process its own copy of a JSON file, and runs nothing that is in one', async () => {
+it('gives each process its own copy of a JSON file, and never executes its content', async () => {
   const files = {
     'program.cjs': `const table = require('./table.json');
 table.rows[0].count += 1;
@@ -58,7 +58,7 @@ try { require('./code.json'); } catch (error) { console.log(error.name); }`,
   await withProgramFiles(files, async (folder) => {
     const file = join(folder, 'program.cjs');
     const names = ['n1', 'n2', 'n3'];
-    const lines = await runHosted(Object.fromEntries(names.map((name) => [name, file])));
+    const lines = await runSimulated(Object.fromEntries(names.map((name) => [name, file])));
     expect(lines).toEqual(names.flatMap((name) => [`0.000 ${name}: 2 __proto__`, `0.000 ${name}: SyntaxError`]));
   });
 });
@@ -66,19 +66,19 @@ try { require('./code.json'); } catch (error) { console.log(error.name); }`,
 it.each([
   ["require('node:child_process').exec('true')", 'child_process.exec is not simulated (called at FILE:1:31)'],
   ["require('node:fs').symlinkSync('/tmp/x', '/tmp/y')", 'fs.symlinkSync is not simulated (called at FILE:1:20)'],
-])('refuses what would leave the simulation: %s', async (code, message) => {
+])('blocks escapes from the simulation: %s', async (code, message) => {
   await withProgramFiles({ 'program.js': code }, async (folder) => {
     const file = join(folder, 'program.js');
-    const lines = await runHosted({ n1: file });
+    const lines = await runSimulated({ n1: file });
     expect(lines.at(-1)?.replace(file, 'FILE')).toBe(`0.000 n1: ended: ${message}`);
   });
 });
 
-it('leaves the callbacks of the real setImmediate alone, whatever a program does with the real globals', async () => {
+it('keeps real setImmediate callbacks working when a program uses the real globals', async () => {
   const code =
     "const real = new Function('return this')(); for (let i = 0; i < 9; i++) real.clearImmediate(real.setImmediate(() => {}));";
   await withProgramFiles({ 'program.js': code }, async (folder) => {
-    await runHosted({ n1: join(folder, 'program.js') });
+    await runSimulated({ n1: join(folder, 'program.js') });
     await new Promise((resolve) => setImmediate(resolve));
   });
 });

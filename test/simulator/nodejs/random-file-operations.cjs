@@ -3,7 +3,7 @@ const { join } = require('node:path');
 const { promisify } = require('node:util');
 
 /**
- * Makes random operations on files, and returns what each gives. Runs on a real disk and on a simulated one. `operations` has for each its form
+ * Performs random file operations and returns their results. Runs on a real disk and on a simulated one. `operations` has for each its form
  * (`sync`, `callback` or `promise`), its name and its arguments. Paths among these begin with `@`, descriptors are objects with a number.
  */
 module.exports = async function runFileOperations(fs, base, operations) {
@@ -12,23 +12,23 @@ module.exports = async function runFileOperations(fs, base, operations) {
   const descriptors = [];
   const results = [];
   const inBase = (value) => JSON.parse(JSON.stringify(value ?? null).replaceAll(base, '@'));
-  const shown = (value) => {
+  const format = (value) => {
     if (value instanceof fs.Stats)
       return [value.isFile(), value.isDirectory(), value.isFile() && value.size, value.mode];
     if (value instanceof fs.Dirent) return [value.name, value.isFile(), value.isDirectory(), inBase(value.parentPath)];
     if (Buffer.isBuffer(value)) return value.toString('latin1');
     // The order of a real directory is that of its disk.
-    if (Array.isArray(value)) return value.map(shown).sort((a, b) => (String(a) < String(b) ? -1 : 1));
+    if (Array.isArray(value)) return value.map(format).sort((a, b) => (String(a) < String(b) ? -1 : 1));
     return inBase(value);
   };
-  for (const [form, name, ...given] of operations) {
-    const values = given.map((value) => {
+  for (const [form, name, ...args] of operations) {
+    const values = args.map((value) => {
       if (typeof value === 'string' && value.startsWith('@')) return join(base, value.slice(1));
       if (typeof value?.fd === 'number') {
-        const place = value.fd % Math.max(1, descriptors.length);
-        const fd = descriptors[place] ?? unused;
+        const index = value.fd % Math.max(1, descriptors.length);
+        const fd = descriptors[index] ?? unused;
         // Another part of this process may get the same descriptor as soon as it is free.
-        if (name === 'close') descriptors[place] = unused;
+        if (name === 'close') descriptors[index] = unused;
         return fd;
       }
       return value?.buffer === undefined ? value : Buffer.from(value.buffer);
@@ -40,9 +40,9 @@ module.exports = async function runFileOperations(fs, base, operations) {
         result = await fs.promises[name](...values);
       else result = await promisify(fs[name])(...values);
       if (name === 'open') descriptors.push(result);
-      const buffer = name === 'read' ? shown(values[1]) : '';
+      const buffer = name === 'read' ? format(values[1]) : '';
       const count = result?.bytesRead ?? result?.bytesWritten ?? result;
-      results.push([name, name === 'open' ? 'open' : shown(count), buffer]);
+      results.push([name, name === 'open' ? 'open' : format(count), buffer]);
     } catch (error) {
       const { code, message, syscall, path, dest, errno } = error;
       // Versions of Node name other calls and paths here.

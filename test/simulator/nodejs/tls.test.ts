@@ -6,8 +6,8 @@ import tls from 'node:tls';
 import { setFlagsFromString } from 'node:v8';
 import { describe, expect, it } from 'vitest';
 import { makeAuthority } from '../../support/certificates.ts';
-import { runHosted, withProgramFiles } from '../../support/hosted-world.ts';
 import { needsOpenssl } from '../../support/needs.ts';
+import { runSimulated, withProgramFiles } from '../../support/sim-programs.ts';
 
 const { certificate, key, authority } = needsOpenssl()
   ? makeAuthority().member('server')
@@ -21,11 +21,11 @@ const wait = (delayMs) => new Promise((resolve) => setTimeout(resolve, delayMs))
 `;
 
 /** Runs a server and a client twice. Returns what they print, without its times, if it is the same. */
-async function linesOf(server: string, client: string): Promise<string[]> {
+async function runPair(server: string, client: string): Promise<string[]> {
   return withProgramFiles({ 'server.js': start + server, 'client.js': start + client }, async (folder) => {
     const programs = { server: join(folder, 'server.js'), client: join(folder, 'client.js') };
-    const lines = await runHosted(programs, { startMs: { client: 100 } });
-    expect(await runHosted(programs, { startMs: { client: 100 } })).toEqual(lines);
+    const lines = await runSimulated(programs, { startMs: { client: 100 } });
+    expect(await runSimulated(programs, { startMs: { client: 100 } })).toEqual(lines);
     return lines.map((line) => line.replace(/^[\d.]+ /, ''));
   });
 }
@@ -53,7 +53,7 @@ describe.skipIf(certificate === '')('simulated programs', () => {
         console.log('fetch', await (await fetch('https://server')).text());
       })();
     `;
-    expect(await linesOf(server, client)).toEqual([
+    expect(await runPair(server, client)).toEqual([
       'client: by default UNABLE_TO_VERIFY_LEAF_SIGNATURE',
       'client: unchecked 10.0.0.2 Tue, 01 Dec 2026 00:00:00 GMT',
       'client: trusted 10.0.0.2 Tue, 01 Dec 2026 00:00:00 GMT',
@@ -71,10 +71,10 @@ describe.skipIf(certificate === '')('simulated programs', () => {
         socket.on('data', (bytes) => console.log(String(bytes))).on('close', () => console.log('closed'));
       });
     `;
-    expect(await linesOf(server, client)).toEqual(['client: hello', 'client: closed']);
+    expect(await runPair(server, client)).toEqual(['client: hello', 'client: closed']);
   });
 
-  it('have virtual time-outs for TLS: for handshakes, and for idle sockets', async () => {
+  it('time out TLS handshakes and idle sockets in virtual time', async () => {
     const server = `
       const since = Date.now();
       const tell = (what) => console.log(what, Math.round((Date.now() - since) / 100) / 10);
@@ -89,10 +89,10 @@ describe.skipIf(certificate === '')('simulated programs', () => {
         socket.write('starts the time-out again');
       });
     `;
-    expect(await linesOf(server, client)).toEqual(['server: ERR_TLS_HANDSHAKE_TIMEOUT 2.1', 'server: idle 4.1']);
+    expect(await runPair(server, client)).toEqual(['server: ERR_TLS_HANDSHAKE_TIMEOUT 2.1', 'server: idle 4.1']);
   });
 
-  it('resume TLS sessions that only weak references know, whenever garbage is collected', async () => {
+  it('resume weakly held TLS sessions regardless of garbage collection', async () => {
     setFlagsFromString('--expose-gc');
     const server = 'tls.createServer(proof, (socket) => socket.resume()).listen(443);';
     const client = `
@@ -102,7 +102,7 @@ describe.skipIf(certificate === '')('simulated programs', () => {
         setTimeout(() => { collectGarbage(); console.log(weak.deref() !== undefined); }, 1000);
       });
     `;
-    expect(await linesOf(server, client)).toEqual(['client: true']);
+    expect(await runPair(server, client)).toEqual(['client: true']);
   });
 
   it.each([
@@ -129,7 +129,7 @@ describe.skipIf(certificate === '')('simulated programs', () => {
       });
       ask('/one').then(() => ask('/never')).then(() => session.ping((error, tookMs) => console.log('ping', tookMs < 2)));
     `;
-    expect(await linesOf(serving, client)).toEqual([
+    expect(await runPair(serving, client)).toEqual([
       'client: connected to 10.0.0.1',
       'client: Tue, 01 Dec 2026 00:00:00 GMT',
       'client: 10.0.0.2/one',
@@ -141,11 +141,11 @@ describe.skipIf(certificate === '')('simulated programs', () => {
     ]);
   });
 
-  it('are not told that HTTP/2 is connected if nobody listens', async () => {
+  it('get no HTTP/2 connect event if the connection is refused', async () => {
     const client = `
       http2.connect('http://server', () => console.log('connected')).on('error', ({ code }) => console.log(code));
     `;
-    expect(await linesOf('', client)).toEqual(['client: ECONNREFUSED']);
+    expect(await runPair('', client)).toEqual(['client: ECONNREFUSED']);
   });
 
   it('cannot reach the real network or files by TLS and HTTP/2', async () => {
@@ -157,7 +157,7 @@ describe.skipIf(certificate === '')('simulated programs', () => {
       const socket = tls.connect(443, 'server').on('error', () => {});
       setTimeout(() => socket.connect(443, '127.0.0.1'), 1000);
     `;
-    const ends = (await linesOf(server, client)).filter((line) => line.includes(': ended: '));
+    const ends = (await runPair(server, client)).filter((line) => line.includes(': ended: '));
     expect(ends.map((line) => line.replace(/ \(called at .*/, ''))).toEqual([
       'server: ended: http2.ServerHttp2Stream.respondWithFile is not simulated',
       'client: ended: tls.TLSSocket.connect is not simulated',

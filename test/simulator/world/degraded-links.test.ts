@@ -8,11 +8,11 @@ const SECOND = 1e9;
 const MS = 1e6;
 const SEEDS = [1, 2, 3];
 const LATENCY_NS = 100_000;
-/** By then every message that others have passed has come. */
+/** By this time, every reordered message has arrived. */
 const LATEST_S = 6;
 const steady: MemoryNetworkOptions = { latency: { kind: 'constant', ns: LATENCY_NS } };
 
-/** A connection from a to b, over which a says `<1>`, `<2>` and so on. */
+/** A connection over which a sends `<1>`, `<2>` and so on to b. */
 async function chatter(seed: number, options: MemoryNetworkOptions = steady) {
   const world = memoryWorld(seed, { network: options });
   const { clock, network } = world;
@@ -20,21 +20,21 @@ async function chatter(seed: number, options: MemoryNetworkOptions = steady) {
   const net = testNetwork({ clock, client: a.network, server: b.network, serverHost: 'b' });
   const { client, server, listener } = await clock.drive(net.pair());
   const runFor = (seconds: number): Promise<void> => clock.run(clock.nowNs() + seconds * SECOND);
-  let said = 0;
+  let sentCount = 0;
   return {
     ...{ world, net, client, server, listener, runFor, network },
     degrade: (condition: LinkCondition, fault = 'fault') => network.degrade(fault, 'a', 'b', condition),
     restore: (fault = 'fault') => network.restore(fault, 'a', 'b'),
     traffic: () => network.traffic('a', 'b'),
-    /** Says the next `count` numbers, `everyMs` milliseconds apart, each in so many bytes at least. */
+    /** Sends the next `count` numbers, `everyMs` milliseconds apart, each padded to a minimum size. */
     say: async (count: number, everyMs: number, byteCount = 0): Promise<void> => {
       for (let i = 0; i < count; i++) {
-        const word = `<${++said}${'.'.repeat(Math.max(0, byteCount - 2 - `${said}`.length))}>`;
+        const word = `<${++sentCount}${'.'.repeat(Math.max(0, byteCount - 2 - `${sentCount}`.length))}>`;
         client.connection.write(new TextEncoder().encode(word));
         if (everyMs > 0) await runFor(everyMs / 1000);
       }
     },
-    /** The words that b has heard, in its order; throws unless they are whole. */
+    /** The messages that b has received, in order. Throws if one is incomplete. */
     heard: (): number[] => {
       expect(server.received()).toMatch(/^(<\d+\.*>)*$/);
       return [...server.received().matchAll(/\d+/g)].map(([word]) => Number(word));
@@ -46,7 +46,7 @@ const range = (to: number): number[] => Array.from({ length: to }, (_, i) => i +
 const ascending = (numbers: readonly number[]): number[] => [...numbers].sort((x, y) => x - y);
 
 describe.each(SEEDS)('a degraded link, with seed %i', (seed) => {
-  it('loses its share of messages, and the rest keeps its order', async () => {
+  it('drops the configured fraction of messages and keeps the rest in order', async () => {
     const { degrade, say, heard, traffic, runFor, client, server } = await chatter(seed);
     degrade({ lossRatio: 0.2 });
     await say(2000, 1);
@@ -59,7 +59,7 @@ describe.each(SEEDS)('a degraded link, with seed %i', (seed) => {
     expect([client.closed(), server.closed(), client.connection.bufferedBytes]).toEqual([false, false, 0]);
   });
 
-  it('repeats its share of messages, the second time a little later', async () => {
+  it('duplicates the configured fraction of messages after a short delay', async () => {
     const { degrade, say, heard, traffic, runFor } = await chatter(seed);
     degrade({ duplicateRatio: 0.3 });
     await say(1000, 1);
@@ -75,19 +75,19 @@ describe.each(SEEDS)('a degraded link, with seed %i', (seed) => {
     expect(Math.max(...distances)).toBeGreaterThan(1);
   });
 
-  it('lets later messages overtake its share, and loses and repeats none of them', async () => {
+  it('reorders the configured fraction of messages without loss or duplication', async () => {
     const { degrade, say, heard, traffic, runFor } = await chatter(seed);
     degrade({ reorderRatio: 0.1 });
     await say(1000, 5);
     await runFor(LATEST_S);
     expect(ascending(heard())).toEqual(range(1000));
     const overtaken = heard().filter((number, at, all) => all.slice(0, at).some((earlier) => earlier > number));
-    // One that was held back for less than it took the next to come is not counted.
+    // A delayed message that still arrives before the next one is not counted.
     expect(traffic().reordered).toBe(overtaken.length);
     expect(overtaken.length / 1000).toBeGreaterThan(0.07);
   });
 
-  it('delays everything by what is drawn, in order however it is drawn', async () => {
+  it('delays messages by the sampled latency and preserves their order', async () => {
     const { degrade, say, heard, traffic, runFor } = await chatter(seed);
     degrade({ delay: { kind: 'pareto', minNs: MS, maxNs: SECOND } });
     await say(500, 2);
@@ -98,7 +98,7 @@ describe.each(SEEDS)('a degraded link, with seed %i', (seed) => {
     expect(traffic().delayedNs / 500 / MS).toBeGreaterThan(3);
   });
 
-  it('carries words whole, however the receiver is given them', async () => {
+  it('delivers whole messages regardless of chunking', async () => {
     const { degrade, say, heard, runFor } = await chatter(seed, { ...steady, splitOneIn: 1 });
     degrade({ lossRatio: 0.1, duplicateRatio: 0.3, reorderRatio: 0.3 });
     await say(300, 1, 40);
@@ -106,23 +106,23 @@ describe.each(SEEDS)('a degraded link, with seed %i', (seed) => {
     expect(heard().length).toBeGreaterThan(250);
   });
 
-  it('is as it was before, once its faults are undone', async () => {
+  it('returns to normal once its faults are healed', async () => {
     const { degrade, restore, say, heard, traffic, runFor } = await chatter(seed);
     degrade({ lossRatio: 0.5, duplicateRatio: 0.5, reorderRatio: 0.5, delay: { kind: 'constant', ns: MS } });
     await say(100, 1);
     await runFor(LATEST_S);
     restore();
     const before = traffic();
-    const heardBefore = heard().length;
+    const receivedBefore = heard().length;
     await say(100, 1);
     await runFor(1);
-    expect(heard().slice(heardBefore)).toEqual(range(200).slice(100));
+    expect(heard().slice(receivedBefore)).toEqual(range(200).slice(100));
     expect(traffic()).toEqual({ ...before, sent: before.sent + 100 });
   });
 });
 
 describe('a degraded link', () => {
-  it('delays by exactly the sum of its faults, each until it is undone', async () => {
+  it('adds up the delays of all active faults', async () => {
     const { degrade, restore, say, traffic, world, server } = await chatter(1);
     const took = async (): Promise<number> => {
       const start = world.clock.nowNs();
@@ -143,7 +143,7 @@ describe('a degraded link', () => {
     expect(traffic()).toMatchObject({ delayed: 3, delayedNs: 14 * MS, messages: 3 });
   });
 
-  it('loses what any of its faults would lose', async () => {
+  it('combines the loss of all its faults', async () => {
     const { degrade, restore, say, traffic } = await chatter(2);
     degrade({ lossRatio: 0.5 }, 'first');
     degrade({ lossRatio: 0.5 }, 'second');
@@ -155,7 +155,7 @@ describe('a degraded link', () => {
     expect((traffic().lost - both) / 2000).toBeCloseTo(0.5, 1);
   });
 
-  it('opens and ends connections though it loses every message, and the other direction is whole', async () => {
+  it('opens and closes connections at 100% loss, and leaves the reverse direction intact', async () => {
     const { degrade, net, listener, world, runFor, network } = await chatter(3);
     degrade({ lossRatio: 1, duplicateRatio: 1, reorderRatio: 1 });
     const client = net.connect(listener.address, (connection) => connection.write(new TextEncoder().encode('lost')));
@@ -169,7 +169,7 @@ describe('a degraded link', () => {
     expect(network.traffic('b', 'a')).toMatchObject({ messages: 0, lost: 0, delayed: 0 });
   });
 
-  it('does not count as overtaken what nothing came after, nor tells a connection that has ended', async () => {
+  it('does not count the last message as reordered, or deliver to a closed connection', async () => {
     const { degrade, say, heard, traffic, runFor, client, server } = await chatter(4);
     degrade({ reorderRatio: 1 });
     await say(1, 0);
@@ -181,7 +181,7 @@ describe('a degraded link', () => {
     expect([heard(), traffic().reordered, server.log]).toEqual([[1], 0, ['received', 'closed']]);
   });
 
-  it('that is cut drops everything, and what waited meets its conditions after the heal', async () => {
+  it('drops everything while partitioned, and degrades queued data after the heal', async () => {
     const { degrade, say, heard, traffic, runFor, network } = await chatter(5);
     degrade({ lossRatio: 0.5, delay: { kind: 'constant', ns: MS } });
     network.cut('a', 'b');
@@ -197,18 +197,18 @@ describe('a degraded link', () => {
     expect(heard()).toEqual(ascending(heard()));
   });
 
-  it('is degraded once by each fault, undone only where it is degraded, and never by what has no meaning', async () => {
+  it('asserts on duplicate, unknown and invalid faults', async () => {
     const { degrade, restore } = await chatter(6);
     degrade({ lossRatio: 0.5 });
-    expect(() => degrade({ lossRatio: 0.5 })).toThrow('a fault degrades a link once');
-    expect(() => restore('other')).toThrow('only what degrades a link');
+    expect(() => degrade({ lossRatio: 0.5 })).toThrow('already degrades link');
+    expect(() => restore('other')).toThrow('is not active on link');
     expect(() => degrade({ duplicateRatio: 1.5 }, 'other')).toThrow('from 0 to 1');
-    expect(() => degrade({ bandwidthBytesPerS: 0 }, 'third')).toThrow('is a cut');
+    expect(() => degrade({ bandwidthBytesPerS: 0 }, 'third')).toThrow('bandwidth must be > 0');
   });
 });
 
-describe('a narrow link', () => {
-  it('carries so many bytes a second, in order, and counts how long they waited', async () => {
+describe('a bandwidth-limited link', () => {
+  it('delivers in order at the configured rate, and counts the queueing delay', async () => {
     const { degrade, say, heard, traffic, world, server } = await chatter(1);
     degrade({ bandwidthBytesPerS: 100_000 });
     const start = world.clock.nowNs();
@@ -219,20 +219,20 @@ describe('a narrow link', () => {
     expect(traffic()).toMatchObject({ messages: 40, lost: 0, delayed: 40, delayedNs: 40 * 41 * 5 * MS });
   });
 
-  it('loses what would wait for more than half a second, and carries the rest at its full rate', async () => {
+  it('drops messages that would queue for over 500 ms, and delivers the rest at full rate', async () => {
     const { degrade, say, heard, traffic, runFor } = await chatter(2);
     degrade({ bandwidthBytesPerS: 100_000 });
-    // Twice as much as it can carry, for ten seconds.
+    // Send at twice the bandwidth for ten seconds.
     await say(2000, 5, 1000);
     await runFor(2);
     expect(heard()).toEqual(ascending(heard()));
     expect(heard()).toHaveLength(2000 - traffic().lost);
-    // In ten seconds 1000 words, and those that were waiting in the end.
+    // Expect 1000 messages in ten seconds, plus those still queued at the end.
     expect(heard().length).toBeGreaterThanOrEqual(1050);
     expect(heard().length).toBeLessThanOrEqual(1052);
   });
 
-  it('takes a message that is longer than half a second by itself', async () => {
+  it('accepts a single message that takes over 500 ms to send', async () => {
     const { degrade, say, heard, runFor } = await chatter(3);
     degrade({ bandwidthBytesPerS: 1000 });
     await say(2, 0, 2000);
@@ -245,7 +245,7 @@ describe('a narrow link', () => {
     expect(heard()).toEqual([1, 3]);
   });
 
-  it('is as narrow as the narrowest of its faults, and wide again without them', async () => {
+  it('uses the lowest limit of its faults, and none after they heal', async () => {
     const { degrade, restore, say, heard, runFor } = await chatter(4);
     degrade({ bandwidthBytesPerS: 100_000 }, 'first');
     degrade({ bandwidthBytesPerS: 10_000 }, 'second');
@@ -266,7 +266,7 @@ describe('a narrow link', () => {
 });
 
 describe('the same seed', () => {
-  const story = async (seed: number) => {
+  const runScenario = async (seed: number) => {
     const { degrade, say, heard, traffic, runFor } = await chatter(seed, {});
     degrade({ lossRatio: 0.1, duplicateRatio: 0.1, reorderRatio: 0.1, bandwidthBytesPerS: 20_000 });
     degrade({ delay: { kind: 'exponential', minNs: 0, meanNs: MS, maxNs: SECOND } }, 'slow');
@@ -275,8 +275,8 @@ describe('the same seed', () => {
     return [heard(), traffic()];
   };
 
-  it('degrades in the same way, and another in another', async () => {
-    expect(await story(7)).toEqual(await story(7));
-    expect(await story(7)).not.toEqual(await story(8));
+  it('gives the same degradation, and a different seed does not', async () => {
+    expect(await runScenario(7)).toEqual(await runScenario(7));
+    expect(await runScenario(7)).not.toEqual(await runScenario(8));
   });
 });

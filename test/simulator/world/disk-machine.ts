@@ -1,22 +1,22 @@
 import type { ChaosError } from '../../../src/base/errors.ts';
-import { promised } from '../../../src/base/ports/clock.ts';
+import { toPromise } from '../../../src/base/ports/clock.ts';
 import type { DirectoryLock, DiskFile } from '../../../src/base/ports/disk.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { virtualClock } from '../../../src/simulator/world/clock.ts';
-import { type DiskFate, memoryDisk } from '../../../src/simulator/world/disk.ts';
+import { type DiskDecision, memoryDisk } from '../../../src/simulator/world/disk.ts';
 import type { DiskOperation } from '../../../src/simulator/world/file-calls.ts';
 import { isLong } from '../../support/long.ts';
 
 export const SEEDS = Array.from({ length: isLong ? 200 : 100 }, (_, i) => i + 1);
 
 /** A disk with a process on it; `reboot` starts the next one after a crash or a power loss. */
-export function machine(seed: number, decide?: (operation: DiskOperation) => DiskFate) {
+export function machine(seed: number, decide?: (operation: DiskOperation) => DiskDecision) {
   const random = seededRandom(seed);
   const virtual = virtualClock();
   const disk = memoryDisk(virtual, random.fork('disk'), decide === undefined ? {} : { decide });
   let { process, clock } = virtual.startProcess('n1');
   let port = disk.port(process);
-  const drive = <T>(call: Parameters<typeof promised<T>>[1]): Promise<T> => virtual.drive(promised(clock, call));
+  const drive = <T>(call: Parameters<typeof toPromise<T>>[1]): Promise<T> => virtual.drive(toPromise(clock, call));
   const reboot = (): void => {
     process.kill();
     ({ process, clock } = virtual.startProcess('n1'));
@@ -54,7 +54,7 @@ export const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(te
 export const textOf = (bytes: Uint8Array | null): string | null =>
   bytes === null ? null : new TextDecoder().decode(bytes);
 
-/** The different outcomes of a scenario over all seeds. */
+/** The distinct outcomes of a scenario over all seeds. */
 export async function outcomes(scenario: (seed: number) => Promise<unknown>): Promise<Set<string>> {
   const seen = new Set<string>();
   for (const seed of SEEDS) seen.add(JSON.stringify(await scenario(seed)));

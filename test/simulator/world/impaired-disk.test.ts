@@ -4,7 +4,7 @@ import { bytesOf, codeOf, machine, outcomes, SEEDS, textOf } from './disk-machin
 const MS = 1e6;
 
 describe('a full disk', () => {
-  it('takes no new file, directory or longer one, and lets everything else happen', async () => {
+  it('rejects creating or extending files, and allows everything else', async () => {
     const { medium, open, write, truncate, sync, makeDirectory, syncDirectory, rename, remove, read, list } =
       machine(1);
     await makeDirectory('d');
@@ -15,7 +15,7 @@ describe('a full disk', () => {
     expect(await codeOf(makeDirectory('e'))).toBe('ENOSPC');
     expect(await codeOf(makeDirectory('d/e/f'))).toBe('ENOSPC');
     expect(await codeOf(write(file, 6, bytesOf('g')))).toBe('ENOSPC');
-    // Beyond the end by one byte: nothing of it is written.
+    // A write that extends the file by one byte fails completely.
     expect(await codeOf(write(file, 5, bytesOf('XY')))).toBe('ENOSPC');
     expect(textOf(await read('d/a'))).toBe('abcdef');
     await write(file, 4, bytesOf('EF'));
@@ -29,24 +29,24 @@ describe('a full disk', () => {
     expect([textOf(await read('d/b')), await list('d')]).toEqual(['abcdE', ['b']]);
     await remove('d/b');
     expect(medium.counters().refused).toEqual({ ENOSPC: 6, EIO: 0 });
-    medium.mend('full');
+    medium.heal('full');
     await write(await open('b'), 0, bytesOf('room'));
     expect(textOf(await read('b'))).toBe('room');
   });
 
-  it('stays full until the last fault that made it so is undone', async () => {
+  it('stays full until the last disk-full fault is healed', async () => {
     const { medium, open } = machine(1);
     medium.impair('first', { kind: 'full' });
     medium.impair('second', { kind: 'full' });
-    medium.mend('first');
+    medium.heal('first');
     expect(await codeOf(open('a'))).toBe('ENOSPC');
-    medium.mend('second');
+    medium.heal('second');
     expect(await codeOf(open('a'))).toBe('no error');
   });
 });
 
 describe('a disk with errors', () => {
-  it.each([1, 2, 3])('fails its share of those operations, without effect, and no others; seed %i', async (seed) => {
+  it.each([1, 2, 3])('fails the configured fraction of the listed operations without effect; seed %i', async (seed) => {
     const { medium, open, write, sync, read } = machine(seed);
     const file = await open('a');
     medium.impair('fault', { kind: 'error', code: 'EIO', ratio: 0.25, operations: ['write', 'read'] });
@@ -66,12 +66,12 @@ describe('a disk with errors', () => {
     expect(failed / 2000).toBeCloseTo(0.25, 1);
     expect(medium.counters().refused).toEqual({ ENOSPC: 0, EIO: failed });
     expect(medium.counters().operations).toBe(3001);
-    medium.mend('fault');
+    medium.heal('fault');
     for (let i = 0; i < 50; i++) await write(file, 0, bytesOf('well'));
     expect(medium.counters().refused.EIO).toBe(failed);
   });
 
-  it('fails what any of its faults would fail', async () => {
+  it('combines the errors of all its faults', async () => {
     const { medium, open, sync } = machine(1);
     const file = await open('a');
     for (const fault of ['first', 'second']) {
@@ -81,7 +81,7 @@ describe('a disk with errors', () => {
     expect(medium.counters().refused.EIO / 1000).toBeCloseTo(0.75, 1);
   });
 
-  it('loses for good what a failed sync should have covered', async () => {
+  it('permanently loses the writes covered by a failed sync', async () => {
     const seen = await outcomes(async (seed) => {
       const { medium, open, write, sync, syncDirectory, powerLoss, read } = machine(seed);
       const file = await open('a');
@@ -89,7 +89,7 @@ describe('a disk with errors', () => {
       await write(file, 0, bytesOf('lost'));
       medium.impair('fault', { kind: 'error', code: 'EIO', ratio: 1, operations: ['fdatasync'] });
       expect(await codeOf(sync(file))).toBe('EIO');
-      medium.mend('fault');
+      medium.heal('fault');
       await sync(file);
       powerLoss();
       return textOf(await read('a'));
@@ -99,7 +99,7 @@ describe('a disk with errors', () => {
 });
 
 describe('a slow disk', () => {
-  it('takes so much longer for these operations, the sum of its faults, and counts it', async () => {
+  it('adds up and counts the delays of its faults for the listed operations', async () => {
     const { medium, virtual, open, sync, write } = machine(1, () => ({ delayNs: 1000, error: null }));
     const file = await open('a');
     const took = async (promise: () => Promise<unknown>): Promise<number> => {
@@ -111,22 +111,22 @@ describe('a slow disk', () => {
     medium.impair('second', { kind: 'slow', operations: ['fdatasync'], extra: { kind: 'constant', ns: 5 * MS } });
     expect(await took(() => sync(file))).toBe(85 * MS);
     expect(await took(() => write(file, 0, bytesOf('x')))).toBe(0);
-    medium.mend('first');
+    medium.heal('first');
     expect(await took(() => sync(file))).toBe(5 * MS);
-    medium.mend('second');
+    medium.heal('second');
     expect(await took(() => sync(file))).toBe(0);
     expect(medium.counters()).toMatchObject({
       operations: 5,
       slowed: 2,
       slowedNs: 90 * MS + 2000,
-      soundSyncs: 1,
-      soundSyncsNs: 1000,
+      normalSyncs: 1,
+      normalSyncsNs: 1000,
     });
   });
 });
 
 describe('a flipped bit', () => {
-  it('is read, survives a power loss, and flipped again is as if it had never been', async () => {
+  it('is visible to reads, survives a power loss, and is reverted by a second flip', async () => {
     const { medium, open, write, sync, syncDirectory, powerLoss, read } = machine(1);
     const file = await open('a');
     await syncDirectory();
@@ -143,7 +143,7 @@ describe('a flipped bit', () => {
     expect(medium.counters().flippedBits).toBe(2);
   });
 
-  it('is undone wherever the byte was kept, whatever was synced in between', async () => {
+  it('is reverted everywhere, regardless of syncs in between', async () => {
     const seen = await outcomes(async (seed) => {
       const { medium, open, write, sync, syncDirectory, powerLoss, read } = machine(seed);
       const file = await open('a');
@@ -169,7 +169,7 @@ describe('a flipped bit', () => {
     expect(textOf(await read('a'))).toBe('abc');
   });
 
-  it('needs a file with such a byte', async () => {
+  it('requires the file and offset to exist', async () => {
     const { medium, open, write, makeDirectory } = machine(1);
     await makeDirectory('d');
     await write(await open('d/a'), 0, bytesOf('abc'));
@@ -185,17 +185,17 @@ describe('a flipped bit', () => {
   });
 });
 
-describe('an impairment', () => {
-  it('is made and undone once', () => {
+describe('a disk fault', () => {
+  it('can be injected and healed only once', () => {
     const { medium } = machine(1);
     medium.impair('fault', { kind: 'full' });
-    expect(() => medium.impair('fault', { kind: 'full' })).toThrow('impairs a disk once');
-    expect(() => medium.mend('other')).toThrow('only what impairs');
+    expect(() => medium.impair('fault', { kind: 'full' })).toThrow('is already active');
+    expect(() => medium.heal('other')).toThrow('is not active');
     const ratio = { kind: 'error', code: 'EIO', ratio: 2, operations: ['write'] } as const;
     expect(() => medium.impair('other', ratio)).toThrow('from 0 to 1');
   });
 
-  it('outlives a process and the power', async () => {
+  it('survives a process crash and a power loss', async () => {
     for (const seed of SEEDS.slice(0, 20)) {
       const { medium, open, crash, powerLoss } = machine(seed);
       medium.impair('fault', { kind: 'full' });
@@ -206,24 +206,24 @@ describe('an impairment', () => {
     }
   });
 
-  it('draws the same from the same seed, and leaves alone what is drawn once it is undone', async () => {
-    const story = async (seed: number, impaired: boolean): Promise<number[]> => {
+  it('is deterministic, and does not affect random draws after it is healed', async () => {
+    const runScenario = async (seed: number, impaired: boolean): Promise<number[]> => {
       const { medium, virtual, open, write } = machine(seed);
       const file = await open('a');
       const extra = { kind: 'uniform', minNs: 0, maxNs: MS } as const;
       if (impaired) medium.impair('fault', { kind: 'slow', operations: ['write'], extra });
       const times: number[] = [];
       for (let i = 0; i < 20; i++) {
-        if (i === 10 && impaired) medium.mend('fault');
+        if (i === 10 && impaired) medium.heal('fault');
         const start = virtual.nowNs();
         await write(file, 0, bytesOf('x'));
         times.push(virtual.nowNs() - start);
       }
       return times;
     };
-    const impaired = await story(1, true);
-    expect(await story(1, true)).toEqual(impaired);
-    expect(impaired.slice(0, 10)).not.toEqual((await story(1, false)).slice(0, 10));
-    expect(impaired.slice(10)).toEqual((await story(1, false)).slice(10));
+    const impaired = await runScenario(1, true);
+    expect(await runScenario(1, true)).toEqual(impaired);
+    expect(impaired.slice(0, 10)).not.toEqual((await runScenario(1, false)).slice(0, 10));
+    expect(impaired.slice(10)).toEqual((await runScenario(1, false)).slice(10));
   });
 });

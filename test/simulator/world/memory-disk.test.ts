@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { DiskFate } from '../../../src/simulator/world/disk.ts';
+import type { DiskDecision } from '../../../src/simulator/world/disk.ts';
 import { sectorBytes } from '../../../src/simulator/world/file-tree.ts';
 import { isLong } from '../../support/long.ts';
 import { bytesOf, codeOf, filled, machine, outcomes, SEEDS, textOf } from './disk-machine.ts';
 
 describe('a power loss', () => {
-  it.runIf(isLong)('keeps what was synced, and of later writes any part, sector by sector', async () => {
+  it.runIf(isLong)('keeps synced data and any subset of unsynced sectors', async () => {
     const sector = fc.record({
       at: fc.nat(5000),
       length: fc.integer({ min: 1, max: 3000 }),
@@ -20,7 +20,7 @@ describe('a power loss', () => {
           const { open, write, sync, syncDirectory, powerLoss, read } = machine(seed);
           const file = await open('log');
           await syncDirectory();
-          /** By position: the values it may have after a power loss; one that was synced, and all since. */
+          /** The values that each position may have after a power loss: the last synced one and all later ones. */
           const possible: number[][] = [];
           for (const [number, { at, length, sync: synced }] of writes.entries()) {
             await write(file, at, filled(length, number + 1));
@@ -42,7 +42,7 @@ describe('a power loss', () => {
     );
   });
 
-  it('keeps unsynced writes wholly, in part or not at all, and parts are whole sectors', async () => {
+  it('keeps, tears or drops unsynced writes at sector boundaries', async () => {
     const seen = await outcomes(async (seed) => {
       const { open, write, syncDirectory, powerLoss, read } = machine(seed);
       const file = await open('a');
@@ -74,7 +74,7 @@ describe('a power loss', () => {
     expect(seen).toEqual(new Set(['"abcdef"', '"ab"']));
   });
 
-  it('may take a new name, however well its file was synced, unless the directory was synced', async () => {
+  it('may lose a new file, even a synced one, unless its directory was synced', async () => {
     const scenario = (syncsDirectory: boolean) => async (seed: number) => {
       const { open, write, sync, makeDirectory, syncDirectory, powerLoss, read, list } = machine(seed);
       await makeDirectory('d');
@@ -91,7 +91,7 @@ describe('a power loss', () => {
     expect(await outcomes(scenario(true))).toEqual(new Set(['"x"']));
   });
 
-  it('shows a file that was replaced by renaming as it was before or after, never as neither', async () => {
+  it('keeps either the old or the new file after a rename over it', async () => {
     const seen = await outcomes(async (seed) => {
       const { open, write, sync, rename, syncDirectory, powerLoss, read, list } = machine(seed);
       const old = await open('vote');
@@ -108,7 +108,7 @@ describe('a power loss', () => {
     expect(seen).toEqual(new Set(['["old",["vote"]]', '["old",["vote","vote.new"]]', '["new",["vote"]]']));
   });
 
-  it('shows a file that was renamed into another directory in one of them or both, never in neither', async () => {
+  it('keeps a moved file in at least one of its two directories', async () => {
     const scenario = (syncs: 'from' | 'to' | null) => async (seed: number) => {
       const { open, write, sync, rename, makeDirectory, syncDirectory, powerLoss, list } = machine(seed);
       await makeDirectory('from');
@@ -125,11 +125,11 @@ describe('a power loss', () => {
     };
     expect(await outcomes(scenario(null))).toEqual(new Set(['["a"]', '["a","b"]', '["b"]']));
     expect(await outcomes(scenario('to'))).toEqual(new Set(['["a","b"]', '["b"]']));
-    // That the old name is gone is durable only with the new one.
+    // The removal of the old name is durable only together with the new name.
     expect(await outcomes(scenario('from'))).toEqual(new Set(['["b"]']));
   });
 
-  it('counts the changes it took, and the writes it tore', async () => {
+  it('counts lost and torn writes', async () => {
     const seen = await outcomes(async (seed) => {
       const { medium, open, write, truncate, sync, syncDirectory, powerLoss, read } = machine(seed);
       const file = await open('a');
@@ -176,7 +176,7 @@ describe('a power loss', () => {
     expect(await outcomes(scenario(true))).toEqual(new Set(['[]']));
   });
 
-  it('a sync covers only the writes that were done when it was called', async () => {
+  it('a sync covers only the writes that completed before it was called', async () => {
     const seen = await outcomes(async (seed) => {
       const { virtual, open, syncDirectory, powerLoss, read } = machine(seed);
       const file = await open('a');
@@ -193,8 +193,8 @@ describe('a power loss', () => {
   });
 });
 
-describe('a crash of the process', () => {
-  it('loses nothing that was reported, synced or not', async () => {
+describe('a process crash', () => {
+  it('loses no acknowledged write, synced or not', async () => {
     for (const seed of SEEDS) {
       const { open, write, crash, read } = machine(seed);
       await write(await open('a'), 0, bytesOf('written'));
@@ -203,7 +203,7 @@ describe('a crash of the process', () => {
     }
   });
 
-  it('does or does not what was under way, at once, and never reports it', async () => {
+  it('applies or drops pending operations immediately, without calling back', async () => {
     const seen = await outcomes(async (seed) => {
       const { virtual, open, crash, read } = machine(seed);
       const file = await open('a');
@@ -220,7 +220,7 @@ describe('a crash of the process', () => {
     expect(seen).toEqual(new Set(['""', '"one"', '"\\u0000\\u0000\\u0000two"', '"onetwo"']));
   });
 
-  it('ends what the process may do', async () => {
+  it('blocks further operations by the process', async () => {
     const { disk, virtual, crash, read } = machine(1);
     const port = disk();
     crash();
@@ -231,7 +231,7 @@ describe('a crash of the process', () => {
 });
 
 describe('a lock', () => {
-  it('is held by a process, and ends with that or with the power', async () => {
+  it('is released by a process crash or a power loss', async () => {
     const { lock, makeDirectory, crash, powerLoss } = machine(1);
     await makeDirectory('d');
     for (const end of [crash, powerLoss, crash]) {
@@ -242,7 +242,7 @@ describe('a lock', () => {
     }
   });
 
-  it('that a dead process had is not released by it any more', async () => {
+  it('cannot be released by a dead former holder', async () => {
     const { virtual, lock, makeDirectory, syncDirectory, crash } = machine(1);
     await makeDirectory('d');
     await syncDirectory();
@@ -255,12 +255,14 @@ describe('a lock', () => {
   });
 });
 
-describe('what a fault decides', () => {
-  const fate = (change: Partial<DiskFate>): DiskFate => ({ delayNs: 1000, error: null, ...change });
+describe('an injected fault', () => {
+  const decision = (change: Partial<DiskDecision>): DiskDecision => ({ delayNs: 1000, error: null, ...change });
 
   it('fails an operation without effect, with the code and the path', async () => {
     let full = false;
-    const { open, write, read } = machine(1, ({ kind }) => fate({ error: full && kind === 'write' ? 'ENOSPC' : null }));
+    const { open, write, read } = machine(1, ({ kind }) =>
+      decision({ error: full && kind === 'write' ? 'ENOSPC' : null }),
+    );
     const file = await open('log');
     await write(file, 0, bytesOf('fits'));
     full = true;
@@ -271,11 +273,11 @@ describe('what a fault decides', () => {
     expect(textOf(await read('log'))).toBe('fits');
   });
 
-  it('a failed sync loses what it covered for good: a later sync that succeeds does not bring it to the medium', async () => {
+  it('permanently loses the writes of a failed sync, even if a later sync succeeds', async () => {
     const seen = await outcomes(async (seed) => {
       let broken = false;
       const { open, write, sync, syncDirectory, powerLoss, read } = machine(seed, ({ kind }) =>
-        fate({ error: broken && kind === 'fdatasync' ? 'EIO' : null }),
+        decision({ error: broken && kind === 'fdatasync' ? 'EIO' : null }),
       );
       const file = await open('log');
       await syncDirectory();
@@ -291,8 +293,8 @@ describe('what a fault decides', () => {
     expect(seen).toEqual(new Set(['""']));
   });
 
-  it('makes single operations slow', async () => {
-    const { virtual, open, sync } = machine(1, ({ kind }) => fate({ delayNs: kind === 'fdatasync' ? 5e9 : 1 }));
+  it('slows down individual operations', async () => {
+    const { virtual, open, sync } = machine(1, ({ kind }) => decision({ delayNs: kind === 'fdatasync' ? 5e9 : 1 }));
     const file = await open('a');
     const before = virtual.nowNs();
     await sync(file);

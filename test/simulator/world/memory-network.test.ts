@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ChaosError } from '../../../src/base/errors.ts';
-import { promised } from '../../../src/base/ports/clock.ts';
+import { toPromise } from '../../../src/base/ports/clock.ts';
 import type { ApiResponse } from '../../../src/base/ports/network.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { lostTransmission } from '../../../src/simulator/world/connection.ts';
@@ -32,10 +32,10 @@ function twoHosts(options: MemoryWorldOptions = {}, seed = SEED) {
   return { world, net, pair, clock, network, cutBoth, healBoth, runFor };
 }
 
-it('reaches a host at its new address only, also if that was the address of another', async () => {
+it('reaches a host only at its new address, even one that another host had', async () => {
   const { world, clock, network } = twoHosts();
   const client = world.host('c').start().network;
-  const meets = (host: string): Promise<string> =>
+  const tryConnect = (host: string): Promise<string> =>
     clock.promise((resolve) => {
       const events = { opened: () => resolve('opened'), received: () => {} };
       client.connect({ host, port: 1 }, { ...events, closed: (error) => resolve(error?.code ?? 'closed') });
@@ -46,22 +46,22 @@ it('reaches a host at its new address only, also if that was the address of anot
       () => {},
       () => {},
     );
-    expect(await meets('b')).toBe('opened');
-    network.readdress('b', 'x');
-    expect([await meets('b'), await meets('x')]).toEqual(['ENOTFOUND', 'opened']);
-    network.readdress('a', 'b');
-    expect([await meets('a'), await meets('b')]).toEqual(['ENOTFOUND', 'ECONNREFUSED']);
+    expect(await tryConnect('b')).toBe('opened');
+    network.setAddress('b', 'x');
+    expect([await tryConnect('b'), await tryConnect('x')]).toEqual(['ENOTFOUND', 'opened']);
+    network.setAddress('a', 'b');
+    expect([await tryConnect('a'), await tryConnect('b')]).toEqual(['ENOTFOUND', 'ECONNREFUSED']);
     network.cut('c', 'b');
-    network.readdress('b', 'a');
+    network.setAddress('b', 'a');
     expect(network.traffic('c', 'b').dropped).toBe(0);
-    expect(() => network.readdress('b', 'b')).toThrow('an address leads to one host');
-    void meets('a');
+    expect(() => network.setAddress('b', 'b')).toThrow('is already assigned');
+    void tryConnect('a');
     expect(network.traffic('c', 'b').dropped).toBe(1);
   };
   await clock.drive(scenario());
 });
 
-it('breaks off the attempts to connect to a host that moves meanwhile', async () => {
+it('aborts connection attempts to a host whose address changes', async () => {
   const { clock, network, world } = twoHosts();
   const client = world.host('c').start().network;
   world.network.host('b').listen(
@@ -74,13 +74,13 @@ it('breaks off the attempts to connect to a host that moves meanwhile', async ()
     const events = { opened: () => resolve('opened'), received: () => {} };
     client.connect({ host: 'b', port: 1 }, { ...events, closed: (error) => resolve(error?.code ?? 'closed') });
   });
-  network.readdress('b', 'x');
+  network.setAddress('b', 'x');
   network.heal('c', 'b');
   expect(await clock.drive(met)).toBe('EHOSTUNREACH');
 });
 
-describe('a cut', () => {
-  it('stalls connections, counts what it drops, and what was held arrives in order some time after the heal', async () => {
+describe('a partition', () => {
+  it('stalls connections, counts drops, and delivers pending data in order after the heal', async () => {
     const { pair, network, cutBoth, healBoth, runFor } = twoHosts();
     const { client, server } = await pair();
     client.connection.write(bytesOf('before,'));
@@ -99,7 +99,7 @@ describe('a cut', () => {
     expect([client.connection.bufferedBytes, client.closed(), server.closed()]).toEqual([0, false, false]);
   });
 
-  it('in one direction lets bytes through in the other, until their sender misses the acknowledgement', async () => {
+  it('in one direction lets data through in the other until acknowledgements are missed', async () => {
     const { pair, network, runFor } = twoHosts();
     const { client, server } = await pair();
     network.cut('b', 'a');
@@ -116,7 +116,7 @@ describe('a cut', () => {
     expect([server.received(), client.received()]).toEqual(['arrives,waits', 'waits too']);
   });
 
-  it('adds up with other cuts of the same link', async () => {
+  it('stacks with other partitions of the same link', async () => {
     const { pair, network, runFor } = twoHosts();
     const { client, server } = await pair();
     network.cut('a', 'b');
@@ -128,11 +128,11 @@ describe('a cut', () => {
     network.heal('a', 'b');
     await runFor(5);
     expect(server.received()).toBe('x');
-    expect(() => network.heal('a', 'b')).toThrow('only a link that is cut');
+    expect(() => network.heal('a', 'b')).toThrow('is not cut');
   });
 
-  it('breaks a connection that made no progress for the time allowed; the peer finds out when it writes', async () => {
-    const { pair, cutBoth, healBoth, runFor } = twoHosts({ network: { giveUpMs: 20_000 } });
+  it('times out a stalled connection; the peer notices on its next write', async () => {
+    const { pair, cutBoth, healBoth, runFor } = twoHosts({ network: { ackTimeoutMs: 20_000 } });
     const { client, server } = await pair();
     cutBoth();
     client.connection.write(bytesOf('x'));
@@ -161,7 +161,7 @@ describe('a cut', () => {
     expect(network.traffic(from, to).dropped).toBe(7);
   });
 
-  it('that is healed in time lets a connect through', async () => {
+  it('that heals in time lets a connect succeed', async () => {
     const { net, network, clock, runFor } = twoHosts();
     const listener = await clock.drive(net.listen());
     network.cut('a', 'b');
@@ -173,7 +173,7 @@ describe('a cut', () => {
     expect(client.log).toEqual(['opened']);
   });
 
-  it('whenever it comes, and whatever else gets lost, leaves every stream in order and complete in the end', async () => {
+  it('leaves every stream ordered and eventually complete, regardless of timing and loss', async () => {
     const action = fc.oneof(
       fc.record({ kind: fc.constantFrom('cut' as const, 'heal' as const), forth: fc.boolean() }),
       fc.record({ kind: fc.constant('write' as const), forth: fc.boolean(), length: fc.integer({ min: 1, max: 50 }) }),
@@ -189,8 +189,8 @@ describe('a cut', () => {
           let lossy = false;
           const decide = (): number =>
             lossy && draw.integer(1, 10) <= lossIn10 ? lostTransmission : draw.integer(0, 1_000_000);
-          const patient = { decide, splitOneIn: 2, retransmitMaxMs: 1000, giveUpMs: 1e7 };
-          const { pair, network, runFor } = twoHosts({ network: patient }, seed);
+          const longTimeouts = { decide, splitOneIn: 2, maxRetransmitMs: 1000, ackTimeoutMs: 1e7 };
+          const { pair, network, runFor } = twoHosts({ network: longTimeouts }, seed);
           const { client, server } = await pair();
           lossy = true;
           const cuts = { forth: 0, back: 0 };
@@ -201,18 +201,18 @@ describe('a cut', () => {
               await runFor(act.ms / 1000);
               continue;
             }
-            const way = act.forth ? 'forth' : 'back';
+            const direction = act.forth ? 'forth' : 'back';
             const [from, to] = act.forth ? (['a', 'b'] as const) : (['b', 'a'] as const);
             if (act.kind === 'write') {
               const piece = `${next++}`.padEnd(act.length, '.');
-              sent[way] += piece;
+              sent[direction] += piece;
               (act.forth ? client : server).connection.write(bytesOf(piece));
             } else if (act.kind === 'cut') {
               network.cut(from, to);
-              cuts[way] += 1;
-            } else if (cuts[way] > 0) {
+              cuts[direction] += 1;
+            } else if (cuts[direction] > 0) {
               network.heal(from, to);
-              cuts[way] -= 1;
+              cuts[direction] -= 1;
             }
             expect(sent.forth.startsWith(server.received()) && sent.back.startsWith(client.received())).toBe(true);
           }
@@ -228,8 +228,8 @@ describe('a cut', () => {
   });
 });
 
-describe('the end of a host’s process', () => {
-  it('by a crash ends its connections and its listeners; what it had written still arrives', async () => {
+describe('process termination', () => {
+  it('by a crash closes connections and listeners, and still delivers written data', async () => {
     const { world, net, pair, clock, runFor } = twoHosts();
     const { client, server, listener } = await pair();
     server.connection.write(bytesOf('last words'));
@@ -246,7 +246,7 @@ describe('the end of a host’s process', () => {
     expect(refused.error()?.code).toBe('ECONNREFUSED');
   });
 
-  it('by a power loss tells nobody; who writes is answered with a reset once the host is on again', async () => {
+  it('by a power loss is silent; writers get a reset after the reboot', async () => {
     const { world, pair, runFor } = twoHosts();
     const { client } = await pair();
     world.host('b').powerLoss();
@@ -260,12 +260,12 @@ describe('the end of a host’s process', () => {
     expect(client.error()?.code).toBe('ECONNRESET');
   });
 
-  it('by a power loss leaves nobody to refuse a connection, and nobody to ask for one', async () => {
+  it('by a power loss neither refuses nor opens connections', async () => {
     const { world, net, pair, network, runFor } = twoHosts();
     const { listener } = await pair();
     const beside = network.host('b');
     world.host('b').powerLoss();
-    const asking = net.connect(listener.address);
+    const connecting = net.connect(listener.address);
     const before = network.traffic('b', 'a').sent;
     let opened = false;
     beside.listen(
@@ -275,13 +275,13 @@ describe('the end of a host’s process', () => {
     );
     beside.connect({ host: 'a', port: 9 }, { opened: () => (opened = true), received: () => {}, closed: () => {} });
     await runFor(2);
-    expect([asking.closed(), opened, network.traffic('b', 'a').sent]).toEqual([false, false, before]);
+    expect([connecting.closed(), opened, network.traffic('b', 'a').sent]).toEqual([false, false, before]);
     world.host('b').start();
     await runFor(2);
-    expect(asking.error()?.code).toBe('ECONNREFUSED');
+    expect(connecting.error()?.code).toBe('ECONNREFUSED');
   });
 
-  it('after its host has accepted a connection leaves none of it', async () => {
+  it('cleans up a connection that the host had just accepted', async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const { world, net, pair, clock, runFor } = twoHosts({}, seed);
       const { listener } = await pair();
@@ -296,7 +296,7 @@ describe('the end of a host’s process', () => {
     }
   });
 
-  it('behind a cut shows only after the heal', async () => {
+  it('behind a partition is noticed only after the heal', async () => {
     const { world, pair, cutBoth, healBoth, runFor } = twoHosts();
     const { client } = await pair();
     cutBoth();
@@ -308,18 +308,18 @@ describe('the end of a host’s process', () => {
     expect(client.closed()).toBe(true);
   });
 
-  it('leaves its port to the next one', async () => {
+  it('frees the port for the next process', async () => {
     const { world, pair, clock } = twoHosts();
     const { listener } = await pair();
     world.host('b').crash();
     const next = world.host('b').start();
-    const bound = promised(clock, (done) => next.network.listen(listener.address, () => {}, done));
+    const bound = toPromise(clock, (done) => next.network.listen(listener.address, () => {}, done));
     expect(await clock.drive(bound)).toMatchObject({ address: listener.address });
   });
 });
 
 describe('a paused host', () => {
-  it('takes what reached it in order when it goes on', async () => {
+  it('receives pending data in order when it resumes', async () => {
     const { world, pair, runFor } = twoHosts();
     const { client, server } = await pair();
     world.host('b').pause();
@@ -335,7 +335,7 @@ describe('a paused host', () => {
 });
 
 describe('a host that catches up after a pause', () => {
-  it('is told nothing more of a connection that it closes meanwhile', async () => {
+  it('gets no more events for a connection that it closes meanwhile', async () => {
     const { world, pair, runFor } = twoHosts({ network: { splitOneIn: 1 } });
     const { client, server } = await pair();
     world.host('b').pause();
@@ -348,15 +348,15 @@ describe('a host that catches up after a pause', () => {
   });
 });
 
-describe('calls in a memory world', () => {
+describe('simulated requests', () => {
   const address = { host: 'b', port: 8000 };
 
-  /** Host b serves and answers after 10 ms; host `client` calls it. */
+  /** Host b responds after 10 ms to requests from host `client`. */
   function service() {
     const world = memoryWorld(SEED);
     const start = (): Promise<void> => {
       const ports = world.host('b').start();
-      const served = promised(world.clock, (done) => {
+      const served = toPromise(world.clock, (done) => {
         const respond = (answer: (response: ApiResponse) => void) => answer({ status: 200, body: 'done' });
         ports.requestServer.serve(
           address,
@@ -368,7 +368,7 @@ describe('calls in a memory world', () => {
     };
     const caller = world.host('client').start();
     const call = (timeoutMs = 1000): Promise<string> =>
-      promised<ApiResponse>(caller.clock, (done) => {
+      toPromise<ApiResponse>(caller.clock, (done) => {
         caller.requestClient.call(address, { method: 'GET', path: '/' }, timeoutMs, done);
       }).then(
         (response) => String(response.body),
@@ -377,7 +377,7 @@ describe('calls in a memory world', () => {
     return { world, start, call, drive: world.clock.drive };
   }
 
-  it('do not notice a cut between nodes, and time out over a cut of their own', async () => {
+  it('ignore partitions between nodes, and time out if the client is partitioned', async () => {
     const { world, start, call, drive } = service();
     await start();
     world.network.cut('a', 'b');
@@ -387,7 +387,7 @@ describe('calls in a memory world', () => {
     expect(await drive(call())).toBe('timeout');
   });
 
-  it('under way at a crash are lost, those after it refused, and those after a restart answered', async () => {
+  it('are lost during a crash, refused after it, and served after a restart', async () => {
     const { world, start, call, drive } = service();
     await start();
     const lost = call();
@@ -398,7 +398,7 @@ describe('calls in a memory world', () => {
     expect(await drive(call())).toBe('done');
   });
 
-  it('to a paused node time out, and are answered again when it goes on', async () => {
+  it('to a paused node time out, and are served after it resumes', async () => {
     const { world, start, call, drive } = service();
     await start();
     world.host('b').pause();
@@ -413,8 +413,8 @@ describe('calls in a memory world', () => {
   });
 });
 
-describe('a memory world', () => {
-  /** Everything that three chattering hosts see, with its time, while links are cut and one host crashes. */
+describe('a simulated network', () => {
+  /** The timestamped events of three communicating hosts, under partitions and a crash. */
   async function trace(seed: number): Promise<string[]> {
     const world = memoryWorld(seed);
     const events: string[] = [];
@@ -451,7 +451,7 @@ describe('a memory world', () => {
     return events;
   }
 
-  it('happens again exactly from the same seed, and otherwise from another', async () => {
+  it('is deterministic for a seed, and differs between seeds', async () => {
     const first = await trace(SEED);
     expect(first.length).toBeGreaterThan(500);
     expect(await trace(SEED)).toEqual(first);

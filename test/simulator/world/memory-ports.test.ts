@@ -8,7 +8,7 @@ import { requestsConformance } from '../../base/conformance/requests.ts';
 const SEED = 7;
 const dispose = (): void => {};
 
-/** Two hosts with a process on each, and what runs their world. */
+/** Two hosts with one process each, and the driver of their simulation. */
 function pair() {
   const world = memoryWorld(SEED);
   const server = world.host('server').start();

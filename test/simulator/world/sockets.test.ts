@@ -9,18 +9,18 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { type MemoryWorldOptions, memoryWorld } from '../../../src/simulator/world/world.ts';
 import { isLong } from '../../support/long.ts';
 
-// A failing run prints its seed and the shrunk script; `RAFT_CHAOS_TEST_SEED` runs it again.
+// A failing run prints its seed and the shrunk script. Set `RAFT_CHAOS_TEST_SEED` to reproduce it.
 const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);
 const MS = 1e6;
 const KIB = 1024;
 const steady: MemoryWorldOptions = { network: { latency: { kind: 'constant', ns: 100_000 } } };
 
-/** The stream of each end repeats itself after 251 bytes, so that no power of two hides a mistake. */
+/** Each stream repeats after 251 bytes, so that an offset error by a power of two is detected. */
 const stream = Buffer.from(Uint8Array.from({ length: 251 + 300_000 }, (_, i) => i % 251));
 const streamFrom = (start: number, byteCount: number): Uint8Array =>
   stream.subarray(start % 251, (start % 251) + byteCount);
 
-/** One end of a connection that notes what it is told, and checks each byte. */
+/** One end of a connection, which records its events and verifies each byte. */
 class End implements SocketEvents {
   readonly log: string[] = [];
   socket!: Socket;
@@ -102,7 +102,7 @@ class Expected {
   hasEnded = false;
   isClosed = false;
   reading: 'on' | 'paused' | 'over' = 'on';
-  /** The error of the next write. Reading gives it too, unless the peer has ended its direction before. */
+  /** The error of the next write. A read gets it too, unless the peer has already half-closed. */
   error: string | null = null;
 
   /** `waitingBytes` is the part of what this end has written that waits for the peer to read. */
@@ -137,7 +137,7 @@ class Expected {
     }
   }
 
-  /** Sees what there is to see. `isBlocked` tells whether this end waits to write. */
+  /** Processes pending events. `isBlocked` is whether this end is waiting to write. */
   look(isBlocked: boolean): void {
     if (this.isClosed) return;
     if (this.reading === 'on') {
@@ -191,7 +191,7 @@ describe('a socket', () => {
   });
 
   it.each(Array.from({ length: isLong ? 100 : 3 }, (_, i) => seed + i))(
-    'delivers every byte in order whatever links and hosts go through, with seed %i',
+    'delivers every byte in order under link and host faults, with seed %i',
     async (worldSeed) => {
       const { world, pair, runFor } = hosts({}, worldSeed);
       const ends = await pair();
@@ -240,7 +240,7 @@ describe('a socket', () => {
     },
   );
 
-  it('lets the writer wait while the peer does not read', async () => {
+  it('applies backpressure while the peer does not read', async () => {
     const { pair, runFor } = hosts();
     const [client, server] = await pair();
     server.socket.pause();
@@ -254,7 +254,7 @@ describe('a socket', () => {
     expect([client.socket.bufferedBytes, client.drains, server.readBytes]).toEqual([0, 1, 128 * KIB + 100]);
   });
 
-  it('ends with its process, and by a reset if the process had not read everything', async () => {
+  it('closes when its process exits, with a reset if data was unread', async () => {
     const { world, pair, runFor, connect, accepted } = hosts();
     const [idle] = await pair();
     const unread = connect();
@@ -267,7 +267,7 @@ describe('a socket', () => {
     expect([idle.log, unread.log]).toEqual([['ended'], ['opened', 'ECONNRESET']]);
   });
 
-  it('hears nothing of a power loss until it writes to the host that is on again', async () => {
+  it('notices a power loss only when it writes to the rebooted host', async () => {
     const { world, pair, runFor } = hosts();
     const [client] = await pair();
     world.host('b').powerLoss();
@@ -279,9 +279,9 @@ describe('a socket', () => {
     expect(client.log).toEqual(['ECONNRESET']);
   });
 
-  it('reaches its own host at once, although the host has moved and its links are cut', async () => {
+  it('reaches its own host immediately despite address changes and partitions', async () => {
     const { world, a, runFor, connect, accept, accepted } = hosts();
-    world.network.readdress('a', 'x');
+    world.network.setAddress('a', 'x');
     for (const to of ['a', 'b']) world.network.cut('a', to);
     a.listen(80, accept);
     const client = connect(a, { host: 'a', port: 80 });
@@ -290,7 +290,7 @@ describe('a socket', () => {
     expect([client.log, accepted[0]?.readBytes]).toEqual([['opened'], 5]);
   });
 
-  it('has a port of its own, and a listener has the one that it asked for or a free one', async () => {
+  it('gets an ephemeral port; a listener gets the requested port or a free one', async () => {
     const { a, b, runFor, connect, accept, accepted } = hosts();
     expect(b.listen(80, accept)).toMatchObject({ ok: true, value: { port: 80 } });
     expect(b.listen(80, accept)).toMatchObject({ ok: false, error: { code: 'EADDRINUSE' } });
@@ -307,11 +307,11 @@ describe('a socket', () => {
   });
 });
 
-/** A connection of two programs, whose server does not read at first. The logs have what each end is told. */
-interface Meeting {
+/** A connection between two programs whose server starts out paused. The logs record the events at each end. */
+interface SocketPair {
   readonly client: Program;
   readonly server: Program;
-  /** Waits until everything has had its effect. */
+  /** Waits until all actions have taken effect. */
   settle(): Promise<void>;
   stopListening(): void;
   connect(): Program;
@@ -326,7 +326,7 @@ interface Program {
   reset(): void;
 }
 
-async function simulated(): Promise<Meeting> {
+async function simulated(): Promise<SocketPair> {
   const { b, accept, accepted, connect, runFor } = hosts();
   const listener = b.listen(80, (socket) => {
     accept(socket);
@@ -351,7 +351,7 @@ async function simulated(): Promise<Meeting> {
   };
 }
 
-async function real(): Promise<Meeting> {
+async function real(): Promise<SocketPair> {
   const program = (socket: NodeSocket): Program => {
     const log: string[] = [];
     socket.on('connect', () => log.push('opened'));
@@ -376,15 +376,15 @@ async function real(): Promise<Meeting> {
   const server = program(await accepted);
   const settle = async (): Promise<void> => {
     await sleep(5);
-    // The kernel has done its part at once. Node looks for it in each turn of its event loop.
+    // The kernel acts immediately, and Node polls for the result in each event loop turn.
     for (let i = 0; i < 10; i++) await turn();
   };
   await settle();
   return { client, server, settle, stopListening: () => void listener.close(), connect: connectOnce };
 }
 
-type Step = (meeting: Meeting) => void;
-const stories: Readonly<Record<string, readonly Step[]>> = {
+type Step = (pair: SocketPair) => void;
+const scenarios: Readonly<Record<string, readonly Step[]>> = {
   'one end goes on after the other has ended': [
     ({ client }) => client.write(),
     ({ client }) => client.end(),
@@ -418,36 +418,36 @@ const stories: Readonly<Record<string, readonly Step[]>> = {
   ],
 };
 
-describe('programs on simulated sockets see what they see on real ones', () => {
-  it.each(Object.entries(stories))('%s', async (_, steps) => {
+describe('simulated sockets behave like real ones', () => {
+  it.each(Object.entries(scenarios))('%s', async (_, steps) => {
     const logs: (readonly string[])[][] = [];
-    for (const meet of [simulated, real]) {
-      const meeting = await meet();
+    for (const connectPair of [simulated, real]) {
+      const pair = await connectPair();
       for (const step of steps) {
-        step(meeting);
-        await meeting.settle();
+        step(pair);
+        await pair.settle();
       }
-      meeting.stopListening();
-      const late = meeting.connect();
-      await meeting.settle();
-      logs.push([meeting.client.log, meeting.server.log, late.log]);
-      for (const program of [meeting.client, meeting.server]) program.close();
+      pair.stopListening();
+      const late = pair.connect();
+      await pair.settle();
+      logs.push([pair.client.log, pair.server.log, late.log]);
+      for (const program of [pair.client, pair.server]) program.close();
     }
     expect(logs[0]).toEqual(logs[1]);
   });
 });
 
-it('loses an answer together with its connection, after the server has read the request', async () => {
+it('drops a response and resets the connection after the server has read the request', async () => {
   const { world, runFor, pair } = hosts();
   const [client, server] = await pair();
-  world.network.degrade('answers', 'b', 'a', { lostAnswerRatio: 1 });
-  world.network.degrade('answers', 'a', 'b', { lostAnswerRatio: 1 });
+  world.network.degrade('answers', 'b', 'a', { responseLossRatio: 1 });
+  world.network.degrade('answers', 'a', 'b', { responseLossRatio: 1 });
   client.write(5);
   await runFor(10);
   expect([server.readBytes, client.log]).toEqual([5, []]);
   server.write(7);
   await runFor(10);
   expect([client.readBytes, client.log, server.log]).toEqual([0, ['ECONNRESET'], ['received', 'ECONNRESET']]);
-  expect(world.network.traffic('b', 'a')).toMatchObject({ lostAnswers: 1 });
-  expect(world.network.traffic('a', 'b')).toMatchObject({ lostAnswers: 0 });
+  expect(world.network.traffic('b', 'a')).toMatchObject({ lostResponses: 1 });
+  expect(world.network.traffic('a', 'b')).toMatchObject({ lostResponses: 0 });
 });

@@ -6,7 +6,7 @@ import { virtualClock } from '../../../src/simulator/world/clock.ts';
 const MS = 1e6;
 
 describe('virtualClock', () => {
-  it('runs events by time, and those of one time in the order they were scheduled in', async () => {
+  it('runs events in time order, and ties in scheduling order', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fc.nat(20)), async (delays) => {
         const clock = virtualClock();
@@ -23,7 +23,7 @@ describe('virtualClock', () => {
     );
   });
 
-  it('runs up to a time, and then it is that time', async () => {
+  it('advances to a given time', async () => {
     const clock = virtualClock();
     const ran: number[] = [];
     for (const at of [5, 10, 11]) clock.schedule(at, () => ran.push(at));
@@ -33,7 +33,7 @@ describe('virtualClock', () => {
     expect([ran, clock.nowNs()]).toEqual([[5, 10, 11], 20]);
   });
 
-  it('lets every continuation run before the next event, also of promises that are not its own', async () => {
+  it('runs all promise continuations before the next event, including those of native promises', async () => {
     const clock = virtualClock();
     const log: string[] = [];
     const phase = async (name: string): Promise<void> => {
@@ -55,7 +55,7 @@ describe('virtualClock', () => {
     expect(log[9]).toBe('event 2');
   });
 
-  it('calls back soon at the same time, after the events that are there already', async () => {
+  it('runs `soon` callbacks at the current time, after already queued events', async () => {
     const clock = virtualClock();
     const ran: string[] = [];
     const note = (what: string) => ran.push(`${what} at ${clock.nowNs()}`);
@@ -69,7 +69,7 @@ describe('virtualClock', () => {
     expect(ran).toEqual(['one at 5', 'two at 5', 'soon at 5', 'later at 6']);
   });
 
-  it('drives a promise to its value or error, and tells a deadlock from a time that is over', async () => {
+  it('runs until a promise settles, and distinguishes a deadlock from a timeout', async () => {
     const clock = virtualClock();
     expect(await clock.drive(sleep(clock, 10).then(() => 'slept'))).toBe('slept');
     expect(clock.nowNs()).toBe(10 * MS);
@@ -80,7 +80,7 @@ describe('virtualClock', () => {
     await expect(clock.drive(new Promise(() => {}), 100 * MS)).rejects.toMatchObject({ code: 'virtual-timeout' });
   });
 
-  it('passes on what an event throws, and can be run on', async () => {
+  it('rethrows errors from events, and can continue afterwards', async () => {
     const clock = virtualClock();
     const ran: number[] = [];
     clock.schedule(1, () => {
@@ -94,20 +94,20 @@ describe('virtualClock', () => {
 });
 
 describe('a virtual process', () => {
-  it('hears while it is paused nothing, and afterwards everything in order, before anything newer', async () => {
+  it('gets no events while paused, and gets them in order after resuming', async () => {
     const clock = virtualClock();
     const { process, clock: own } = clock.startProcess('n1');
     const fired: string[] = [];
     for (const delayMs of [10, 20, 30, 40])
       own.setTimer(delayMs, () => fired.push(`${delayMs} at ${own.nowNs() / MS}`));
     clock.schedule(15 * MS, () => process.pause());
-    // The resumption comes first of what happens at 40 ms, and so what was held comes before the timer of that time.
+    // The process resumes first at 40 ms, so its deferred events run before the timer that is due then.
     clock.schedule(35 * MS, () => process.resume());
     await clock.run();
     expect(fired).toEqual(['10 at 10', '20 at 35', '30 at 35', '40 at 40']);
   });
 
-  it('keeps the order when it is resumed at the very time of an event, and paused again while it catches up', async () => {
+  it('keeps event order if resumed exactly at an event and paused again while catching up', async () => {
     const clock = virtualClock();
     const { process, clock: own } = clock.startProcess('n1');
     const fired: number[] = [];
@@ -126,7 +126,7 @@ describe('a virtual process', () => {
     expect(fired).toEqual([10, 20, 30, 40]);
   });
 
-  it('can still cancel, when it goes on, a timer that ran out meanwhile', async () => {
+  it('can cancel a timer that expired while it was paused', async () => {
     const clock = virtualClock();
     const { process, clock: own } = clock.startProcess('n1');
     const fired: string[] = [];
@@ -138,7 +138,7 @@ describe('a virtual process', () => {
     expect(fired).toEqual([]);
   });
 
-  it('hears nothing once it is dead, also not what was held back', async () => {
+  it('gets no events after it is killed, including deferred ones', async () => {
     const clock = virtualClock();
     const { process, clock: own } = clock.startProcess('n1');
     const fired: string[] = [];
@@ -159,10 +159,10 @@ describe('a hold', () => {
     const clock = virtualClock();
     const ran: string[] = [];
     clock.schedule(1, () => {
-      const goOn = clock.hold();
+      const release = clock.hold();
       setImmediate(() => {
         ran.push('real work');
-        goOn();
+        release();
       });
     });
     clock.schedule(2, () => ran.push('next event'));

@@ -1,52 +1,53 @@
-import { type Graph, graphOf, targetOf } from './graph.ts';
+import { buildGraph, type Graph, targetOf } from './graph.ts';
 
 /**
  * Labels each node with its strongly connected component (Tarjan 1972). The implementation is iterative because large components would overflow the
  * call stack.
  */
-export function componentsOf({ begins, edges }: Graph): Int32Array {
-  const count = begins.length - 1;
+export function findComponents({ starts, edges }: Graph): Int32Array {
+  const count = starts.length - 1;
   const components = new Int32Array(count).fill(-1);
-  const orders = new Int32Array(count);
-  const lows = new Int32Array(count);
-  const next = begins.slice();
-  const open = new Int32Array(count);
+  const indices = new Int32Array(count);
+  const lowLinks = new Int32Array(count);
+  const next = starts.slice();
+  const stack = new Int32Array(count);
   const path = new Int32Array(count);
   let order = 0;
-  let opened = 0;
+  let stackSize = 0;
   let depth = 0;
   let component = 0;
   const visit = (node: number): void => {
     order++;
-    orders[node] = order;
-    lows[node] = order;
-    open[opened++] = node;
+    indices[node] = order;
+    lowLinks[node] = order;
+    stack[stackSize++] = node;
     path[depth++] = node;
   };
   for (let root = 0; root < count; root++) {
-    if (orders[root] !== 0) continue;
+    if (indices[root] !== 0) continue;
     visit(root);
     while (depth > 0) {
       const node = path[depth - 1] as number;
-      const at = next[node] as number;
-      if (at < (begins[node + 1] as number)) {
-        next[node] = at + 1;
-        const target = targetOf(edges[at] as number);
-        if (orders[target] === 0) visit(target);
-        else if (components[target] === -1) lows[node] = Math.min(lows[node] as number, orders[target] as number);
+      const i = next[node] as number;
+      if (i < (starts[node + 1] as number)) {
+        next[node] = i + 1;
+        const target = targetOf(edges[i] as number);
+        if (indices[target] === 0) visit(target);
+        else if (components[target] === -1)
+          lowLinks[node] = Math.min(lowLinks[node] as number, indices[target] as number);
         continue;
       }
       depth--;
-      if (lows[node] === orders[node]) {
+      if (lowLinks[node] === indices[node]) {
         let member: number;
         do {
-          member = open[--opened] as number;
+          member = stack[--stackSize] as number;
           components[member] = component;
         } while (member !== node);
         component++;
       }
       const parent = depth > 0 ? (path[depth - 1] as number) : -1;
-      if (parent >= 0) lows[parent] = Math.min(lows[parent] as number, lows[node] as number);
+      if (parent >= 0) lowLinks[parent] = Math.min(lowLinks[parent] as number, lowLinks[node] as number);
     }
   }
   return components;
@@ -54,15 +55,12 @@ export function componentsOf({ begins, edges }: Graph): Int32Array {
 
 /** Returns the sorted nodes of each component that contains at least two transactions. */
 export function nodesOfComponents(components: Int32Array, transactions: number): Int32Array[] {
-  const { begins, edges } = graphOf(
-    components.length,
-    components,
-    components.map((_, node) => node),
-  );
-  const found: Int32Array[] = [];
+  const nodeIds = components.map((_, node) => node);
+  const { starts, edges } = buildGraph(components.length, components, nodeIds);
+  const result: Int32Array[] = [];
   for (let component = 0; component < components.length; component++) {
-    const nodes = edges.subarray(begins[component], begins[component + 1]);
-    if ((nodes[1] ?? transactions) < transactions) found.push(nodes);
+    const nodes = edges.subarray(starts[component], starts[component + 1]);
+    if ((nodes[1] ?? transactions) < transactions) result.push(nodes);
   }
-  return found.sort((a, b) => (a[0] as number) - (b[0] as number));
+  return result.sort((a, b) => (a[0] as number) - (b[0] as number));
 }

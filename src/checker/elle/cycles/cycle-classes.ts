@@ -1,4 +1,4 @@
-import { kinds } from './graph.ts';
+import { edgeKinds } from './graph.ts';
 
 /**
  * The scopes of a cycle search. In the `data` scope, cycles consist only of dependencies between reads and writes. The other scopes also allow
@@ -15,32 +15,32 @@ export interface CycleClass {
   /** A bit mask of the edge kinds that a cycle may contain besides its anchor. */
   readonly allowed: number;
   /** Whether a cycle of this class must contain at least two rw edges. */
-  readonly twice: boolean;
+  readonly needsTwoRw: boolean;
   /** A bit mask of the edge kinds that may immediately precede an rw edge in the cycle. */
   readonly beforeRw: number;
   /**
    * Whether the cycle may pass only through transactions that write something. One read-only transaction is allowed: the one at which the `anchor`
    * edge starts.
    */
-  readonly ofUpdates: boolean;
+  readonly updatesOnly: boolean;
   /** Whether the cycle's nodes are individual operations rather than transactions (see `unfolded.ts`). */
   readonly isUnfolded: boolean;
   /**
    * The name of a broader class that contains all cycles of this class, or null if there is none. This class is skipped when the broader one is
    * searched.
    */
-  readonly within: string | null;
+  readonly superset: string | null;
 }
 
-const ww = 1 << kinds.ww;
-const wr = 1 << kinds.wr;
-const rw = 1 << kinds.rw;
-const back = 1 << kinds.back;
-const onward = 1 << kinds.onward;
-const any = ~0;
+const ww = 1 << edgeKinds.ww;
+const wr = 1 << edgeKinds.wr;
+const rw = 1 << edgeKinds.rw;
+const back = 1 << edgeKinds.back;
+const onward = 1 << edgeKinds.onward;
+const anyKind = ~0;
 
-const plain = { twice: false, beforeRw: any, ofUpdates: false, isUnfolded: false, within: null };
-const unfolded = { ...plain, anchor: kinds.rw, isUnfolded: true, within: 'G-single' };
+const base = { needsTwoRw: false, beforeRw: anyKind, updatesOnly: false, isUnfolded: false, superset: null };
+const unfolded = { ...base, anchor: edgeKinds.rw, isUnfolded: true, superset: 'G-single' };
 
 /**
  * All cycle classes, most severe first.
@@ -54,37 +54,37 @@ const unfolded = { ...plain, anchor: kinds.rw, isUnfolded: true, within: 'G-sing
  * - `onward`: the dependency may be indirect, through other transactions.
  */
 export const cycleClasses: readonly CycleClass[] = [
-  { ...plain, name: 'G0', anchor: kinds.ww, allowed: ww },
-  { ...plain, name: 'G1c', anchor: kinds.wr, allowed: ww | wr },
+  { ...base, name: 'G0', anchor: edgeKinds.ww, allowed: ww },
+  { ...base, name: 'G1c', anchor: edgeKinds.wr, allowed: ww | wr },
   { ...unfolded, name: 'observed-transaction-vanishes', allowed: wr },
   { ...unfolded, name: 'fractured-read', allowed: wr | back },
   { ...unfolded, name: 'write-conflict', allowed: ww | back },
   { ...unfolded, name: 'G-monotonic', allowed: ww | wr | onward },
   { ...unfolded, name: 'causality-violation', allowed: wr | back | onward },
-  { ...plain, name: 'G-single', anchor: kinds.rw, allowed: ww | wr },
-  { ...plain, name: 'long-fork', anchor: kinds.rw, allowed: ww | wr | rw, beforeRw: wr, within: 'G-nonadjacent' },
-  { ...plain, name: 'G-nonadjacent', anchor: kinds.rw, allowed: ww | wr | rw, twice: true, beforeRw: ~rw },
-  { ...plain, name: 'G-update', anchor: kinds.rw, allowed: ww | wr | rw, ofUpdates: true, within: 'G2-item' },
-  { ...plain, name: 'G2-item', anchor: kinds.rw, allowed: ww | wr | rw, twice: true },
+  { ...base, name: 'G-single', anchor: edgeKinds.rw, allowed: ww | wr },
+  { ...base, name: 'long-fork', anchor: edgeKinds.rw, allowed: ww | wr | rw, beforeRw: wr, superset: 'G-nonadjacent' },
+  { ...base, name: 'G-nonadjacent', anchor: edgeKinds.rw, allowed: ww | wr | rw, needsTwoRw: true, beforeRw: ~rw },
+  { ...base, name: 'G-update', anchor: edgeKinds.rw, allowed: ww | wr | rw, updatesOnly: true, superset: 'G2-item' },
+  { ...base, name: 'G2-item', anchor: edgeKinds.rw, allowed: ww | wr | rw, needsTwoRw: true },
 ];
 
 /** For each scope, a bit mask of the edge kinds that its cycles may use in addition to ww, wr and rw. */
 export const scopeEdges: Readonly<Record<Scope, number>> = {
   data: 0,
-  process: 1 << kinds.process,
-  realtime: (1 << kinds.process) | (1 << kinds.realtime),
+  process: 1 << edgeKinds.process,
+  realtime: (1 << edgeKinds.process) | (1 << edgeKinds.realtime),
 };
 
 /**
  * For each scope, the edge kind that a cycle must contain to belong to it, as a bit mask. For example, a `realtime` cycle needs at least one
  * real-time edge. The `data` scope requires none.
  */
-export const scopeMark: Readonly<Record<Scope, number>> = {
+export const requiredEdge: Readonly<Record<Scope, number>> = {
   data: 0,
-  process: 1 << kinds.process,
-  realtime: 1 << kinds.realtime,
+  process: 1 << edgeKinds.process,
+  realtime: 1 << edgeKinds.realtime,
 };
 
-export function scoped(name: string, scope: Scope): string {
+export function withScope(name: string, scope: Scope): string {
   return scope === 'data' ? name : `${name}-${scope}`;
 }

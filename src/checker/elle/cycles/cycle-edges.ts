@@ -1,6 +1,6 @@
-import type { Events } from '../registers/events.ts';
+import type { EventGraph } from '../registers/events.ts';
 import { none } from '../registers/versions.ts';
-import { type Edge, type Graph, type KindName, kindNames, kinds, shortestPath } from './graph.ts';
+import { type Edge, type EdgeKindName, edgeKinds, type Graph, kindNames, shortestPath } from './graph.ts';
 
 /**
  * An edge between two transactions that no single read shows directly. It is deduced from the fact that a key must have held the value `before`
@@ -20,7 +20,7 @@ export interface InferredEdge extends Edge {
 export interface CycleEdge {
   readonly from: number;
   readonly to: number;
-  readonly kind: KindName;
+  readonly kind: EdgeKindName;
   /** The proof for an edge inferred from reads. Null if the edge was observed directly. */
   readonly inferred: Inference | null;
 }
@@ -32,7 +32,7 @@ export interface Inference extends InferredEdge {
    *
    * Null if there is no such path, and the order is known only because the opposite order always leads to a cycle.
    */
-  readonly by: readonly number[] | null;
+  readonly proof: readonly number[] | null;
 }
 
 /**
@@ -42,49 +42,49 @@ export interface Inference extends InferredEdge {
  * `inferred` lists the inferred edges in the order in which they were found. `before(i)` must return the graph as it was before edge `i` was added,
  * so that the proofs are not circular.
  */
-export function linksOf(
-  events: Events,
+export function toCycleEdges(
+  events: EventGraph,
   cycle: readonly Edge[],
   inferred: readonly InferredEdge[],
-  before: (edge: number) => Graph,
+  graphBefore: (edge: number) => Graph,
 ): CycleEdge[] {
   const inferenceOf = ({ from, to, kind }: Edge): Inference | null => {
-    const at = inferred.findIndex((edge) => edge.from === from && edge.to === to && edge.kind === kind);
-    const edge = inferred[at];
-    return edge === undefined ? null : { ...edge, by: supportOf(events, edge, before(at)) };
+    const i = inferred.findIndex((edge) => edge.from === from && edge.to === to && edge.kind === kind);
+    const edge = inferred[i];
+    return edge === undefined ? null : { ...edge, proof: findProof(events, edge, graphBefore(i)) };
   };
   const transactionAt = (node: number): number => transactionOf(events, node);
   // An edge between two transactions may be routed through auxiliary nodes. Rotate the cycle to start at a transaction, so that no such edge is cut
   // in two.
-  const start = cycle.findIndex(({ from, kind }) => transactionAt(from) !== none && kind !== kinds.via);
-  const links: CycleEdge[] = [];
-  let open: Omit<CycleEdge, 'to'> | null = null;
+  const start = cycle.findIndex(({ from, kind }) => transactionAt(from) !== none && kind !== edgeKinds.via);
+  const cycleEdges: CycleEdge[] = [];
+  let pending: Omit<CycleEdge, 'to'> | null = null;
   for (const edge of [...cycle.slice(start), ...cycle.slice(0, start)]) {
     const [from, to] = [transactionAt(edge.from), transactionAt(edge.to)];
     if (from !== none && from !== to) {
-      open = { from, kind: kindNames[edge.kind] as KindName, inferred: inferenceOf(edge) };
+      pending = { from, kind: kindNames[edge.kind] as EdgeKindName, inferred: inferenceOf(edge) };
     }
-    if (to === none || open === null) continue;
-    links.push({ ...open, to });
-    open = null;
+    if (to === none || pending === null) continue;
+    cycleEdges.push({ ...pending, to });
+    pending = null;
   }
-  return links;
+  return cycleEdges;
 }
 
-function supportOf(events: Events, edge: InferredEdge, graph: Graph): readonly number[] | null {
+function findProof(events: EventGraph, edge: InferredEdge, graph: Graph): readonly number[] | null {
   const { writers } = events.accesses;
   const [earlier, later] = [writers[edge.before] as number, writers[edge.after] as number];
   if (earlier === none || later === none) return [];
-  const isLaterRead = edge.kind === kinds.ww && edge.reader !== none;
+  const isLaterRead = edge.kind === edgeKinds.ww && edge.reader !== none;
   const path = isLaterRead
-    ? shortestPath(graph, earlier + events.toWrite, edge.reader)
-    : shortestPath(graph, earlier, later + events.toWrite);
+    ? shortestPath(graph, earlier + events.writeOffset, edge.reader)
+    : shortestPath(graph, earlier, later + events.writeOffset);
   if (path === null) return null;
   const transactions = [path[0]?.from ?? none, ...path.map(({ to }) => to)].map((node) => transactionOf(events, node));
-  return transactions.filter((transaction, at) => transaction !== none && transaction !== transactions[at - 1]);
+  return transactions.filter((transaction, i) => transaction !== none && transaction !== transactions[i - 1]);
 }
 
-function transactionOf({ transactions, toWrite }: Events, node: number): number {
+function transactionOf({ transactions, writeOffset }: EventGraph, node: number): number {
   if (node < transactions) return node;
-  return node >= toWrite && node < toWrite + transactions ? node - toWrite : none;
+  return node >= writeOffset && node < writeOffset + transactions ? node - writeOffset : none;
 }

@@ -1,55 +1,55 @@
 import { addToList } from '../../../base/multimap.ts';
 import type { Budget } from '../../budget.ts';
 import { IntList } from '../../int-list.ts';
-import { componentsOf } from './components.ts';
-import { type CycleClass, type Scope, scopeEdges, scopeMark } from './cycle-classes.ts';
+import { findComponents } from './components.ts';
+import { type CycleClass, requiredEdge, type Scope, scopeEdges } from './cycle-classes.ts';
 import {
+  type EdgeKindName,
   edgeKindOf,
-  filtered,
+  edgeKinds,
+  filterEdges,
   forEachEdge,
   type Graph,
   GraphBuilder,
-  isPassing,
-  type KindName,
+  isHelperEdge,
   kindNames,
-  kinds,
   type Subgraph,
   targetOf,
 } from './graph.ts';
-import { pathsBetween, topologicalOrder } from './reachability.ts';
+import { checkReachability, topologicalOrder } from './reachability.ts';
 
 /** One edge of a cycle. `from` and `to` are global transaction numbers, not the local numbers used within a strongly connected component. */
 export interface CycleStep {
   readonly from: number;
   readonly to: number;
-  readonly kind: KindName;
+  readonly kind: EdgeKindName;
 }
 
 /** The result of a search: a cycle, `absent` if there is none, or `undecided` if the search would have taken too long. */
-export type Found = readonly CycleStep[] | 'absent' | 'undecided';
+export type CycleSearchResult = readonly CycleStep[] | 'absent' | 'undecided';
 
 /** The maximum number of edges a search traverses while trying to shorten a cycle it has already found. */
-const stepsToShorten = 2e7;
+const maxShortenSteps = 2e7;
 
 /**
  * The maximum number of edges a search traverses to find its first cycle. The limit counts edges rather than time so that the verdict depends only on
  * the history.
  */
-const stepsToFind = 1e9;
+const maxSearchSteps = 1e9;
 
 /**
  * Bit flags that summarize the path followed so far:
- * - `mayGoOnByRw`: the cycle class allows an rw edge next.
+ * - `allowsRwNext`: the cycle class allows an rw edge next.
  * - `hasSecondRw`: the path contains an rw edge other than the edge it started with.
- * - `hasMark`: the path contains the process-order or real-time edge that a `-process` or `-realtime` cycle requires.
+ * - `hasScopeEdge`: the path contains the process-order or real-time edge that a `-process` or `-realtime` cycle requires.
  */
-const mayGoOnByRw = 1;
+const allowsRwNext = 1;
 const hasSecondRw = 2;
-const hasMark = 4;
-const states = 8;
+const hasScopeEdge = 4;
+const stateCount = 8;
 
-const via = 1 << kinds.via;
-const rw = 1 << kinds.rw;
+const via = 1 << edgeKinds.via;
+const rw = 1 << edgeKinds.rw;
 
 /**
  * Searches one component of the graph for the shortest cycle of a class. Every such cycle contains an *anchor*, an edge of a specific kind. A
@@ -83,25 +83,25 @@ export class CycleSearch {
     this.#isUpdate = isUpdate;
     this.#budget = budget;
     const count = subgraph.nodes.length;
-    this.#visits = new Int32Array(count * states);
-    this.#parents = new Int32Array(count * states);
-    this.#kinds = new Uint8Array(count * states);
+    this.#visits = new Int32Array(count * stateCount);
+    this.#parents = new Int32Array(count * stateCount);
+    this.#kinds = new Uint8Array(count * stateCount);
     this.#tails = new Int32Array(count);
   }
 
-  find(cycleClass: CycleClass, scope: Scope): Found {
+  find(cycleClass: CycleClass, scope: Scope): CycleSearchResult {
     const allowed = cycleClass.allowed | scopeEdges[scope] | via;
     const anchors = this.#anchorsOf(cycleClass, allowed);
     if (anchors === null) return 'undecided';
     let best: readonly CycleStep[] | null = null;
     this.#steps = 0;
     for (const [head, tails] of anchors) {
-      const longest = best === null ? Number.POSITIVE_INFINITY : best.length - 1;
-      if (longest < 2) break;
-      const cycle = this.#from(head, tails, cycleClass, allowed, scopeMark[scope], longest);
+      const maxLength = best === null ? Number.POSITIVE_INFINITY : best.length - 1;
+      if (maxLength < 2) break;
+      const cycle = this.#searchFrom(head, tails, cycleClass, allowed, requiredEdge[scope], maxLength);
       if (cycle !== null) best = cycle;
-      if (best !== null && (this.#steps > stepsToShorten || this.#budget.deadlineReached())) break;
-      if (best === null && this.#isTooLong(this.#steps)) return 'undecided';
+      if (best !== null && (this.#steps > maxShortenSteps || this.#budget.deadlineReached())) break;
+      if (best === null && this.#isOverBudget(this.#steps)) return 'undecided';
     }
     return best ?? 'absent';
   }
@@ -118,7 +118,7 @@ export class CycleSearch {
       tails.push(tail);
       heads.push(head);
     });
-    const closes = this.#closing(cycleClass, allowed, heads.view(), tails.view());
+    const closes = this.#findClosable(cycleClass, allowed, heads.view(), tails.view());
     if (closes === null) return null;
     const anchors = new Map<number, number[]>();
     closes.forEach((isClosing, anchor) => {
@@ -129,31 +129,31 @@ export class CycleSearch {
   }
 
   /** For each anchor, determines whether the class allows a path from its target back to its source. */
-  #closing(
-    { beforeRw, ofUpdates }: CycleClass,
+  #findClosable(
+    { beforeRw, updatesOnly }: CycleClass,
     allowed: number,
     heads: Int32Array,
     tails: Int32Array,
   ): Uint8Array | null {
     const { graph } = this.#subgraph;
     this.#order = null;
-    if ((allowed & rw) !== 0 && !ofUpdates) {
-      const parts = componentsOf(doubled(graph, allowed, beforeRw));
+    if ((allowed & rw) !== 0 && !updatesOnly) {
+      const components = findComponents(productGraph(graph, allowed, beforeRw));
       const start = (beforeRw & rw) === 0 ? 0 : 1;
       return Uint8Array.from(heads, (head, anchor) =>
-        parts[2 * head + start] === parts[2 * (tails[anchor] as number) + 1] ? 1 : 0,
+        components[2 * head + start] === components[2 * (tails[anchor] as number) + 1] ? 1 : 0,
       );
     }
-    const paths = filtered(
+    const paths = filterEdges(
       graph,
-      (kind, from) => (allowed & (1 << kind)) !== 0 && !(ofUpdates && this.#isReadOnly(from)),
+      (kind, from) => (allowed & (1 << kind)) !== 0 && !(updatesOnly && this.#isReadOnly(from)),
     );
     this.#order = topologicalOrder(paths);
-    return pathsBetween(paths, this.#order, heads, tails, (steps) => this.#isTooLong(steps));
+    return checkReachability(paths, this.#order, heads, tails, (steps) => this.#isOverBudget(steps));
   }
 
-  #isTooLong(steps: number): boolean {
-    return steps > stepsToFind || this.#budget.deadlineReached();
+  #isOverBudget(steps: number): boolean {
+    return steps > maxSearchSteps || this.#budget.deadlineReached();
   }
 
   #isReadOnly(node: number): boolean {
@@ -161,70 +161,73 @@ export class CycleSearch {
     return node < transactions && this.#isUpdate[nodes[node] as number] === 0;
   }
 
-  #placeOf(node: number): number {
+  #rankOf(node: number): number {
     return this.#order === null ? 0 : (this.#order[node] as number);
   }
 
   /**
-   * Returns the shortest cycle that starts with an edge from one of `tails` to `head`. Returns null if there is none with at most `longest` edges.
+   * Returns the shortest cycle that starts with an edge from one of `tails` to `head`. Returns null if there is none with at most `maxLength` edges.
    */
-  #from(
+  #searchFrom(
     head: number,
     tails: readonly number[],
     cycleClass: CycleClass,
     allowed: number,
-    mark: number,
-    longest: number,
+    scopeMask: number,
+    maxLength: number,
   ): readonly CycleStep[] | null {
     const { graph, transactions } = this.#subgraph;
-    const { anchor, beforeRw, ofUpdates, twice } = cycleClass;
+    const { anchor, beforeRw, updatesOnly, needsTwoRw } = cycleClass;
     this.#search++;
-    let highest = 0;
+    let maxRank = 0;
     for (const tail of tails) {
       this.#tails[tail] = this.#search;
-      highest = Math.max(highest, this.#placeOf(tail));
+      maxRank = Math.max(maxRank, this.#rankOf(tail));
     }
-    const wanted = (twice ? hasSecondRw : 0) | (mark === 0 ? 0 : hasMark) | (anchor === kinds.rw ? mayGoOnByRw : 0);
-    const start = head * states + ((beforeRw & (1 << anchor)) === 0 ? 0 : mayGoOnByRw);
+    const goalState =
+      (needsTwoRw ? hasSecondRw : 0) |
+      (scopeMask === 0 ? 0 : hasScopeEdge) |
+      (anchor === edgeKinds.rw ? allowsRwNext : 0);
+    const start = head * stateCount + ((beforeRw & (1 << anchor)) === 0 ? 0 : allowsRwNext);
     this.#visits[start] = this.#search;
     this.#parents[start] = -1;
-    // The search frontier. `reached` holds transactions, and `passing` holds the auxiliary nodes through which some edges are routed. Auxiliary nodes
+    // The search frontier. `reached` holds transactions, and `helpers` holds the auxiliary nodes through which some edges are routed. Auxiliary nodes
     // are expanded first because they do not add to the path length.
-    let [passing, reached]: [number[], number[]] = head < transactions ? [[], [start]] : [[start], []];
-    for (let length = 1; length <= longest && passing.length + reached.length > 0; length++) {
-      const [laterPassing, laterReached]: [number[], number[]] = [[], []];
+    let [helpers, reached]: [number[], number[]] = head < transactions ? [[], [start]] : [[start], []];
+    for (let length = 1; length <= maxLength && helpers.length + reached.length > 0; length++) {
+      const [nextHelpers, nextReached]: [number[], number[]] = [[], []];
       for (;;) {
-        const isNear = passing.length > 0;
-        const pair = isNear ? passing.pop() : reached.pop();
+        const isHelper = helpers.length > 0;
+        const pair = isHelper ? helpers.pop() : reached.pop();
         if (pair === undefined) break;
-        const node = Math.floor(pair / states);
-        if (ofUpdates && this.#isReadOnly(node)) continue;
-        for (let at = graph.begins[node] as number; at < (graph.begins[node + 1] as number); at++) {
+        const node = Math.floor(pair / stateCount);
+        if (updatesOnly && this.#isReadOnly(node)) continue;
+        for (let i = graph.starts[node] as number; i < (graph.starts[node + 1] as number); i++) {
           this.#steps++;
-          const edge = graph.edges[at] as number;
+          const edge = graph.edges[i] as number;
           const kind = edgeKindOf(edge);
           if ((allowed & (1 << kind)) === 0) continue;
-          const state = after(pair % states, kind, beforeRw, mark);
+          const state = nextState(pair % stateCount, kind, beforeRw, scopeMask);
           if (state < 0) continue;
           const target = targetOf(edge);
-          const next = target * states + state;
-          if (this.#visits[next] === this.#search || this.#placeOf(target) > highest) continue;
+          const next = target * stateCount + state;
+          if (this.#visits[next] === this.#search || this.#rankOf(target) > maxRank) continue;
           this.#visits[next] = this.#search;
           this.#parents[next] = pair;
           this.#kinds[next] = kind;
-          if (this.#tails[target] === this.#search && (state & wanted) === wanted) {
+          if (this.#tails[target] === this.#search && (state & goalState) === goalState) {
             // Skip the cycle if its last edge makes it too long. An edge that leaves an auxiliary node adds no length, because it only continues an
             // edge that was already counted.
-            if (!isNear && length + 1 > longest) continue;
+            if (!isHelper && length + 1 > maxLength) continue;
             const cycle = this.#trace(next, anchor);
             if (cycle !== null) return cycle;
             continue;
           }
-          if (target < transactions) (isNear ? reached : laterReached).push(next);
-          else (isNear ? passing : laterPassing).push(next);
+          if (target < transactions) (isHelper ? reached : nextReached).push(next);
+          else (isHelper ? helpers : nextHelpers).push(next);
         }
       }
-      [passing, reached] = [laterPassing, laterReached];
+      [helpers, reached] = [nextHelpers, nextReached];
     }
     return null;
   }
@@ -235,35 +238,35 @@ export class CycleSearch {
    */
   #trace(last: number, anchor: number): readonly CycleStep[] | null {
     const { nodes, transactions } = this.#subgraph;
-    const tail = Math.floor(last / states);
+    const tail = Math.floor(last / stateCount);
     const path: { readonly node: number; readonly kind: number }[] = [];
     for (let pair = last; pair >= 0; pair = this.#parents[pair] as number) {
-      path.push({ node: Math.floor(pair / states), kind: this.#kinds[pair] as number });
+      path.push({ node: Math.floor(pair / stateCount), kind: this.#kinds[pair] as number });
     }
     path.reverse();
     const steps: CycleStep[] = [];
     let from = tail;
     let kind = anchor;
-    path.forEach((place, at) => {
+    path.forEach((hop, i) => {
       // A path through helper nodes counts as a single edge and takes its kind from the path's first edge.
-      if (at > 0 && !isPassing(place.kind)) kind = place.kind;
-      if (place.node >= transactions && at < path.length - 1) return;
-      const [source, target] = [nodes[from] as number, nodes[place.node] as number];
-      steps.push({ from: source, to: target, kind: kindNames[kind] as KindName });
-      from = place.node;
+      if (i > 0 && !isHelperEdge(hop.kind)) kind = hop.kind;
+      if (hop.node >= transactions && i < path.length - 1) return;
+      const [source, target] = [nodes[from] as number, nodes[hop.node] as number];
+      steps.push({ from: source, to: target, kind: kindNames[kind] as EdgeKindName });
+      from = hop.node;
     });
     return new Set(steps.map((step) => step.from)).size === steps.length ? steps : null;
   }
 }
 
 /** Returns the search state after following an edge, or -1 if the cycle class does not allow the edge. */
-function after(state: number, kind: number, beforeRw: number, mark: number): number {
-  if (isPassing(kind)) return state;
-  if (kind === kinds.rw && (state & mayGoOnByRw) === 0) return -1;
-  const kept = state & ~mayGoOnByRw;
-  const next = (beforeRw & (1 << kind)) === 0 ? kept : kept | mayGoOnByRw;
-  if (kind === kinds.rw) return next | hasSecondRw;
-  return (mark & (1 << kind)) === 0 ? next : next | hasMark;
+function nextState(state: number, kind: number, beforeRw: number, scopeMask: number): number {
+  if (isHelperEdge(kind)) return state;
+  if (kind === edgeKinds.rw && (state & allowsRwNext) === 0) return -1;
+  const flags = state & ~allowsRwNext;
+  const next = (beforeRw & (1 << kind)) === 0 ? flags : flags | allowsRwNext;
+  if (kind === edgeKinds.rw) return next | hasSecondRw;
+  return (scopeMask & (1 << kind)) === 0 ? next : next | hasScopeEdge;
 }
 
 /**
@@ -273,15 +276,15 @@ function after(state: number, kind: number, beforeRw: number, mark: number): num
  * Every cycle in this graph therefore obeys the rule. It may pass through both copies of a node, but then it contains a shorter cycle that also obeys
  * the rule.
  */
-function doubled(graph: Graph, allowed: number, beforeRw: number): Graph {
-  const twice = new GraphBuilder(2 * (graph.begins.length - 1), 2 * graph.edges.length);
+function productGraph(graph: Graph, allowed: number, beforeRw: number): Graph {
+  const builder = new GraphBuilder(2 * (graph.starts.length - 1), 2 * graph.edges.length);
   forEachEdge(graph, (from, to, kind) => {
     if ((allowed & (1 << kind)) === 0) return;
-    for (const mayGoOn of [0, 1]) {
-      if (kind === kinds.rw && mayGoOn === 0) continue;
-      const next = isPassing(kind) ? mayGoOn : (beforeRw & (1 << kind)) === 0 ? 0 : 1;
-      twice.add(2 * from + mayGoOn, 2 * to + next, kind);
+    for (const allowsRw of [0, 1]) {
+      if (kind === edgeKinds.rw && allowsRw === 0) continue;
+      const next = isHelperEdge(kind) ? allowsRw : (beforeRw & (1 << kind)) === 0 ? 0 : 1;
+      builder.add(2 * from + allowsRw, 2 * to + next, kind);
     }
   });
-  return twice.build();
+  return builder.build();
 }

@@ -1,15 +1,15 @@
 import { unlimited } from '../../budget.ts';
-import { type Anomaly, enumeration } from '../../verdict.ts';
-import { type Analysis, nameOf, operationsOf, reasonOfTime, transactionNumberOf } from '../analysis.ts';
+import { type Anomaly, formatList } from '../../verdict.ts';
+import { type Analysis, explainTimeEdge, operationIndices, transactionId, txnName } from '../analysis.ts';
 import { withImplied } from '../anomalies.ts';
 import { tryOrders, type UnreadOrder } from '../registers/unread-order.ts';
 import { none } from '../registers/versions.ts';
 import type { ResolvedOptions } from '../request.ts';
 import type { Transactions } from '../transactions.ts';
-import { componentsOf, nodesOfComponents } from './components.ts';
-import { type CycleClass, cycleClasses, type Scope, scoped } from './cycle-classes.ts';
+import { findComponents, nodesOfComponents } from './components.ts';
+import { type CycleClass, cycleClasses, type Scope, withScope } from './cycle-classes.ts';
 import { CycleSearch, type CycleStep } from './cycle-search.ts';
-import { cutterOf, GraphBuilder, type Subgraph } from './graph.ts';
+import { GraphBuilder, type Subgraph, subgraphExtractor } from './graph.ts';
 import { addProcessOrder, addRealtimeOrder } from './time-order.ts';
 
 export interface Cycle {
@@ -30,7 +30,7 @@ export interface Cycles {
   readonly largest: number;
 }
 
-type CycleRequest = Pick<ResolvedOptions, 'scopes' | 'forbidden' | 'sought'> & Partial<Pick<ResolvedOptions, 'budget'>>;
+type CycleQuery = Pick<ResolvedOptions, 'scopes' | 'forbidden' | 'targets'> & Partial<Pick<ResolvedOptions, 'budget'>>;
 
 /** Returns the result for a history that is known to be acyclic because a valid transaction order has been found. */
 export function noCycles(dependencies: number): Cycles {
@@ -44,7 +44,7 @@ export function noCycles(dependencies: number): Cycles {
  * G0, G1c, G-single, G-nonadjacent and G2-item are always searched for. Their special cases, such as long-fork, are searched for only if the request
  * covers the special case but not the general one.
  */
-export function findCycles(analysis: Analysis, request: CycleRequest): Cycles {
+export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
   const { transactions } = analysis;
   const { scopes, forbidden } = request;
   const builder = new GraphBuilder(transactions.count, 2 * transactions.owners.length + 3 * transactions.count);
@@ -53,64 +53,64 @@ export function findCycles(analysis: Analysis, request: CycleRequest): Cycles {
   if (scopes.includes('process')) addProcessOrder(transactions, builder);
   if (scopes.includes('realtime')) addRealtimeOrder(transactions, builder);
   const graph = builder.build();
-  const components = componentsOf(graph);
-  const cut = cutterOf(graph, components, transactions.count, areAlone(forbidden));
+  const components = findComponents(graph);
+  const extract = subgraphExtractor(graph, components, transactions.count, forbidsOnlyRwCycles(forbidden));
   const search = new ComponentSearch(analysis, request);
-  const nodesOfEach = nodesOfComponents(components, transactions.count);
+  const componentNodes = nodesOfComponents(components, transactions.count);
   let largest = 0;
-  for (const nodes of nodesOfEach) {
-    const subgraph = cut(nodes);
+  for (const nodes of componentNodes) {
+    const subgraph = extract(nodes);
     largest = Math.max(largest, subgraph.transactions);
-    search.take(subgraph);
+    search.searchComponent(subgraph);
   }
   const { found, undecided } = search;
-  return { found, undecided, dependencies, components: nodesOfEach.length, largest };
+  return { found, undecided, dependencies, components: componentNodes.length, largest };
 }
 
 class ComponentSearch {
   readonly found: Cycle[] = [];
   readonly undecided = new Set<string>();
   readonly #analysis: Analysis;
-  readonly #request: CycleRequest;
+  readonly #request: CycleQuery;
   readonly #isUpdate: Uint8Array;
 
-  constructor(analysis: Analysis, request: CycleRequest) {
+  constructor(analysis: Analysis, request: CycleQuery) {
     this.#analysis = analysis;
     this.#request = request;
-    this.#isUpdate = updatesOf(analysis.transactions);
+    this.#isUpdate = markWriters(analysis.transactions);
   }
 
-  take(subgraph: Subgraph): void {
-    const { sought } = this.#request;
-    const cycles = this.#cyclesOf(subgraph, null);
+  searchComponent(subgraph: Subgraph): void {
+    const { targets } = this.#request;
+    const cycles = this.#findCycles(subgraph, null);
     this.found.push(...cycles);
     // Writes that no read observed have an unknown order. Try their possible orders only if no relevant cycle has been found yet and the requested
     // models depend on that order.
-    if (cycles.some(({ kind }) => sought.has(kind)) || !orderMatters(sought)) return;
+    if (cycles.some(({ kind }) => targets.has(kind)) || !orderMatters(targets)) return;
     const writers = this.#analysis.unreadWriters(subgraph);
     if (writers.length === 0) return;
     // A transaction that read a key's latest version normally has its write ordered first among the unobserved writes. Drop that constraint if lost
     // updates are permitted, because another write may then fall between its read and its write.
-    const unread = sought.has('G-cursor') ? writers : writers.map((each) => ({ ...each, updater: none }));
-    const isWrong = ({ kind }: Cycle): boolean => sought.has(kind);
+    const unread = targets.has('G-cursor') ? writers : writers.map((entry) => ({ ...entry, updater: none }));
+    const isSought = ({ kind }: Cycle): boolean => targets.has(kind);
     const { outcome, first } = tryOrders(subgraph, unread, (ordered, order) =>
-      this.#cyclesOf(ordered, order).filter(isWrong),
+      this.#findCycles(ordered, order).filter(isSought),
     );
     if (outcome === 'impossible') this.found.push(...first);
     if (outcome === 'undecided') for (const { kind } of first) this.undecided.add(kind);
   }
 
   /** Finds the cycles in a component. `order` is the assumed order of unobserved writes, or null if none is assumed. */
-  #cyclesOf(subgraph: Subgraph, order: UnreadOrder | null): Cycle[] {
-    const { scopes, sought, budget = unlimited } = this.#request;
+  #findCycles(subgraph: Subgraph, order: UnreadOrder | null): Cycle[] {
+    const { scopes, targets, budget = unlimited } = this.#request;
     const folded = new CycleSearch(subgraph, this.#isUpdate, budget);
     let unfolded: CycleSearch | null = null;
-    let known = new Set<string>();
+    let implied = new Set<string>();
     const found: Cycle[] = [];
     for (const scope of scopes) {
       for (const cycleClass of cycleClasses) {
-        const kind = scoped(cycleClass.name, scope);
-        if (known.has(kind) || !isWanted(cycleClass, scope, sought)) continue;
+        const kind = withScope(cycleClass.name, scope);
+        if (implied.has(kind) || !shouldSearch(cycleClass, scope, targets)) continue;
         let search = folded;
         if (cycleClass.isUnfolded) {
           if (this.#analysis.unfold === null) continue;
@@ -121,30 +121,30 @@ class ComponentSearch {
         if (cycle === 'undecided') this.undecided.add(kind);
         if (cycle === 'undecided' || cycle === 'absent') continue;
         found.push({ kind, steps: cycle, component: subgraph.transactions });
-        known = withImplied([...known, kind]);
+        implied = withImplied([...implied, kind]);
       }
     }
     return found;
   }
 }
 
-function isWanted({ name, within }: CycleClass, scope: Scope, sought: ReadonlySet<string>): boolean {
-  return within === null || (sought.has(scoped(name, scope)) && !sought.has(scoped(within, scope)));
+function shouldSearch({ name, superset }: CycleClass, scope: Scope, targets: ReadonlySet<string>): boolean {
+  return superset === null || (targets.has(withScope(name, scope)) && !targets.has(withScope(superset, scope)));
 }
 
 /**
  * Whether the possible orders of writes that no read observed must be tried. This is necessary only for the anomalies listed here. For all others,
  * any order consistent with the dependencies gives the same verdict.
  */
-function orderMatters(sought: ReadonlySet<string>): boolean {
-  return ['G-cursor', 'G-monotonic', 'G-single', 'write-conflict'].some((kind) => sought.has(kind));
+function orderMatters(targets: ReadonlySet<string>): boolean {
+  return ['G-cursor', 'G-monotonic', 'G-single', 'write-conflict'].some((kind) => targets.has(kind));
 }
 
 /** Returns a flag for each transaction: 1 if it writes anything. */
-function updatesOf({ count, owners, writes }: Transactions): Uint8Array {
+function markWriters({ count, owners, writes }: Transactions): Uint8Array {
   const isUpdate = new Uint8Array(count);
-  for (let micro = 0; micro < owners.length; micro++) {
-    if (writes[micro] === 1) isUpdate[owners[micro] as number] = 1;
+  for (let mop = 0; mop < owners.length; mop++) {
+    if (writes[mop] === 1) isUpdate[owners[mop] as number] = 1;
   }
   return isUpdate;
 }
@@ -153,36 +153,36 @@ function updatesOf({ count, owners, writes }: Transactions): Uint8Array {
  * Whether the request forbids cycles with rw edges but allows the more severe cycles without them. No consistency model does this, but a user can
  * request individual anomalies.
  */
-function areAlone(forbidden: ReadonlySet<string>): boolean {
+function forbidsOnlyRwCycles(forbidden: ReadonlySet<string>): boolean {
   return forbidden.has('G-single') && !forbidden.has('G1c');
 }
 
 /** The maximum number of edges explained in a cycle's summary sentence. The `details` field lists all edges. */
-const mostTold = 6;
+const maxExplainedEdges = 6;
 
 /** Describes a cycle with the observations that prove each of its edges. */
 export function describeCycle(analysis: Analysis, { steps, component }: Cycle): Omit<Anomaly, 'kind'> {
   const { transactions } = analysis;
   const members = steps.map(({ from }) => from);
-  const reasons = steps.map((step) => reasonOf(analysis, step));
-  const names = members.slice(0, mostTold).map((member) => nameOf(transactions, member));
-  const left = members.length - names.length;
-  const who = enumeration(left > 0 ? [...names, `${left} more`] : names);
-  const why = reasons.slice(0, mostTold).join('; ');
+  const reasons = steps.map((step) => explainStep(analysis, step));
+  const names = members.slice(0, maxExplainedEdges).map((member) => txnName(transactions, member));
+  const omitted = members.length - names.length;
+  const subject = formatList(omitted > 0 ? [...names, `${omitted} more`] : names);
+  const explanation = reasons.slice(0, maxExplainedEdges).join('; ');
   return {
-    sentence: `${who} form a cycle: ${why}${left > 0 ? '; and so on' : ''}.`,
-    operations: operationsOf(transactions, members),
+    sentence: `${subject} form a cycle: ${explanation}${omitted > 0 ? '; and so on' : ''}.`,
+    operations: operationIndices(transactions, members),
     details: {
       transactions: members.map((member) => ({
-        transaction: transactionNumberOf(transactions, member),
+        transaction: transactionId(transactions, member),
         invocation: indexAt(transactions.indices, transactions.invocations[member]),
         completion: indexAt(transactions.indices, transactions.completions[member]),
       })),
-      edges: steps.map(({ from, to, kind }, at) => ({
-        from: transactionNumberOf(transactions, from),
-        to: transactionNumberOf(transactions, to),
+      edges: steps.map(({ from, to, kind }, i) => ({
+        from: transactionId(transactions, from),
+        to: transactionId(transactions, to),
         kind,
-        reason: reasons[at],
+        reason: reasons[i],
       })),
       componentSize: component,
     },
@@ -193,20 +193,20 @@ export function describeCycle(analysis: Analysis, { steps, component }: Cycle): 
  * Whether a cycle merely repeats a plain dependency cycle: it has process-order or real-time edges, but each of them runs parallel to an rw edge.
  * Such a cycle is reported only if it rules out additional models.
  */
-export function isRetold(analysis: Analysis, { steps }: Cycle): boolean {
-  const ofTime = steps.filter(({ kind }) => kind === 'process' || kind === 'realtime');
-  return ofTime.length > 0 && ofTime.every(({ from, to }) => analysis.reason(from, to, 'rw') !== null);
+export function isRedundant(analysis: Analysis, { steps }: Cycle): boolean {
+  const timeEdges = steps.filter(({ kind }) => kind === 'process' || kind === 'realtime');
+  return timeEdges.length > 0 && timeEdges.every(({ from, to }) => analysis.explainEdge(from, to, 'rw') !== null);
 }
 
-function reasonOf(analysis: Analysis, { from, to, kind }: CycleStep): string {
-  if (kind === 'process' || kind === 'realtime') return reasonOfTime(analysis.transactions, from, to, kind);
-  const name = (transaction: number): string => nameOf(analysis.transactions, transaction);
-  const reason = analysis.reason(from, to, kind);
+function explainStep(analysis: Analysis, { from, to, kind }: CycleStep): string {
+  if (kind === 'process' || kind === 'realtime') return explainTimeEdge(analysis.transactions, from, to, kind);
+  const name = (transaction: number): string => txnName(analysis.transactions, transaction);
+  const reason = analysis.explainEdge(from, to, kind);
   if (reason !== null) return reason;
   // An edge that no observation explains comes from an assumed write order. Every other order was also tried, and each one produces a cycle.
-  return `${name(to)} wrote a key after ${name(from)}; no read shows their order, but every order makes a cycle`;
+  return `${name(to)} wrote a key after ${name(from)}; no read shows their order, but every order creates a cycle`;
 }
 
-function indexAt(indices: Int32Array, place: number | undefined): number | null {
-  return place === undefined || place === none ? null : (indices[place] as number);
+function indexAt(indices: Int32Array, position: number | undefined): number | null {
+  return position === undefined || position === none ? null : (indices[position] as number);
 }

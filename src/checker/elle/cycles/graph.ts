@@ -13,20 +13,20 @@ import { none } from '../registers/versions.ts';
  * through one helper node takes m + n edges instead of m * n. The edge into the first helper node has the real kind, the following edges have kind
  * `via`, and the whole path counts as one edge. `back` and `onward` are like `via`, but only some searches may follow them (see `unfolded.ts`).
  */
-export const kinds = { ww: 0, wr: 1, rw: 2, process: 3, realtime: 4, via: 5, back: 6, onward: 7 } as const;
+export const edgeKinds = { ww: 0, wr: 1, rw: 2, process: 3, realtime: 4, via: 5, back: 6, onward: 7 } as const;
 
-export type KindName = Exclude<keyof typeof kinds, 'via' | 'back' | 'onward'>;
+export type EdgeKindName = Exclude<keyof typeof edgeKinds, 'via' | 'back' | 'onward'>;
 
-export const kindNames: readonly KindName[] = ['ww', 'wr', 'rw', 'process', 'realtime'];
+export const kindNames: readonly EdgeKindName[] = ['ww', 'wr', 'rw', 'process', 'realtime'];
 
-/** A directed graph. The outgoing edges of node `n` occupy the range [`begins[n]`, `begins[n + 1]`) of `edges`. */
+/** A directed graph. The outgoing edges of node `n` occupy the range [`starts[n]`, `starts[n + 1]`) of `edges`. */
 export interface Graph {
-  readonly begins: Int32Array;
-  /** The target and kind of each edge, packed by `edgeOf`. */
+  readonly starts: Int32Array;
+  /** The target and kind of each edge, packed by `packEdge`. */
   readonly edges: Int32Array;
 }
 
-export function edgeOf(target: number, kind: number): number {
+export function packEdge(target: number, kind: number): number {
   return target * 8 + kind;
 }
 
@@ -57,7 +57,7 @@ export class GraphBuilder {
 
   add(source: number, target: number, kind: number): void {
     this.#sources.push(source);
-    this.#edges.push(edgeOf(target, kind));
+    this.#edges.push(packEdge(target, kind));
   }
 
   get edgeCount(): number {
@@ -72,18 +72,18 @@ export class GraphBuilder {
   addAntiDependencies(readers: readonly number[], writers: readonly number[]): void {
     if (readers.length < 2 || writers.length < 2) {
       for (const reader of readers) {
-        for (const writer of writers) if (reader !== writer) this.add(reader, writer, kinds.rw);
+        for (const writer of writers) if (reader !== writer) this.add(reader, writer, edgeKinds.rw);
       }
       return;
     }
     const upTo = this.#chain(writers);
-    const onFrom = this.#chain(writers.toReversed()).reverse();
-    const placeOf = new Map(writers.map((writer, place) => [writer, place]));
+    const fromHere = this.#chain(writers.toReversed()).reverse();
+    const positionOf = new Map(writers.map((writer, position) => [writer, position]));
     for (const reader of readers) {
-      const place = placeOf.get(reader) ?? writers.length;
-      const [before, after] = [upTo[place - 1], onFrom[place + 1]];
-      if (before !== undefined) this.add(reader, before, kinds.rw);
-      if (after !== undefined) this.add(reader, after, kinds.rw);
+      const position = positionOf.get(reader) ?? writers.length;
+      const [before, after] = [upTo[position - 1], fromHere[position + 1]];
+      if (before !== undefined) this.add(reader, before, edgeKinds.rw);
+      if (after !== undefined) this.add(reader, after, edgeKinds.rw);
     }
   }
 
@@ -93,53 +93,53 @@ export class GraphBuilder {
     for (const transaction of transactions) {
       const node = this.addNode();
       const previous = nodes.at(-1);
-      if (previous !== undefined) this.add(node, previous, kinds.via);
-      this.add(node, transaction, kinds.via);
+      if (previous !== undefined) this.add(node, previous, edgeKinds.via);
+      this.add(node, transaction, edgeKinds.via);
       nodes.push(node);
     }
     return nodes;
   }
 
   build(): Graph {
-    return graphOf(this.#nodes, this.#sources.view(), this.#edges.view());
+    return buildGraph(this.#nodes, this.#sources.view(), this.#edges.view());
   }
 }
 
 /** Whether edges of this kind begin at helper nodes. */
-export function isPassing(kind: number): boolean {
-  return kind >= kinds.via;
+export function isHelperEdge(kind: number): boolean {
+  return kind >= edgeKinds.via;
 }
 
 /** Calls `visit` for each edge, in order of source node. */
-export function forEachEdge({ begins, edges }: Graph, visit: (from: number, to: number, kind: number) => void): void {
-  for (let from = 0; from + 1 < begins.length; from++) {
-    for (let at = begins[from] as number; at < (begins[from + 1] as number); at++) {
-      visit(from, targetOf(edges[at] as number), edgeKindOf(edges[at] as number));
+export function forEachEdge({ starts, edges }: Graph, visit: (from: number, to: number, kind: number) => void): void {
+  for (let from = 0; from + 1 < starts.length; from++) {
+    for (let i = starts[from] as number; i < (starts[from + 1] as number); i++) {
+      visit(from, targetOf(edges[i] as number), edgeKindOf(edges[i] as number));
     }
   }
 }
 
 /** The graph with all edges reversed. */
-export function reversed(graph: Graph): Graph {
-  const turned = new GraphBuilder(graph.begins.length - 1, graph.edges.length);
-  forEachEdge(graph, (from, to, kind) => turned.add(to, from, kind));
-  return turned.build();
+export function reverseGraph(graph: Graph): Graph {
+  const builder = new GraphBuilder(graph.starts.length - 1, graph.edges.length);
+  forEachEdge(graph, (from, to, kind) => builder.add(to, from, kind));
+  return builder.build();
 }
 
 /** Builds a graph from a list of sources and a list of packed edges. Edges with the same source keep their order. */
-export function graphOf(nodes: number, sources: Int32Array, edges: Int32Array): Graph {
-  const begins = new Int32Array(nodes + 1);
-  for (const source of sources) begins[source + 1] = (begins[source + 1] as number) + 1;
-  for (let node = 0; node < nodes; node++) begins[node + 1] = (begins[node + 1] as number) + (begins[node] as number);
-  const next = begins.slice();
+export function buildGraph(nodes: number, sources: Int32Array, edges: Int32Array): Graph {
+  const starts = new Int32Array(nodes + 1);
+  for (const source of sources) starts[source + 1] = (starts[source + 1] as number) + 1;
+  for (let node = 0; node < nodes; node++) starts[node + 1] = (starts[node + 1] as number) + (starts[node] as number);
+  const next = starts.slice();
   const sorted = new Int32Array(edges.length);
-  for (let at = 0; at < edges.length; at++) {
-    const source = sources[at] as number;
-    const place = next[source] as number;
-    sorted[place] = edges[at] as number;
-    next[source] = place + 1;
+  for (let i = 0; i < edges.length; i++) {
+    const source = sources[i] as number;
+    const position = next[source] as number;
+    sorted[position] = edges[i] as number;
+    next[source] = position + 1;
   }
-  return { begins, edges: sorted };
+  return { starts, edges: sorted };
 }
 
 /** A strongly connected component as a standalone graph. Its nodes are renumbered, with transactions first. */
@@ -150,19 +150,19 @@ export interface Subgraph {
   readonly nodes: Int32Array;
 }
 
-const data = (1 << kinds.ww) | (1 << kinds.wr);
+const dataEdgeMask = (1 << edgeKinds.ww) | (1 << edgeKinds.wr);
 
 /**
  * Returns a function that extracts a strongly connected component from a graph, given the component's nodes. Duplicate edges are dropped.
  *
- * An rw edge that runs parallel to a ww or wr edge is dropped too, unless `keepsAll` is set. Any cycle through it also exists through the ww or wr
+ * An rw edge that runs parallel to a ww or wr edge is dropped too, unless `keepAll` is set. Any cycle through it also exists through the ww or wr
  * edge, where it is a more severe anomaly.
  */
-export function cutterOf(
-  { begins, edges }: Graph,
+export function subgraphExtractor(
+  { starts, edges }: Graph,
   components: Int32Array,
   count: number,
-  keepsAll: boolean,
+  keepAll: boolean,
 ): (nodes: Int32Array) => Subgraph {
   const localOf = new Int32Array(components.length);
   return (nodes) => {
@@ -171,11 +171,11 @@ export function cutterOf(
     });
     const component = components[nodes[0] as number];
     const masks = new Int32Array(nodes.length);
-    const kept = new GraphBuilder(nodes.length, 2 * nodes.length);
+    const builder = new GraphBuilder(nodes.length, 2 * nodes.length);
     nodes.forEach((node, local) => {
       const targets: number[] = [];
-      for (let at = begins[node] as number; at < (begins[node + 1] as number); at++) {
-        const edge = edges[at] as number;
+      for (let i = starts[node] as number; i < (starts[node + 1] as number); i++) {
+        const edge = edges[i] as number;
         if (components[targetOf(edge)] !== component) continue;
         const target = localOf[targetOf(edge)] as number;
         if (masks[target] === 0) targets.push(target);
@@ -184,18 +184,14 @@ export function cutterOf(
       for (const target of targets) {
         const mask = masks[target] as number;
         masks[target] = 0;
-        const wanted = keepsAll || (mask & data) === 0 ? mask : mask & ~(1 << kinds.rw);
-        for (let kind: number = kinds.ww; kind <= kinds.via; kind++) {
-          if ((wanted & (1 << kind)) !== 0) kept.add(local, target, kind);
+        const keptMask = keepAll || (mask & dataEdgeMask) === 0 ? mask : mask & ~(1 << edgeKinds.rw);
+        for (let kind: number = edgeKinds.ww; kind <= edgeKinds.via; kind++) {
+          if ((keptMask & (1 << kind)) !== 0) builder.add(local, target, kind);
         }
       }
     });
     const transactions = nodes.findIndex((node) => node >= count);
-    return {
-      graph: kept.build(),
-      transactions: transactions < 0 ? nodes.length : transactions,
-      nodes,
-    };
+    return { graph: builder.build(), transactions: transactions < 0 ? nodes.length : transactions, nodes };
   };
 }
 
@@ -206,41 +202,41 @@ export interface Edge {
 }
 
 /** Returns the graph with additional edges. */
-export function withEdges({ begins, edges }: Graph, more: readonly Edge[]): Graph {
-  const sources = new Int32Array(edges.length + more.length);
-  for (let node = 0; node + 1 < begins.length; node++) {
-    sources.fill(node, begins[node] as number, begins[node + 1] as number);
+export function withEdges({ starts, edges }: Graph, extra: readonly Edge[]): Graph {
+  const sources = new Int32Array(edges.length + extra.length);
+  for (let node = 0; node + 1 < starts.length; node++) {
+    sources.fill(node, starts[node] as number, starts[node + 1] as number);
   }
   const all = new Int32Array(sources.length);
   all.set(edges);
-  more.forEach(({ from, to, kind }, at) => {
-    sources[edges.length + at] = from;
-    all[edges.length + at] = edgeOf(to, kind);
+  extra.forEach(({ from, to, kind }, i) => {
+    sources[edges.length + i] = from;
+    all[edges.length + i] = packEdge(to, kind);
   });
-  return graphOf(begins.length - 1, sources, all);
+  return buildGraph(starts.length - 1, sources, all);
 }
 
-/** Returns the graph without the edges that `isWanted` rejects. */
-export function filtered(graph: Graph, isWanted: (kind: number, from: number) => boolean): Graph {
-  const kept = new GraphBuilder(graph.begins.length - 1, graph.edges.length);
+/** Returns the graph without the edges that `predicate` rejects. */
+export function filterEdges(graph: Graph, predicate: (kind: number, from: number) => boolean): Graph {
+  const builder = new GraphBuilder(graph.starts.length - 1, graph.edges.length);
   forEachEdge(graph, (from, to, kind) => {
-    if (isWanted(kind, from)) kept.add(from, to, kind);
+    if (predicate(kind, from)) builder.add(from, to, kind);
   });
-  return kept.build();
+  return builder.build();
 }
 
 /** Returns a path with the fewest edges from one node to another; null if there is none. */
-export function shortestPath({ begins, edges }: Graph, from: number, to: number): Edge[] | null {
+export function shortestPath({ starts, edges }: Graph, from: number, to: number): Edge[] | null {
   /** For each node, the index of the edge by which the search reached it. */
-  const reachedBy = new Int32Array(begins.length - 1).fill(none);
-  const sources = new Int32Array(begins.length - 1).fill(none);
+  const reachedBy = new Int32Array(starts.length - 1).fill(none);
+  const sources = new Int32Array(starts.length - 1).fill(none);
   const queue = [from];
   for (let next = 0; next < queue.length && reachedBy[to] === none; next++) {
     const node = queue[next] as number;
-    for (let at = begins[node] as number; at < (begins[node + 1] as number); at++) {
-      const target = targetOf(edges[at] as number);
+    for (let i = starts[node] as number; i < (starts[node + 1] as number); i++) {
+      const target = targetOf(edges[i] as number);
       if (reachedBy[target] !== none) continue;
-      reachedBy[target] = at;
+      reachedBy[target] = i;
       sources[target] = node;
       queue.push(target);
     }

@@ -2,21 +2,21 @@ import { addToSet } from '../../../base/multimap.ts';
 import { writerOf } from '../analysis.ts';
 import { none, type Versions } from '../registers/versions.ts';
 import type { Transactions } from '../transactions.ts';
-import type { Lists } from './lists.ts';
+import type { ReadLists } from './lists.ts';
 
 /** Each key's version order, to the extent that reads reveal it. */
 export interface ListOrder {
   readonly transactions: Transactions;
-  readonly lists: Lists;
+  readonly lists: ReadLists;
   /**
    * For each key, the ID of the longest list that was read from it, or `none`. That list defines the key's append order. A stored list is called a
-   * chain (see `Lists`).
+   * chain (see `ReadLists`).
    */
   readonly longestChains: Int32Array;
   /** For each chain, the length of the prefix it shares with its key's longest chain. */
   readonly shared: Int32Array;
   /** For each version, its position in its key's longest chain, or `none`. */
-  readonly places: Int32Array;
+  readonly positions: Int32Array;
   /** For each key, the index in `successors` at which its entries start. */
   readonly offsets: Int32Array;
   /**
@@ -28,11 +28,11 @@ export interface ListOrder {
   readonly unread: ReadonlyMap<number, ReadonlySet<number>>;
 }
 
-export function orderOf(transactions: Transactions, lists: Lists): ListOrder {
+export function inferListOrder(transactions: Transactions, lists: ReadLists): ListOrder {
   const { versions } = transactions;
   const longestChains = new Int32Array(versions.keyCount);
   const shared = new Int32Array(lists.chainCount);
-  const places = new Int32Array(versions.count).fill(none);
+  const positions = new Int32Array(versions.count).fill(none);
   const offsets = new Int32Array(versions.keyCount);
   let size = 0;
   for (let key = 0; key < versions.keyCount; key++) {
@@ -41,20 +41,20 @@ export function orderOf(transactions: Transactions, lists: Lists): ListOrder {
     offsets[key] = size;
     size += (longest === none ? 0 : lists.versionsOf(longest).length) + 1;
     if (longest === none) continue;
-    for (const chain of lists.chainsOf(key)) shared[chain] = lists.common(chain, longest);
+    for (const chain of lists.chainsOf(key)) shared[chain] = lists.commonPrefixLength(chain, longest);
     const order = lists.versionsOf(longest);
-    for (let at = order.length - 1; at >= 0; at--) places[order[at] as number] = at;
+    for (let i = order.length - 1; i >= 0; i--) positions[order[i] as number] = i;
   }
-  const unread = unreadOf(transactions, lists);
-  const successors = successorsOf(transactions, lists, longestChains, places, offsets, size);
-  return { transactions, lists, longestChains, shared, places, offsets, successors, unread };
+  const unread = findUnreadWriters(transactions, lists);
+  const successors = successorsOf(transactions, lists, longestChains, positions, offsets, size);
+  return { transactions, lists, longestChains, shared, positions, offsets, successors, unread };
 }
 
 function successorsOf(
   transactions: Transactions,
-  lists: Lists,
+  lists: ReadLists,
   longestChains: Int32Array,
-  places: Int32Array,
+  positions: Int32Array,
   offsets: Int32Array,
   size: number,
 ): Int32Array {
@@ -63,18 +63,18 @@ function successorsOf(
     if (longest === none) return;
     const order = lists.versionsOf(longest);
     let next = none;
-    for (let at = order.length - 1; at >= 0; at--) {
-      const version = order[at] as number;
+    for (let i = order.length - 1; i >= 0; i--) {
+      const version = order[i] as number;
       // If the list contains an element twice, only the first occurrence has a writer.
-      const writer = places[version] === at ? writerOf(transactions, version) : none;
+      const writer = positions[version] === i ? writerOf(transactions, version) : none;
       if (writer !== none) next = writer;
-      successors[(offsets[key] as number) + at] = next;
+      successors[(offsets[key] as number) + i] = next;
     }
   });
   return successors;
 }
 
-function unreadOf(transactions: Transactions, lists: Lists): Map<number, Set<number>> {
+function findUnreadWriters(transactions: Transactions, lists: ReadLists): Map<number, Set<number>> {
   const { versions } = transactions;
   const unread = new Map<number, Set<number>>();
   for (let version = 0; version < versions.count; version++) {
@@ -90,7 +90,7 @@ function unreadOf(transactions: Transactions, lists: Lists): Map<number, Set<num
  * Whether a read returned a prefix of the longest list read from its key. If not, the two reads contradict each other, and this one cannot be placed
  * in the key's append order.
  */
-export function isOnTrunk(lists: Lists, shared: Int32Array, read: number): boolean {
+export function isCompatible(lists: ReadLists, shared: Int32Array, read: number): boolean {
   const chain = lists.chain(read);
   return chain === none || lists.length(read) <= (shared[chain] as number);
 }
@@ -99,13 +99,13 @@ export function isOnTrunk(lists: Lists, shared: Int32Array, read: number): boole
  * Returns the last version in a read that was written by a transaction other than `reader`, or `none` if there is no such version. Versions from
  * failed or unknown writers are skipped.
  */
-export function lastOfOthers({ transactions, lists }: ListOrder, read: number, reader: number): number {
+export function lastExternalVersion({ transactions, lists }: ListOrder, read: number, reader: number): number {
   const chain = lists.chain(read);
   if (chain === none) return none;
   const order = lists.versionsOf(chain);
-  for (let at = lists.length(read) - 1; at >= 0; at--) {
-    const writer = writerOf(transactions, order[at] as number);
-    if (writer !== none && writer !== reader) return order[at] as number;
+  for (let i = lists.length(read) - 1; i >= 0; i--) {
+    const writer = writerOf(transactions, order[i] as number);
+    if (writer !== none && writer !== reader) return order[i] as number;
   }
   return none;
 }

@@ -1,6 +1,6 @@
 import { IntList } from '../../int-list.ts';
 import { none, toValue, type Value, type Versions } from '../registers/versions.ts';
-import { BadValue } from '../transactions.ts';
+import { InvalidValueError } from '../transactions.ts';
 
 /** A stored list that represents one read of a key, and also all reads of that key that returned a prefix of it. */
 interface Chain {
@@ -14,7 +14,7 @@ interface Chain {
  * The maximum number of a key's stored lists that a new read is compared against. A key has several only if its reads contradict each other, which is
  * already an anomaly. Without the limit, such a history would take quadratic time.
  */
-const mostCompared = 8;
+const maxComparedChains = 8;
 
 /**
  * Stores the lists that reads returned, without repeating common prefixes. In a correct history, all reads of a key are prefixes of the longest one.
@@ -24,7 +24,7 @@ const mostCompared = 8;
  * A read that fits no existing chain, such as [1 3], starts a new one. A key's longest chain (the first, in case of a tie) is taken as its append
  * order.
  */
-export class Lists {
+export class ReadLists {
   readonly #versions: Versions;
   readonly #chains: Chain[] = [];
   /** For each key, the numbers of its chains. */
@@ -41,14 +41,14 @@ export class Lists {
     this.#versions = versions;
   }
 
-  /** Adds a read and returns its number. Throws a BadValue if the result is neither a list nor null. */
-  take(key: number, read: unknown): number {
+  /** Adds a read and returns its number. Throws a InvalidValueError if the result is neither a list nor null. */
+  addRead(key: number, read: unknown): number {
     const list = read ?? [];
-    if (!Array.isArray(list)) throw new BadValue('a read has a list, or null');
-    const number = this.#lengths.length;
+    if (!Array.isArray(list)) throw new InvalidValueError('a read must return a list or null');
+    const id = this.#lengths.length;
     this.#lengths.push(list.length);
-    this.#chainOf.push(list.length === 0 ? none : this.#place(key, list));
-    return number;
+    this.#chainOf.push(list.length === 0 ? none : this.#findOrAddChain(key, list));
+    return id;
   }
 
   length(read: number): number {
@@ -78,8 +78,8 @@ export class Lists {
 
   /** The position of the first duplicate element in a read, or `none`. */
   duplicateAt(read: number): number {
-    const at = this.#chains[this.chain(read)]?.duplicateAt ?? none;
-    return at < this.length(read) ? at : none;
+    const i = this.#chains[this.chain(read)]?.duplicateAt ?? none;
+    return i < this.length(read) ? i : none;
   }
 
   get chainCount(): number {
@@ -101,60 +101,60 @@ export class Lists {
   }
 
   /** The length of the common prefix of two chains. */
-  common(a: number, b: number): number {
+  commonPrefixLength(a: number, b: number): number {
     const [first, second] = [this.versionsOf(a), this.versionsOf(b)];
-    const most = Math.min(first.length, second.length);
-    for (let at = 0; at < most; at++) if (first[at] !== second[at]) return at;
-    return most;
+    const minLength = Math.min(first.length, second.length);
+    for (let i = 0; i < minLength; i++) if (first[i] !== second[i]) return i;
+    return minLength;
   }
 
-  #place(key: number, list: readonly unknown[]): number {
+  #findOrAddChain(key: number, list: readonly unknown[]): number {
     this.#chainsOf[key] ??= [];
     const chains = this.#chainsOf[key] as number[];
-    for (let at = 0; at < chains.length && at < mostCompared; at++) {
-      const number = chains[at] as number;
-      const chain = this.#chains[number] as Chain;
-      if (!agree(chain.elements, list)) continue;
-      if (list.length > chain.elements.length) this.#extend(key, number, list);
-      return number;
+    for (let i = 0; i < chains.length && i < maxComparedChains; i++) {
+      const id = chains[i] as number;
+      const chain = this.#chains[id] as Chain;
+      if (!isPrefixCompatible(chain.elements, list)) continue;
+      if (list.length > chain.elements.length) this.#extend(key, id, list);
+      return id;
     }
     const chain: Chain = { elements: [], versions: [], duplicateAt: none };
-    const number = this.#chains.push(chain) - 1;
-    chains.push(number);
-    this.#extend(key, number, list);
-    return number;
+    const id = this.#chains.push(chain) - 1;
+    chains.push(id);
+    this.#extend(key, id, list);
+    return id;
   }
 
-  #extend(key: number, number: number, list: readonly unknown[]): void {
-    const chain = this.#chains[number] as Chain;
+  #extend(key: number, id: number, list: readonly unknown[]): void {
+    const chain = this.#chains[id] as Chain;
     const { elements, versions } = chain;
-    for (let at = elements.length; at < list.length; at++) {
-      const element = toValue(list[at]);
+    for (let i = elements.length; i < list.length; i++) {
+      const element = toValue(list[i]);
       const version = this.#versions.idOf(key, element);
-      if (chain.duplicateAt === none && this.#holds(key, chain, version)) chain.duplicateAt = at;
+      if (chain.duplicateAt === none && this.#contains(key, chain, version)) chain.duplicateAt = i;
       while (this.#seen.length <= version) this.#seen.push(0);
       this.#seen.set(version, 1);
       elements.push(element);
       versions.push(version);
     }
     const longest = this.longestChainOf(key);
-    if (longest === none || versions.length > this.versionsOf(longest).length) this.#longestChains[key] = number;
+    if (longest === none || versions.length > this.versionsOf(longest).length) this.#longestChains[key] = id;
   }
 
   /**
    * Whether a chain contains a version. The linear search is skipped if the key has only one chain, because any version that was read must then be in
    * it.
    */
-  #holds(key: number, chain: Chain, version: number): boolean {
+  #contains(key: number, chain: Chain, version: number): boolean {
     return this.isSeen(version) && (this.chainsOf(key).length < 2 || chain.versions.includes(version));
   }
 }
 
 /** Whether one list is a prefix of the other. */
-function agree(elements: readonly Value[], list: readonly unknown[]): boolean {
-  const most = Math.min(elements.length, list.length);
-  for (let at = 0; at < most; at++) {
-    if (elements[at] !== list[at] && elements[at] !== toValue(list[at])) return false;
+function isPrefixCompatible(elements: readonly Value[], list: readonly unknown[]): boolean {
+  const minLength = Math.min(elements.length, list.length);
+  for (let i = 0; i < minLength; i++) {
+    if (elements[i] !== list[i] && elements[i] !== toValue(list[i])) return false;
   }
   return true;
 }

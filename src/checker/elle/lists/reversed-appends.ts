@@ -1,5 +1,5 @@
-import { nameOf, operationsOf, type Report } from '../analysis.ts';
-import { none, shownList } from '../registers/versions.ts';
+import { operationIndices, type ReportAnomaly, txnName } from '../analysis.ts';
+import { formatElements, none } from '../registers/versions.ts';
 import { outcomes } from '../transactions.ts';
 import { isAmbiguous, type ListOrder } from './list-order.ts';
 
@@ -7,60 +7,57 @@ import { isAmbiguous, type ListOrder } from './list-order.ts';
  * Finds cyclic-versions, in which a transaction appended two elements to a key but a read shows them in reverse order or shows only the second. It is
  * reported once per transaction. If another transaction's element lies between the two, the anomaly is also a G0.
  */
-export function reportReversedAppends(order: ListOrder, report: Report): void {
-  const { transactions, places, lists } = order;
-  const { begins, writes, keys, operands, versions } = transactions;
+export function reportReversedAppends(order: ListOrder, report: ReportAnomaly): void {
+  const { transactions, positions, lists } = order;
+  const { starts, writes, keys, operands, versions } = transactions;
   /** Returns a version's position in its key's longest list. Unobserved appends come after all others. */
-  const placeOf = (version: number): number => {
-    const place = places[version] as number;
-    return place === none ? Number.POSITIVE_INFINITY : place;
+  const positionOf = (version: number): number => {
+    const position = positions[version] as number;
+    return position === none ? Number.POSITIVE_INFINITY : position;
   };
   /** For each key, the current transaction's previous append, if its position in the list is known. */
   const latest = new Int32Array(versions.keyCount).fill(none);
   for (let transaction = 0; transaction < transactions.count; transaction++) {
     if (transactions.outcomes[transaction] === outcomes.fail) continue;
-    const [begin, end] = [begins[transaction] as number, begins[transaction + 1] as number];
+    const [start, end] = [starts[transaction] as number, starts[transaction + 1] as number];
     let isReported = false;
-    for (let micro = begin; micro < end; micro++) {
-      const key = keys[micro] as number;
-      if (writes[micro] !== 1 || isAmbiguous(versions, key)) continue;
-      const version = operands[micro] as number;
-      if (places[version] === none && lists.isSeen(version)) continue;
+    for (let mop = start; mop < end; mop++) {
+      const key = keys[mop] as number;
+      if (writes[mop] !== 1 || isAmbiguous(versions, key)) continue;
+      const version = operands[mop] as number;
+      if (positions[version] === none && lists.isSeen(version)) continue;
       const before = latest[key] as number;
-      latest[key] = micro;
-      if (isReported || before === none || placeOf(version) >= placeOf(operands[before] as number)) continue;
+      latest[key] = mop;
+      if (isReported || before === none || positionOf(version) >= positionOf(operands[before] as number)) continue;
       isReported = true;
-      report('cyclic-versions', () => describe(order, transaction, before, micro));
+      report('cyclic-versions', () => describe(order, transaction, before, mop));
     }
-    for (let micro = begin; micro < end; micro++) latest[keys[micro] as number] = none;
+    for (let mop = start; mop < end; mop++) latest[keys[mop] as number] = none;
   }
 }
 
 function describe(
-  { transactions, lists, longestChains, places }: ListOrder,
+  { transactions, lists, longestChains, positions }: ListOrder,
   writer: number,
   first: number,
   second: number,
 ) {
   const { owners, writes, keys, operands, versions } = transactions;
-  const [earlier, later] = [first, second].map((micro) => operands[micro] as number) as [number, number];
+  const [earlier, later] = [first, second].map((mop) => operands[mop] as number) as [number, number];
   const longest = longestChains[keys[first] as number];
-  const read = owners.findIndex((_, micro) => {
-    const list = operands[micro] as number;
-    const isOfKey = writes[micro] === 0 && keys[micro] === keys[first];
-    return (
-      isOfKey &&
-      lists.chain(list) === longest &&
-      lists.length(list) > Math.max(places[earlier] as number, places[later] as number)
-    );
+  const last = Math.max(positions[earlier] as number, positions[later] as number);
+  const read = owners.findIndex((_, mop) => {
+    const list = operands[mop] as number;
+    const isOfKey = writes[mop] === 0 && keys[mop] === keys[first];
+    return isOfKey && lists.chain(list) === longest && lists.length(list) > last;
   });
   const reader = owners[read] as number;
-  const key = versions.keyText(keys[first] as number);
-  const [element, next] = [earlier, later].map((version) => versions.text(version));
-  const name = nameOf(transactions, writer);
+  const key = versions.formatKey(keys[first] as number);
+  const [element, next] = [earlier, later].map((version) => versions.format(version));
+  const name = txnName(transactions, writer);
   return {
-    sentence: `${nameOf(transactions, reader)} read ${key} = ${shownList(lists.elements(operands[read] as number))}, with ${next} ${places[earlier] === none ? 'but without' : 'before'} ${element}, though ${name} appended ${element} first and then ${next}.`,
-    operations: operationsOf(transactions, [writer, reader]),
+    sentence: `${txnName(transactions, reader)} read ${key} = ${formatElements(lists.elements(operands[read] as number))}, with ${next} ${positions[earlier] === none ? 'but without' : 'before'} ${element}, though ${name} appended ${element} first and then ${next}.`,
+    operations: operationIndices(transactions, [writer, reader]),
     details: { key },
   };
 }

@@ -1,5 +1,5 @@
 import { IntList } from '../../int-list.ts';
-import { type Edge, edgeKindOf, edgeOf, type Graph, targetOf, withEdges } from '../cycles/graph.ts';
+import { type Edge, edgeKindOf, type Graph, packEdge, targetOf, withEdges } from '../cycles/graph.ts';
 import { none } from './versions.ts';
 
 /**
@@ -18,7 +18,7 @@ const noChoices: Choices = [];
 export class EventOrder {
   readonly #graph: Graph;
   readonly #nodes: Int32Array;
-  readonly #places: Int32Array;
+  readonly #positions: Int32Array;
   /**
    * Each node's added edges, as a linked list. `#last` holds the most recently added edge from each node, and `#previous` links each edge to the
    * previous one from the same node.
@@ -41,9 +41,9 @@ export class EventOrder {
   constructor(graph: Graph, order: Int32Array) {
     this.#graph = graph;
     this.#nodes = order;
-    this.#places = new Int32Array(order.length);
-    order.forEach((node, place) => {
-      this.#places[node] = place;
+    this.#positions = new Int32Array(order.length);
+    order.forEach((node, position) => {
+      this.#positions[node] = position;
     });
     this.#last = new Int32Array(order.length).fill(none);
     this.#visits = new Int32Array(order.length);
@@ -69,11 +69,11 @@ export class EventOrder {
 
   /** Returns the number of positions from `first` to `second` in the order. */
   distance(first: number, second: number): number {
-    return (this.#places[second] as number) - (this.#places[first] as number);
+    return (this.#positions[second] as number) - (this.#positions[first] as number);
   }
 
   /** Number of added edges. */
-  get added(): number {
+  get addedCount(): number {
     return this.#edges.length;
   }
 
@@ -86,7 +86,7 @@ export class EventOrder {
    * Returns null if the edge `from` -> `to` can be added without creating a cycle. Otherwise returns the guesses on which the existing path from `to`
    * to `from` depends. An empty list means that the edge is impossible whatever is guessed.
    */
-  whyNot(from: number, to: number): Choices | null {
+  findConflict(from: number, to: number): Choices | null {
     if (!this.#isReachable(to, from)) return null;
     const choices = new Set<number>();
     for (let node = from; node !== to; node = this.#parents[node] as number) {
@@ -97,25 +97,25 @@ export class EventOrder {
   }
 
   /**
-   * Adds an edge, which must not create a cycle (check with `whyNot`). `follows` lists the earlier guesses that force this edge, or is null if the
-   * edge is itself a guess.
+   * Adds an edge, which must not create a cycle (check with `findConflict`). `causes` lists the earlier guesses that force this edge, or is null if
+   * the edge is itself a guess.
    */
-  add(from: number, to: number, kind: number, follows: Choices | null): void {
+  add(from: number, to: number, kind: number, causes: Choices | null): void {
     if (!this.isBefore(from, to)) {
       this.#isReachable(to, from);
-      this.#moveVisited(this.#places[to] as number, this.#places[from] as number);
+      this.#moveVisited(this.#positions[to] as number, this.#positions[from] as number);
     }
     const edge = this.#edges.length;
-    this.#edges.push(edgeOf(to, kind));
+    this.#edges.push(packEdge(to, kind));
     this.#sources.push(from);
     this.#previous.push(this.#last[from] as number);
-    this.#choices[edge] = follows ?? [edge];
+    this.#choices[edge] = causes ?? [edge];
     this.#last[from] = edge;
   }
 
-  /** Removes all but the first `kept` added edges. The node order remains valid. */
-  takeBack(kept: number): void {
-    while (this.#edges.length > kept) {
+  /** Removes all but the first `count` added edges. The node order remains valid. */
+  rollBackTo(count: number): void {
+    while (this.#edges.length > count) {
       const edge = this.#edges.length - 1;
       this.#last[this.#sources.at(edge)] = this.#previous.at(edge);
       for (const column of [this.#edges, this.#sources, this.#previous]) column.pop();
@@ -138,19 +138,19 @@ export class EventOrder {
 
   /** Whether there is a path from `from` to `to`. The search visits only nodes that lie between the two in the current order. */
   #isReachable(from: number, to: number): boolean {
-    const last = this.#places[to] as number;
-    if ((this.#places[from] as number) > last) return false;
-    const { begins, edges } = this.#graph;
+    const last = this.#positions[to] as number;
+    if ((this.#positions[from] as number) > last) return false;
+    const { starts, edges } = this.#graph;
     this.#search++;
     this.#visits[from] = this.#search;
     this.#stack.push(from);
     while (this.#stack.length > 0) {
       const node = this.#stack.pop();
-      for (let at = begins[node] as number; at < (begins[node + 1] as number); at++) {
-        this.#meet(node, targetOf(edges[at] as number), none, last);
+      for (let i = starts[node] as number; i < (starts[node + 1] as number); i++) {
+        this.#visit(node, targetOf(edges[i] as number), none, last);
       }
       for (let edge = this.#last[node] as number; edge !== none; edge = this.#previous.at(edge)) {
-        this.#meet(node, targetOf(this.#edges.at(edge)), edge, last);
+        this.#visit(node, targetOf(this.#edges.at(edge)), edge, last);
       }
       if (this.#visits[to] === this.#search) {
         this.#stack.truncate(0);
@@ -160,9 +160,9 @@ export class EventOrder {
     return false;
   }
 
-  #meet(from: number, node: number, edge: number, last: number): void {
+  #visit(from: number, node: number, edge: number, last: number): void {
     this.#steps++;
-    if (this.#visits[node] === this.#search || (this.#places[node] as number) > last) return;
+    if (this.#visits[node] === this.#search || (this.#positions[node] as number) > last) return;
     this.#visits[node] = this.#search;
     this.#parents[node] = from;
     this.#parentEdges[node] = edge;
@@ -175,13 +175,13 @@ export class EventOrder {
    */
   #moveVisited(first: number, last: number): void {
     const moved: number[] = [];
-    let place = first;
+    let position = first;
     const put = (node: number): void => {
-      this.#nodes[place] = node;
-      this.#places[node] = place++;
+      this.#nodes[position] = node;
+      this.#positions[node] = position++;
     };
-    for (let at = first; at <= last; at++) {
-      const node = this.#nodes[at] as number;
+    for (let i = first; i <= last; i++) {
+      const node = this.#nodes[i] as number;
       if (this.#visits[node] === this.#search) moved.push(node);
       else put(node);
     }

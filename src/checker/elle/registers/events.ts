@@ -1,5 +1,5 @@
 import type { Accesses } from '../accesses.ts';
-import { forEachEdge, type Graph, GraphBuilder, kinds } from '../cycles/graph.ts';
+import { edgeKinds, forEachEdge, type Graph, GraphBuilder } from '../cycles/graph.ts';
 
 /**
  * The rule that a transaction order must obey:
@@ -8,36 +8,36 @@ import { forEachEdge, type Graph, GraphBuilder, kinds } from '../cycles/graph.ts
  *   et al. 1995). Snapshots may be arbitrarily old.
  * - `prefix`: like `snapshot`, but other transactions may write the same keys in between (Burckhardt et al. 2015).
  */
-export type Rule = 'serial' | 'snapshot' | 'prefix';
+export type OrderRule = 'serial' | 'snapshot' | 'prefix';
 
 /**
  * A graph of the events that a search must put in order. Each transaction has two events: the instant at which it reads and the instant at which it
  * writes. Under the `serial` rule, both are the same node. The auxiliary nodes of the transaction graph are carried over.
  */
-export interface Events {
-  readonly rule: Rule;
+export interface EventGraph {
+  readonly rule: OrderRule;
   readonly accesses: Accesses;
   readonly transactions: number;
   /** The known order: each edge leads to an event that must come later. */
   readonly graph: Graph;
-  /** Transaction `t` reads at node `t` and writes at node `t + toWrite`. */
-  readonly toWrite: number;
+  /** Transaction `t` reads at node `t` and writes at node `t + writeOffset`. */
+  readonly writeOffset: number;
 }
 
 /**
  * Builds the event graph for all transactions. `known` is a graph whose first nodes are the transactions, and whose edges each point to a transaction
  * that must come later.
  */
-export function eventsOf(rule: Rule, accesses: Accesses, transactions: number, known: Graph): Events {
-  if (rule === 'serial') return { rule, accesses, transactions, graph: known, toWrite: 0 };
-  const nodes = known.begins.length - 1;
+export function buildEventGraph(rule: OrderRule, accesses: Accesses, transactions: number, known: Graph): EventGraph {
+  if (rule === 'serial') return { rule, accesses, transactions, graph: known, writeOffset: 0 };
+  const nodes = known.starts.length - 1;
   const graph = new GraphBuilder(nodes + transactions, known.edges.length + transactions);
   forEachEdge(known, (from, to, kind) => {
-    const isToWrite = rule === 'prefix' && kind === kinds.ww;
-    graph.add(from < transactions ? from + nodes : from, isToWrite ? to + nodes : to, kind);
+    const targetsWrite = rule === 'prefix' && kind === edgeKinds.ww;
+    graph.add(from < transactions ? from + nodes : from, targetsWrite ? to + nodes : to, kind);
   });
   for (let transaction = 0; transaction < transactions; transaction++) {
-    graph.add(transaction, transaction + nodes, kinds.via);
+    graph.add(transaction, transaction + nodes, edgeKinds.via);
   }
-  return { rule, accesses, transactions, graph: graph.build(), toWrite: nodes };
+  return { rule, accesses, transactions, graph: graph.build(), writeOffset: nodes };
 }

@@ -1,8 +1,8 @@
 import { IntList } from '../../int-list.ts';
-import { type CycleEdge, type InferredEdge, linksOf } from '../cycles/cycle-edges.ts';
-import { kinds, shortestPath } from '../cycles/graph.ts';
+import { type CycleEdge, type InferredEdge, toCycleEdges } from '../cycles/cycle-edges.ts';
+import { edgeKinds, shortestPath } from '../cycles/graph.ts';
 import { type Choices, EventOrder } from './event-order.ts';
-import type { Events } from './events.ts';
+import type { EventGraph } from './events.ts';
 import { none } from './versions.ts';
 
 export type OrderDecision =
@@ -23,7 +23,7 @@ export interface SearchBudget {
 }
 
 /** A choice between two edges, one of which must be added to the graph. */
-interface Dispute {
+interface EdgeChoice {
   readonly first: InferredEdge;
   readonly second: InferredEdge;
 }
@@ -39,17 +39,17 @@ interface Dispute {
  * The search is exhaustive, so a `violated` result is a proof. Any order found has been verified read by read.
  */
 export class OrderSearch {
-  readonly #events: Events;
+  readonly #events: EventGraph;
   readonly #order: EventOrder | null;
   /**
-   * `#shown` lists the edges that the search has added. If an edge was a guess, the same index of `#others` holds the alternative to try when
-   * backtracking. If it was forced, that entry is null.
+   * `#addedEdges` lists the edges that the search has added. If an edge was a guess, the same index of `#alternatives` holds the alternative to try
+   * when backtracking. If it was forced, that entry is null.
    */
-  readonly #shown: InferredEdge[] = [];
-  readonly #others: (InferredEdge | null)[] = [];
+  readonly #addedEdges: InferredEdge[] = [];
+  readonly #alternatives: (InferredEdge | null)[] = [];
 
   /** `first` is a topological order of all nodes, or null if there is none. It is modified in place. */
-  constructor(events: Events, first: Int32Array | null) {
+  constructor(events: EventGraph, first: Int32Array | null) {
     this.#events = events;
     this.#order = first === null ? null : new EventOrder(events.graph, first);
   }
@@ -58,29 +58,29 @@ export class OrderSearch {
    * Exports the current order so that a search for another isolation level can start from it. The argument is that search's event graph, which covers
    * the same transactions but may number its nodes differently. Returns a position for each of its nodes, or null if this search has no order.
    */
-  placesFor({ transactions, toWrite, graph }: Events): Int32Array | null {
+  positionsFor({ transactions, writeOffset, graph }: EventGraph): Int32Array | null {
     if (this.#order === null) return null;
-    const places = new Int32Array(graph.begins.length - 1).fill(0x7fff_ffff);
-    this.#order.nodes.forEach((node, place) => {
-      const writer = node - this.#events.toWrite;
-      if (node < transactions) places[node] = place;
-      if (writer >= 0 && writer < transactions) places[writer + toWrite] = place;
+    const positions = new Int32Array(graph.starts.length - 1).fill(0x7fff_ffff);
+    this.#order.nodes.forEach((node, position) => {
+      const writer = node - this.#events.writeOffset;
+      if (node < transactions) positions[node] = position;
+      if (writer >= 0 && writer < transactions) positions[writer + writeOffset] = position;
     });
-    return places;
+    return positions;
   }
 
   run(budget: SearchBudget): OrderDecision {
     const order = this.#order;
     if (order === null) return { kind: 'violated', cycle: null };
     const replay = new Replay(this.#events, order);
-    for (let found = replay.next(); found !== null; found = replay.next()) {
+    for (let mismatch = replay.next(); mismatch !== null; mismatch = replay.next()) {
       if (order.steps > budget.steps) return { kind: 'undecided', reason: 'steps' };
       if (budget.deadlineReached()) return { kind: 'undecided', reason: 'time' };
-      const dispute = this.#disputeOf(found);
-      const clash = this.#settle(order, dispute);
-      if (clash !== null && clash.length === 0) return { kind: 'violated', cycle: this.#cycle(order, dispute) };
-      if (clash !== null) this.#revise(order, clash);
-      replay.goBackTo(order.takeFirstMoved());
+      const choice = this.#choiceFor(mismatch);
+      const conflict = this.#resolve(order, choice);
+      if (conflict !== null && conflict.length === 0) return { kind: 'violated', cycle: this.#cycle(order, choice) };
+      if (conflict !== null) this.#backjump(order, conflict);
+      replay.rewindTo(order.takeFirstMoved());
     }
     return { kind: 'holds' };
   }
@@ -89,11 +89,14 @@ export class OrderSearch {
    * Adds one of two alternative edges to the graph and returns null. If both would create a cycle, adds nothing and returns the earlier guesses that
    * are responsible.
    */
-  #settle(order: EventOrder, { first, second }: Dispute): Choices | null {
-    const [notFirst, notSecond] = [order.whyNot(first.from, first.to), order.whyNot(second.from, second.to)];
-    if (notFirst !== null && notSecond !== null) return merged(notFirst, notSecond);
-    if (notFirst !== null) this.#add(order, second, notFirst, null);
-    else if (notSecond !== null) this.#add(order, first, notSecond, null);
+  #resolve(order: EventOrder, { first, second }: EdgeChoice): Choices | null {
+    const [firstConflict, secondConflict] = [
+      order.findConflict(first.from, first.to),
+      order.findConflict(second.from, second.to),
+    ];
+    if (firstConflict !== null && secondConflict !== null) return mergeChoices(firstConflict, secondConflict);
+    if (firstConflict !== null) this.#add(order, second, firstConflict, null);
+    else if (secondConflict !== null) this.#add(order, first, secondConflict, null);
     else {
       // Both edges are possible, so choose the one that moves events the shorter distance.
       const isFirstNearer = order.distance(first.to, first.from) < order.distance(second.to, second.from);
@@ -104,38 +107,40 @@ export class OrderSearch {
   }
 
   /**
-   * Backtracks after a contradiction. `clash` lists the guesses that caused it. Removes the latest of them and all edges added since, then adds that
-   * guess's alternative.
+   * Backtracks after a contradiction. `conflict` lists the guesses that caused it. Removes the latest of them and all edges added since, then adds
+   * that guess's alternative.
    */
-  #revise(order: EventOrder, clash: Choices): void {
-    const last = clash.at(-1) as number;
-    const other = this.#others[last] as InferredEdge;
-    order.takeBack(last);
-    this.#add(order, other, clash.slice(0, -1), null);
+  #backjump(order: EventOrder, conflict: Choices): void {
+    const last = conflict.at(-1) as number;
+    const other = this.#alternatives[last] as InferredEdge;
+    order.rollBackTo(last);
+    this.#add(order, other, conflict.slice(0, -1), null);
   }
 
-  #add(order: EventOrder, edge: InferredEdge, follows: Choices | null, other: InferredEdge | null): void {
-    this.#shown[order.added] = edge;
-    this.#others[order.added] = other;
-    order.add(edge.from, edge.to, edge.kind, follows);
+  #add(order: EventOrder, edge: InferredEdge, causes: Choices | null, other: InferredEdge | null): void {
+    this.#addedEdges[order.addedCount] = edge;
+    this.#alternatives[order.addedCount] = other;
+    order.add(edge.from, edge.to, edge.kind, causes);
   }
 
-  #disputeOf({ reader, state, other }: Surprise): Dispute {
-    const { rule, accesses, toWrite } = this.#events;
-    const [writer, rival] = [accesses.writers[state] as number, accesses.writers[other] as number];
-    const beginOf = (transaction: number): number => (rule === 'prefix' ? transaction + toWrite : transaction);
+  #choiceFor({ reader, state, other }: ReplayMismatch): EdgeChoice {
+    const { rule, accesses, writeOffset } = this.#events;
+    const [writer, otherWriter] = [accesses.writers[state] as number, accesses.writers[other] as number];
+    const beginOf = (transaction: number): number => (rule === 'prefix' ? transaction + writeOffset : transaction);
     const first: InferredEdge = {
-      from: rival + toWrite,
+      from: otherWriter + writeOffset,
       // This edge puts the interfering write before the write that was read. If the read returned the initial value, nothing can precede it, so make
       // the edge a self-loop, which is always rejected as a cycle.
-      to: writer === none ? rival + toWrite : beginOf(writer),
-      kind: kinds.ww,
-      ...{ before: other, after: state, reader },
+      to: writer === none ? otherWriter + writeOffset : beginOf(writer),
+      kind: edgeKinds.ww,
+      before: other,
+      after: state,
+      reader,
     };
     const second: InferredEdge =
       reader === none
-        ? { from: writer + toWrite, to: rival, kind: kinds.ww, before: state, after: other, reader }
-        : { from: reader, to: rival + toWrite, kind: kinds.rw, before: state, after: other, reader };
+        ? { from: writer + writeOffset, to: otherWriter, kind: edgeKinds.ww, before: state, after: other, reader }
+        : { from: reader, to: otherWriter + writeOffset, kind: edgeKinds.rw, before: state, after: other, reader };
     return { first, second };
   }
 
@@ -143,16 +148,16 @@ export class OrderSearch {
    * Returns the cycle to report when both alternative edges are impossible regardless of any guess. It consists of the second alternative and a path
    * of forced edges back to that edge's source.
    */
-  #cycle(order: EventOrder, { second }: Dispute): readonly CycleEdge[] | null {
-    const path = shortestPath(order.graphWith(order.added), second.to, second.from);
+  #cycle(order: EventOrder, { second }: EdgeChoice): readonly CycleEdge[] | null {
+    const path = shortestPath(order.graphWith(order.addedCount), second.to, second.from);
     if (path === null) return null;
-    const inferred = this.#shown.slice(0, order.added);
-    return linksOf(this.#events, [second, ...path], [...inferred, second], (edge) => order.graphWith(edge));
+    const inferred = this.#addedEdges.slice(0, order.addedCount);
+    return toCycleEdges(this.#events, [second, ...path], [...inferred, second], (edge) => order.graphWith(edge));
   }
 }
 
-function merged(some: Choices, others: Choices): Choices {
-  return [...new Set([...some, ...others])].sort((a, b) => a - b);
+function mergeChoices(left: Choices, right: Choices): Choices {
+  return [...new Set([...left, ...right])].sort((a, b) => a - b);
 }
 
 /**
@@ -161,7 +166,7 @@ function merged(some: Choices, others: Choices): Choices {
  * - Overlapping writers, which snapshot isolation forbids: the writer of `state` began before the writer of `other` had finished. `reader` is then
  *   `none`.
  */
-interface Surprise {
+interface ReplayMismatch {
   readonly reader: number;
   readonly state: number;
   readonly other: number;
@@ -169,16 +174,16 @@ interface Surprise {
 
 /** Executes the events in order, stopping when a read returns something other than what the history recorded. */
 export class Replay {
-  readonly #events: Events;
+  readonly #events: EventGraph;
   readonly #order: EventOrder;
   /** Each key's state after the events executed so far. */
   readonly #current: Int32Array;
   /** The undo log. `#overwritten` lists the overwritten states in order, and `#counts` records its length before each event. */
   readonly #overwritten = new IntList();
   readonly #counts: Int32Array;
-  #place = 0;
+  #position = 0;
 
-  constructor(events: Events, order: EventOrder) {
+  constructor(events: EventGraph, order: EventOrder) {
     const { writers, keyCount } = events.accesses;
     this.#events = events;
     this.#order = order;
@@ -187,49 +192,49 @@ export class Replay {
   }
 
   /** Executes events up to the next conflict and returns that conflict, or null if it reaches the end. */
-  next(): Surprise | null {
+  next(): ReplayMismatch | null {
     const { nodes } = this.#order;
-    const { transactions, toWrite } = this.#events;
-    for (; this.#place < nodes.length; this.#place++) {
-      const node = nodes[this.#place] as number;
-      this.#counts[this.#place] = this.#overwritten.length;
-      const surprise =
+    const { transactions, writeOffset } = this.#events;
+    for (; this.#position < nodes.length; this.#position++) {
+      const node = nodes[this.#position] as number;
+      this.#counts[this.#position] = this.#overwritten.length;
+      const mismatch =
         (node < transactions ? this.#read(node) : null) ??
-        (node >= toWrite && node < toWrite + transactions ? this.#write(node - toWrite) : null);
-      if (surprise !== null) return surprise;
+        (node >= writeOffset && node < writeOffset + transactions ? this.#write(node - writeOffset) : null);
+      if (mismatch !== null) return mismatch;
     }
     return null;
   }
 
-  /** Undoes all events at or after position `place` in the order. */
-  goBackTo(place: number): void {
-    this.#place = Math.min(place, this.#place);
+  /** Undoes all events at or after position `position` in the order. */
+  rewindTo(position: number): void {
+    this.#position = Math.min(position, this.#position);
     const { keys } = this.#events.accesses;
-    while (this.#overwritten.length > (this.#counts[this.#place] as number)) {
+    while (this.#overwritten.length > (this.#counts[this.#position] as number)) {
       const state = this.#overwritten.pop();
       this.#current[keys[state] as number] = state;
     }
   }
 
-  #read(reader: number): Surprise | null {
-    const { readBegins, reads, keys } = this.#events.accesses;
-    for (let at = readBegins[reader] as number; at < (readBegins[reader + 1] as number); at++) {
-      const state = reads[at] as number;
+  #read(reader: number): ReplayMismatch | null {
+    const { readStarts, reads, keys } = this.#events.accesses;
+    for (let i = readStarts[reader] as number; i < (readStarts[reader + 1] as number); i++) {
+      const state = reads[i] as number;
       const other = this.#current[keys[state] as number] as number;
       if (other !== state) return { reader, state, other };
     }
     return null;
   }
 
-  #write(writer: number): Surprise | null {
-    const { rule, toWrite, accesses } = this.#events;
-    const { writeBegins, writes, writers, keys, keyCount } = accesses;
-    for (let at = writeBegins[writer] as number; at < (writeBegins[writer + 1] as number); at++) {
-      const state = writes[at] as number;
+  #write(writer: number): ReplayMismatch | null {
+    const { rule, writeOffset, accesses } = this.#events;
+    const { writeStarts, writes, writers, keys, keyCount } = accesses;
+    for (let i = writeStarts[writer] as number; i < (writeStarts[writer + 1] as number); i++) {
+      const state = writes[i] as number;
       const key = keys[state] as number;
       const other = this.#current[key] as number;
       if (rule === 'snapshot' && other < writers.length - keyCount) {
-        const hadEnded = this.#order.isBefore((writers[other] as number) + toWrite, writer);
+        const hadEnded = this.#order.isBefore((writers[other] as number) + writeOffset, writer);
         if (!hadEnded) return { reader: none, state, other };
       }
       this.#overwritten.push(other);

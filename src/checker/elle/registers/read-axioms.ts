@@ -1,4 +1,4 @@
-import { smallest } from '../../../base/binary-search.ts';
+import { binarySearch } from '../../../base/binary-search.ts';
 import { IntList } from '../../int-list.ts';
 import type { Accesses } from '../accesses.ts';
 import { none } from './versions.ts';
@@ -18,7 +18,7 @@ export type DirectAxiom = 'monotonic' | 'atomic';
  * A list of orderings between two states of a key. Each entry holds the earlier state, the later state, and the transaction whose read proves the
  * ordering.
  */
-export class Orders {
+export class WriteOrders {
   readonly before = new IntList();
   readonly after = new IntList();
   readonly readers = new IntList();
@@ -34,60 +34,60 @@ export class Orders {
  * Returns the write orders that the axiom requires. Runs in linear time unless transactions read many keys from writers that wrote many keys; the
  * worst case is O(n^1.5) for n operations.
  */
-export function directOrders(axiom: DirectAxiom, accesses: Accesses): Orders {
-  const { readBegins, reads, writeBegins, writes, writers, keys, keyCount } = accesses;
-  const orders = new Orders();
+export function directOrders(axiom: DirectAxiom, accesses: Accesses): WriteOrders {
+  const { readStarts, reads, writeStarts, writes, writers, keys, keyCount } = accesses;
+  const orders = new WriteOrders();
   /**
    * The current reader's reads, as one linked list per key. `lastRead` holds the last read of each key, or `none`, and `previous` links each read to
    * the preceding read of the same key.
    */
   const lastRead = new Int32Array(keyCount).fill(none);
   const previous = new Int32Array(reads.length).fill(none);
-  const met = new Int32Array(readBegins.length).fill(none);
-  for (let reader = 0; reader + 1 < readBegins.length; reader++) {
-    const [begin, end] = [readBegins[reader] as number, readBegins[reader + 1] as number];
-    if (end - begin < 2) continue;
-    for (let at = begin; at < end; at++) {
-      const key = keys[reads[at] as number] as number;
-      previous[at] = lastRead[key] as number;
-      lastRead[key] = at;
+  const lastReaderOf = new Int32Array(readStarts.length).fill(none);
+  for (let reader = 0; reader + 1 < readStarts.length; reader++) {
+    const [start, end] = [readStarts[reader] as number, readStarts[reader + 1] as number];
+    if (end - start < 2) continue;
+    for (let i = start; i < end; i++) {
+      const key = keys[reads[i] as number] as number;
+      previous[i] = lastRead[key] as number;
+      lastRead[key] = i;
     }
     /**
      * The reader has read from the transaction that wrote `version`. If it read a different value of that version's key, record that `version`
      * precedes that value. Under `monotonic`, this applies only from read `since` onward, which is the reader's first read from that transaction.
      */
     const compare = (version: number, since: number): void => {
-      for (let at = lastRead[keys[version] as number] as number; at !== none; at = previous[at] as number) {
-        const state = reads[at] as number;
-        if (state === version || (axiom === 'monotonic' && at < since)) continue;
+      for (let i = lastRead[keys[version] as number] as number; i !== none; i = previous[i] as number) {
+        const state = reads[i] as number;
+        if (state === version || (axiom === 'monotonic' && i < since)) continue;
         orders.add(version, state, reader);
       }
     };
-    for (let since = begin; since < end; since++) {
+    for (let since = start; since < end; since++) {
       const writer = writers[reads[since] as number] as number;
-      if (writer === none || met[writer] === reader) continue;
-      met[writer] = reader;
-      const [first, last] = [writeBegins[writer] as number, writeBegins[writer + 1] as number];
-      if (last - first <= 2 * (end - begin)) {
-        for (let at = first; at < last; at++) compare(writes[at] as number, since);
+      if (writer === none || lastReaderOf[writer] === reader) continue;
+      lastReaderOf[writer] = reader;
+      const [first, last] = [writeStarts[writer] as number, writeStarts[writer + 1] as number];
+      if (last - first <= 2 * (end - start)) {
+        for (let i = first; i < last; i++) compare(writes[i] as number, since);
         continue;
       }
-      for (let at = begin; at < end; at++) {
-        const key = keys[reads[at] as number] as number;
+      for (let i = start; i < end; i++) {
+        const key = keys[reads[i] as number] as number;
         // `compare` visits all reads of a key, so call it only once per key.
-        if (previous[at] !== none) continue;
+        if (previous[i] !== none) continue;
         const version = versionOf(accesses, first, last, key);
         if (version !== none) compare(version, since);
       }
     }
-    for (let at = begin; at < end; at++) lastRead[keys[reads[at] as number] as number] = none;
+    for (let i = start; i < end; i++) lastRead[keys[reads[i] as number] as number] = none;
   }
   return orders;
 }
 
 /** Returns the version that a transaction wrote to a key, or `none`. The transaction's writes occupy the range [first, last). */
 function versionOf({ writes, keys }: Accesses, first: number, last: number, key: number): number {
-  const place = smallest(first, last, (at) => (keys[writes[at] as number] as number) >= key);
-  const version = place < last ? (writes[place] as number) : none;
+  const position = binarySearch(first, last, (i) => (keys[writes[i] as number] as number) >= key);
+  const version = position < last ? (writes[position] as number) : none;
   return version !== none && keys[version] === key ? version : none;
 }

@@ -1,22 +1,22 @@
 import { sessionAnomalies } from '../anomalies.ts';
-import { scoped } from '../cycles/cycle-classes.ts';
-import type { Level } from '../levels.ts';
+import { withScope } from '../cycles/cycle-classes.ts';
+import type { IsolationLevel } from '../levels.ts';
 
 /**
  * How to check that a requested model holds or a requested anomaly is absent, in terms of the isolation levels that the checker can decide. The check
  * passes if level `holdsIf` holds, and fails if level `failsIf` is violated. Usually both are the same level. If they differ, or `failsIf` is null,
  * the check may be undecided.
  */
-export interface Question {
-  readonly holdsIf: Level;
-  readonly failsIf: Level | null;
+export interface LevelBounds {
+  readonly holdsIf: IsolationLevel;
+  readonly failsIf: IsolationLevel | null;
 }
 
-type Rule = Level['rule'];
+type Rule = IsolationLevel['rule'];
 
 /**
  * Maps each model or anomaly to the isolation level that decides it. A pair gives a stronger level that confirms it and a weaker level whose
- * violation refutes it. `known` means that no level is needed, because the known version order is enough.
+ * violation refutes it. `bounds` means that no level is needed, because the known version order is enough.
  */
 const rules: Readonly<Record<string, Rule | 'known' | readonly [holdsIf: Rule, failsIf: Rule | null]>> = {
   'read-uncommitted': 'known',
@@ -57,28 +57,26 @@ const rules: Readonly<Record<string, Rule | 'known' | readonly [holdsIf: Rule, f
   G2: 'serial',
 };
 
-const causalSessions: Level = { rule: 'causal', scope: 'process' };
+const sessionModels = ['PRAM', 'writes-follow-reads', 'monotonic-reads', 'monotonic-writes', 'read-your-writes'];
+const causalSessions: IsolationLevel = { rule: 'causal', scope: 'process' };
 
 /**
  * How to check the session guarantees and related models, which have no `-process` or `-realtime` variants. Most are checked through a stronger
  * level, so they can be confirmed here but not refuted.
  */
-const ofSessions: Readonly<Record<string, Question>> = {
+const sessionBounds: Readonly<Record<string, LevelBounds>> = {
   causal: { holdsIf: causalSessions, failsIf: causalSessions },
   ...Object.fromEntries(
-    [
-      ...['PRAM', 'writes-follow-reads', 'monotonic-reads', 'monotonic-writes', 'read-your-writes'],
-      ...sessionAnomalies,
-    ].map((name) => [name, { holdsIf: causalSessions, failsIf: null }]),
+    [...sessionModels, ...sessionAnomalies].map((name) => [name, { holdsIf: causalSessions, failsIf: null }]),
   ),
   sequential: { holdsIf: { rule: 'serial', scope: 'process' }, failsIf: null },
   linearizable: { holdsIf: { rule: 'serial', scope: 'realtime' }, failsIf: null },
 };
 
 /** Returns the levels that decide a model or anomaly, or null if the known version order decides it without a search. */
-export function questionOf(name: string): Question | null {
-  const known = ofSessions[name];
-  if (known !== undefined) return known;
+export function levelBoundsFor(name: string): LevelBounds | null {
+  const bounds = sessionBounds[name];
+  if (bounds !== undefined) return bounds;
   const [, prefix = '', base = name, suffix = ''] =
     /^(strong-session-|strong-)?(.*?)(-process|-realtime)?$/.exec(name) ?? [];
   const scope =
@@ -104,8 +102,8 @@ const weakestAnomalies: Readonly<Record<Rule, string>> = {
   snapshot: 'G-nonadjacent',
   serial: 'G2-item',
 };
-const ofAllScopes: readonly Rule[] = ['cursor', 'monotonic', 'atomic', 'prefix'];
+const unscopedRules: readonly Rule[] = ['cursor', 'monotonic', 'atomic', 'prefix'];
 
-export function weakestAnomalyOf({ rule, scope }: Level): string {
-  return scoped(weakestAnomalies[rule], ofAllScopes.includes(rule) ? 'data' : scope);
+export function weakestAnomalyOf({ rule, scope }: IsolationLevel): string {
+  return withScope(weakestAnomalies[rule], unscopedRules.includes(rule) ? 'data' : scope);
 }

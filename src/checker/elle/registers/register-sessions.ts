@@ -1,5 +1,5 @@
-import { entryOf } from '../../../base/multimap.ts';
-import { describeSession, isCommitted, type Report } from '../analysis.ts';
+import { getOrCreate } from '../../../base/multimap.ts';
+import { describeSession, isCommitted, type ReportAnomaly } from '../analysis.ts';
 import type { Transactions } from '../transactions.ts';
 import { none } from './versions.ts';
 
@@ -11,7 +11,7 @@ interface Session {
    * The versions that the process read before it read a different one. Reading any of them again is a non-monotonic read. Each maps to the process's
    * last read of it.
    */
-  readonly left: Map<number, number>;
+  readonly superseded: Map<number, number>;
 }
 
 /**
@@ -21,52 +21,52 @@ interface Session {
  */
 export function reportRegisterSessions(
   transactions: Transactions,
-  isUnclear: (key: number) => boolean,
-  report: Report,
+  isAmbiguous: (key: number) => boolean,
+  report: ReportAnomaly,
 ): void {
-  const { count, begins, keys, writes, processes, versions } = transactions;
+  const { count, starts, keys, writes, processes, versions } = transactions;
   const sessions = new Map<number, Session>();
   for (let transaction = 0; transaction < count; transaction++) {
     if (!isCommitted(transactions, transaction)) continue;
     // The transaction's first access to each key. Later accesses to the same key are ignored.
     const first = new Map<number, number>();
     const written = new Map<number, number>();
-    for (let micro = begins[transaction] as number; micro < (begins[transaction + 1] as number); micro++) {
-      const key = keys[micro] as number;
-      if (isUnclear(key)) continue;
-      if (!first.has(key)) first.set(key, micro);
-      if (writes[micro] === 1) written.set(key, micro);
+    for (let mop = starts[transaction] as number; mop < (starts[transaction + 1] as number); mop++) {
+      const key = keys[mop] as number;
+      if (isAmbiguous(key)) continue;
+      if (!first.has(key)) first.set(key, mop);
+      if (writes[mop] === 1) written.set(key, mop);
     }
-    for (const [key, micro] of first) {
-      const name = (processes[transaction] as number) * versions.keyCount + key;
-      const session = entryOf(sessions, name, () => ({ read: none, written: none, left: new Map() }));
-      if (writes[micro] === 0) takeRead(transactions, session, micro, report);
+    for (const [key, mop] of first) {
+      const sessionKey = (processes[transaction] as number) * versions.keyCount + key;
+      const session = getOrCreate(sessions, sessionKey, () => ({ read: none, written: none, superseded: new Map() }));
+      if (writes[mop] === 0) checkRead(transactions, session, mop, report);
       session.written = written.get(key) ?? session.written;
     }
   }
 }
 
-function takeRead(transactions: Transactions, session: Session, micro: number, report: Report): void {
+function checkRead(transactions: Transactions, session: Session, mop: number, report: ReportAnomaly): void {
   const { operands, keys, writes, versions } = transactions;
-  const version = operands[micro] as number;
+  const version = operands[mop] as number;
   // Skip a read of a value that was never written or was written only by a failed transaction. It is reported as a different anomaly.
   if (version !== none && versions.writers.at(version) === none) return;
-  const { read: last, written, left } = session;
-  const key = versions.keyText(keys[micro] as number);
-  const did = (each: number): string => {
-    const found = operands[each] as number;
-    if (found === none) return `read ${key} as it was at first`;
-    const value = versions.text(found);
-    return writes[each] === 1 ? `wrote ${value} to ${key}` : `read ${key} = ${value}`;
+  const { read: last, written, superseded } = session;
+  const key = versions.formatKey(keys[mop] as number);
+  const describeOp = (op: number): string => {
+    const operand = operands[op] as number;
+    if (operand === none) return `read the initial value of ${key}`;
+    const value = versions.format(operand);
+    return writes[op] === 1 ? `wrote ${value} to ${key}` : `read ${key} = ${value}`;
   };
-  const tell = (kind: string, micros: readonly number[]): void =>
-    report(kind, () => describeSession(transactions, micros, did));
-  if (version === none && written !== none) tell('missing-your-writes', [written, micro]);
+  const reportViolation = (kind: string, mops: readonly number[]): void =>
+    report(kind, () => describeSession(transactions, mops, describeOp));
+  if (version === none && written !== none) reportViolation('missing-your-writes', [written, mop]);
   if (last !== none && operands[last] !== version) {
-    const earlier = left.get(version);
-    if (earlier !== undefined) tell('non-monotonic-reads', [earlier, last, micro]);
-    else if (version === none) tell('non-monotonic-reads', [last, micro]);
-    left.set(operands[last] as number, last);
+    const earlier = superseded.get(version);
+    if (earlier !== undefined) reportViolation('non-monotonic-reads', [earlier, last, mop]);
+    else if (version === none) reportViolation('non-monotonic-reads', [last, mop]);
+    superseded.set(operands[last] as number, last);
   }
-  session.read = micro;
+  session.read = mop;
 }

@@ -1,23 +1,23 @@
-import { smallest } from '../../../base/binary-search.ts';
-import { entryOf } from '../../../base/multimap.ts';
+import { binarySearch } from '../../../base/binary-search.ts';
+import { getOrCreate } from '../../../base/multimap.ts';
 import { isCommitted, writerOf } from '../analysis.ts';
-import { forEachEdge, GraphBuilder, isPassing, kinds, type Subgraph } from '../cycles/graph.ts';
-import { isAmbiguous, isOnTrunk, type ListOrder } from '../lists/list-order.ts';
+import { edgeKinds, forEachEdge, GraphBuilder, isHelperEdge, type Subgraph } from '../cycles/graph.ts';
+import { isAmbiguous, isCompatible, type ListOrder } from '../lists/list-order.ts';
 import type { UnreadOrder } from './unread-order.ts';
 import { none } from './versions.ts';
 
 /**
- * An operation on a key. For a write, `place` is its position in the list (`afterAllRead` if no read observed it). For a read, `place` is the number
- * of elements returned.
+ * An operation on a key. For a write, `position` is its position in the list (`unreadPosition` if no read observed it). For a read, `position` is the
+ * number of elements returned.
  */
 interface KeyOperation {
   readonly node: number;
   readonly transaction: number;
-  readonly place: number;
+  readonly position: number;
 }
 
 /** The position assigned to unobserved appends. It is greater than any real list position. */
-const afterAllRead = 0x1_0000_0000;
+const unreadPosition = 0x1_0000_0000;
 
 interface KeyOperations {
   readonly writes: KeyOperation[];
@@ -44,50 +44,50 @@ export function unfold(order: ListOrder, subgraph: Subgraph, unread: UnreadOrder
     nodes.push(transaction);
     return graph.addNode();
   };
-  const firstOperations = new Int32Array(subgraph.nodes.length).fill(none);
+  const firstOps = new Int32Array(subgraph.nodes.length).fill(none);
   const keys = new Map<number, KeyOperations>();
   for (let local = 0; local < subgraph.transactions; local++) {
     const transaction = subgraph.nodes[local] as number;
     let previous: number = none;
-    for (const { key, isWrite, place } of operationsOf(order, transaction, unread)) {
+    for (const { key, isWrite, position } of operationsOf(order, transaction, unread)) {
       const node = addNode(transaction);
-      graph.add(node, local, kinds.onward);
-      if (previous === none) firstOperations[local] = node;
+      graph.add(node, local, edgeKinds.onward);
+      if (previous === none) firstOps[local] = node;
       else {
-        graph.add(previous, node, kinds.via);
-        graph.add(node, previous, kinds.back);
+        graph.add(previous, node, edgeKinds.via);
+        graph.add(node, previous, edgeKinds.back);
       }
       previous = node;
-      const operations = entryOf(keys, key, () => ({ writes: [], reads: [] }));
-      operations[isWrite ? 'writes' : 'reads'].push({ node, transaction: local, place });
+      const operations = getOrCreate(keys, key, () => ({ writes: [], reads: [] }));
+      operations[isWrite ? 'writes' : 'reads'].push({ node, transaction: local, position });
     }
   }
-  for (const operations of keys.values()) addKey(graph, operations, () => addNode(none));
-  addTimes(graph, subgraph, firstOperations);
+  for (const operations of keys.values()) addKeyEdges(graph, operations, () => addNode(none));
+  addTimeEdges(graph, subgraph, firstOps);
   return { graph: graph.build(), transactions: subgraph.transactions, nodes: Int32Array.from(nodes) };
 }
 
 /** Yields a transaction's operations on keys with a known write order. */
 function* operationsOf(
-  { transactions, lists, shared, places }: ListOrder,
+  { transactions, lists, shared, positions }: ListOrder,
   transaction: number,
   unread: UnreadOrder | null,
 ) {
-  const { begins, keys, writes, operands, versions } = transactions;
-  for (let micro = begins[transaction] as number; micro < (begins[transaction + 1] as number); micro++) {
-    const [key, operand] = [keys[micro] as number, operands[micro] as number];
+  const { starts, keys, writes, operands, versions } = transactions;
+  for (let mop = starts[transaction] as number; mop < (starts[transaction + 1] as number); mop++) {
+    const [key, operand] = [keys[mop] as number, operands[mop] as number];
     if (isAmbiguous(versions, key)) continue;
-    if (writes[micro] === 0) {
-      if (isCommitted(transactions, transaction) && isOnTrunk(lists, shared, operand)) {
-        yield { key, isWrite: false, place: lists.length(operand) };
+    if (writes[mop] === 0) {
+      if (isCommitted(transactions, transaction) && isCompatible(lists, shared, operand)) {
+        yield { key, isWrite: false, position: lists.length(operand) };
       }
     } else if (writerOf(transactions, operand) === transaction) {
-      const place = places[operand] as number;
+      const position = positions[operand] as number;
       // Skip an element that appears only in reads that contradict the key's longest list. Its position in the append order is unknown.
-      if (place !== none) yield { key, isWrite: true, place };
+      if (position !== none) yield { key, isWrite: true, position };
       else if (!lists.isSeen(operand)) {
         const rank = unread?.get(key)?.indexOf(transaction) ?? none;
-        yield { key, isWrite: true, place: rank === none ? Number.POSITIVE_INFINITY : afterAllRead + rank };
+        yield { key, isWrite: true, position: rank === none ? Number.POSITIVE_INFINITY : unreadPosition + rank };
       }
     }
   }
@@ -101,57 +101,57 @@ function* operationsOf(
  * - ww: a write follows all earlier ones.
  * - rw: a read that misses a write also misses all later ones.
  */
-function addKey(graph: GraphBuilder, { writes, reads }: KeyOperations, addNode: () => number): void {
-  writes.sort((a, b) => a.place - b.place);
-  const chain = writes.map(({ transaction, place }) => {
-    const links = { shown: addNode(), overwritten: addNode(), missed: addNode() };
-    graph.add(links.missed, transaction, kinds.via);
-    if (place !== Number.POSITIVE_INFINITY) {
-      graph.add(transaction, links.shown, kinds.wr);
-      graph.add(transaction, links.overwritten, kinds.ww);
+function addKeyEdges(graph: GraphBuilder, { writes, reads }: KeyOperations, addNode: () => number): void {
+  writes.sort((a, b) => a.position - b.position);
+  const chain = writes.map(({ transaction, position }) => {
+    const links = { observed: addNode(), overwritten: addNode(), missed: addNode() };
+    graph.add(links.missed, transaction, edgeKinds.via);
+    if (position !== Number.POSITIVE_INFINITY) {
+      graph.add(transaction, links.observed, edgeKinds.wr);
+      graph.add(transaction, links.overwritten, edgeKinds.ww);
     }
     return links;
   });
-  for (let at = 1; at < chain.length; at++) {
-    const [before, after] = [chain[at - 1], chain[at]] as [(typeof chain)[0], (typeof chain)[0]];
-    graph.add(before.shown, after.shown, kinds.via);
-    graph.add(before.overwritten, after.overwritten, kinds.via);
-    graph.add(before.missed, after.missed, kinds.via);
+  for (let i = 1; i < chain.length; i++) {
+    const [before, after] = [chain[i - 1], chain[i]] as [(typeof chain)[0], (typeof chain)[0]];
+    graph.add(before.observed, after.observed, edgeKinds.via);
+    graph.add(before.overwritten, after.overwritten, edgeKinds.via);
+    graph.add(before.missed, after.missed, edgeKinds.via);
   }
   /**
-   * Finds the last write before list position `place` that does not belong to `transaction`. Returns that write's auxiliary nodes, or undefined if
+   * Finds the last write before list position `position` that does not belong to `transaction`. Returns that write's auxiliary nodes, or undefined if
    * there is no such write.
    */
-  const lastBefore = (place: number, transaction: number) => {
-    let at = countBefore(writes, place) - 1;
-    while (writes[at]?.transaction === transaction) at--;
-    return chain[at];
+  const lastBefore = (position: number, transaction: number) => {
+    let i = countBefore(writes, position) - 1;
+    while (writes[i]?.transaction === transaction) i--;
+    return chain[i];
   };
-  for (const { node, transaction, place } of writes) {
-    const before = lastBefore(place, transaction);
-    if (before !== undefined) graph.add(before.overwritten, node, kinds.via);
+  for (const { node, transaction, position } of writes) {
+    const before = lastBefore(position, transaction);
+    if (before !== undefined) graph.add(before.overwritten, node, edgeKinds.via);
   }
-  for (const { node, transaction, place } of reads) {
-    const before = lastBefore(place, transaction);
-    if (before !== undefined) graph.add(before.shown, node, kinds.via);
-    const after = chain[countBefore(writes, place)];
-    if (after !== undefined) graph.add(node, after.missed, kinds.rw);
+  for (const { node, transaction, position } of reads) {
+    const before = lastBefore(position, transaction);
+    if (before !== undefined) graph.add(before.observed, node, edgeKinds.via);
+    const after = chain[countBefore(writes, position)];
+    if (after !== undefined) graph.add(node, after.missed, edgeKinds.rw);
   }
 }
 
 /** Returns the number of writes before this position. `writes` must be sorted. */
-function countBefore(writes: readonly KeyOperation[], place: number): number {
-  return smallest(0, writes.length, (at) => (writes[at] as KeyOperation).place >= place);
+function countBefore(writes: readonly KeyOperation[], position: number): number {
+  return binarySearch(0, writes.length, (i) => (writes[i] as KeyOperation).position >= position);
 }
 
 /**
  * Adds the real-time and process order edges. Each edge points to the later transaction's first operation, and therefore applies to all its
  * operations.
  */
-function addTimes(graph: GraphBuilder, { graph: folded, transactions }: Subgraph, firstOperations: Int32Array): void {
+function addTimeEdges(graph: GraphBuilder, { graph: folded, transactions }: Subgraph, firstOps: Int32Array): void {
   forEachEdge(folded, (from, to, kind) => {
-    if (kind !== kinds.process && kind !== kinds.realtime && !isPassing(kind)) return;
-    const first = to < transactions ? (firstOperations[to] as number) : none;
+    if (kind !== edgeKinds.process && kind !== edgeKinds.realtime && !isHelperEdge(kind)) return;
+    const first = to < transactions ? (firstOps[to] as number) : none;
     graph.add(from, first === none ? to : first, kind);
   });
 }

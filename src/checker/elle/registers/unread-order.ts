@@ -1,4 +1,4 @@
-import { kinds, type Subgraph, withEdges } from '../cycles/graph.ts';
+import { edgeKinds, type Subgraph, withEdges } from '../cycles/graph.ts';
 
 /** For each key, the assumed order of the transactions whose writes no read observed. */
 export type UnreadOrder = ReadonlyMap<number, readonly number[]>;
@@ -11,46 +11,46 @@ export interface UnreadWriters {
   readonly updater: number;
 }
 
-export interface OrderTrial<Fault> {
+export interface OrderAttempt<Violation> {
   readonly outcome: 'possible' | 'impossible' | 'undecided';
   /** The violations found with the first order tried. */
-  readonly first: readonly Fault[];
+  readonly first: readonly Violation[];
 }
 
 /**
- * Limits on how many write orders are tried. Each attempt costs the component's edge count, and the total is capped at `mostEdges`. At least
- * `fewestOrders` orders are tried, however large the component is.
+ * Limits on how many write orders are tried. Each attempt costs the component's edge count, and the total is capped at `maxEdges`. At least
+ * `minOrders` orders are tried, however large the component is.
  */
-const mostEdges = 2e7;
-const fewestOrders = 2;
+const maxEdges = 2e7;
+const minOrders = 2;
 
 /**
  * Tries every order of the unobserved writes until one produces no violations. Starts with the order in which the transactions completed, which is
  * usually the right one.
  */
-export function tryOrders<Fault>(
+export function tryOrders<Violation>(
   subgraph: Subgraph,
   unread: readonly UnreadWriters[],
-  faultsOf: (subgraph: Subgraph, order: UnreadOrder) => readonly Fault[],
-): OrderTrial<Fault> {
-  const mostOrders = Math.max(fewestOrders, Math.floor(mostEdges / (subgraph.graph.edges.length + 1)));
-  let first: readonly Fault[] | null = null;
+  findViolations: (subgraph: Subgraph, order: UnreadOrder) => readonly Violation[],
+): OrderAttempt<Violation> {
+  const maxOrders = Math.max(minOrders, Math.floor(maxEdges / (subgraph.graph.edges.length + 1)));
+  let first: readonly Violation[] | null = null;
   let tried = 0;
-  for (const order of ordersOf(unread)) {
-    if (tried++ === mostOrders) return { outcome: 'undecided', first: first ?? [] };
-    const faults = faultsOf(withOrder(subgraph, unread, order), order);
-    if (faults.length === 0) return { outcome: 'possible', first: [] };
-    first ??= faults;
+  for (const order of enumerateOrders(unread)) {
+    if (tried++ === maxOrders) return { outcome: 'undecided', first: first ?? [] };
+    const violations = findViolations(withOrder(subgraph, unread, order), order);
+    if (violations.length === 0) return { outcome: 'possible', first: [] };
+    first ??= violations;
   }
   return { outcome: 'impossible', first: first ?? [] };
 }
 
-function* ordersOf([next, ...others]: readonly UnreadWriters[]): Generator<Map<number, readonly number[]>> {
+function* enumerateOrders([next, ...others]: readonly UnreadWriters[]): Generator<Map<number, readonly number[]>> {
   if (next === undefined) {
     yield new Map();
     return;
   }
-  for (const rest of ordersOf(others)) {
+  for (const rest of enumerateOrders(others)) {
     for (const writers of permutations(next.writers)) yield new Map(rest).set(next.key, writers);
   }
 }
@@ -58,8 +58,8 @@ function* ordersOf([next, ...others]: readonly UnreadWriters[]): Generator<Map<n
 function* permutations(items: readonly number[]): Generator<readonly number[]> {
   if (items.length < 2) yield items;
   else {
-    for (const [at, item] of items.entries()) {
-      for (const rest of permutations(items.toSpliced(at, 1))) yield [item, ...rest];
+    for (const [i, item] of items.entries()) {
+      for (const rest of permutations(items.toSpliced(i, 1))) yield [item, ...rest];
     }
   }
 }
@@ -73,11 +73,10 @@ function withOrder(subgraph: Subgraph, unread: readonly UnreadWriters[], order: 
   const pairs: (readonly [from: number, to: number])[] = [];
   for (const { key, writers, updater } of unread) {
     const ordered = order.get(key) ?? [];
-    for (let at = 1; at < ordered.length; at++) pairs.push([ordered[at - 1] as number, ordered[at] as number]);
+    for (let i = 1; i < ordered.length; i++) pairs.push([ordered[i - 1] as number, ordered[i] as number]);
     if (writers.includes(updater)) for (const other of writers) if (other !== updater) pairs.push([updater, other]);
   }
-  const edges = pairs.map(([from, to]) => {
-    return { from: locals.get(from) as number, to: locals.get(to) as number, kind: kinds.ww };
-  });
+  const local = (node: number): number => locals.get(node) as number;
+  const edges = pairs.map(([from, to]) => ({ from: local(from), to: local(to), kind: edgeKinds.ww }));
   return { ...subgraph, graph: withEdges(subgraph.graph, edges) };
 }

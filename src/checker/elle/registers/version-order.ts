@@ -1,6 +1,6 @@
-import { addToList, entryOf } from '../../../base/multimap.ts';
-import { componentsOf } from '../cycles/components.ts';
-import { type Edge, edgeOf, graphOf, kinds, shortestPath } from '../cycles/graph.ts';
+import { addToList, getOrCreate } from '../../../base/multimap.ts';
+import { findComponents } from '../cycles/components.ts';
+import { buildGraph, type Edge, edgeKinds, packEdge, shortestPath } from '../cycles/graph.ts';
 import { outcomes, type Transactions } from '../transactions.ts';
 import { none } from './versions.ts';
 
@@ -8,24 +8,22 @@ import { none } from './versions.ts';
 export interface VersionEdge {
   readonly from: number;
   readonly to: number;
-  /** The transactions that read or wrote the two versions. */
-  readonly by: readonly [number, number];
   /** The identifiers that the database assigned to the two versions. */
-  readonly stated?: readonly [string, string];
+  readonly revisions?: readonly [string, string];
 }
 
 /**
  * Returns each key's known version order as a list of edges. Edges come from versions reported by the database, and from transactions that read one
  * version and then wrote the next. The second kind is omitted for a key if it would create a cycle.
  */
-export function replacementsOf(
+export function knownVersionOrder(
   transactions: Transactions,
-  stated: ReadonlyMap<number, readonly VersionEdge[]>,
+  reported: ReadonlyMap<number, readonly VersionEdge[]>,
 ): ReadonlyMap<number, readonly VersionEdge[]> {
-  const edges = new Map(stated);
-  for (const [key, replaced] of updatesOf(transactions)) {
-    const all = [...(stated.get(key) ?? []), ...replaced];
-    if (circlesOf(all, none).length === 0) edges.set(key, all);
+  const edges = new Map(reported);
+  for (const [key, replaced] of updateEdges(transactions)) {
+    const all = [...(reported.get(key) ?? []), ...replaced];
+    if (findVersionCycles(all, none).length === 0) edges.set(key, all);
   }
   return edges;
 }
@@ -34,65 +32,65 @@ export function replacementsOf(
  * Returns each key's update edges. Every transaction that read a key before writing it contributes an edge from the version it read to the version it
  * wrote.
  */
-function updatesOf({ outcomes: all, begins, writes, keys, operands }: Transactions): Map<number, VersionEdge[]> {
+function updateEdges({ outcomes: results, starts, writes, keys, operands }: Transactions): Map<number, VersionEdge[]> {
   const edges = new Map<number, VersionEdge[]>();
-  for (let transaction = 0; transaction < all.length; transaction++) {
-    if (all[transaction] === outcomes.fail) continue;
+  for (let transaction = 0; transaction < results.length; transaction++) {
+    if (results[transaction] === outcomes.fail) continue;
     const first = new Map<number, number | null>();
     const lastWritten = new Map<number, number>();
-    for (let micro = begins[transaction] as number; micro < (begins[transaction + 1] as number); micro++) {
-      const [key, version] = [keys[micro] as number, operands[micro] as number];
-      if (!first.has(key)) first.set(key, writes[micro] === 1 ? null : version);
-      if (writes[micro] === 1) lastWritten.set(key, version);
+    for (let mop = starts[transaction] as number; mop < (starts[transaction + 1] as number); mop++) {
+      const [key, version] = [keys[mop] as number, operands[mop] as number];
+      if (!first.has(key)) first.set(key, writes[mop] === 1 ? null : version);
+      if (writes[mop] === 1) lastWritten.set(key, version);
     }
     for (const [key, to] of lastWritten) {
       const from = first.get(key) ?? none;
-      if (from !== none) addToList(edges, key, { from, to, by: [transaction, transaction] });
+      if (from !== none) addToList(edges, key, { from, to });
     }
   }
   return edges;
 }
 
-/** Returns a predicate that checks whether a version follows every version in `found`, according to `edges`. All versions follow the initial one. */
-export function afterAll<Version>(
-  found: ReadonlySet<Version>,
+/** Returns a predicate that tests whether a version follows every version in `versions`, according to `edges`. All follow the initial one. */
+export function followsAll<Version>(
+  versions: ReadonlySet<Version>,
   initial: Version,
   edges: readonly { readonly from: Version; readonly to: Version }[],
 ): (version: Version) => boolean {
   const next = new Map<Version, Version[]>();
   for (const { from, to } of edges) addToList(next, from, to);
-  const laterThanEach = [...found]
+  const descendants = [...versions]
     .filter((version) => version !== initial)
     .map((version) => {
       const reached = new Set([version]);
-      for (const each of reached) for (const other of next.get(each) ?? []) reached.add(other);
+      for (const current of reached) for (const other of next.get(current) ?? []) reached.add(other);
       reached.delete(version);
       return reached;
     });
-  return (version) => laterThanEach.every((later) => later.has(version));
+  return (version) => descendants.every((later) => later.has(version));
 }
 
 /**
  * Returns the cycles formed by the edges, one per strongly connected group of versions. An edge into the initial version counts as a cycle by itself.
  */
-export function circlesOf<Step extends { readonly from: unknown; readonly to: unknown }>(
+export function findVersionCycles<Step extends { readonly from: unknown; readonly to: unknown }>(
   edges: readonly Step[],
   initial: Step['from'],
 ): (readonly Step[])[] {
-  const back = edges.find(({ to }) => to === initial);
-  if (back !== undefined) return [[back]];
+  const backEdge = edges.find(({ to }) => to === initial);
+  if (backEdge !== undefined) return [[backEdge]];
   const numbers = new Map<unknown, number>();
-  const numberOf = (version: unknown): number => entryOf(numbers, version, () => numbers.size);
+  const numberOf = (version: unknown): number => getOrCreate(numbers, version, () => numbers.size);
   const sources = Int32Array.from(edges, ({ from }) => numberOf(from));
-  const targets = Int32Array.from(edges, ({ to }) => edgeOf(numberOf(to), kinds.ww));
-  const graph = graphOf(numbers.size, sources, targets);
-  const components = componentsOf(graph);
-  const firsts = new Map<number | undefined, Step>();
+  const targets = Int32Array.from(edges, ({ to }) => packEdge(numberOf(to), edgeKinds.ww));
+  const graph = buildGraph(numbers.size, sources, targets);
+  const components = findComponents(graph);
+  const firstEdges = new Map<number | undefined, Step>();
   for (const edge of edges) {
     const component = components[numberOf(edge.from)];
-    if (component === components[numberOf(edge.to)]) entryOf(firsts, component, () => edge);
+    if (component === components[numberOf(edge.to)]) getOrCreate(firstEdges, component, () => edge);
   }
-  return Array.from(firsts.values(), (first) => {
+  return Array.from(firstEdges.values(), (first) => {
     const rest = shortestPath(graph, numberOf(first.to), numberOf(first.from)) ?? [];
     const stepOf = (edge: Edge): Step[] =>
       edges.filter(({ from, to }) => numberOf(from) === edge.from && numberOf(to) === edge.to).slice(0, 1);

@@ -1,5 +1,5 @@
 import { IntList } from '../../int-list.ts';
-import { cutInTheMiddle, otherKindOf, textOf } from '../../linearizability/values.ts';
+import { stringify, swapNumericType, truncateMiddle } from '../../linearizability/values.ts';
 
 /** A sentinel for a missing version, micro-operation, transaction or position. */
 export const none = -1;
@@ -24,7 +24,7 @@ export class Versions {
    * Tracks values that were written to the same key more than once, not counting failed transactions. Maps the version to the micro-operation of its
    * second write. A read of such a value does not reveal which write it saw.
    */
-  readonly rivals = new Map<number, number>();
+  readonly duplicateWrites = new Map<number, number>();
   /** The keys to which some value was written more than once, so that their reads cannot be checked. Maps each to the first such version. */
   readonly ambiguous = new Map<number, number>();
 
@@ -64,7 +64,7 @@ export class Versions {
   }
 
   /** The versions of a key. */
-  of(key: number): number[] {
+  versionsOf(key: number): number[] {
     return [...(this.#versionIds[key]?.values() ?? [])];
   }
 
@@ -72,42 +72,42 @@ export class Versions {
    * Records a write of a version. If both a failed and a non-failed transaction wrote the same value, the version is attributed to the non-failed
    * one.
    */
-  written(version: number, microOperation: number, failed: boolean): void {
+  recordWrite(version: number, microOperation: number, failed: boolean): void {
     if (failed) {
       this.failedWriters.set(version, microOperation);
     } else if (this.writers.at(version) === none) {
       this.writers.set(version, microOperation);
-    } else if (!this.rivals.has(version)) {
-      this.rivals.set(version, microOperation);
+    } else if (!this.duplicateWrites.has(version)) {
+      this.duplicateWrites.set(version, microOperation);
       const key = this.keys.at(version);
       if (!this.ambiguous.has(key)) this.ambiguous.set(key, version);
     }
   }
 
   /** Formats a key for use in a sentence. */
-  keyText(key: number): string {
-    return elementText(this.keyValues[key] ?? '');
+  formatKey(key: number): string {
+    return formatValue(this.keyValues[key] ?? '');
   }
 
   /** Formats a version's value for use in a sentence. */
-  text(version: number): string {
-    return elementText(this.values[version] ?? '');
+  format(version: number): string {
+    return formatValue(this.values[version] ?? '');
   }
 
   /** Formats a version's key and value for use in a sentence. */
-  words(version: number): { readonly key: string; readonly value: string } {
-    return { key: this.keyText(this.keys.at(version)), value: this.text(version) };
+  labels(version: number): { readonly key: string; readonly value: string } {
+    return { key: this.formatKey(this.keys.at(version)), value: this.format(version) };
   }
 
   /**
    * Returns a hint for the report when a read returned a value that nobody wrote. If the same value was written with a different type (`1` versus
    * `"1"`), the hint says so. Otherwise it suggests declaring an initial value with the command-line flags in `options`.
    */
-  originInWords(version: number, options: string): string {
-    const other = otherKindOf(this.values[version]);
-    const isThere = other !== undefined && this.#versionIds[this.keys.at(version)]?.has(other);
-    if (!isThere) return ` (if it was there before, say so with ${options})`;
-    return ` (${other} was written as a ${typeof other === 'number' ? 'number' : 'text'})`;
+  originHint(version: number, options: string): string {
+    const other = swapNumericType(this.values[version]);
+    const exists = other !== undefined && this.#versionIds[this.keys.at(version)]?.has(other);
+    if (!exists) return ` (if it predates the history, pass ${options})`;
+    return ` (${other} was written as a ${typeof other === 'number' ? 'number' : 'string'})`;
   }
 
   /** Whether only a failed transaction wrote the version. */
@@ -127,7 +127,7 @@ export class Versions {
 export type Value = string | number | bigint | boolean;
 
 /** The prefix of serialized arrays, objects and other such values. It keeps the array `[1]` distinct from the string `"[1]"`. */
-const mark = '\0';
+const jsonPrefix = '\0';
 
 export function toValue(raw: unknown): Value {
   switch (typeof raw) {
@@ -137,22 +137,22 @@ export function toValue(raw: unknown): Value {
     case 'boolean':
       return raw;
     default:
-      return mark + textOf(raw);
+      return jsonPrefix + stringify(raw);
   }
 }
 
 /** Formats a value for use in a sentence: strings without quotes, anything else as JSON. */
-export function elementText(value: Value): string {
-  if (typeof value !== 'string') return textOf(value);
-  if (value.startsWith(mark)) return cutInTheMiddle(value.slice(mark.length));
-  return /^[\w.-]+$/.test(value) && !/^\d/.test(value) ? value : cutInTheMiddle(JSON.stringify(value));
+export function formatValue(value: Value): string {
+  if (typeof value !== 'string') return stringify(value);
+  if (value.startsWith(jsonPrefix)) return truncateMiddle(value.slice(jsonPrefix.length));
+  return /^[\w.-]+$/.test(value) && !/^\d/.test(value) ? value : truncateMiddle(JSON.stringify(value));
 }
 
 /** The maximum number of list elements shown in a sentence. */
-const mostElements = 8;
+const maxListedElements = 8;
 
 /** Formats a list for use in a sentence, such as `[1 2 3]`. For a long list, only the tail is shown, since it matters most. */
-export function shownList(elements: readonly Value[]): string {
-  const last = elements.slice(-mostElements).map(elementText).join(' ');
-  return elements.length > mostElements ? `[... ${last}]` : `[${last}]`;
+export function formatElements(elements: readonly Value[]): string {
+  const last = elements.slice(-maxListedElements).map(formatValue).join(' ');
+  return elements.length > maxListedElements ? `[... ${last}]` : `[${last}]`;
 }

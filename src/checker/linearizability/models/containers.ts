@@ -1,20 +1,21 @@
 import type { Pair } from '../../../history/operation.ts';
 import {
-  BadOperation,
+  type ActionText,
   type ContainerAction,
-  type Description,
+  InvalidOpError,
+  requireArray,
   type Semantics,
   type SequentialModel,
 } from '../model.ts';
 import { decideQueue } from '../unique/queue.ts';
-import { compareTexts, cutInTheMiddle, textOf } from '../values.ts';
+import { compareValues, stringify, truncateMiddle } from '../values.ts';
 
 /** A linked list of values; null if empty. */
-type Chain = { readonly value: string; readonly rest: Chain } | null;
+type LinkedList = { readonly value: string; readonly rest: LinkedList } | null;
 
 /** The order in which a container returns its values. Queues, stacks and priority queues differ only in this order. */
-interface Order<State> {
-  readonly none: State;
+interface Discipline<State> {
+  readonly empty: State;
   insert(state: State, value: string): State;
   /** Returns the next value to be removed and the remaining state, or null if the container is empty. */
   next(state: State): { readonly value: string; readonly rest: State } | null;
@@ -23,38 +24,38 @@ interface Order<State> {
 }
 
 interface Queue {
-  readonly front: Chain;
+  readonly front: LinkedList;
   /** The most recently inserted values, newest first. */
-  readonly back: Chain;
+  readonly back: LinkedList;
 }
 
 /** A FIFO queue: the oldest value comes out first. */
 export const fifoQueue: SequentialModel<Queue, ContainerAction> = {
   name: 'fifo-queue',
   aliases: ['queue'],
-  summary: 'a FIFO queue with enqueue and dequeue, which finds null if it is empty, by key; empty at first',
-  ...container<Queue>(['enqueue'], ['dequeue'], {
-    none: { front: null, back: null },
+  summary: 'a FIFO queue per key: enqueue, dequeue (null if empty); initially empty',
+  ...containerModel<Queue>(['enqueue'], ['dequeue'], {
+    empty: { front: null, back: null },
     insert: ({ front, back }, value) => ({ front, back: { value, rest: back } }),
     next: ({ front, back }) => {
       const first = front ?? reversed(back);
       if (first === null) return null;
       return { value: first.value, rest: { front: first.rest, back: front === null ? null : back } };
     },
-    list: ({ front, back }) => [...valuesOf(front), ...valuesOf(reversed(back))],
+    list: ({ front, back }) => [...toArray(front), ...toArray(reversed(back))],
   }),
   decide: decideQueue,
 };
 
 /** A stack: the newest value comes out first. */
-export const stack: SequentialModel<Chain, ContainerAction> = {
+export const stack: SequentialModel<LinkedList, ContainerAction> = {
   name: 'stack',
-  summary: 'a stack with push and pop, which finds null if it is empty, by key; empty at first',
-  ...container<Chain>(['push'], ['pop'], {
-    none: null,
+  summary: 'a stack per key: push, pop (null if empty); initially empty',
+  ...containerModel<LinkedList>(['push'], ['pop'], {
+    empty: null,
     insert: (state, value) => ({ value, rest: state }),
     next: (state) => state,
-    list: valuesOf,
+    list: toArray,
   }),
 };
 
@@ -64,81 +65,70 @@ type Heap = { readonly value: string; readonly rank: number; readonly left: Heap
 /** A priority queue: the smallest value comes out first. Numbers sort before strings. */
 export const priorityQueue: SequentialModel<Heap, ContainerAction> = {
   name: 'priority-queue',
-  summary:
-    'a priority queue with insert and extract-min (or delete-min), which finds null if it is empty, by key; empty at first',
-  ...container<Heap>(['insert'], ['extract-min', 'delete-min'], {
-    none: null,
-    insert: (state, value) => merged(state, { value, rank: 1, left: null, right: null }),
-    next: (state) => state && { value: state.value, rest: merged(state.left, state.right) },
-    list: (state) => heapValues(state).sort(compareTexts),
+  summary: 'a priority queue per key: insert, extract-min or delete-min (null if empty); initially empty',
+  ...containerModel<Heap>(['insert'], ['extract-min', 'delete-min'], {
+    empty: null,
+    insert: (state, value) => mergeHeaps(state, { value, rank: 1, left: null, right: null }),
+    next: (state) => state && { value: state.value, rest: mergeHeaps(state.left, state.right) },
+    list: (state) => heapValues(state).sort(compareValues),
   }),
 };
 
-type Container<State> = Pick<
-  SequentialModel<State, ContainerAction>,
-  | 'functions'
-  | 'initial'
-  | 'action'
-  | 'tells'
-  | 'step'
-  | 'stateKey'
-  | 'actionKey'
-  | 'effect'
-  | 'pending'
-  | 'describeState'
-  | 'describe'
->;
+type Container<State> = Omit<SequentialModel<State, ContainerAction>, 'name' | 'summary'>;
 
-function container<State>(
-  inserting: readonly string[],
-  removing: readonly string[],
-  order: Order<State>,
+function containerModel<State>(
+  insertNames: readonly string[],
+  removeNames: readonly string[],
+  order: Discipline<State>,
 ): Container<State> {
-  const insertName = inserting[0] ?? '';
-  const removeName = removing[0] ?? '';
+  const insertName = insertNames[0] ?? '';
+  const removeName = removeNames[0] ?? '';
   return {
-    functions: [...inserting, ...removing],
-    initial: ({ initial = [] }: Semantics) => valuesGiven(initial).reduce(order.insert, order.none),
-    action: (pair, semantics) => containerAction(pair, semantics, inserting),
-    tells: (_, { f, value }) => inserting.includes(f) || value !== undefined,
-    step: (state, action) => stepOf(state, action, order),
+    functions: [...insertNames, ...removeNames],
+    initial: ({ initial }) =>
+      requireArray(initial ?? [], 'the initial value')
+        .map(stringify)
+        .reduce(order.insert, order.empty),
+    action: (pair, semantics) => containerAction(pair, semantics, insertNames),
+    hasKnownResult: (_, { f, value }) => insertNames.includes(f) || value !== undefined,
+    step: (state, action) => applyAction(state, action, order),
     stateKey: (state) => order.list(state).join(' '),
     actionKey: (action) => (action.f === 'insert' || action.f === 'remove' ? `${action.f} ${action.value}` : action.f),
     effect: ({ f }) => (f === 'insert' ? 'blind' : f === 'empty' ? 'observe' : 'update'),
-    pending: (action) => (action.f === 'insert' ? action : { f: 'take' }),
+    withoutResult: (action) => (action.f === 'insert' ? action : { f: 'take' }),
     describeState: (state) => {
       const values = order.list(state);
-      return values.length === 0 ? 'nothing' : cutInTheMiddle(`[${values.join(', ')}]`, 120);
+      return values.length === 0 ? 'nothing' : truncateMiddle(`[${values.join(', ')}]`, 120);
     },
-    describe: (action) => inWords(action, insertName, removeName),
+    describe: (action) => describeAction(action, insertName, removeName),
   };
 }
 
 function containerAction(
   { invocation, completion }: Pair,
   semantics: Semantics,
-  inserting: readonly string[],
+  insertNames: readonly string[],
 ): ContainerAction | null {
   const outcome = completion?.type ?? 'info';
-  if (inserting.includes(invocation.f)) {
+  if (insertNames.includes(invocation.f)) {
     if (outcome === 'fail') return null;
-    if (invocation.value === undefined) throw new BadOperation('it needs a value');
+    if (invocation.value === undefined) throw new InvalidOpError('a value is required');
     // Some clients return `false` for an insertion if the container is full. Such an insertion has no effect.
     if (outcome === 'ok' && completion?.value === false && invocation.value !== false) return null;
-    return { f: 'insert', value: textOf(invocation.value) };
+    return { f: 'insert', value: stringify(invocation.value) };
   }
   // A removal that failed because the container was empty counts as an observation of the empty state.
   if (outcome === 'fail') {
-    const foundNothing = completion?.error?.code === 'empty' && semantics.failedCas === 'value-differed';
-    return foundNothing ? { f: 'empty' } : null;
+    const wasEmpty = completion?.error?.code === 'empty' && semantics.failedCas === 'value-differed';
+    return wasEmpty ? { f: 'empty' } : null;
   }
   const value = outcome === 'ok' ? completion?.value : undefined;
   if (value === undefined) return { f: 'take' };
-  if (value !== null) return { f: 'remove', value: textOf(value) };
+  if (value !== null) return { f: 'remove', value: stringify(value) };
   return semantics.nilRead === 'absent' ? { f: 'empty' } : { f: 'take' };
 }
 
-function stepOf<State>(state: State, action: ContainerAction, order: Order<State>): readonly State[] {
+function applyAction<State>(state: State, action: ContainerAction, order: Discipline<State>): readonly State[] {
   switch (action.f) {
     case 'insert':
       return [order.insert(state, action.value)];
@@ -153,56 +143,50 @@ function stepOf<State>(state: State, action: ContainerAction, order: Order<State
   }
 }
 
-function inWords(action: ContainerAction, insertName: string, removeName: string): Description {
+function describeAction(action: ContainerAction, insertName: string, removeName: string): ActionText {
   switch (action.f) {
     case 'insert': {
-      const value = cutInTheMiddle(action.value);
-      return { name: insertName, outcome: `took in ${value}`, brief: `${insertName} of ${value}` };
+      const value = truncateMiddle(action.value);
+      return { name: insertName, outcome: `inserted ${value}`, brief: `${insertName} of ${value}` };
     }
     case 'remove': {
-      const value = cutInTheMiddle(action.value);
+      const value = truncateMiddle(action.value);
       return { name: removeName, outcome: `returned ${value}`, brief: `${removeName} of ${value}` };
     }
     case 'empty':
       return { name: removeName, outcome: 'found nothing', brief: `${removeName} that found nothing` };
     case 'take':
-      return { name: removeName, outcome: 'returned something unknown', brief: `${removeName} of something` };
+      return { name: removeName, outcome: 'had an unknown result', brief: `${removeName} with an unknown result` };
   }
 }
 
-function valuesGiven(initial: unknown): string[] {
-  if (initial === null) return [];
-  if (!Array.isArray(initial)) throw new BadOperation('the initial value must be a list');
-  return initial.map(textOf);
-}
-
-function valuesOf(chain: Chain): string[] {
+function toArray(chain: LinkedList): string[] {
   const values: string[] = [];
   for (let rest = chain; rest !== null; rest = rest.rest) values.push(rest.value);
   return values;
 }
 
-function reversed(chain: Chain): Chain {
-  let result: Chain = null;
+function reversed(chain: LinkedList): LinkedList {
+  let result: LinkedList = null;
   for (let rest = chain; rest !== null; rest = rest.rest) result = { value: rest.value, rest: result };
   return result;
 }
 
 /** Merges two heaps iteratively by walking down their right spines and then rebuilding on the way back up. */
-function merged(a: Heap, b: Heap): Heap {
-  const above: NonNullable<Heap>[] = [];
-  let [one, other] = [a, b];
-  while (one !== null && other !== null) {
-    if (compareTexts(one.value, other.value) > 0) [one, other] = [other, one];
-    above.push(one);
-    one = one.right;
+function mergeHeaps(a: Heap, b: Heap): Heap {
+  const spine: NonNullable<Heap>[] = [];
+  let [smaller, other] = [a, b];
+  while (smaller !== null && other !== null) {
+    if (compareValues(smaller.value, other.value) > 0) [smaller, other] = [other, smaller];
+    spine.push(smaller);
+    smaller = smaller.right;
   }
-  let below = one ?? other;
-  for (let top = above.pop(); top !== undefined; top = above.pop()) {
-    const [left, right] = rankOf(top.left) >= rankOf(below) ? [top.left, below] : [below, top.left];
-    below = { value: top.value, rank: rankOf(right) + 1, left, right };
+  let merged = smaller ?? other;
+  for (let top = spine.pop(); top !== undefined; top = spine.pop()) {
+    const [left, right] = rankOf(top.left) >= rankOf(merged) ? [top.left, merged] : [merged, top.left];
+    merged = { value: top.value, rank: rankOf(right) + 1, left, right };
   }
-  return below;
+  return merged;
 }
 
 function rankOf(heap: Heap): number {
@@ -211,11 +195,11 @@ function rankOf(heap: Heap): number {
 
 function heapValues(heap: Heap): string[] {
   const values: string[] = [];
-  const ahead = [heap];
-  for (let next = ahead.pop(); next !== undefined; next = ahead.pop()) {
+  const pending = [heap];
+  for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
     if (next === null) continue;
     values.push(next.value);
-    ahead.push(next.left, next.right);
+    pending.push(next.left, next.right);
   }
   return values;
 }

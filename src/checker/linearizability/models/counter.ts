@@ -1,7 +1,7 @@
 import type { Operation, Pair } from '../../../history/operation.ts';
 import { returnsSum } from '../../invariants/values.ts';
-import { BadOperation, type Semantics, type SequentialModel } from '../model.ts';
-import { textOf } from '../values.ts';
+import { InvalidOpError, type Semantics, type SequentialModel } from '../model.ts';
+import { stringify } from '../values.ts';
 
 type CounterAction =
   | { readonly f: 'read'; readonly amount: bigint }
@@ -11,11 +11,11 @@ type CounterAction =
 /** An integer counter with `add` and `read`. The state is null while the value is unknown. */
 export const counter: SequentialModel<bigint | null, CounterAction> = {
   name: 'counter',
-  summary: 'a whole number with add (increment, decrement: by 1 unless a value is given) and read, by key; 0 at first',
+  summary: 'an integer per key: add, increment, decrement (by 1 unless a value is given), read; initially 0',
   functions: ['add', 'increment', 'decrement', 'read'],
-  initial: ({ initial = 0 }: Semantics) => wholeNumber(initial ?? 0, 'the initial value'),
+  initial: ({ initial = 0 }: Semantics) => toInteger(initial ?? 0, 'the initial value'),
   action: counterAction,
-  suits: ({ f, type, value }: Operation) => f !== 'read' || type !== 'ok' || !Array.isArray(value),
+  accepts: ({ f, type, value }: Operation) => f !== 'read' || type !== 'ok' || !Array.isArray(value),
   step: (state, action) => {
     const { amount } = action;
     if (action.f === 'read') return state === null || state === amount ? [amount] : [];
@@ -28,8 +28,8 @@ export const counter: SequentialModel<bigint | null, CounterAction> = {
     if (action.f === 'read' || action.amount === 0n) return 'observe';
     return action.sum === null ? 'blind' : 'update';
   },
-  pending: (action) => (action.f === 'read' ? null : { ...action, sum: null }),
-  anything: null,
+  withoutResult: (action) => (action.f === 'read' ? null : { ...action, sum: null }),
+  anyState: null,
   describeState: (state) => (state === null ? 'any number' : `${state}`),
   describe: (action) => {
     const { f, amount } = action;
@@ -47,18 +47,18 @@ function counterAction({ invocation, completion }: Pair, semantics: Semantics): 
   const outcome = completion?.type ?? 'info';
   if (outcome === 'fail') return null;
   if (invocation.f !== 'read') {
-    const amount = wholeNumber(invocation.value ?? 1, `the value of ${invocation.f}`);
+    const amount = toInteger(invocation.value ?? 1, `the value of ${invocation.f}`);
     const sum = returnsSum({ invocation, completion })
-      ? wholeNumber(completion?.value, `what ${invocation.f} returned`)
+      ? toInteger(completion?.value, `the result of ${invocation.f}`)
       : null;
     return { f: 'add', amount: invocation.f === 'decrement' ? -amount : amount, sum };
   }
-  const found = completion?.value ?? null;
-  if (outcome !== 'ok' || (found === null && semantics.nilRead === 'unknown')) return null;
-  return { f: 'read', amount: wholeNumber(found ?? 0, 'the value that read returned') };
+  const result = completion?.value ?? null;
+  if (outcome !== 'ok' || (result === null && semantics.nilRead === 'unknown')) return null;
+  return { f: 'read', amount: toInteger(result ?? 0, 'the value that read returned') };
 }
 
-function wholeNumber(value: unknown, what: string): bigint {
+function toInteger(value: unknown, label: string): bigint {
   if (typeof value === 'bigint' || (typeof value === 'number' && Number.isInteger(value))) return BigInt(value);
-  throw new BadOperation(`${what} must be a whole number, not ${textOf(value)}`);
+  throw new InvalidOpError(`${label} must be an integer, not ${stringify(value)}`);
 }

@@ -1,6 +1,6 @@
 import type { Pair } from '../../../history/operation.ts';
-import { BadOperation, effectOfCas, type Semantics, type SequentialModel } from '../model.ts';
-import { cutInTheMiddle } from '../values.ts';
+import { classifyCas, InvalidOpError, parseCas, type Semantics, type SequentialModel } from '../model.ts';
+import { truncateMiddle } from '../values.ts';
 
 type KeyValueAction =
   | { readonly f: 'get' | 'put' | 'append'; readonly text: string }
@@ -14,32 +14,32 @@ type KeyValueState = `=${string}` | `~${string}`;
 export const kvAppend: SequentialModel<KeyValueState, KeyValueAction> = {
   name: 'kv-append',
   aliases: ['key-value'],
-  summary: 'a string with get, put, append and cas (its value is [from, to]), by key; empty at first',
+  summary: 'a string per key: get, put, append, cas [from, to]; initially empty',
   functions: ['get', 'put', 'append', 'cas'],
-  initial: ({ initial = '' }: Semantics) => `=${stringOf(initial ?? '', 'the initial value')}`,
+  initial: ({ initial = '' }: Semantics) => `=${requireString(initial ?? '', 'the initial value')}`,
   action: keyValueAction,
   step,
   stateKey: (state) => state,
   actionKey: (action) => (isCas(action) ? JSON.stringify(action) : `${action.f} ${action.text}`),
   effect: ({ f }) => effects[f],
-  pending: (action) => (effects[action.f] === 'observe' ? null : action),
+  withoutResult: (action) => (effects[action.f] === 'observe' ? null : action),
   // Appends only extend the string, so the current string must be a prefix of whatever a later get returns.
-  precedes: (state, { f, text }) => f !== 'get' || !state.startsWith('=') || text.startsWith(state.slice(1)),
-  anything: '~',
+  canReach: (state, { f, text }) => f !== 'get' || !state.startsWith('=') || text.startsWith(state.slice(1)),
+  anyState: '~',
   describeState: (state) =>
-    state === '~' ? 'any value' : `${state.startsWith('=') ? '' : 'something that ends in '}${quoted(state.slice(1))}`,
+    state === '~' ? 'any value' : `${state.startsWith('=') ? '' : 'something that ends in '}${quote(state.slice(1))}`,
   describe: (action) => {
-    const text = quoted(action.text);
+    const text = quote(action.text);
     if (!isCas(action)) {
       return { name: action.f, outcome: `${outcomes[action.f]} ${text}`, brief: `${action.f} of ${text}` };
     }
-    const from = quoted(action.from);
+    const from = quote(action.from);
     if (action.f === 'cas') {
       return { name: 'cas', outcome: `changed ${from} to ${text}`, brief: `cas from ${from} to ${text}` };
     }
     return {
       name: 'cas',
-      outcome: `found another string than ${from}`,
+      outcome: `found a string other than ${from}`,
       brief: `failed cas from ${from} to ${text}`,
     };
   },
@@ -56,19 +56,19 @@ function keyValueAction(pair: Pair, semantics: Semantics): KeyValueAction | null
   const { invocation, completion } = pair;
   const outcome = completion?.type ?? 'info';
   if (invocation.f === 'cas') {
-    const { value } = invocation;
-    if (!Array.isArray(value) || value.length !== 2) throw new BadOperation('the value of a cas must be [from, to]');
-    const [from, text] = [stringOf(value[0], 'what a cas looks for'), stringOf(value[1], 'what a cas puts')];
-    const f = effectOfCas(pair, semantics);
+    const [expected, next] = parseCas(invocation);
+    const from = requireString(expected, 'the expected value of a cas');
+    const text = requireString(next, 'the new value of a cas');
+    const f = classifyCas(pair, semantics);
     return f === null ? null : { f, from, text };
   }
   if (outcome === 'fail') return null;
   if (invocation.f === 'put' || invocation.f === 'append') {
-    return { f: invocation.f, text: stringOf(invocation.value, `the value of ${invocation.f}`) };
+    return { f: invocation.f, text: requireString(invocation.value, `the value of ${invocation.f}`) };
   }
-  const found = completion?.value ?? null;
-  if (outcome !== 'ok' || (found === null && semantics.nilRead === 'unknown')) return null;
-  return { f: 'get', text: stringOf(found ?? '', 'the value that get returned') };
+  const result = completion?.value ?? null;
+  if (outcome !== 'ok' || (result === null && semantics.nilRead === 'unknown')) return null;
+  return { f: 'get', text: requireString(result ?? '', 'the value that get returned') };
 }
 
 function step(state: KeyValueState, action: KeyValueAction): readonly KeyValueState[] {
@@ -79,9 +79,9 @@ function step(state: KeyValueState, action: KeyValueAction): readonly KeyValueSt
     case 'append':
       return [`${state}${text}`];
     case 'get': {
-      const found: KeyValueState = `=${text}`;
-      if (state.startsWith('=')) return state === found ? [state] : [];
-      return text.endsWith(state.slice(1)) ? [found] : [];
+      const observed: KeyValueState = `=${text}`;
+      if (state.startsWith('=')) return state === observed ? [state] : [];
+      return text.endsWith(state.slice(1)) ? [observed] : [];
     }
     case 'cas':
       if (state.startsWith('=')) return state === `=${action.from}` ? [`=${text}`] : [];
@@ -91,11 +91,11 @@ function step(state: KeyValueState, action: KeyValueAction): readonly KeyValueSt
   }
 }
 
-function stringOf(value: unknown, what: string): string {
+function requireString(value: unknown, label: string): string {
   if (typeof value === 'string') return value;
-  throw new BadOperation(`${what} must be a string`);
+  throw new InvalidOpError(`${label} must be a string`);
 }
 
-function quoted(text: string): string {
-  return JSON.stringify(cutInTheMiddle(text));
+function quote(text: string): string {
+  return JSON.stringify(truncateMiddle(text));
 }

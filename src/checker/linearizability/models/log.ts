@@ -1,7 +1,14 @@
 import type { Operation, Pair } from '../../../history/operation.ts';
-import { BadOperation, type LogAction, logReadOf, type Semantics, type SequentialModel } from '../model.ts';
+import {
+  createLogRead,
+  InvalidOpError,
+  type LogAction,
+  requireArray,
+  type Semantics,
+  type SequentialModel,
+} from '../model.ts';
 import { decideLog } from '../unique/log.ts';
-import { cutInTheMiddle, textOf } from '../values.ts';
+import { stringify, truncateMiddle } from '../values.ts';
 
 /** The values in a log, each prefixed with a comma. `=list` means exactly these values. `~list` means any log that ends in these values. */
 type LogState = `=${string}` | `~${string}`;
@@ -10,34 +17,34 @@ type LogState = `=${string}` | `~${string}`;
 export const log: SequentialModel<LogState, LogAction> = {
   name: 'log',
   aliases: ['append-only-log'],
-  summary: 'an append-only log with append and read of the whole list, by key; empty at first',
+  summary: 'an append-only log per key: append, read (the whole list); initially empty',
   functions: ['append', 'read'],
   initial: ({ initial = [] }: Semantics) =>
-    `=${logReadOf(listOf(initial ?? [], 'the initial value').map(textOf), 0).text}`,
+    `=${createLogRead(requireArray(initial ?? [], 'the initial value').map(stringify), 0).text}`,
   action: logAction,
-  suits: ({ f, type, value }: Operation) => f !== 'read' || type !== 'ok' || value === null || Array.isArray(value),
+  accepts: ({ f, type, value }: Operation) => f !== 'read' || type !== 'ok' || value === null || Array.isArray(value),
   step,
   stateKey: (state) => state,
   actionKey: (action) => (action.f === 'append' ? `append ${action.value}` : `read ${action.text}`),
   effect: ({ f }) => (f === 'read' ? 'observe' : 'blind'),
-  pending: (action) => (action.f === 'read' ? null : action),
+  withoutResult: (action) => (action.f === 'read' ? null : action),
   // Appends only extend the log, so the current log must be a prefix of whatever a later read returns.
-  precedes: (state, action) => action.f !== 'read' || !state.startsWith('=') || action.text.startsWith(state.slice(1)),
-  anything: '~',
+  canReach: (state, action) => action.f !== 'read' || !state.startsWith('=') || action.text.startsWith(state.slice(1)),
+  anyState: '~',
   decide: decideLog,
   describeState: (state) =>
     state.startsWith('=')
-      ? cutInTheMiddle(`[${state.slice(2)}]`)
-      : `something that ends in ${cutInTheMiddle(`[${state.slice(2)}]`)}`,
+      ? truncateMiddle(`[${state.slice(2)}]`)
+      : `something that ends in ${truncateMiddle(`[${state.slice(2)}]`)}`,
   describe: (action) => {
     if (action.f === 'append') {
-      const value = cutInTheMiddle(action.value);
+      const value = truncateMiddle(action.value);
       return { name: 'append', outcome: `appended ${value}`, brief: `append of ${value}` };
     }
     const { values, total } = action;
-    const part = cutInTheMiddle(`[${values.join(', ')}]`);
-    const found = values.length < total ? `${part} among ${total} values` : part;
-    return { name: 'read', outcome: `returned ${found}`, brief: `read of ${found}` };
+    const part = truncateMiddle(`[${values.join(', ')}]`);
+    const result = values.length < total ? `${part} among ${total} values` : part;
+    return { name: 'read', outcome: `returned ${result}`, brief: `read of ${result}` };
   },
 };
 
@@ -45,23 +52,18 @@ function logAction({ invocation, completion }: Pair, semantics: Semantics): LogA
   const outcome = completion?.type ?? 'info';
   if (outcome === 'fail') return null;
   if (invocation.f === 'append') {
-    if (invocation.value === undefined) throw new BadOperation('it needs a value');
-    return { f: 'append', value: textOf(invocation.value) };
+    if (invocation.value === undefined) throw new InvalidOpError('a value is required');
+    return { f: 'append', value: stringify(invocation.value) };
   }
-  const found = completion?.value ?? null;
-  if (outcome !== 'ok' || (found === null && semantics.nilRead === 'unknown')) return null;
-  const values = listOf(found ?? [], 'the value that read returned').map(textOf);
-  return logReadOf(values, values.length);
+  const result = completion?.value ?? null;
+  if (outcome !== 'ok' || (result === null && semantics.nilRead === 'unknown')) return null;
+  const values = requireArray(result ?? [], 'the value that read returned').map(stringify);
+  return createLogRead(values, values.length);
 }
 
 function step(state: LogState, action: LogAction): readonly LogState[] {
   if (action.f === 'append') return [`${state},${action.value}`];
-  const found: LogState = `=${action.text}`;
-  if (state.startsWith('=')) return state === found ? [state] : [];
-  return action.text.endsWith(state.slice(1)) ? [found] : [];
-}
-
-function listOf(value: unknown, what: string): readonly unknown[] {
-  if (Array.isArray(value)) return value;
-  throw new BadOperation(`${what} must be a list`);
+  const observed: LogState = `=${action.text}`;
+  if (state.startsWith('=')) return state === observed ? [state] : [];
+  return action.text.endsWith(state.slice(1)) ? [observed] : [];
 }

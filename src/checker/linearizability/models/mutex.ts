@@ -1,7 +1,7 @@
 import { addToList } from '../../../base/multimap.ts';
 import type { Operation, Pair } from '../../../history/operation.ts';
-import { type Semantics, type SequentialModel, wasRefused } from '../model.ts';
-import { textOf } from '../values.ts';
+import { type Semantics, type SequentialModel, wasRejected } from '../model.ts';
+import { stringify } from '../values.ts';
 
 type MutexState = 'free' | 'held' | 'free or held';
 
@@ -11,22 +11,22 @@ type MutexAction = 'acquire' | 'release' | 'refused';
 /** A lock with at most one holder at a time. Any client may release it. */
 export const mutex: SequentialModel<MutexState, MutexAction> = {
   name: 'mutex',
-  summary: 'a lock with acquire, which may find it held, and release, by key; free at first',
+  summary: 'a lock per key: acquire (refused if held), release; initially free',
   functions: ['acquire', 'release'],
-  asMeant,
+  preprocess: classifyRefusals,
   initial: () => 'free',
   action: mutexAction,
   step: (state, action) => {
-    const { from, to } = ends(action);
+    const { from, to } = transition(action);
     return state === from || state === 'free or held' ? [to ?? from] : [];
   },
   stateKey: (state) => state,
   actionKey: (action) => action,
   // A refused acquire changes nothing, but is classified as an update so that explanations do not call it a stale read.
   effect: () => 'update',
-  pending: (action) => (action === 'refused' ? null : action),
-  ends,
-  anything: 'free or held',
+  withoutResult: (action) => (action === 'refused' ? null : action),
+  transition,
+  anyState: 'free or held',
   describeState: (state) => state,
   describe: (action) => {
     if (action === 'refused') return { name: 'acquire', outcome: 'found it held', brief: 'refused acquire' };
@@ -42,17 +42,17 @@ export const mutex: SequentialModel<MutexState, MutexAction> = {
  *   other ahead of it and give up. An acquire with an unknown outcome overlaps everything after it, because it may still be waiting or may hold the
  *   lock until its lease expires.
  */
-function asMeant(pairs: readonly Pair[]): readonly Pair[] {
-  const isNilRefused = pairs.some(isAnswered);
+function classifyRefusals(pairs: readonly Pair[]): readonly Pair[] {
+  const nilMeansRefused = pairs.some(returnsStatus);
   const acquires = new Map<Operation['key'], Pair[]>();
   for (const pair of pairs) if (pair.invocation.f === 'acquire') addToList(acquires, pair.invocation.key, pair);
   const contended = new Set<Pair>();
-  for (const all of acquires.values()) {
+  for (const keyAcquires of acquires.values()) {
     let lastEnd = -1;
-    for (const [place, pair] of all.entries()) {
+    for (const [index, pair] of keyAcquires.entries()) {
       const { invocation, completion } = pair;
       const end = completion === null || completion.type === 'info' ? Number.POSITIVE_INFINITY : completion.index;
-      const next = all[place + 1]?.invocation.index ?? Number.POSITIVE_INFINITY;
+      const next = keyAcquires[index + 1]?.invocation.index ?? Number.POSITIVE_INFINITY;
       if (lastEnd > invocation.index || next < end) contended.add(pair);
       lastEnd = Math.max(lastEnd, end);
     }
@@ -60,33 +60,33 @@ function asMeant(pairs: readonly Pair[]): readonly Pair[] {
   return pairs.map((pair) => {
     const { invocation, completion } = pair;
     if (invocation.f !== 'acquire' || completion === null) return pair;
-    const isRefused = isHeld(pair) || (isNilRefused && completion.type === 'ok' && completion.value === null);
+    const isRefused = foundLockHeld(pair) || (nilMeansRefused && completion.type === 'ok' && completion.value === null);
     if (!isRefused) return pair;
     const code = contended.has(pair) ? 'contended' : 'held';
     return { invocation, completion: { ...completion, type: 'fail', error: { code, message: code } } };
   });
 }
 
-function isAnswered({ invocation, completion }: Pair): boolean {
+function returnsStatus({ invocation, completion }: Pair): boolean {
   return (
     invocation.f === 'acquire' &&
     completion?.type === 'ok' &&
     Boolean(completion.value) &&
-    textOf(completion.value) !== textOf(invocation.value)
+    stringify(completion.value) !== stringify(invocation.value)
   );
 }
 
-function isHeld(pair: Pair): boolean {
-  return wasRefused(pair) || (pair.completion?.type === 'fail' && pair.completion.error?.code === 'held');
+function foundLockHeld(pair: Pair): boolean {
+  return wasRejected(pair) || (pair.completion?.type === 'fail' && pair.completion.error?.code === 'held');
 }
 
 function mutexAction(pair: Pair, { failedCas }: Semantics): MutexAction | null {
-  if (pair.invocation.f === 'acquire' && isHeld(pair)) return failedCas === 'value-differed' ? 'refused' : null;
-  if (pair.completion?.type === 'fail' || wasRefused(pair)) return null;
+  if (pair.invocation.f === 'acquire' && foundLockHeld(pair)) return failedCas === 'value-differed' ? 'refused' : null;
+  if (pair.completion?.type === 'fail' || wasRejected(pair)) return null;
   return pair.invocation.f === 'acquire' ? 'acquire' : 'release';
 }
 
-function ends(action: MutexAction): { readonly from: MutexState; readonly to: MutexState | null } {
+function transition(action: MutexAction): { readonly from: MutexState; readonly to: MutexState | null } {
   if (action === 'refused') return { from: 'held', to: null };
   return action === 'acquire' ? { from: 'free', to: 'held' } : { from: 'held', to: 'free' };
 }

@@ -1,58 +1,59 @@
 import type { Operation, Pair } from '../../../history/operation.ts';
 import {
-  BadOperation,
+  type ActionText,
+  type BudgetCheck,
   type Call,
-  type Description,
-  effectOfCas,
-  isDoubtful,
-  type Look,
+  classifyCas,
+  InvalidOpError,
+  isAmbiguousWrite,
   type Problem,
-  type Reduced,
+  parseCas,
+  type Reduction,
   type RegisterAction,
   type Semantics,
   type SequentialModel,
 } from '../model.ts';
 import { decideRegister } from '../unique/register.ts';
-import { cutInTheMiddle, textOf } from '../values.ts';
+import { stringify, truncateMiddle } from '../values.ts';
 
-// Two special register states. `anything` means that the value is unknown. `unobserved` stands in for all values that are written but never read or
+// Two special register states. `anyState` means that the value is unknown. `unobserved` stands in for all values that are written but never read or
 // compared. Neither string can collide with the encoding of a real value.
-const anything = '';
+const anyState = '';
 const unobserved = 'unobserved';
 
-const operations = {
-  initial: ({ initial = null }: Semantics) => textOf(initial),
+const sharedMethods = {
+  initial: ({ initial = null }: Semantics) => stringify(initial),
   action: registerAction,
-  tells: (invocation: Operation, completion: Operation) =>
-    invocation.f !== 'write' || !isDoubtful(invocation, completion),
+  hasKnownResult: (invocation: Operation, completion: Operation) =>
+    invocation.f !== 'write' || !isAmbiguousWrite(invocation, completion),
   step,
   stateKey: (state: string) => state,
   actionKey,
   effect,
-  pending: (action: RegisterAction) => (action.f === 'write' || action.f === 'cas' ? action : null),
-  ends,
+  withoutResult: (action: RegisterAction) => (action.f === 'write' || action.f === 'cas' ? action : null),
+  transition,
   reduce,
-  decide: (problem: Problem<string, RegisterAction>, look?: Look) =>
-    problem.initial === anything ? null : decideRegister(problem, look),
-  anything,
-  describeState: (state: string) => (state === anything ? 'any value' : cutInTheMiddle(state)),
+  decide: (problem: Problem<string, RegisterAction>, checkBudget: BudgetCheck) =>
+    problem.initial === anyState ? null : decideRegister(problem, checkBudget),
+  anyState,
+  describeState: (state: string) => (state === anyState ? 'any value' : truncateMiddle(state)),
   describe,
 };
 
 /** A register with read and write. */
 export const register: SequentialModel<string, RegisterAction> = {
   name: 'register',
-  summary: 'a value with read and write, by key',
+  summary: 'a value per key: read, write',
   functions: ['read', 'write'],
-  ...operations,
+  ...sharedMethods,
 };
 
 /** A register with read, write and cas. The value of a cas is `[from, to]`. */
 export const casRegister: SequentialModel<string, RegisterAction> = {
   name: 'cas-register',
-  summary: 'a value with read, write and cas (its value is [from, to]), by key',
+  summary: 'a value per key: read, write, cas [from, to]',
   functions: ['read', 'write', 'cas'],
-  ...operations,
+  ...sharedMethods,
 };
 
 function registerAction(pair: Pair, semantics: Semantics): RegisterAction | null {
@@ -62,18 +63,16 @@ function registerAction(pair: Pair, semantics: Semantics): RegisterAction | null
     case 'read': {
       if (outcome !== 'ok') return null;
       const value = completion?.value ?? null;
-      return value === null && semantics.nilRead === 'unknown' ? null : { f: 'read', value: textOf(value) };
+      return value === null && semantics.nilRead === 'unknown' ? null : { f: 'read', value: stringify(value) };
     }
     case 'write':
       if (outcome === 'fail') return null;
-      if (invocation.value === undefined) throw new BadOperation('a write needs a value');
-      return { f: 'write', value: textOf(invocation.value) };
+      if (invocation.value === undefined) throw new InvalidOpError('a write needs a value');
+      return { f: 'write', value: stringify(invocation.value) };
     default: {
-      const { value } = invocation;
-      if (!Array.isArray(value) || value.length !== 2) throw new BadOperation('the value of a cas must be [from, to]');
-      const [from, to] = [textOf(value[0]), textOf(value[1])];
-      const f = effectOfCas(pair, semantics);
-      return f === null ? null : { f, from, to };
+      const [from, to] = parseCas(invocation);
+      const f = classifyCas(pair, semantics);
+      return f === null ? null : { f, from: stringify(from), to: stringify(to) };
     }
   }
 }
@@ -81,11 +80,11 @@ function registerAction(pair: Pair, semantics: Semantics): RegisterAction | null
 function step(state: string, action: RegisterAction): readonly string[] {
   switch (action.f) {
     case 'read':
-      return state === action.value || state === anything ? [action.value] : [];
+      return state === action.value || state === anyState ? [action.value] : [];
     case 'write':
       return [action.value];
     case 'cas':
-      return state === action.from || state === anything ? [action.to] : [];
+      return state === action.from || state === anyState ? [action.to] : [];
     case 'differs':
       return state === action.from ? [] : [state];
   }
@@ -104,18 +103,11 @@ function actionKey(action: RegisterAction): string {
 }
 
 function effect(action: RegisterAction): 'observe' | 'overwrite' | 'update' {
-  switch (action.f) {
-    case 'read':
-    case 'differs':
-      return 'observe';
-    case 'write':
-      return 'overwrite';
-    case 'cas':
-      return action.from === action.to ? 'observe' : 'update';
-  }
+  if (action.f === 'write') return 'overwrite';
+  return action.f === 'cas' && action.from !== action.to ? 'update' : 'observe';
 }
 
-function ends(action: RegisterAction): { readonly from: string | null; readonly to: string | null } {
+function transition(action: RegisterAction): { readonly from: string | null; readonly to: string | null } {
   switch (action.f) {
     case 'read':
       return { from: action.value, to: null };
@@ -133,76 +125,70 @@ function ends(action: RegisterAction): { readonly from: string | null; readonly 
  * dropped if it would only store such a value. Nothing is dropped in this way if any cas failed on a mismatch, because the stored value could be what
  * explains the mismatch.
  */
-function reduce(calls: readonly Call<RegisterAction>[], initial: string): Reduced<string, RegisterAction> | null {
+function reduce(calls: readonly Call<RegisterAction>[], initial: string): Reduction<string, RegisterAction> | null {
   const actions: (RegisterAction | null)[] = [];
-  let anyDiffers = false;
-  let anyMayHave = false;
+  let hasFailedCas = false;
+  let hasOptional = false;
   for (const { action, required } of calls) {
-    if (action.f === 'differs') anyDiffers = true;
-    if (!required) anyMayHave = true;
+    if (action.f === 'differs') hasFailedCas = true;
+    if (!required) hasOptional = true;
     actions.push(!required && effect(action) === 'observe' ? null : action);
   }
-  let observed = observedIn(actions);
-  for (let settled = anyDiffers || !anyMayHave; !settled; ) {
+  let observed = observedValues(actions);
+  for (let settled = hasFailedCas || !hasOptional; !settled; ) {
     settled = true;
-    for (let place = 0; place < actions.length; place++) {
-      const action = actions[place];
-      if (action === null || action === undefined || calls[place]?.required !== false) continue;
-      if (result(action) === anything || observed.has(result(action))) continue;
-      actions[place] = null;
+    for (let index = 0; index < actions.length; index++) {
+      const action = actions[index];
+      if (action === null || action === undefined || calls[index]?.required !== false) continue;
+      if (storedValue(action) === anyState || observed.has(storedValue(action))) continue;
+      actions[index] = null;
       settled = false;
     }
-    if (!settled) observed = observedIn(actions);
+    if (!settled) observed = observedValues(actions);
   }
-  const merged = (value: string): string => (value === anything || observed.has(value) ? value : unobserved);
-  let changed = merged(initial) !== initial;
-  for (let place = 0; place < actions.length; place++) {
-    const action = actions[place];
-    if (action) actions[place] = mergeValues(action, merged);
-    if (actions[place] !== calls[place]?.action) changed = true;
+  const canonicalize = (value: string): string => (value === anyState || observed.has(value) ? value : unobserved);
+  let changed = canonicalize(initial) !== initial;
+  for (let index = 0; index < actions.length; index++) {
+    const action = actions[index];
+    if (action) actions[index] = mergeValues(action, canonicalize);
+    if (actions[index] !== calls[index]?.action) changed = true;
   }
-  return changed ? { initial: merged(initial), actions } : null;
+  return changed ? { initial: canonicalize(initial), actions } : null;
 }
 
-function observedIn(actions: readonly (RegisterAction | null)[]): ReadonlySet<string> {
+function observedValues(actions: readonly (RegisterAction | null)[]): ReadonlySet<string> {
   const observed = new Set<string>();
-  for (const action of actions) if (action !== null && action.f !== 'write') observed.add(lookedFor(action));
+  for (const action of actions) if (action !== null && action.f !== 'write') observed.add(expectedValue(action));
   return observed;
 }
 
-function lookedFor(action: Exclude<RegisterAction, { f: 'write' }>): string {
+function expectedValue(action: Exclude<RegisterAction, { f: 'write' }>): string {
   return action.f === 'read' ? action.value : action.from;
 }
 
-function result(action: RegisterAction): string {
+function storedValue(action: RegisterAction): string {
   return action.f === 'cas' || action.f === 'differs' ? action.to : action.value;
 }
 
-function mergeValues(action: RegisterAction, merged: (value: string) => string): RegisterAction {
-  switch (action.f) {
-    case 'write':
-      return merged(action.value) === action.value ? action : { f: 'write', value: unobserved };
-    case 'cas':
-      return merged(action.to) === action.to ? action : { f: 'cas', from: action.from, to: unobserved };
-    case 'read':
-    case 'differs':
-      return action;
-  }
+function mergeValues(action: RegisterAction, canonicalize: (value: string) => string): RegisterAction {
+  if (action.f === 'write' && canonicalize(action.value) !== action.value) return { f: 'write', value: unobserved };
+  if (action.f === 'cas' && canonicalize(action.to) !== action.to) return { ...action, to: unobserved };
+  return action;
 }
 
-function describe(action: RegisterAction): Description {
+function describe(action: RegisterAction): ActionText {
   switch (action.f) {
     case 'read':
     case 'write': {
-      const value = cutInTheMiddle(action.value);
+      const value = truncateMiddle(action.value);
       const outcome = action.f === 'read' ? `returned ${value}` : `wrote ${value}`;
       return { name: action.f, outcome, brief: `${action.f} of ${value}` };
     }
     case 'cas':
     case 'differs': {
-      const [from, to] = [cutInTheMiddle(action.from), cutInTheMiddle(action.to)];
+      const [from, to] = [truncateMiddle(action.from), truncateMiddle(action.to)];
       if (action.f === 'differs') {
-        return { name: 'cas', outcome: `found another value than ${from}`, brief: `failed cas from ${from} to ${to}` };
+        return { name: 'cas', outcome: `found a value other than ${from}`, brief: `failed cas from ${from} to ${to}` };
       }
       return { name: 'cas', outcome: `changed ${from} to ${to}`, brief: `cas from ${from} to ${to}` };
     }

@@ -1,7 +1,14 @@
 import type { Operation, Pair } from '../../../history/operation.ts';
-import { BadOperation, type Semantics, type SequentialModel, type SetAction } from '../model.ts';
+import {
+  type ActionText,
+  InvalidOpError,
+  requireArray,
+  type Semantics,
+  type SequentialModel,
+  type SetAction,
+} from '../model.ts';
 import { decideSet } from '../unique/set.ts';
-import { cutInTheMiddle, textOf } from '../values.ts';
+import { stringify, truncateMiddle } from '../values.ts';
 
 /**
  * The state of a set. `known` maps an element's string form to whether the element is in the set. `others` says whether all remaining elements are
@@ -15,12 +22,11 @@ interface SetState {
 /** A set with `add`, `remove`, `contains`, and a `read` that returns all elements. */
 export const set: SequentialModel<SetState, SetAction> = {
   name: 'set',
-  summary:
-    'a set with add, remove (which may return whether they changed it), contains, and read of all; empty at first',
+  summary: 'a set: add, remove (both may return whether the set changed), contains, read; initially empty',
   functions: ['add', 'remove', 'contains', 'read'],
-  initial: ({ initial = [] }: Semantics) => holding(elementsOf(initial ?? [], 'the initial value')),
+  initial: ({ initial = [] }: Semantics) => setOf(parseElements(initial ?? [], 'the initial value')),
   action: setAction,
-  suits: ({ f, type, value }: Operation) => f !== 'read' || type !== 'ok' || value === null || Array.isArray(value),
+  accepts: ({ f, type, value }: Operation) => f !== 'read' || type !== 'ok' || value === null || Array.isArray(value),
   partition,
   step,
   stateKey: ({ others, known }) => `${others} ${[...known].sort().flat().join(' ')}`,
@@ -29,12 +35,12 @@ export const set: SequentialModel<SetState, SetAction> = {
     if (action.f === 'read' || action.f === 'contains') return 'observe';
     return action.changed === null ? 'blind' : 'update';
   },
-  pending: (action) => (action.f === 'add' || action.f === 'remove' ? { ...action, changed: null } : null),
-  anything: { others: 'unknown', known: new Map() },
+  withoutResult: (action) => (action.f === 'add' || action.f === 'remove' ? { ...action, changed: null } : null),
+  anyState: { others: 'unknown', known: new Map() },
   decide: decideSet,
   describeState: ({ others, known }) => {
-    const inside = [...known].filter(([, isIn]) => isIn).map(([element]) => element);
-    return cutInTheMiddle(`{${inside.sort().join(', ')}}${others === 'unknown' ? ' and perhaps others' : ''}`, 120);
+    const members = [...known].filter(([, isMember]) => isMember).map(([element]) => element);
+    return truncateMiddle(`{${members.sort().join(', ')}}${others === 'unknown' ? ' and perhaps others' : ''}`, 120);
   },
   describe,
 };
@@ -44,20 +50,20 @@ function setAction({ invocation, completion }: Pair, semantics: Semantics): SetA
   if (outcome === 'fail') return null;
   const { f } = invocation;
   if (f === 'add' || f === 'remove') {
-    if (invocation.value === undefined) throw new BadOperation('it needs a value');
-    const answer = outcome === 'ok' ? completion?.value : null;
-    const changed = typeof answer === 'boolean' && answer !== invocation.value ? answer : null;
-    return { f, element: textOf(invocation.value), changed };
+    if (invocation.value === undefined) throw new InvalidOpError('a value is required');
+    const result = outcome === 'ok' ? completion?.value : null;
+    const changed = typeof result === 'boolean' && result !== invocation.value ? result : null;
+    return { f, element: stringify(invocation.value), changed };
   }
-  const found = completion?.value ?? null;
+  const result = completion?.value ?? null;
   if (outcome !== 'ok') return null;
   if (f === 'contains') {
-    if (found === null && semantics.nilRead === 'unknown') return null;
-    if (typeof found !== 'boolean') throw new BadOperation('contains must return true or false');
-    return { f, element: textOf(invocation.value), found };
+    if (result === null && semantics.nilRead === 'unknown') return null;
+    if (typeof result !== 'boolean') throw new InvalidOpError('contains must return true or false');
+    return { f, element: stringify(invocation.value), found: result };
   }
-  if (found === null && semantics.nilRead === 'unknown') return null;
-  const elements = elementsOf(found ?? [], 'the value that read returned');
+  if (result === null && semantics.nilRead === 'unknown') return null;
+  const elements = parseElements(result ?? [], 'the value that read returned');
   return { f: 'read', elements, total: elements.length };
 }
 
@@ -67,54 +73,54 @@ function setAction({ invocation, completion }: Pair, semantics: Semantics): SetA
  */
 function partition(pairs: readonly Pair[]): ((pair: Pair) => string) | null {
   if (pairs.some(({ invocation }) => invocation.f === 'read')) return null;
-  return ({ invocation }) => textOf(invocation.value);
+  return ({ invocation }) => stringify(invocation.value);
 }
 
 function step(state: SetState, action: SetAction): readonly SetState[] {
   switch (action.f) {
     case 'read':
-      return agrees(state, action.elements) ? [holding(action.elements)] : [];
+      return matchesRead(state, action.elements) ? [setOf(action.elements)] : [];
     case 'contains': {
-      const isIn = whetherIn(state, action.element);
-      if (isIn === action.found) return [state];
-      return isIn === null ? [withElement(state, action.element, action.found)] : [];
+      const isMember = membership(state, action.element);
+      if (isMember === action.found) return [state];
+      return isMember === null ? [withElement(state, action.element, action.found)] : [];
     }
     case 'add':
     case 'remove': {
-      const isIn = whetherIn(state, action.element);
+      const isMember = membership(state, action.element);
       const after = action.f === 'add';
-      if (action.changed !== null && isIn !== null && (isIn !== after) !== action.changed) return [];
-      return [isIn === after ? state : withElement(state, action.element, after)];
+      if (action.changed !== null && isMember !== null && (isMember !== after) !== action.changed) return [];
+      return [isMember === after ? state : withElement(state, action.element, after)];
     }
   }
 }
 
 /** Whether the element is in the set; null if unknown. */
-function whetherIn({ others, known }: SetState, element: string): boolean | null {
+function membership({ others, known }: SetState, element: string): boolean | null {
   return known.get(element) ?? (others === 'absent' ? false : null);
 }
 
-function agrees({ others, known }: SetState, elements: readonly string[]): boolean {
-  let met = 0;
-  for (const [place, element] of elements.entries()) {
-    const isIn = known.get(element);
-    if (element === elements[place - 1]) return false;
-    if (isIn === false || (isIn === undefined && others === 'absent')) return false;
-    if (isIn === true) met++;
+function matchesRead({ others, known }: SetState, elements: readonly string[]): boolean {
+  let matched = 0;
+  for (const [index, element] of elements.entries()) {
+    const isMember = known.get(element);
+    if (element === elements[index - 1]) return false;
+    if (isMember === false || (isMember === undefined && others === 'absent')) return false;
+    if (isMember === true) matched++;
   }
-  let inside = 0;
-  for (const isIn of known.values()) if (isIn) inside++;
-  return met === inside;
+  let memberCount = 0;
+  for (const isMember of known.values()) if (isMember) memberCount++;
+  return matched === memberCount;
 }
 
-function withElement({ others, known }: SetState, element: string, isIn: boolean): SetState {
+function withElement({ others, known }: SetState, element: string, isMember: boolean): SetState {
   const changed = new Map(known);
-  if (isIn || others === 'unknown') changed.set(element, isIn);
+  if (isMember || others === 'unknown') changed.set(element, isMember);
   else changed.delete(element);
   return { others, known: changed };
 }
 
-function holding(elements: readonly string[]): SetState {
+function setOf(elements: readonly string[]): SetState {
   return { others: 'absent', known: new Map(elements.map((element) => [element, true])) };
 }
 
@@ -130,25 +136,24 @@ function actionKey(action: SetAction): string {
   }
 }
 
-function describe(action: SetAction): { readonly name: string; readonly outcome: string; readonly brief: string } {
+function describe(action: SetAction): ActionText {
   if (action.f === 'read') {
-    const part = cutInTheMiddle(`{${action.elements.join(', ')}}`);
-    const found = action.elements.length < action.total ? `${part} among ${action.total} elements` : part;
-    return { name: 'read', outcome: `returned ${found}`, brief: `read of ${found}` };
+    const part = truncateMiddle(`{${action.elements.join(', ')}}`);
+    const result = action.elements.length < action.total ? `${part} among ${action.total} elements` : part;
+    return { name: 'read', outcome: `returned ${result}`, brief: `read of ${result}` };
   }
   const { f, element } = action;
-  const what = cutInTheMiddle(element);
+  const label = truncateMiddle(element);
   if (f === 'contains') {
-    const found = action.found ? 'found' : 'did not find';
-    return { name: f, outcome: `${found} ${what}`, brief: `contains that ${found} ${what}` };
+    const result = action.found ? 'found' : 'did not find';
+    return { name: f, outcome: `${result} ${label}`, brief: `contains that ${result} ${label}` };
   }
-  const done = f === 'add' ? 'added' : 'removed';
-  const how = action.changed === null ? '' : action.changed ? ', which changed the set' : ', which changed nothing';
-  return { name: f, outcome: `${done} ${what}${how}`, brief: `${f} of ${what}${how}` };
+  const verb = f === 'add' ? 'added' : 'removed';
+  const suffix = action.changed === null ? '' : action.changed ? ', which changed the set' : ', which changed nothing';
+  return { name: f, outcome: `${verb} ${label}${suffix}`, brief: `${f} of ${label}${suffix}` };
 }
 
 /** Returns a read's elements in sorted order. Duplicates are kept because they indicate a bug: a correct set never returns them. */
-function elementsOf(value: unknown, what: string): readonly string[] {
-  if (!Array.isArray(value)) throw new BadOperation(`${what} must be a list`);
-  return value.map(textOf).sort();
+function parseElements(value: unknown, label: string): readonly string[] {
+  return requireArray(value, label).map(stringify).sort();
 }

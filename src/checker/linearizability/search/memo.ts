@@ -35,84 +35,84 @@ export class Memo {
   /**
    * Adds a configuration, unless the same one was already visited with the same optional calls or a superset of them. Returns whether it was added.
    */
-  add(position: number, state: number, must: Int32Array, may: Int32Array): boolean {
+  add(position: number, state: number, required: Int32Array, optional: Int32Array): boolean {
     const mask = this.#table.length - 1;
-    let at = hashOf(position, state, must) & mask;
+    let bucket = hashOf(position, state, required) & mask;
     for (;;) {
-      const head = this.#table[at] as number;
+      const head = this.#table[bucket] as number;
       if (head === 0) {
-        this.#table[at] = this.#append(position, state, must, may, 0) + 1;
+        this.#table[bucket] = this.#append(position, state, required, optional, 0) + 1;
         this.#heads++;
         if (this.#heads * 2 > this.#table.length) this.#grow();
         return true;
       }
-      if (this.#sameKey(head - 1, position, state, must)) {
-        if (this.#chainStandsFor(head, may)) return false;
-        this.#table[at] = this.#append(position, state, must, may, head) + 1;
+      if (this.#sameKey(head - 1, position, state, required)) {
+        if (this.#chainCovers(head, optional)) return false;
+        this.#table[bucket] = this.#append(position, state, required, optional, head) + 1;
         return true;
       }
-      at = (at + 1) & mask;
+      bucket = (bucket + 1) & mask;
     }
   }
 
-  #sameKey(entry: number, position: number, state: number, must: Int32Array): boolean {
+  #sameKey(entry: number, position: number, state: number, required: Int32Array): boolean {
     const chunk = this.#chunks[Math.floor(entry / chunkEntries)] as Int32Array;
     const start = (entry % chunkEntries) * this.#entryWords;
     if (chunk[start] !== position || chunk[start + 1] !== state) return false;
     for (let word = 0; word < this.#setWords; word++) {
-      if (chunk[start + headWords + word] !== must[word]) return false;
+      if (chunk[start + headWords + word] !== required[word]) return false;
     }
     return true;
   }
 
-  #chainStandsFor(head: number, may: Int32Array): boolean {
+  #chainCovers(head: number, optional: Int32Array): boolean {
     for (let next = head; next !== 0; ) {
       const entry = next - 1;
       const chunk = this.#chunks[Math.floor(entry / chunkEntries)] as Int32Array;
       const start = (entry % chunkEntries) * this.#entryWords;
-      const sets = start + headWords + this.#setWords;
+      const setOffset = start + headWords + this.#setWords;
       let word = 0;
-      while (word < this.#setWords && ((may[word] as number) & ~(chunk[sets + word] as number)) === 0) word++;
+      while (word < this.#setWords && ((optional[word] as number) & ~(chunk[setOffset + word] as number)) === 0) word++;
       if (word === this.#setWords) return true;
       next = chunk[start + 2] as number;
     }
     return false;
   }
 
-  #append(position: number, state: number, must: Int32Array, may: Int32Array, next: number): number {
+  #append(position: number, state: number, required: Int32Array, optional: Int32Array, next: number): number {
     const entry = this.#entries++;
-    const place = entry % chunkEntries;
-    if (place === 0) this.#chunks.push(new Int32Array(chunkEntries * this.#entryWords));
+    const offset = entry % chunkEntries;
+    if (offset === 0) this.#chunks.push(new Int32Array(chunkEntries * this.#entryWords));
     const chunk = this.#chunks[this.#chunks.length - 1] as Int32Array;
-    const start = place * this.#entryWords;
+    const start = offset * this.#entryWords;
     chunk[start] = position;
     chunk[start + 1] = state;
     chunk[start + 2] = next;
-    chunk.set(must, start + headWords);
-    chunk.set(may, start + headWords + this.#setWords);
+    chunk.set(required, start + headWords);
+    chunk.set(optional, start + headWords + this.#setWords);
     return entry;
   }
 
   #grow(): void {
-    const former = this.#table;
-    const mask = former.length * 2 - 1;
-    this.#table = new Int32Array(former.length * 2);
-    for (const head of former) {
+    const oldTable = this.#table;
+    const mask = oldTable.length * 2 - 1;
+    this.#table = new Int32Array(oldTable.length * 2);
+    for (const head of oldTable) {
       if (head === 0) continue;
       const chunk = this.#chunks[Math.floor((head - 1) / chunkEntries)] as Int32Array;
       const start = ((head - 1) % chunkEntries) * this.#entryWords;
-      const must = chunk.subarray(start + headWords, start + headWords + this.#setWords);
-      let at = hashOf(chunk[start] as number, chunk[start + 1] as number, must) & mask;
-      while (this.#table[at] !== 0) at = (at + 1) & mask;
-      this.#table[at] = head;
+      const required = chunk.subarray(start + headWords, start + headWords + this.#setWords);
+      let bucket = hashOf(chunk[start] as number, chunk[start + 1] as number, required) & mask;
+      while (this.#table[bucket] !== 0) bucket = (bucket + 1) & mask;
+      this.#table[bucket] = head;
     }
   }
 }
 
 /** Hashes a configuration with the 32-bit MurmurHash3 mixing function. */
-function hashOf(position: number, state: number, must: Int32Array): number {
+function hashOf(position: number, state: number, required: Int32Array): number {
   let hash = mix(mix(0x9747b28c, position), state);
-  for (let word = 0; word < must.length; word++) hash = mix(hash, must[word] as number);
+  for (let word = 0; word < required.length; word++) hash = mix(hash, required[word] as number);
   return mixBits(hash) >>> 0;
 }
 

@@ -1,9 +1,9 @@
-import { type Budget, BudgetExceeded, type Exhausted, isWorkDone, withinBudget } from '../../budget.ts';
-import type { Call, Item, Problem } from '../model.ts';
-import { Candidates, nobody } from './candidates.ts';
+import { type Budget, BudgetExceeded, type BudgetLimit, isBudgetExhausted, withinBudget } from '../../budget.ts';
+import type { Call, CallRef, Problem } from '../model.ts';
+import { Candidates, skipCall } from './candidates.ts';
 import { SearchConfiguration } from './configuration.ts';
+import { Lookahead } from './lookahead.ts';
 import { Memo } from './memo.ts';
-import { Outlook } from './outlook.ts';
 
 export type LinearizationResult =
   /** The history is linearizable. `order` lists the numbers of the calls that took effect, in an order that explains the history. */
@@ -15,11 +15,11 @@ export type LinearizationResult =
   | {
       readonly kind: 'not-linearizable';
       readonly explained: number;
-      readonly contradiction?: readonly Item[];
+      readonly contradiction?: readonly CallRef[];
     }
-  | { readonly kind: 'gave-up'; readonly reason: Exhausted; readonly explained: number };
+  | { readonly kind: 'gave-up'; readonly reason: BudgetLimit; readonly explained: number };
 
-const stepsBetweenLooks = 512;
+const budgetCheckInterval = 512;
 
 /**
  * Searches for an order of the calls that satisfies both the model and real-time order. The search is an iterative depth-first search (Wing and Gong
@@ -27,39 +27,37 @@ const stepsBetweenLooks = 512;
  */
 export function search(problem: Problem, budget: Budget): LinearizationResult {
   if (budget.deadlineReached()) return { kind: 'gave-up', reason: 'time', explained: 0 };
-  const { reduced, numbers } = reduce(problem);
-  const searching = new Search(reduced, budget);
-  const result = searching.run();
+  const { reduced, ids } = reduce(problem);
+  const searcher = new Search(reduced, budget);
+  const result = searcher.run();
   if (result.kind !== 'linearizable')
     return { ...result, explained: completedBefore(problem, reduced, result.explained) };
-  if (numbers === null) return result;
-  const order = new Int32Array(result.order.length);
-  for (let place = 0; place < order.length; place++) order[place] = numbers[result.order[place] as number] as number;
-  return { kind: 'linearizable', order };
+  if (ids === null) return result;
+  return { kind: 'linearizable', order: Int32Array.from(result.order, (id) => ids[id] as number) };
 }
 
 /**
- * Simplifies a problem with its model's `reduce` function. `numbers` maps each remaining call to its original number, and is null if the numbering is
+ * Simplifies a problem with its model's `reduce` function. `ids` maps each remaining call to its original number, and is null if the numbering is
  * unchanged.
  */
 function reduce(problem: Problem): {
   readonly reduced: Problem;
-  readonly numbers: readonly number[] | null;
+  readonly ids: readonly number[] | null;
 } {
   const { model, calls } = problem;
-  const less = model.reduce?.(calls, problem.initial) ?? null;
-  if (less === null) return { reduced: problem, numbers: null };
-  const numbers: number[] = [];
-  const kept: Call[] = [];
-  for (let number = 0; number < calls.length; number++) {
-    const call = calls[number] as Call;
-    const action = less.actions[number];
+  const simplified = model.reduce?.(calls, problem.initial) ?? null;
+  if (simplified === null) return { reduced: problem, ids: null };
+  const ids: number[] = [];
+  const remainingCalls: Call[] = [];
+  for (let id = 0; id < calls.length; id++) {
+    const call = calls[id] as Call;
+    const action = simplified.actions[id];
     if (action === null || action === undefined) continue;
-    numbers.push(number);
+    ids.push(id);
     const { invoked, completed, required } = call;
-    kept.push(action === call.action ? call : { action, invoked, completed, required });
+    remainingCalls.push(action === call.action ? call : { action, invoked, completed, required });
   }
-  return { reduced: { model, initial: less.initial, calls: kept }, numbers };
+  return { reduced: { model, initial: simplified.initial, calls: remainingCalls }, ids };
 }
 
 /**
@@ -74,18 +72,18 @@ function completedBefore(problem: Problem, reduced: Problem, explained: number):
 
 class Search {
   readonly #budget: Budget;
-  readonly #here: SearchConfiguration;
+  readonly #config: SearchConfiguration;
   readonly #candidates: Candidates;
   readonly #memo: Memo;
   readonly #frames: Frame[] = [];
   #explained = 0;
-  #stepsToLook = stepsBetweenLooks;
+  #stepsUntilCheck = budgetCheckInterval;
 
   constructor(problem: Problem, budget: Budget) {
     this.#budget = budget;
-    this.#here = new SearchConfiguration(problem, budget);
-    this.#candidates = new Candidates(this.#here, new Outlook(this.#here, problem.model.precedes));
-    this.#memo = new Memo(this.#here.must.length);
+    this.#config = new SearchConfiguration(problem, budget);
+    this.#candidates = new Candidates(this.#config, new Lookahead(this.#config, problem.model.canReach));
+    this.#memo = new Memo(this.#config.required.length);
   }
 
   run(): LinearizationResult {
@@ -96,42 +94,42 @@ class Search {
   }
 
   #run(): LinearizationResult {
-    const here = this.#here;
+    const config = this.#config;
     const frames = this.#frames;
     const { stack } = this.#candidates;
-    here.begin();
-    here.settle();
-    if (here.atEnd) return { kind: 'linearizable', order: here.order() };
+    config.start();
+    config.applyReads();
+    if (config.atEnd) return { kind: 'linearizable', order: config.order() };
     this.#enter(0);
     for (;;) {
       const frame = frames.at(-1);
       if (frame === undefined) return { kind: 'not-linearizable', explained: this.#explained };
-      here.undoTo(frame.trailLength);
-      here.state = frame.state;
+      config.undoTo(frame.trailLength);
+      config.state = frame.state;
       if (stack.length === frame.candidatesFrom) {
         frames.pop();
         continue;
       }
       const call = stack.pop();
-      this.#follow(call, stack.pop(), frame.unseenSince);
-      if (here.atEnd) return { kind: 'linearizable', order: here.order() };
-      this.#look();
+      this.#tryCall(call, stack.pop(), frame.unseenSince);
+      if (config.atEnd) return { kind: 'linearizable', order: config.order() };
+      this.#checkBudget();
     }
   }
 
-  #follow(call: number, next: number, unseenSince: number): void {
-    const here = this.#here;
-    if (call === nobody) {
-      const observed = here.letGo();
-      if (!here.atEnd) this.#enter(observed ? 0 : unseenSince);
+  #tryCall(call: number, next: number, unseenSince: number): void {
+    const config = this.#config;
+    if (call === skipCall) {
+      const observed = config.skip();
+      if (!config.atEnd) this.#enter(observed ? 0 : unseenSince);
       return;
     }
-    const completing = here.timeline.returns[here.position] as number;
-    here.take(call, next);
-    const observed = here.settle();
-    if (here.atEnd) return;
-    const unseen = here.overwrites[call] === 1 && !observed;
-    this.#enter(unseen ? here.completed(completing) : 0);
+    const completing = config.timeline.returns[config.position] as number;
+    config.apply(call, next);
+    const observed = config.applyReads();
+    if (config.atEnd) return;
+    const unseen = config.overwrites[call] === 1 && !observed;
+    this.#enter(unseen ? config.completed(completing) : 0);
   }
 
   /**
@@ -141,22 +139,22 @@ class Search {
    * completion after that overwrite. Another overwrite invoked before that time could have gone first, so it need not be tried next.
    */
   #enter(overwrittenBefore: number): void {
-    const here = this.#here;
-    const unseenSince = overwrittenBefore === 0 || here.awaitsOverwrite ? 0 : overwrittenBefore;
-    this.#explained = Math.max(this.#explained, here.position);
-    if (!this.#memo.add(here.position, here.state, here.must, here.may)) return;
-    const { trailLength, state } = here;
+    const config = this.#config;
+    const unseenSince = overwrittenBefore === 0 || config.awaitsOverwrite ? 0 : overwrittenBefore;
+    this.#explained = Math.max(this.#explained, config.position);
+    if (!this.#memo.add(config.position, config.state, config.required, config.optional)) return;
+    const { trailLength, state } = config;
     this.#frames.push({ trailLength, state, unseenSince, candidatesFrom: this.#candidates.stack.length });
     this.#candidates.push(unseenSince);
   }
 
   /** Checks that the search is within its memory and work budgets. The time budget is checked by `Transitions` before each new model step. */
-  #look(): void {
-    if (--this.#stepsToLook > 0) return;
-    this.#stepsToLook = stepsBetweenLooks;
-    if (isWorkDone(this.#budget)) throw new BudgetExceeded('time');
-    const held = this.#here.bytes + frameBytes * this.#frames.length + this.#candidates.stack.bytes;
-    if (this.#memo.bytes + held > this.#budget.memoryBytes) throw new BudgetExceeded('memory');
+  #checkBudget(): void {
+    if (--this.#stepsUntilCheck > 0) return;
+    this.#stepsUntilCheck = budgetCheckInterval;
+    if (isBudgetExhausted(this.#budget)) throw new BudgetExceeded('time');
+    const usedBytes = this.#config.bytes + frameBytes * this.#frames.length + this.#candidates.stack.bytes;
+    if (this.#memo.bytes + usedBytes > this.#budget.memoryBytes) throw new BudgetExceeded('memory');
   }
 }
 

@@ -2,7 +2,7 @@
  * Whether a set of open calls contains the call in the given slot. A slot is a small integer that identifies an open call. The set is a bitset of
  * 32-bit words.
  */
-export function isIn(set: Int32Array, slot: number): boolean {
+export function hasSlot(set: Int32Array, slot: number): boolean {
   return (((set[slot >> 5] as number) >>> (slot & 31)) & 1) === 1;
 }
 
@@ -15,6 +15,6 @@ export function removeSlot(set: Int32Array, slot: number): void {
 }
 
 /** Returns the index of the lowest set bit. `word` must not be 0. */
-export function lowest(word: number): number {
+export function lowestSetBit(word: number): number {
   return 31 - Math.clz32(word & -word);
 }

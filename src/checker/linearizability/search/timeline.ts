@@ -18,7 +18,7 @@ export interface CallTimeline {
   readonly opened: Int32Array;
   readonly slot: Int32Array;
   /** For each call, the previous call in the same slot, or -1 if there is none. */
-  readonly before: Int32Array;
+  readonly previousInSlot: Int32Array;
   readonly slots: number;
 }
 
@@ -26,42 +26,42 @@ export interface CallTimeline {
  * The maximum number of calls in a timeline. This limit allows a call number and a time below 2^29 to be packed into one double without loss of
  * precision.
  */
-const mostCalls = 0x1_000_000;
+const maxCalls = 0x1_000_000;
 
 /** Builds the timeline for these calls, which must be sorted by invocation time. */
-export function timelineOf(calls: readonly Call[]): CallTimeline {
-  assert(calls.length < mostCalls, 'a search is given some millions of calls at most');
+export function buildCallTimeline(calls: readonly Call[]): CallTimeline {
+  assert(calls.length < maxCalls, 'too many calls for one search');
   const ends = new Float64Array(calls.length);
   let returning = 0;
-  for (let number = 0; number < calls.length; number++) {
-    const { completed } = calls[number] as Call;
-    if (completed !== Number.POSITIVE_INFINITY) ends[returning++] = completed * mostCalls + number;
+  for (let id = 0; id < calls.length; id++) {
+    const { completed } = calls[id] as Call;
+    if (completed !== Number.POSITIVE_INFINITY) ends[returning++] = completed * maxCalls + id;
   }
   const sorted = ends.subarray(0, returning).sort();
   const returns = new Int32Array(returning);
   const deadline = new Int32Array(calls.length).fill(returning);
-  for (let place = 0; place < returning; place++) {
-    const number = (sorted[place] as number) % mostCalls;
-    returns[place] = number;
-    deadline[number] = place;
+  for (let index = 0; index < returning; index++) {
+    const id = (sorted[index] as number) % maxCalls;
+    returns[index] = id;
+    deadline[id] = index;
   }
   const opened = new Int32Array(returning);
   const slot = new Int32Array(calls.length);
-  const before = new Int32Array(calls.length);
+  const previousInSlot = new Int32Array(calls.length);
   const occupants: number[] = [];
-  const free: number[] = [];
+  const freeSlots: number[] = [];
   let next = 0;
   for (let position = 0; position < returns.length; position++) {
     const returning = returns[position] as number;
     const time = (calls[returning] as Call).completed;
     for (; next < calls.length && (calls[next] as Call).invoked < time; next++) {
-      const place = free.pop() ?? occupants.length;
-      slot[next] = place;
-      before[next] = occupants[place] ?? -1;
-      occupants[place] = next;
+      const index = freeSlots.pop() ?? occupants.length;
+      slot[next] = index;
+      previousInSlot[next] = occupants[index] ?? -1;
+      occupants[index] = next;
     }
     opened[position] = next;
-    free.push(slot[returning] as number);
+    freeSlots.push(slot[returning] as number);
   }
-  return { returns, deadline, opened, slot, before, slots: occupants.length };
+  return { returns, deadline, opened, slot, previousInSlot, slots: occupants.length };
 }

@@ -2,17 +2,17 @@ import { IntList } from '../../int-list.ts';
 
 /**
  * The events that a search records for a call:
- * - `used`: a required call took effect.
- * - `usedThoughFree`: an optional call took effect.
- * - `freed`: a required write became optional, because an overwrite may have hidden its effect.
- * - `dropped`: an optional call completed without being applied.
+ * - `usedRequired`: a required call took effect.
+ * - `usedOptional`: an optional call took effect.
+ * - `madeOptional`: a required write became optional, because an overwrite may have hidden its effect.
+ * - `skipped`: an optional call completed without being applied.
  */
-export const used = 0;
-export const usedThoughFree = 1;
-export const freed = 2;
-export const dropped = 3;
+export const usedRequired = 0;
+export const usedOptional = 1;
+export const madeOptional = 2;
+export const skipped = 3;
 /** The entry recorded when the search advances past a completion. It is not associated with a call. */
-export const passed = -1;
+export const advanced = -1;
 
 /** An undo log of the changes that a search has made on the path to its current configuration. */
 export class Trail {
@@ -31,11 +31,11 @@ export class Trail {
     this.#entries.push((call << 2) | kind);
   }
 
-  recordPassed(): void {
-    this.#entries.push(passed);
+  recordAdvance(): void {
+    this.#entries.push(advanced);
   }
 
-  /** Removes and returns the last entry, which is either `passed` or a value to decode with `callOf` and `entryKindOf`. */
+  /** Removes and returns the last entry, which is either `advanced` or a value to decode with `callOf` and `entryKindOf`. */
   pop(): number {
     return this.#entries.pop();
   }
@@ -45,22 +45,22 @@ export class Trail {
    * overwrote it.
    */
   order(calls: number): Int32Array {
-    const taken = new Uint8Array(calls);
-    for (let place = 0; place < this.#entries.length; place++) {
-      const entry = this.#entries.at(place);
-      if (isUse(entry)) taken[callOf(entry)] = 1;
+    const isApplied = new Uint8Array(calls);
+    for (let index = 0; index < this.#entries.length; index++) {
+      const entry = this.#entries.at(index);
+      if (isApplyEntry(entry)) isApplied[callOf(entry)] = 1;
     }
     const order = new Int32Array(calls);
     let length = 0;
-    for (let place = 0; place < this.#entries.length; place++) {
-      const entry = this.#entries.at(place);
-      if (!isUse(entry)) continue;
+    for (let index = 0; index < this.#entries.length; index++) {
+      const entry = this.#entries.at(index);
+      if (!isApplyEntry(entry)) continue;
       // The entries directly after an overwrite list the open writes that it may have hidden. Any of them that the search never applied goes just
       // before the overwrite, where its effect is invisible.
-      for (let next = place + 1; next < this.#entries.length; next++) {
+      for (let next = index + 1; next < this.#entries.length; next++) {
         const other = this.#entries.at(next);
-        if (other === passed || entryKindOf(other) !== freed) break;
-        if (taken[callOf(other)] === 0) order[length++] = callOf(other);
+        if (other === advanced || entryKindOf(other) !== madeOptional) break;
+        if (isApplied[callOf(other)] === 0) order[length++] = callOf(other);
       }
       order[length++] = callOf(entry);
     }
@@ -76,6 +76,6 @@ export function entryKindOf(entry: number): number {
   return entry & 3;
 }
 
-function isUse(entry: number): boolean {
-  return entry !== passed && entryKindOf(entry) <= usedThoughFree;
+function isApplyEntry(entry: number): boolean {
+  return entry !== advanced && entryKindOf(entry) <= usedOptional;
 }

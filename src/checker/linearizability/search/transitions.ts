@@ -5,7 +5,7 @@ import type { SequentialModel } from '../model.ts';
 /** A sentinel for "no state". */
 export const none = -1;
 
-const unknown = -2;
+const firstHandle = -2;
 
 /**
  * Computes and memoizes a model's transitions, representing states and actions as numbers. A new transition may be slow to compute and produce a
@@ -20,7 +20,7 @@ export class Transitions {
   readonly #actionNumbers = new Map<string, number>();
   /** Cached results of `step`, keyed by state and action. A state is stored as its number plus 1, because 0 means "not computed yet". */
   readonly #steps = new PairTable(1 << 7);
-  readonly #several: (readonly number[])[] = [];
+  readonly #multiStates: (readonly number[])[] = [];
   #textLength = 0;
 
   constructor(model: SequentialModel, budget: Budget) {
@@ -30,33 +30,33 @@ export class Transitions {
 
   /** Estimated memory usage in bytes. */
   get bytes(): number {
-    return 2 * this.#textLength + 200 * this.#states.length + this.#steps.bytes + 100 * this.#several.length;
+    return 2 * this.#textLength + 200 * this.#states.length + this.#steps.bytes + 100 * this.#multiStates.length;
   }
 
-  state(number: number): unknown {
+  state(id: number): unknown {
     // No null check here, because null may be a valid model state.
-    return this.#states[number];
+    return this.#states[id];
   }
 
   stateNumber(state: unknown): number {
     const key = this.#model.stateKey(state);
-    const known = this.#stateNumbers.get(key);
-    if (known !== undefined) return known;
-    const number = this.#states.length;
+    const cached = this.#stateNumbers.get(key);
+    if (cached !== undefined) return cached;
+    const id = this.#states.length;
     this.#states.push(state);
-    this.#stateNumbers.set(key, number);
+    this.#stateNumbers.set(key, id);
     this.#textLength += key.length;
-    return number;
+    return id;
   }
 
   actionNumber(action: unknown): number {
     const key = this.#model.actionKey(action);
-    const known = this.#actionNumbers.get(key);
-    if (known !== undefined) return known;
-    const number = this.#actions.length;
+    const cached = this.#actionNumbers.get(key);
+    if (cached !== undefined) return cached;
+    const id = this.#actions.length;
     this.#actions.push(action);
-    this.#actionNumbers.set(key, number);
-    return number;
+    this.#actionNumbers.set(key, id);
+    return id;
   }
 
   get actions(): readonly unknown[] {
@@ -65,26 +65,27 @@ export class Transitions {
 
   /**
    * Returns the number of the next state, or `none` (-1) if the action is illegal. If several next states are possible, returns a handle less than
-   * -1. Pass the handle to `several` to get their numbers.
+   * -1. Pass the handle to `statesFor` to get their numbers.
    */
   step(state: number, action: number): number {
-    const known = this.#steps.get(state, action);
-    if (known === 0) return this.#learn(state, action);
-    return known > 0 ? known - 1 : known;
+    const cached = this.#steps.get(state, action);
+    if (cached === 0) return this.#compute(state, action);
+    return cached > 0 ? cached - 1 : cached;
   }
 
   /** Returns the numbers of the possible next states, given the negative handle that `step` returns when there is more than one. */
-  several(number: number): readonly number[] {
-    return this.#several[unknown - number] ?? [];
+  statesFor(id: number): readonly number[] {
+    return this.#multiStates[firstHandle - id] ?? [];
   }
 
-  #learn(state: number, action: number): number {
+  #compute(state: number, action: number): number {
     const { memoryBytes, heapBytes = memoryBytes } = this.#budget;
     if (this.#budget.deadlineReached()) throw new BudgetExceeded('time');
     if (this.bytes > heapBytes) throw new BudgetExceeded('memory');
-    const following = this.#model.step(this.state(state), this.#actions[action]);
-    let to = following.length === 0 ? none : this.stateNumber(following[0]);
-    if (following.length > 1) to = unknown - (this.#several.push(following.map((next) => this.stateNumber(next))) - 1);
+    const nextStates = this.#model.step(this.state(state), this.#actions[action]);
+    let to = nextStates.length === 0 ? none : this.stateNumber(nextStates[0]);
+    if (nextStates.length > 1)
+      to = firstHandle - (this.#multiStates.push(nextStates.map((next) => this.stateNumber(next))) - 1);
     this.#steps.add(state, action, to < 0 ? to : to + 1);
     return to;
   }

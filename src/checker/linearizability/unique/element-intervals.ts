@@ -1,7 +1,7 @@
 import { addToList } from '../../../base/multimap.ts';
-import type { Call, ContainerAction, ContainerProblem, Decision, Item } from '../model.ts';
-import { isPlain, itemsOf } from './common.ts';
-import { pairedInLine, pairedInTime } from './pairing.ts';
+import type { Call, CallRef, ContainerAction, ContainerProblem, Decision } from '../model.ts';
+import { isUnweakened, selectCalls } from './common.ts';
+import { matchByQueueOrder, matchByTime } from './pairing.ts';
 
 /**
  * For each inserted element, the interval in which it may have entered the container and the interval in which it may have left. These start as the
@@ -17,7 +17,7 @@ export interface ElementIntervals {
   readonly insertion: Int32Array;
   readonly removal: Int32Array;
   /**
-   * For each element, the earliest and latest moments at which it may enter and leave the container. The moments for leaving are `never` if the
+   * For each element, the earliest and latest moments at which it may enter and leave the container. The moments for leaving are `infinity` if the
    * element was not removed.
    */
   readonly firstIn: Int32Array;
@@ -25,13 +25,13 @@ export interface ElementIntervals {
   readonly firstOut: Int32Array;
   readonly lastOut: Int32Array;
   /** The call numbers of the removals that found the container empty. */
-  readonly empties: readonly number[];
+  readonly emptyRemovals: readonly number[];
   /** The call numbers of the removals that never returned, whose values are therefore unknown. */
-  readonly takes: readonly number[];
+  readonly pendingRemovals: readonly number[];
   /** Whether duplicate values were inserted. If so, the matching of removals to insertions is only a guess. */
   readonly isGuess: boolean;
   /** A moment later than every event in the history. */
-  readonly never: number;
+  readonly infinity: number;
 }
 
 /**
@@ -39,105 +39,105 @@ export interface ElementIntervals {
  * before it was inserted, or was removed too many times. If duplicate values were inserted, guesses which removal matches which insertion (see
  * `pairing.ts`).
  */
-export function intervalsOf(problem: ContainerProblem): ElementIntervals | Decision<ContainerAction> | null {
+export function computeIntervals(problem: ContainerProblem): ElementIntervals | Decision<ContainerAction> | null {
   const { calls, initial, model } = problem;
-  if (!isPlain(calls) || model.step(initial, { f: 'empty' }).length === 0) return null;
+  if (!isUnweakened(calls) || model.step(initial, { f: 'empty' }).length === 0) return null;
   const byValue = new Map<string, number>();
   const inserted: number[] = [];
   for (let call = 0; call < calls.length; call++) {
     const { action } = calls[call] as Call<ContainerAction>;
     if (action.f !== 'insert') continue;
-    if (byValue.has(action.value)) return intervalsOfEqual(problem);
+    if (byValue.has(action.value)) return intervalsWithDuplicates(problem);
     byValue.set(action.value, inserted.length);
     inserted.push(call);
   }
   const removed = new Int32Array(inserted.length).fill(-1);
-  const empties: number[] = [];
-  const takes: number[] = [];
+  const emptyRemovals: number[] = [];
+  const pendingRemovals: number[] = [];
   for (let call = 0; call < calls.length; call++) {
     const { action, invoked, completed } = calls[call] as Call<ContainerAction>;
-    if (action.f === 'empty') empties.push(call);
+    if (action.f === 'empty') emptyRemovals.push(call);
     else if (action.f === 'take') {
       if (completed !== Number.POSITIVE_INFINITY) return null;
-      takes.push(call);
+      pendingRemovals.push(call);
     } else if (action.f === 'remove') {
       const value = byValue.get(action.value);
       if (value === undefined) return contradiction(problem, [call]);
       const insertion = inserted[value] as number;
-      const former = removed[value] as number;
-      if (former >= 0) return contradiction(problem, [call, insertion, former]);
+      const earlierRemoval = removed[value] as number;
+      if (earlierRemoval >= 0) return contradiction(problem, [call, insertion, earlierRemoval]);
       if (completed < (calls[insertion]?.invoked ?? invoked)) return contradiction(problem, [call, insertion]);
       removed[value] = call;
     }
   }
-  return timed(calls, inserted, removed, { empties, takes, isGuess: false });
+  return buildIntervals(calls, inserted, removed, { emptyRemovals, pendingRemovals, isGuess: false });
 }
 
-/** Like `intervalsOf`, but for histories that insert duplicate values. */
-function intervalsOfEqual(problem: ContainerProblem): ElementIntervals | Decision<ContainerAction> | null {
+/** Like `computeIntervals`, but for histories that insert duplicate values. */
+function intervalsWithDuplicates(problem: ContainerProblem): ElementIntervals | Decision<ContainerAction> | null {
   const { calls } = problem;
-  const empties: number[] = [];
-  const takes: number[] = [];
-  const coming = new Map<string, number[]>();
-  const going = new Map<string, number[]>();
+  const emptyRemovals: number[] = [];
+  const pendingRemovals: number[] = [];
+  const inserts = new Map<string, number[]>();
+  const removals = new Map<string, number[]>();
   for (let call = 0; call < calls.length; call++) {
     const { action, completed } = calls[call] as Call<ContainerAction>;
-    if (action.f === 'empty') empties.push(call);
+    if (action.f === 'empty') emptyRemovals.push(call);
     else if (action.f === 'take') {
       if (completed !== Number.POSITIVE_INFINITY) return null;
-      takes.push(call);
+      pendingRemovals.push(call);
     } else {
-      const byValue = action.f === 'insert' ? coming : going;
+      const byValue = action.f === 'insert' ? inserts : removals;
       addToList(byValue, action.value, call);
     }
   }
-  const given = { calls, coming, going, empties, takes };
-  const inTime = pairedInTime(given);
-  if (inTime.kind === 'too-many-removals') {
-    return contradiction(problem, [...(coming.get(inTime.value) ?? []), ...(going.get(inTime.value) ?? [])]);
+  const containerCalls = { calls, inserts, removals, emptyRemovals, pendingRemovals };
+  const byTime = matchByTime(containerCalls);
+  if (byTime.kind === 'too-many-removals') {
+    return contradiction(problem, [...(inserts.get(byTime.value) ?? []), ...(removals.get(byTime.value) ?? [])]);
   }
-  const removedBy = pairedInLine(given) ?? inTime.removedBy;
-  const inserted = [...coming.values()].flat().sort((a, b) => a - b);
+  const removedBy = matchByQueueOrder(containerCalls) ?? byTime.removedBy;
+  const inserted = [...inserts.values()].flat().sort((a, b) => a - b);
   const removed = Int32Array.from(inserted, (call) => removedBy[call] as number);
-  return timed(calls, inserted, removed, { empties, takes, isGuess: true });
+  return buildIntervals(calls, inserted, removed, { emptyRemovals, pendingRemovals, isGuess: true });
 }
 
-function contradiction(problem: ContainerProblem, numbers: readonly number[]): Decision<ContainerAction> {
-  return { kind: 'contradiction', items: itemsOf(problem, numbers) };
+function contradiction(problem: ContainerProblem, ids: readonly number[]): Decision<ContainerAction> {
+  return { kind: 'contradiction', items: selectCalls(problem, ids) };
 }
 
-function timed(
+function buildIntervals(
   calls: readonly Call<ContainerAction>[],
   inserted: readonly number[],
   removed: Int32Array,
-  others: Pick<ElementIntervals, 'empties' | 'takes' | 'isGuess'>,
+  others: Pick<ElementIntervals, 'emptyRemovals' | 'pendingRemovals' | 'isGuess'>,
 ): ElementIntervals {
   // An optional insertion whose element was never removed is treated as if it had not happened.
-  const kept: number[] = [];
+  const effective: number[] = [];
   for (let value = 0; value < inserted.length; value++) {
-    if (calls[inserted[value] as number]?.required || (removed[value] as number) >= 0) kept.push(value);
+    if (calls[inserted[value] as number]?.required || (removed[value] as number) >= 0) effective.push(value);
   }
-  const insertion = new Int32Array(kept.length);
-  const removal = new Int32Array(kept.length);
-  const never = lastEventOf(calls) + 2;
-  const firstIn = new Int32Array(kept.length);
-  const lastIn = new Int32Array(kept.length);
-  const firstOut = new Int32Array(kept.length);
-  const lastOut = new Int32Array(kept.length);
+  const insertion = new Int32Array(effective.length);
+  const removal = new Int32Array(effective.length);
+  const infinity = lastEventOf(calls) + 2;
+  const firstIn = new Int32Array(effective.length);
+  const lastIn = new Int32Array(effective.length);
+  const firstOut = new Int32Array(effective.length);
+  const lastOut = new Int32Array(effective.length);
   const values: string[] = [];
-  for (let value = 0; value < kept.length; value++) {
-    const number = kept[value] as number;
-    insertion[value] = inserted[number] as number;
-    removal[value] = removed[number] as number;
-    const coming = calls[inserted[number] as number] as Call<ContainerAction>;
-    const going = calls[removed[number] as number];
-    firstIn[value] = coming.invoked + 1;
-    lastIn[value] = Math.min(coming.completed, going?.completed ?? never);
-    firstOut[value] = going === undefined ? never : Math.max(going.invoked, coming.invoked) + 1;
-    lastOut[value] = going?.completed ?? never;
-    values.push(coming.action.f === 'insert' ? coming.action.value : '');
+  for (let value = 0; value < effective.length; value++) {
+    const id = effective[value] as number;
+    insertion[value] = inserted[id] as number;
+    removal[value] = removed[id] as number;
+    const inserts = calls[inserted[id] as number] as Call<ContainerAction>;
+    const removals = calls[removed[id] as number];
+    firstIn[value] = inserts.invoked + 1;
+    lastIn[value] = Math.min(inserts.completed, removals?.completed ?? infinity);
+    firstOut[value] = removals === undefined ? infinity : Math.max(removals.invoked, inserts.invoked) + 1;
+    lastOut[value] = removals?.completed ?? infinity;
+    values.push(inserts.action.f === 'insert' ? inserts.action.value : '');
   }
-  return { kind: 'intervals', values, insertion, removal, firstIn, lastIn, firstOut, lastOut, never, ...others };
+  return { kind: 'intervals', values, insertion, removal, firstIn, lastIn, firstOut, lastOut, infinity, ...others };
 }
 
 function lastEventOf(calls: readonly Call<ContainerAction>[]): number {
@@ -154,29 +154,27 @@ function lastEventOf(calls: readonly Call<ContainerAction>[]): number {
  */
 export function callsOnElements(
   problem: ContainerProblem,
-  { values: texts, insertion, removal, takes, isGuess }: ElementIntervals,
+  { values: texts, insertion, removal, pendingRemovals, isGuess }: ElementIntervals,
   values: readonly number[],
   others: readonly number[] = [],
-): readonly Item<ContainerAction>[] {
-  const numbers = isGuess
-    ? callsOn(problem, new Set(values.map((value) => texts[value] as string)))
+): readonly CallRef<ContainerAction>[] {
+  const ids = isGuess
+    ? callsOnValues(problem, new Set(values.map((value) => texts[value] as string)))
     : values.flatMap((value) => [insertion[value] as number, removal[value] as number]);
   // A removal that never returned is optional in the proof, because it may have removed a different element or none at all.
-  const mayTake = itemsOf(problem, takes).map(({ number, call }) => ({ number, call: { ...call, required: false } }));
-  return [
-    ...itemsOf(
-      problem,
-      [...numbers, ...others].filter((call) => !takes.includes(call)),
-    ),
-    ...mayTake,
-  ].sort((a, b) => a.number - b.number);
+  const optionalRemovals = selectCalls(problem, pendingRemovals).map(({ id, call }) => ({
+    id,
+    call: { ...call, required: false },
+  }));
+  const certain = [...ids, ...others].filter((call) => !pendingRemovals.includes(call));
+  return [...selectCalls(problem, certain), ...optionalRemovals].sort((a, b) => a.id - b.id);
 }
 
 /**
  * Returns the call numbers of all insertions and removals of these values. A proof needs all of them when the matching of removals to duplicate
  * values is only a guess.
  */
-function callsOn({ calls }: ContainerProblem, texts: ReadonlySet<string>): number[] {
+function callsOnValues({ calls }: ContainerProblem, texts: ReadonlySet<string>): number[] {
   return [...calls.keys()].filter((call) => {
     const action = calls[call]?.action;
     return (action?.f === 'insert' || action?.f === 'remove') && texts.has(action.value);
@@ -187,24 +185,24 @@ function callsOn({ calls }: ContainerProblem, texts: ReadonlySet<string>): numbe
  * Returns the indices of a small set of spans that together cover every moment from `first` to `last`. Greedily picks the span that reaches furthest
  * at each step. Returns null if some moment is not covered.
  */
-export function coverOf(
+export function findCover(
   first: number,
   last: number,
   starts: ArrayLike<number>,
   ends: ArrayLike<number>,
 ): number[] | null {
   const cover: number[] = [];
-  for (let at = first; at <= last; ) {
+  for (let moment = first; moment <= last; ) {
     let best = -1;
     for (let span = 0; span < starts.length; span++) {
-      if ((starts[span] as number) > at || (ends[span] as number) < at) continue;
+      if ((starts[span] as number) > moment || (ends[span] as number) < moment) continue;
       if (best < 0 || (ends[span] as number) > (ends[best] as number)) best = span;
     }
-    if (best < 0 || cover.length > mostSpans) return null;
+    if (best < 0 || cover.length > maxSpans) return null;
     cover.push(best);
-    at = (ends[best] as number) + 1;
+    moment = (ends[best] as number) + 1;
   }
   return cover;
 }
 
-const mostSpans = 200;
+const maxSpans = 200;

@@ -1,18 +1,18 @@
 import type { Call, ContainerAction } from '../model.ts';
 
 /**
- * The calls on a container. `coming` and `going` map each value to the call numbers of its insertions and removals respectively, sorted by invocation
- * time.
+ * The calls on a container. `inserts` and `removals` map each value to the call numbers of its insertions and removals respectively, sorted by
+ * invocation time.
  */
 export interface ContainerCalls {
   readonly calls: readonly Call<ContainerAction>[];
-  readonly coming: ReadonlyMap<string, readonly number[]>;
-  readonly going: ReadonlyMap<string, readonly number[]>;
-  readonly empties: readonly number[];
-  readonly takes: readonly number[];
+  readonly inserts: ReadonlyMap<string, readonly number[]>;
+  readonly removals: ReadonlyMap<string, readonly number[]>;
+  readonly emptyRemovals: readonly number[];
+  readonly pendingRemovals: readonly number[];
 }
 
-export type PairedInTime =
+export type TimeMatching =
   | { readonly kind: 'paired'; readonly removedBy: Int32Array }
   /** `value` was removed more often than it was inserted. */
   | { readonly kind: 'too-many-removals'; readonly value: string };
@@ -21,24 +21,24 @@ export type PairedInTime =
  * Matches removals to insertions of the same value, processing the removals in completion order. Each removal is matched to the earliest-completing
  * insertion that began before the removal completed.
  */
-export function pairedInTime({ calls, coming, going }: ContainerCalls): PairedInTime {
+export function matchByTime({ calls, inserts, removals: removalsByValue }: ContainerCalls): TimeMatching {
   const removed = new Int32Array(calls.length).fill(-1);
-  for (const [value, removals] of going) {
-    const insertions = coming.get(value) ?? [];
+  for (const [value, removals] of removalsByValue) {
+    const insertions = inserts.get(value) ?? [];
     const endOf = (call: number): number => calls[call]?.completed ?? 0;
-    /** The insertions that began early enough to be matched, sorted by completion time. Those before index `taken` are already matched. */
+    /** The insertions that began early enough to be matched, sorted by completion time. Those before index `matchedCount` are already matched. */
     const ready: number[] = [];
-    let [taken, next] = [0, 0];
+    let [matchedCount, next] = [0, 0];
     for (const removal of removals.toSorted((a, b) => endOf(a) - endOf(b))) {
       for (; next < insertions.length && (calls[insertions[next] as number]?.invoked ?? 0) < endOf(removal); next++) {
         const insertion = insertions[next] as number;
-        let place = ready.push(insertion) - 1;
-        for (; place > taken && endOf(ready[place - 1] as number) > endOf(insertion); place--) {
-          ready[place] = ready[place - 1] as number;
+        let index = ready.push(insertion) - 1;
+        for (; index > matchedCount && endOf(ready[index - 1] as number) > endOf(insertion); index--) {
+          ready[index] = ready[index - 1] as number;
         }
-        ready[place] = insertion;
+        ready[index] = insertion;
       }
-      const insertion = ready[taken++];
+      const insertion = ready[matchedCount++];
       if (insertion === undefined) return { kind: 'too-many-removals', value };
       removed[insertion] = removal;
     }
@@ -47,7 +47,7 @@ export function pairedInTime({ calls, coming, going }: ContainerCalls): PairedIn
 }
 
 /** The maximum number of open calls considered at a time. Calls that complete earlier take priority. */
-const mostLookedAt = 128;
+const maxOpenCalls = 128;
 
 /**
  * Guesses which insertion each removal took from a FIFO queue that holds duplicate values. Replays the history in chronological order, using these
@@ -57,27 +57,27 @@ const mostLookedAt = 128;
  *   progress. Otherwise, it tries the next copy.
  * - A removal that found the queue empty takes effect as soon as the removals in progress can account for every value in the queue.
  */
-export function pairedInLine(given: ContainerCalls): Int32Array | null {
-  return new Line(given).run();
+export function matchByQueueOrder(input: ContainerCalls): Int32Array | null {
+  return new QueueMatcher(input).run();
 }
 
 /**
  * The insertions or removals that have begun but have not yet been paired with a counterpart, sorted by completion time. Each query passes the
  * current time, which must never decrease.
  */
-class Waiting {
+class UnmatchedCalls {
   readonly #calls: readonly Call<ContainerAction>[];
-  readonly #gone: Uint8Array;
+  readonly #isMatched: Uint8Array;
   /** All call numbers, sorted by invocation time. The calls at index `#next` and beyond have not begun yet. */
-  readonly #numbers: readonly number[];
+  readonly #ids: readonly number[];
   #next = 0;
   readonly #open: number[] = [];
   #head = 0;
 
-  constructor(calls: readonly Call<ContainerAction>[], gone: Uint8Array, numbers: readonly number[]) {
+  constructor(calls: readonly Call<ContainerAction>[], isMatched: Uint8Array, ids: readonly number[]) {
     this.#calls = calls;
-    this.#gone = gone;
-    this.#numbers = numbers;
+    this.#isMatched = isMatched;
+    this.#ids = ids;
   }
 
   /**
@@ -86,23 +86,23 @@ class Waiting {
    */
   open(now: number, completedBefore: number | null = null): number[] {
     this.#openUpTo(now);
-    const found: number[] = [];
-    for (let place = this.#head; place < this.#open.length && found.length < mostLookedAt; place++) {
-      const call = this.#open[place] as number;
+    const result: number[] = [];
+    for (let index = this.#head; index < this.#open.length && result.length < maxOpenCalls; index++) {
+      const call = this.#open[index] as number;
       if (completedBefore !== null && this.#completed(call) >= completedBefore) break;
-      if (this.#gone[call] === 0) found.push(call);
+      if (this.#isMatched[call] === 0) result.push(call);
     }
-    return found;
+    return result;
   }
 
   #openUpTo(now: number): void {
-    for (; this.#invoked(this.#numbers[this.#next] ?? -1) < now; this.#next++) {
-      const call = this.#numbers[this.#next] as number;
-      let place = this.#open.length;
-      while (place > this.#head && this.#completed(this.#open[place - 1] as number) > this.#completed(call)) place--;
-      this.#open.splice(place, 0, call);
+    for (; this.#invoked(this.#ids[this.#next] ?? -1) < now; this.#next++) {
+      const call = this.#ids[this.#next] as number;
+      let index = this.#open.length;
+      while (index > this.#head && this.#completed(this.#open[index - 1] as number) > this.#completed(call)) index--;
+      this.#open.splice(index, 0, call);
     }
-    while (this.#gone[this.#open[this.#head] ?? -1] === 1) this.#head++;
+    while (this.#isMatched[this.#open[this.#head] ?? -1] === 1) this.#head++;
   }
 
   #invoked(call: number): number {
@@ -114,32 +114,32 @@ class Waiting {
   }
 }
 
-class Line {
-  readonly #given: ContainerCalls;
+class QueueMatcher {
+  readonly #input: ContainerCalls;
   readonly #removed: Int32Array;
   /** For each call, 1 if it is an insertion or removal that is already matched. */
-  readonly #gone: Uint8Array;
-  readonly #inside: Waiting;
-  readonly #insideByValue = new Map<string, Waiting>();
-  readonly #openByValue = new Map<string, Waiting>();
-  readonly #takes: Waiting;
+  readonly #isMatched: Uint8Array;
+  readonly #queued: UnmatchedCalls;
+  readonly #queuedByValue = new Map<string, UnmatchedCalls>();
+  readonly #openByValue = new Map<string, UnmatchedCalls>();
+  readonly #pendingRemovals: UnmatchedCalls;
 
-  constructor(given: ContainerCalls) {
-    const { calls, coming, going, takes } = given;
-    this.#given = given;
+  constructor(input: ContainerCalls) {
+    const { calls, inserts, removals, pendingRemovals } = input;
+    this.#input = input;
     this.#removed = new Int32Array(calls.length).fill(-1);
-    this.#gone = new Uint8Array(calls.length);
-    const waiting = (numbers: readonly number[]): Waiting => new Waiting(calls, this.#gone, numbers);
-    this.#inside = waiting([...coming.values()].flat().sort((a, b) => a - b));
-    for (const [value, numbers] of coming) this.#insideByValue.set(value, waiting(numbers));
-    for (const [value, numbers] of going) this.#openByValue.set(value, waiting(numbers));
-    this.#takes = waiting(takes);
+    this.#isMatched = new Uint8Array(calls.length);
+    const unmatched = (ids: readonly number[]): UnmatchedCalls => new UnmatchedCalls(calls, this.#isMatched, ids);
+    this.#queued = unmatched([...inserts.values()].flat().sort((a, b) => a - b));
+    for (const [value, ids] of inserts) this.#queuedByValue.set(value, unmatched(ids));
+    for (const [value, ids] of removals) this.#openByValue.set(value, unmatched(ids));
+    this.#pendingRemovals = unmatched(pendingRemovals);
   }
 
   run(): Int32Array | null {
-    const { calls, going, empties } = this.#given;
-    const isEmpty = new Set(empties);
-    const events = [...going.values(), empties].flat().flatMap((call) => [
+    const { calls, removals, emptyRemovals } = this.#input;
+    const isEmpty = new Set(emptyRemovals);
+    const events = [...removals.values(), emptyRemovals].flat().flatMap((call) => [
       { call, time: calls[call]?.invoked ?? 0, isEnd: false },
       { call, time: calls[call]?.completed ?? 0, isEnd: true },
     ]);
@@ -148,10 +148,10 @@ class Line {
     for (const { call, time, isEnd } of events) {
       if (isEmpty.has(call) && !isEnd) unsatisfied.add(call);
       const isLast = isEnd && unsatisfied.has(call);
-      if (unsatisfied.size > 0 && this.#takeAll(time + 1, time + 1, isLast)) unsatisfied.clear();
+      if (unsatisfied.size > 0 && this.#drainFront(time + 1, time + 1, isLast)) unsatisfied.clear();
       if (!isEnd) continue;
       if (isEmpty.has(call)) unsatisfied.delete(call);
-      else if (this.#gone[call] === 0 && !this.#take(call, time)) return null;
+      else if (this.#isMatched[call] === 0 && !this.#match(call, time)) return null;
     }
     return this.#removed;
   }
@@ -160,10 +160,12 @@ class Line {
    * Matches a removal to an insertion of the same value. All values ahead of that insertion in the queue must first be matched to other removals.
    * Returns whether a match was found.
    */
-  #take(removal: number, now: number): boolean {
-    const same = this.#insideByValue.get(this.#valueOf(removal))?.open(now) ?? [];
-    for (const takes of [false, true]) {
-      const insertion = same.find((call) => this.#takeAll(now, this.#given.calls[call]?.invoked ?? 0, takes, removal));
+  #match(removal: number, now: number): boolean {
+    const copies = this.#queuedByValue.get(this.#valueOf(removal))?.open(now) ?? [];
+    for (const usePending of [false, true]) {
+      const insertion = copies.find((call) =>
+        this.#drainFront(now, this.#input.calls[call]?.invoked ?? 0, usePending, removal),
+      );
       if (insertion === undefined) continue;
       this.#pair(insertion, removal);
       return true;
@@ -173,16 +175,16 @@ class Line {
 
   /**
    * Clears the front of the queue: pairs every value whose insertion completed before `time` with a removal that is in progress at `now`. The removal
-   * `except` is not used. Removals with unknown results are used only if `takes` is true. If some value cannot be paired, returns false without
+   * `except` is not used. Removals with unknown results are used only if `usePending` is true. If some value cannot be paired, returns false without
    * changing anything.
    */
-  #takeAll(now: number, time: number, takes: boolean, except = -1): boolean {
+  #drainFront(now: number, time: number, usePending: boolean, except = -1): boolean {
     const chosen: (readonly [number, number])[] = [];
     const used = new Set([except]);
-    const before = this.#inside.open(now, time);
-    if (before.length === mostLookedAt) return false;
+    const before = this.#queued.open(now, time);
+    if (before.length === maxOpenCalls) return false;
     for (const insertion of before) {
-      const removal = this.#openFor(insertion, now, takes, used);
+      const removal = this.#findRemoval(insertion, now, usePending, used);
       if (removal < 0) return false;
       chosen.push([insertion, removal]);
       used.add(removal);
@@ -192,21 +194,21 @@ class Line {
   }
 
   /** Returns the call number of an open removal that is not in `except` and may have removed this insertion's value, or -1 if there is none. */
-  #openFor(insertion: number, now: number, takes: boolean, except: ReadonlySet<number>): number {
+  #findRemoval(insertion: number, now: number, usePending: boolean, except: ReadonlySet<number>): number {
     const open = this.#openByValue.get(this.#valueOf(insertion))?.open(now) ?? [];
-    const takers = takes ? [...open, ...this.#takes.open(now)] : open;
-    return takers.find((call) => !except.has(call)) ?? -1;
+    const candidates = usePending ? [...open, ...this.#pendingRemovals.open(now)] : open;
+    return candidates.find((call) => !except.has(call)) ?? -1;
   }
 
   #pair(insertion: number, removal: number): void {
     // Do not record the match if the removal's result is unknown, because the checker assigns such removals later.
-    if (this.#given.calls[removal]?.action.f === 'remove') this.#removed[insertion] = removal;
-    this.#gone[insertion] = 1;
-    this.#gone[removal] = 1;
+    if (this.#input.calls[removal]?.action.f === 'remove') this.#removed[insertion] = removal;
+    this.#isMatched[insertion] = 1;
+    this.#isMatched[removal] = 1;
   }
 
   #valueOf(call: number): string {
-    const action = this.#given.calls[call]?.action;
+    const action = this.#input.calls[call]?.action;
     return action?.f === 'insert' || action?.f === 'remove' ? action.value : '';
   }
 }

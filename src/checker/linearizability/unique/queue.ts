@@ -1,6 +1,5 @@
-import type { ContainerAction, ContainerProblem, Decision, Look } from '../model.ts';
-import { noLook } from './common.ts';
-import { callsOnElements, coverOf, type ElementIntervals, intervalsOf } from './element-intervals.ts';
+import type { BudgetCheck, ContainerAction, ContainerProblem, Decision } from '../model.ts';
+import { callsOnElements, computeIntervals, type ElementIntervals, findCover } from './element-intervals.ts';
 
 /**
  * Decides linearizability for FIFO queues. If a value is inserted more than once, `pairing.ts` guesses which copy each removal took. The algorithm
@@ -10,18 +9,18 @@ import { callsOnElements, coverOf, type ElementIntervals, intervalsOf } from './
  * 2. Interleave the calls. Insertions go as late as possible and removals as early as possible, so that the queue is empty as often as possible. It
  *    is a contradiction if a removal found the queue empty although it held some value at every moment of that call.
  */
-export function decideQueue(problem: ContainerProblem, look: Look = noLook): Decision<ContainerAction> | null {
-  const intervals = intervalsOf(problem);
+export function decideQueue(problem: ContainerProblem, checkBudget: BudgetCheck): Decision<ContainerAction> | null {
+  const intervals = computeIntervals(problem);
   if (intervals?.kind !== 'intervals') return intervals;
-  look();
-  const taken = assignTakes(problem, intervals);
-  look();
-  const line = lineUp(taken);
-  if (line.clash !== null) {
-    return { kind: 'contradiction', items: callsOnElements(problem, intervals, line.clash) };
+  checkBudget();
+  const assigned = assignPendingRemovals(problem, intervals);
+  checkBudget();
+  const sequence = orderValues(assigned);
+  if (sequence.conflict !== null) {
+    return { kind: 'contradiction', items: callsOnElements(problem, intervals, sequence.conflict) };
   }
-  look();
-  return merge(problem, taken, line.values);
+  checkBudget();
+  return interleave(problem, assigned, sequence.values);
 }
 
 /**
@@ -29,109 +28,110 @@ export function decideQueue(problem: ContainerProblem, look: Look = noLook): Dec
  * behind it was dequeued, or if the queue was later found empty. Such values are assigned to these removals, starting with the one that had to leave
  * first.
  */
-function assignTakes({ calls }: ContainerProblem, intervals: ElementIntervals): ElementIntervals {
-  if (intervals.takes.length === 0) return intervals;
-  const { removal, lastIn, firstIn, lastOut, never, takes, empties } = intervals;
+function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIntervals): ElementIntervals {
+  if (intervals.pendingRemovals.length === 0) return intervals;
+  const { removal, lastIn, firstIn, lastOut, infinity, pendingRemovals, emptyRemovals } = intervals;
   const first = Int32Array.from(intervals.firstOut);
-  const taken = Int32Array.from(removal);
+  const assigned = Int32Array.from(removal);
   // Each deadline says that all values enqueued before `after` must have been dequeued by `by`. There is one for each removal that found the queue
   // empty. There is also one for each dequeued value, because everything ahead of that value had to leave first.
-  const deadlines: { readonly after: number; readonly by: number }[] = empties.map((call) => ({
+  const deadlines: { readonly after: number; readonly by: number }[] = emptyRemovals.map((call) => ({
     after: (calls[call]?.invoked ?? 0) + 1,
-    by: calls[call]?.completed ?? never,
+    by: calls[call]?.completed ?? infinity,
   }));
   removal.forEach((call, value) => {
     if (call >= 0) deadlines.push({ after: firstIn[value] as number, by: lastOut[value] as number });
   });
   deadlines.sort((a, b) => b.after - a.after);
-  const staying = [...removal.keys()].filter((value) => (removal[value] as number) < 0);
-  staying.sort((a, b) => (lastIn[b] as number) - (lastIn[a] as number));
+  const unremoved = [...removal.keys()].filter((value) => (removal[value] as number) < 0);
+  unremoved.sort((a, b) => (lastIn[b] as number) - (lastIn[a] as number));
   let next = 0;
-  let earliest = never;
+  let earliest = infinity;
   const due: { readonly value: number; readonly by: number }[] = [];
-  for (const value of staying) {
+  for (const value of unremoved) {
     for (; (deadlines[next]?.after ?? -1) > (lastIn[value] as number); next++) {
-      earliest = Math.min(earliest, deadlines[next]?.by ?? never);
+      earliest = Math.min(earliest, deadlines[next]?.by ?? infinity);
     }
-    if (earliest < never) due.push({ value, by: earliest });
+    if (earliest < infinity) due.push({ value, by: earliest });
   }
   due.sort((a, b) => a.by - b.by || (lastIn[a.value] as number) - (lastIn[b.value] as number));
-  due.slice(0, takes.length).forEach(({ value }, place) => {
-    const take = takes[place] as number;
-    taken[value] = take;
-    first[value] = Math.max(firstIn[value] as number, (calls[take]?.invoked ?? 0) + 1);
+  due.slice(0, pendingRemovals.length).forEach(({ value }, index) => {
+    const pendingRemoval = pendingRemovals[index] as number;
+    assigned[value] = pendingRemoval;
+    first[value] = Math.max(firstIn[value] as number, (calls[pendingRemoval]?.invoked ?? 0) + 1);
   });
-  return { ...intervals, removal: taken, firstOut: first };
+  return { ...intervals, removal: assigned, firstOut: first };
 }
 
-interface Line {
+interface QueueOrder {
   /** The values in the order in which they enter and leave the queue. Values that were never removed come last. */
   readonly values: Int32Array;
   /** Two values that contradict each other because neither can be ahead of the other in the queue, or null if there is no such pair. */
-  readonly clash: readonly number[] | null;
+  readonly conflict: readonly number[] | null;
 }
 
-function lineUp({ removal, firstIn, lastIn, firstOut, lastOut, values }: ElementIntervals): Line {
+function orderValues({ removal, firstIn, lastIn, firstOut, lastOut, values }: ElementIntervals): QueueOrder {
   const byIn = sortedBy(values.length, lastIn);
-  const going = sortedBy(values.length, lastOut).filter((value) => (removal[value] as number) >= 0);
+  const removals = sortedBy(values.length, lastOut).filter((value) => (removal[value] as number) >= 0);
   const done = new Uint8Array(values.length);
-  const line = new Int32Array(values.length);
+  const sequence = new Int32Array(values.length);
   let nextIn = 0;
   let nextOut = 0;
-  for (let place = 0; place < line.length; place++) {
+  for (let index = 0; index < sequence.length; index++) {
     while (done[byIn[nextIn] as number] === 1) nextIn++;
-    while (nextOut < going.length && done[going[nextOut] as number] === 1) nextOut++;
+    while (nextOut < removals.length && done[removals[nextOut] as number] === 1) nextOut++;
     const incoming = byIn[nextIn] as number;
-    const outgoing = nextOut < going.length ? (going[nextOut] as number) : incoming;
+    const outgoing = nextOut < removals.length ? (removals[nextOut] as number) : incoming;
     // Among the remaining values, `incoming` has the earliest deadline for entering the queue, and `outgoing` has the earliest deadline for leaving
     // it.
     let first = incoming;
     if ((firstOut[incoming] as number) > (lastOut[outgoing] as number)) {
       if ((firstIn[outgoing] as number) > (lastIn[incoming] as number)) {
-        return { values: line, clash: [incoming, outgoing] };
+        return { values: sequence, conflict: [incoming, outgoing] };
       }
       first = outgoing;
     }
-    line[place] = first;
+    sequence[index] = first;
     done[first] = 1;
   }
-  return { values: line, clash: null };
+  return { values: sequence, conflict: null };
 }
 
-function merge(
+function interleave(
   problem: ContainerProblem,
   intervals: ElementIntervals,
-  line: Int32Array,
+  sequence: Int32Array,
 ): Decision<ContainerAction> | null {
   const { calls } = problem;
-  const { insertion, removal, firstOut, lastIn, lastOut, never } = intervals;
-  const going = line.filter((value) => (removal[value] as number) >= 0);
-  const empties = [...intervals.empties];
-  const lastInFrom = suffixMinima(line.length, (place) => lastIn[line[place] as number] as number, never);
-  const lastOutFrom = suffixMinima(going.length, (place) => lastOut[going[place] as number] as number, never);
-  const lastEmptyFrom = suffixMinima(empties.length, (place) => calls[empties[place] as number]?.completed ?? 0, never);
+  const { insertion, removal, firstOut, lastIn, lastOut, infinity } = intervals;
+  const removals = sequence.filter((value) => (removal[value] as number) >= 0);
+  const emptyRemovals = [...intervals.emptyRemovals];
+  const lastInFrom = suffixMinima(sequence.length, (index) => lastIn[sequence[index] as number] as number, infinity);
+  const lastOutFrom = suffixMinima(removals.length, (index) => lastOut[removals[index] as number] as number, infinity);
+  const lastEmptyFrom = suffixMinima(
+    emptyRemovals.length,
+    (index) => calls[emptyRemovals[index] as number]?.completed ?? 0,
+    infinity,
+  );
   const order: number[] = [];
-  let [ins, outs, none] = [0, 0, 0];
-  while (ins < line.length || outs < going.length || none < empties.length) {
-    const emptyDue = lastEmptyFrom[none] as number;
-    const due = Math.min(lastInFrom[ins] as number, lastOutFrom[outs] as number, emptyDue);
-    const empty = empties[none];
-    const out = going[outs];
-    if (ins === outs && empty !== undefined && (calls[empty]?.invoked ?? 0) < due) {
+  let [enqueued, dequeued, emptyCount] = [0, 0, 0];
+  while (enqueued < sequence.length || dequeued < removals.length || emptyCount < emptyRemovals.length) {
+    const emptyDue = lastEmptyFrom[emptyCount] as number;
+    const due = Math.min(lastInFrom[enqueued] as number, lastOutFrom[dequeued] as number, emptyDue);
+    const empty = emptyRemovals[emptyCount];
+    const out = removals[dequeued];
+    if (enqueued === dequeued && empty !== undefined && (calls[empty]?.invoked ?? 0) < due) {
       order.push(empty);
-      none++;
-    } else if (outs < ins && out !== undefined && (firstOut[out] as number) <= due) {
+      emptyCount++;
+    } else if (dequeued < enqueued && out !== undefined && (firstOut[out] as number) <= due) {
       order.push(removal[out] as number);
-      outs++;
-    } else if (due === emptyDue || ins === line.length) {
-      return notEmpty(
-        problem,
-        intervals,
-        empties.find((call) => calls[call]?.completed === due),
-      );
+      dequeued++;
+    } else if (due === emptyDue || enqueued === sequence.length) {
+      const blocked = emptyRemovals.find((call) => calls[call]?.completed === due);
+      return proveNonEmpty(problem, intervals, blocked);
     } else {
-      order.push(insertion[line[ins] as number] as number);
-      ins++;
+      order.push(insertion[sequence[enqueued] as number] as number);
+      enqueued++;
     }
   }
   return { kind: 'linearizable', order };
@@ -141,7 +141,7 @@ function merge(
  * Proves that the queue was never empty during a removal that reported it empty. The proof is a set of values, at least one of which was in the queue
  * at every moment of the call.
  */
-function notEmpty(
+function proveNonEmpty(
   problem: ContainerProblem,
   intervals: ElementIntervals,
   empty: number | undefined,
@@ -150,14 +150,14 @@ function notEmpty(
   if (empty === undefined || call === undefined) return null;
   const starts = intervals.lastIn.map((moment) => moment + 1);
   const ends = intervals.firstOut.map((moment) => moment - 1);
-  const cover = coverOf(call.invoked + 1, call.completed, starts, ends);
+  const cover = findCover(call.invoked + 1, call.completed, starts, ends);
   return cover && { kind: 'contradiction', items: callsOnElements(problem, intervals, cover, [empty]) };
 }
 
-function suffixMinima(length: number, momentAt: (place: number) => number, last: number): Float64Array {
+function suffixMinima(length: number, momentAt: (index: number) => number, last: number): Float64Array {
   const minima = new Float64Array(length + 1).fill(last);
-  for (let place = length - 1; place >= 0; place--) {
-    minima[place] = Math.min(momentAt(place), minima[place + 1] as number);
+  for (let index = length - 1; index >= 0; index--) {
+    minima[index] = Math.min(momentAt(index), minima[index + 1] as number);
   }
   return minima;
 }
@@ -168,6 +168,6 @@ function sortedBy(count: number, keys: Int32Array): Int32Array {
   for (let value = 0; value < count; value++) sorted[value] = (keys[value] as number) * span + value;
   sorted.sort();
   const values = new Int32Array(count);
-  for (let place = 0; place < count; place++) values[place] = (sorted[place] as number) % span;
+  for (let index = 0; index < count; index++) values[index] = (sorted[index] as number) % span;
   return values;
 }

@@ -1,6 +1,6 @@
-import { smallest } from '../../../base/binary-search.ts';
-import type { Call, Decision, Look, Problem, RegisterAction } from '../model.ts';
-import { isPlain, itemsOf, noLook } from './common.ts';
+import { binarySearch } from '../../../base/binary-search.ts';
+import type { BudgetCheck, Call, Decision, Problem, RegisterAction } from '../model.ts';
+import { isUnweakened, selectCalls } from './common.ts';
 
 /**
  * Decides linearizability for registers in which every value that was read was written only once (Gibbons and Korach 1997).
@@ -15,18 +15,18 @@ import { isPlain, itemsOf, noLook } from './common.ts';
  */
 export function decideRegister(
   problem: Problem<string, RegisterAction>,
-  look: Look = noLook,
+  checkBudget: BudgetCheck,
 ): Decision<RegisterAction> | null {
   if (!problem.calls.every(({ action }) => action.f === 'read' || action.f === 'write')) return null;
-  if (!isPlain(problem.calls)) return null;
+  if (!isUnweakened(problem.calls)) return null;
   const blocks = Blocks.of(problem);
   if (blocks === null) return null;
-  look();
-  const impossible = blocks.impossible();
-  if (impossible !== null) return { kind: 'contradiction', items: itemsOf(problem, impossible) };
-  const clash = blocks.placed();
-  look();
-  if (clash !== null) return { kind: 'contradiction', items: itemsOf(problem, clash) };
+  checkBudget();
+  const impossibleRead = blocks.findImpossibleRead();
+  if (impossibleRead !== null) return { kind: 'contradiction', items: selectCalls(problem, impossibleRead) };
+  const conflict = blocks.orderZones();
+  checkBudget();
+  if (conflict !== null) return { kind: 'contradiction', items: selectCalls(problem, conflict) };
   return { kind: 'linearizable', order: blocks.order() };
 }
 
@@ -79,15 +79,15 @@ class Blocks {
     const writes: number[] = new Array(observed).fill(-1);
     for (const [call, { action, required }] of calls.entries()) {
       if (action.f === 'cas' || action.f === 'differs') return null;
-      const number = byValue.get(action.value);
+      const id = byValue.get(action.value);
       if (action.f === 'read') {
-        block[call] = number as number;
-      } else if (number === undefined || (number === 0 && !initialRead)) {
+        block[call] = id as number;
+      } else if (id === undefined || (id === 0 && !initialRead)) {
         block[call] = required ? writes.push(call) - 1 : -1;
-      } else if (number === 0 || writes[number] !== -1) return null;
+      } else if (id === 0 || writes[id] !== -1) return null;
       else {
-        block[call] = number;
-        writes[number] = call;
+        block[call] = id;
+        writes[id] = call;
       }
     }
     return writes.length > keySpan ? null : new Blocks(calls, block, Int32Array.from(writes));
@@ -97,45 +97,45 @@ class Blocks {
    * Finds a read of a value that was never written, or was only written after the read. Returns the call numbers of the read and, if it exists, the
    * write. Returns null if there is no such read.
    */
-  impossible(): number[] | null {
-    let found: number[] | null = null;
+  findImpossibleRead(): number[] | null {
+    let result: number[] | null = null;
     let earliest = Number.POSITIVE_INFINITY;
     for (let block = 1; block < this.#count; block++) {
       const write = this.#write[block] as number;
       const first = this.#firstToEnd[block] as number;
       const end = this.#end[block] as number;
       if (end > earliest || (write >= 0 && end > (this.#calls[write]?.invoked ?? 0))) continue;
-      found = write < 0 ? [first] : [first, write];
+      result = write < 0 ? [first] : [first, write];
       earliest = end;
     }
-    return found;
+    return result;
   }
 
   /** Orders the blocks by time. Returns null on success, or the conflicting calls if no valid order exists. */
-  placed(): number[] | null {
+  orderZones(): number[] | null {
     const forward: number[] = [];
     for (let block = 0; block < this.#count; block++) if (this.#isForward(block)) forward.push(block);
     const starts = sortedBy(forward, (block) => this.#end[block] as number);
-    for (let place = 1; place < starts.length; place++) {
-      const [former, next] = [blockOf(starts[place - 1]), blockOf(starts[place])];
-      if ((this.#begin[former] as number) > (this.#end[next] as number)) return this.#edges(former, next);
+    for (let index = 1; index < starts.length; index++) {
+      const [previous, next] = [blockOf(starts[index - 1]), blockOf(starts[index])];
+      if ((this.#begin[previous] as number) > (this.#end[next] as number)) return this.#boundaryCalls(previous, next);
     }
     const zones = Int32Array.from(starts, blockOf);
-    const all = new Float64Array(this.#count);
+    const sortKeys = new Float64Array(this.#count);
     for (let block = 0; block < this.#count; block++) {
       const [begin, end] = [this.#begin[block] as number, this.#end[block] as number];
-      let at = 2 * end;
+      let time = 2 * end;
       if (!this.#isForward(block)) {
-        const around = this.#lastZoneBefore(zones, begin);
-        const zoneEnd = around < 0 ? -1 : (this.#begin[around] as number);
-        if (zoneEnd > end) return this.#edges(around, block);
+        const enclosing = this.#lastZoneBefore(zones, begin);
+        const zoneEnd = enclosing < 0 ? -1 : (this.#begin[enclosing] as number);
+        if (zoneEnd > end) return this.#boundaryCalls(enclosing, block);
         // This block can take effect at any point from `begin` to `end`. If the register must still hold another block's value at `begin`, place this
         // block as soon as that is no longer so.
-        at = zoneEnd > begin ? 2 * zoneEnd + 1 : 2 * begin;
+        time = zoneEnd > begin ? 2 * zoneEnd + 1 : 2 * begin;
       }
-      all[block] = keyOf(Math.max(at, 0), block);
+      sortKeys[block] = keyOf(Math.max(time, 0), block);
     }
-    this.#sorted = all.sort();
+    this.#sorted = sortKeys.sort();
     return null;
   }
 
@@ -156,17 +156,17 @@ class Blocks {
     let length = 0;
     for (const key of this.#sorted) {
       const block = blockOf(key);
-      for (let at = starts[block] as number; at < (starts[block + 1] as number); at++)
-        order[length++] = members[at] as number;
+      for (let i = starts[block] as number; i < (starts[block + 1] as number); i++)
+        order[length++] = members[i] as number;
     }
     return order;
   }
 
   #put(members: Int32Array, next: Int32Array, block: number, call: number): void {
     if (call < 0) return;
-    const place = next[block] as number;
-    members[place] = call;
-    next[block] = place + 1;
+    const index = next[block] as number;
+    members[index] = call;
+    next[block] = index + 1;
   }
 
   #extend(block: number, call: number): void {
@@ -187,7 +187,7 @@ class Blocks {
   }
 
   #lastZoneBefore(zones: Int32Array, time: number): number {
-    const next = smallest(0, zones.length, (at) => (this.#end[zones[at] as number] as number) >= time);
+    const next = binarySearch(0, zones.length, (i) => (this.#end[zones[i] as number] as number) >= time);
     return next === 0 ? -1 : (zones[next - 1] as number);
   }
 
@@ -195,7 +195,7 @@ class Blocks {
    * Returns the call numbers needed to show that these blocks conflict: each block's write, its first call to complete, and its last call to be
    * invoked.
    */
-  #edges(...blocks: readonly number[]): number[] {
+  #boundaryCalls(...blocks: readonly number[]): number[] {
     const calls = blocks.flatMap((block) => [
       this.#write[block] as number,
       this.#firstToEnd[block] as number,

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { ChaosError } from '../../../base/errors.ts';
 
 /** Runs a command with `input` on its stdin, and resolves to its stdout. If the command fails, rejects with its stderr. */
-export function run(command: string, args: readonly string[], input = ''): Promise<string> {
+export function exec(command: string, args: readonly string[], input = ''): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = execFile(command, args, { encoding: 'utf8' }, (error, stdout, stderr) => {
       if (error === null) resolve(stdout);

@@ -1,16 +1,16 @@
 import { connect } from 'node:net';
-import type { Sighting } from './protocol.ts';
+import type { NodeInspection } from './protocol.ts';
 
-/** Attempts a TCP connection with a timeout of `waitMs`, and closes it immediately. */
-export function tryConnection(address: string, port: number, waitMs: number): Promise<Sighting['connection']> {
+/** Attempts a TCP connection with a timeout of `timeoutMs`, and closes it immediately. */
+export function tryConnection(address: string, port: number, timeoutMs: number): Promise<NodeInspection['connection']> {
   return new Promise((resolve) => {
     const socket = connect({ host: address, port });
-    const settle = (met: Sighting['connection']) => {
+    const settle = (result: NodeInspection['connection']) => {
       clearTimeout(timeout);
       socket.destroy();
-      resolve(met);
+      resolve(result);
     };
-    const timeout = setTimeout(() => settle('timeout'), waitMs);
+    const timeout = setTimeout(() => settle('timeout'), timeoutMs);
     socket.on('connect', () => settle('accepted'));
     socket.on('error', (error: NodeJS.ErrnoException) => settle(error.code === 'ETIMEDOUT' ? 'timeout' : 'refused'));
   });

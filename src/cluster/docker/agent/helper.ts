@@ -4,13 +4,13 @@ import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../../base/errors.ts';
-import type { Delays } from '../../../base/ports/conditions.ts';
-import { patientDeadline } from '../../../base/real/patience.ts';
+import type { DelayDistribution } from '../../../base/ports/conditions.ts';
+import { loadScaledDeadline } from '../../../base/real/load-scaling.ts';
 
 /** A Perl program that does things the agent cannot do from Node.js. It replies to each request with a single line. */
-export interface Helper {
+export interface HelperProcess {
   /** Sends a request. If the helper has exited, rejects with the tail of its stderr. */
-  ask(request: string): Promise<string>;
+  request(line: string): Promise<string>;
 }
 
 interface HelperOptions {
@@ -18,87 +18,87 @@ interface HelperOptions {
   readonly problem: readonly [code: string, message: string];
   readonly remedy: string;
   /** Called if the helper exits after it was ready. */
-  readonly ended: () => void;
+  readonly onExit: () => void;
 }
 
 /** Starts a helper from the agent's image. Resolves once the helper prints its first line, which signals that it is ready. */
 export async function startHelper(
   program: string,
-  words: readonly string[],
-  { problem: [code, message], remedy, ended }: HelperOptions,
-): Promise<Helper> {
-  const child = spawn('perl', [`/app/${program}`, ...words]);
-  let complaint = '';
+  args: readonly string[],
+  { problem: [code, message], remedy, onExit }: HelperOptions,
+): Promise<HelperProcess> {
+  const child = spawn('perl', [`/app/${program}`, ...args]);
+  let stderrTail = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    complaint = (complaint + text).slice(-1000);
+    stderrTail = (stderrTail + text).slice(-1000);
   });
   child.on('error', (error) => {
-    complaint = error.message;
+    stderrTail = error.message;
   });
   child.stdin.on('error', () => undefined);
   const closed = new Promise((resolve) => child.on('close', resolve));
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-  const next = async (): Promise<string> => {
+  const readLine = async (): Promise<string> => {
     const { value, done } = await lines.next();
     if (done !== true) return value;
     await closed;
-    throw new ChaosError(code, `${message}: ${complaint.trim() || 'the program ended'}`, { remedy });
+    throw new ChaosError(code, `${message}: ${stderrTail.trim() || 'the helper process exited'}`, { remedy });
   };
-  await next();
-  void closed.then(ended);
+  await readLine();
+  void closed.then(onExit);
   return {
-    ask: (request) => {
-      child.stdin.write(`${request}\n`);
-      return next();
+    request: (line) => {
+      child.stdin.write(`${line}\n`);
+      return readLine();
     },
   };
 }
 
-/** The helper that answers the system calls which the launcher hands over. The first request starts it, and must come before the node starts. */
-export interface LauncherHelper extends Helper {
+/** The helper that handles the system calls intercepted by the launcher. The first request starts it, and must come before the node starts. */
+export interface LauncherHelper extends HelperProcess {
   readonly isStarted: boolean;
 }
 
 export function launcherHelper(): LauncherHelper {
-  let helper: Promise<Helper> | null = null;
+  let helper: Promise<HelperProcess> | null = null;
   return {
     get isStarted() {
       return helper !== null;
     },
-    ask: async (request) => {
+    request: async (line) => {
       helper ??= startHelper('disk-faults.pl', [], {
-        problem: ['no-launcher', "the node's system calls cannot be intercepted"],
-        remedy: 'the kernel of the engine needs seccomp user notifications and pidfd_getfd (Linux 5.6 or later)',
+        problem: ['no-launcher', "cannot intercept the node's system calls"],
+        remedy: 'the kernel of the Docker host needs seccomp user notifications and pidfd_getfd (Linux 5.6 or later)',
         // Without the helper, the node's calls would fail. Take down the pod instead, so that the run does not blame the system under test.
-        ended: () => process.exit(1),
+        onExit: () => process.exit(1),
       });
-      return (await helper).ask(request);
+      return (await helper).request(line);
     },
   };
 }
 
-/** The socket of a keeper (`keeper.ts`), in its own container. */
-export const keeperSocket = '/tmp/keeper';
-const keeperStartMs = 5000;
+/** The socket of a sidecar (`sidecar.ts`), in its own container. */
+export const sidecarSocket = '/tmp/sidecar';
+const sidecarStartTimeoutMs = 5000;
 
 /**
- * Returns the helper for the disk of a container that the harness did not create. It is that of the keeper which owns this PID namespace, and which
- * may have been started only a moment ago. Without a keeper, requests have no effect and get empty answers.
+ * Connects to the disk helper of a container that the harness did not create. The helper runs in the sidecar that owns this PID namespace, which may
+ * still be starting. Without a sidecar, requests have no effect and get empty responses.
  */
-export async function guestHelper(): Promise<Helper> {
-  if (process.env['RAFT_CHAOS_KEEPER'] !== 'yes') return { ask: async () => '' };
-  for (const deadline = patientDeadline(keeperStartMs); ; await sleep(50)) {
-    const socket = connect(`/proc/1/root${keeperSocket}`);
+export async function connectToSidecar(): Promise<HelperProcess> {
+  if (process.env['RAFT_CHAOS_SIDECAR'] !== 'yes') return { request: async () => '' };
+  for (const deadline = loadScaledDeadline(sidecarStartTimeoutMs); ; await sleep(50)) {
+    const socket = connect(`/proc/1/root${sidecarSocket}`);
     try {
       await once(socket, 'connect');
     } catch (thrown) {
-      if (deadline.isOver()) throw thrown;
+      if (deadline.isExpired()) throw thrown;
       continue;
     }
     const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
     return {
-      ask: async (request) => {
-        socket.write(`${request}\n`);
+      request: async (line) => {
+        socket.write(`${line}\n`);
         return (await lines.next()).value;
       },
     };
@@ -106,9 +106,9 @@ export async function guestHelper(): Promise<Helper> {
 }
 
 /** Formats a delay for the helpers: its kind, followed by its parameters in seconds. */
-export function delayInWords(delay: Delays): string {
+export function formatDelay(delay: DelayDistribution): string {
   const { kind, ...numbers } = delay;
   const { ns, minNs, meanNs, maxNs } = numbers as Readonly<Record<string, number | undefined>>;
-  const given = [ns, minNs, meanNs, maxNs].filter((number) => number !== undefined);
-  return [kind, ...given.map((number) => number / 1e9)].join(':');
+  const parameters = [ns, minNs, meanNs, maxNs].filter((number) => number !== undefined);
+  return [kind, ...parameters.map((number) => number / 1e9)].join(':');
 }

@@ -1,32 +1,32 @@
-import { readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { latenessMeter } from '../../../base/real/lateness.ts';
+import { startLagMonitor } from '../../../base/real/lag-monitor.ts';
+import { readOrEmpty } from './processes.ts';
 import type { AgentLoad } from './protocol.ts';
 
 /** Measures how long machine load stalls a node, independently of the program the node runs. */
 export interface LoadMeter {
   /** Returns the node's longest stalls since the previous call. */
-  take(): AgentLoad;
+  takeSample(): AgentLoad;
 }
 
-/** Creates a load meter for a node. `threadsOf` returns the `/proc` directories of the node's threads. */
-export function loadMeter(threadsOf: () => readonly string[]): LoadMeter {
+/** Creates a load meter for a node. `listThreads` returns the `/proc` directories of the node's threads. */
+export function loadMeter(listThreads: () => readonly string[]): LoadMeter {
   const waits = new ThreadWaits();
-  const lateness = latenessMeter(() => waits.look());
+  const lateness = startLagMonitor(() => waits.sample());
   const disk = diskProbe();
   return {
-    take: () => ({
-      timersLateMs: lateness.takeWorstMs(),
-      processorWaitMs: waits.takeWorstMs(threadsOf()),
+    takeSample: () => ({
+      timersLateMs: lateness.takeMaxLagMs(),
+      processorWaitMs: waits.takeWorstMs(listThreads()),
       diskWriteMs: disk.takeWorstMs(),
     }),
   };
 }
 
 interface ThreadTimes {
-  readonly ranMs: number;
+  readonly cpuMs: number;
   /** Total time the thread spent runnable but waiting for a CPU. */
   readonly waitedMs: number;
 }
@@ -34,12 +34,12 @@ interface ThreadTimes {
 /**
  * The number of threads whose CPU wait times are sampled continuously. Only the busiest are watched, because a server may have hundreds of threads.
  */
-const mostWatched = 4;
+const maxWatchedThreads = 4;
 
 interface Thread {
   readonly times: ThreadTimes;
   /** The thread's recent CPU time in milliseconds: the time used since the previous sample, plus half of the previous value. */
-  readonly lately: number;
+  readonly recentCpuMs: number;
 }
 
 /**
@@ -54,9 +54,9 @@ class ThreadWaits {
    * Samples each watched thread's total CPU wait time, and keeps the largest increase between two samples. The kernel adds a wait to the total only
    * when the wait ends, so one long wait shows up as one large increase.
    */
-  look(): void {
+  sample(): void {
     for (const [name, thread] of this.#watched) {
-      const waitedMs = timesOf(name)?.waitedMs ?? thread.waitedMs;
+      const waitedMs = readThreadTimes(name)?.waitedMs ?? thread.waitedMs;
       thread.worstMs = Math.max(thread.worstMs, waitedMs - thread.waitedMs);
       thread.waitedMs = waitedMs;
     }
@@ -67,20 +67,20 @@ class ThreadWaits {
    * threads.
    */
   takeWorstMs(names: readonly string[]): number | null {
-    this.look();
+    this.sample();
     const threads = names.flatMap((name): [string, Thread][] => {
-      const times = timesOf(name);
+      const times = readThreadTimes(name);
       if (times === null) return [];
-      const before = this.#threads.get(name);
-      const lately = times.ranMs - (before?.times.ranMs ?? 0) + (before?.lately ?? 0) / 2;
-      return [[name, { times, lately }]];
+      const previous = this.#threads.get(name);
+      const recentCpuMs = times.cpuMs - (previous?.times.cpuMs ?? 0) + (previous?.recentCpuMs ?? 0) / 2;
+      return [[name, { times, recentCpuMs }]];
     });
-    threads.sort(([, a], [, b]) => b.lately - a.lately);
+    threads.sort(([, a], [, b]) => b.recentCpuMs - a.recentCpuMs);
     const busiest = threads.find(([name]) => this.#watched.has(name))?.[0] ?? [...this.#watched.keys()][0] ?? '';
     const worstMs = this.#watched.get(busiest)?.worstMs ?? null;
     this.#threads = new Map(threads);
     this.#watched.clear();
-    for (const [name, { times }] of threads.slice(0, mostWatched)) {
+    for (const [name, { times }] of threads.slice(0, maxWatchedThreads)) {
       this.#watched.set(name, { waitedMs: times.waitedMs, worstMs: 0 });
     }
     return worstMs;
@@ -88,25 +88,21 @@ class ThreadWaits {
 }
 
 /** Returns a thread's run and wait times, or null if the thread has exited or the kernel lacks scheduler statistics. */
-function timesOf(thread: string): ThreadTimes | null {
-  try {
-    const [ranNs, waitedNs] = readFileSync(`${thread}/schedstat`, 'utf8').split(' ').map(Number);
-    if (ranNs === undefined || waitedNs === undefined || !Number.isFinite(ranNs + waitedNs)) return null;
-    return { ranMs: ranNs / 1e6, waitedMs: waitedNs / 1e6 };
-  } catch {
-    return null;
-  }
+function readThreadTimes(thread: string): ThreadTimes | null {
+  const [cpuNs, waitedNs] = readOrEmpty(`${thread}/schedstat`).split(' ').map(Number);
+  if (cpuNs === undefined || waitedNs === undefined || !Number.isFinite(cpuNs + waitedNs)) return null;
+  return { cpuMs: cpuNs / 1e6, waitedMs: waitedNs / 1e6 };
 }
 
 /** Times 4 KiB writes to the disk that holds the node's data. Each call to `takeWorstMs` starts a new write, unless one is still in progress. */
 function diskProbe(): { takeWorstMs(): number } {
   const file = open(join(tmpdir(), 'raft-chaos-disk-probe'), 'w');
   const block = new Uint8Array(4096);
-  let beganMs: number | null = null;
+  let writeStartMs: number | null = null;
   let worstMs = 0;
-  const elapsedMs = (): number => (beganMs === null ? 0 : performance.now() - beganMs);
+  const elapsedMs = (): number => (writeStartMs === null ? 0 : performance.now() - writeStartMs);
   const write = async (): Promise<void> => {
-    beganMs = performance.now();
+    writeStartMs = performance.now();
     try {
       const handle = await file;
       await handle.write(block, 0, block.length, 0);
@@ -115,14 +111,14 @@ function diskProbe(): { takeWorstMs(): number } {
     } catch {
       // Ignore errors: this probe detects slow disks, not full or read-only ones.
     }
-    beganMs = null;
+    writeStartMs = null;
   };
   return {
     takeWorstMs: () => {
-      const taken = Math.max(worstMs, elapsedMs());
+      const resultMs = Math.max(worstMs, elapsedMs());
       worstMs = 0;
-      if (beganMs === null) void write();
-      return taken;
+      if (writeStartMs === null) void write();
+      return resultMs;
     },
   };
 }

@@ -15,7 +15,7 @@ import { noTraffic } from '../../../base/ports/conditions.ts';
 import { nodeClocks } from './clocks.ts';
 import { tryConnection } from './connection.ts';
 import { nodeDisk } from './disk.ts';
-import { guestHelper, launcherHelper } from './helper.ts';
+import { connectToSidecar, launcherHelper } from './helper.ts';
 import { loadMeter } from './load.ts';
 import { nftVersion, packetFilter, removePacketFilter } from './packet-filter.ts';
 import { prober } from './prober.ts';
@@ -27,10 +27,10 @@ import { listeningAddresses, outboundAddresses } from './sockets.ts';
 /**
  * Whether the node's container was created outside the harness. Such a container outlives the agent, so the agent removes its link faults on exit.
  */
-const isGuest = process.env['RAFT_CHAOS_GUEST'] === 'yes';
+const isAttached = process.env['RAFT_CHAOS_ATTACHED'] === 'yes';
 const exit = () => {
-  if (isGuest) {
-    clocks.repair();
+  if (isAttached) {
+    clocks.restore();
     removePacketFilter();
     removeSlowLinks();
   }
@@ -40,37 +40,37 @@ const exit = () => {
 process.on('SIGTERM', exit);
 process.on('SIGINT', exit);
 
-let stays = false;
+let isDetached = false;
 const filter = packetFilter();
-const slow = slowLinks();
+const linkShaper = slowLinks();
 const probes = prober();
 const processes = nodeProcesses();
 const launcher = launcherHelper();
 const clocks = nodeClocks(processes, launcher);
-const disk = nodeDisk(isGuest ? await guestHelper() : launcher);
+const disk = nodeDisk(isAttached ? await connectToSidecar() : launcher);
 const load = loadMeter(() => processes.threads());
 
 createInterface({ input: process.stdin })
   .on('line', (line) => void serve(JSON.parse(line) as AgentRequest))
   .on('close', () => {
-    if (!stays) exit();
+    if (!isDetached) exit();
   });
 process.stdin.on('error', () => {
-  if (!stays) exit();
+  if (!isDetached) exit();
 });
 // A failed write means that the controller is gone, so exit too.
 process.stdout.on('error', exit);
 
 async function serve(request: AgentRequest): Promise<void> {
   try {
-    reply({ id: request.id, ok: true, answer: await answer(request) });
+    reply({ id: request.id, ok: true, result: await handleRequest(request) });
   } catch (thrown) {
     const { code, message, remedy = null } = asChaosError(thrown, request.op);
     reply({ id: request.id, ok: false, code, message, remedy });
   }
 }
 
-async function answer(request: AgentRequest): Promise<AgentCalls[AgentOperation]['answer']> {
+async function handleRequest(request: AgentRequest): Promise<AgentCalls[AgentOperation]['result']> {
   switch (request.op) {
     case 'state':
       // Wait for the packet filter to be ready. The result is unused.
@@ -82,15 +82,18 @@ async function answer(request: AgentRequest): Promise<AgentCalls[AgentOperation]
       };
     case 'links':
       await filter.apply(request);
-      await slow.apply(request.degraded);
+      await linkShaper.apply(request.degraded);
       return null;
     case 'dropped':
       return filter.dropped();
     case 'traffic': {
-      const [traffic, duplicated] = [await slow.traffic(), await filter.duplicated()];
+      const [traffic, duplicated] = [await linkShaper.traffic(), await filter.duplicated()];
       const addresses = [...new Set([...Object.keys(traffic), ...Object.keys(duplicated)])];
       return Object.fromEntries(
-        addresses.map((one) => [one, { ...(traffic[one] ?? noTraffic), duplicated: duplicated[one] ?? 0 }]),
+        addresses.map((address) => [
+          address,
+          { ...(traffic[address] ?? noTraffic), duplicated: duplicated[address] ?? 0 },
+        ]),
       );
     }
     case 'echo':
@@ -98,13 +101,13 @@ async function answer(request: AgentRequest): Promise<AgentCalls[AgentOperation]
     case 'probe':
       await probes.probe(request.round, request.peers, request.waitMs);
       return null;
-    case 'heard':
-      return probes.heard(request.round);
+    case 'probeSenders':
+      return probes.senders(request.round);
     case 'signal':
       return processes.signal(request.signal);
     case 'observe': {
       const [process, connection] = await Promise.all([
-        processes.sight(),
+        processes.inspect(),
         tryConnection(request.address, request.port, request.waitMs),
       ]);
       return { process, connection };
@@ -126,25 +129,25 @@ async function answer(request: AgentRequest): Promise<AgentCalls[AgentOperation]
       await disk.impair(request.impairments);
       return null;
     case 'stopDisk':
-      await disk.stopAt(request.atCall);
+      await disk.blockAtCall(request.atCall);
       return null;
     case 'diskReport':
       return disk.report();
     case 'flipBit':
-      return disk.flip(request.share, request.bit);
+      return disk.flipBit(request.relativeOffset, request.bit);
     case 'flipBack':
-      await disk.flipBack(request);
+      await disk.restoreBit(request);
       return null;
     case 'power':
       if (request.state === 'silent') await disk.halt();
-      await filter.silence(request.state !== 'on');
-      if (request.state === 'off') await disk.lose();
+      await filter.dropAll(request.state !== 'on');
+      if (request.state === 'off') await disk.discardUnsynced();
       return null;
-    case 'stay':
-      stays = true;
+    case 'detach':
+      isDetached = true;
       return null;
     case 'load':
-      return load.take();
+      return load.takeSample();
     default:
       return unreachable(request);
   }

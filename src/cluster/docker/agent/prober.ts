@@ -1,8 +1,8 @@
 import { createSocket } from 'node:dgram';
 import { realClock } from '../../../base/real/clock.ts';
-import type { Echoes } from '../../cluster.ts';
+import type { EchoStats } from '../../cluster.ts';
 import { measureEchoes } from '../../echoes.ts';
-import { probePort, probePrefix, probeText } from './protocol.ts';
+import { probePayload, probePort, probePrefix } from './protocol.ts';
 
 /**
  * Sends probe packets to peers and records which peers' probes arrive. It uses UDP because a link may be cut in only one direction. TCP needs both
@@ -11,31 +11,31 @@ import { probePort, probePrefix, probeText } from './protocol.ts';
 export interface Prober {
   /** Sends probes to the peers repeatedly for `waitMs`. Resolves after that time, or as soon as a probe has arrived from every peer. */
   probe(round: number, peers: readonly string[], waitMs: number): Promise<void>;
-  heard(round: number): string[];
+  senders(round: number): string[];
   /** Sends numbered messages of the given size to the agent at `address`, and measures the echoes. */
-  echo(address: string, count: number, messageBytes: number): Promise<Echoes>;
+  echo(address: string, count: number, messageBytes: number): Promise<EchoStats>;
 }
 
 /** The interval between probes to a peer, in milliseconds. Probes are repeated so that a lost packet is not mistaken for a cut link. */
-const repeatMs = 50;
-const roundsKept = 16;
+const probeIntervalMs = 50;
+const maxRounds = 16;
 
 /** The prefixes of a test message and its echo. They are the same length, so the echo is the same size as the message. */
 const [echoPrefix, echoedPrefix] = ['raft-chaos echo ', 'raft-chaos back '] as const;
 
-interface Round {
-  readonly heard: Set<string>;
-  whenHeard: () => void;
+interface ProbeRound {
+  readonly senders: Set<string>;
+  onProbe: () => void;
 }
 
 export function prober(): Prober {
-  const rounds = new Map<number, Round>();
-  const roundOf = (number: number): Round => {
-    let round = rounds.get(number);
+  const rounds = new Map<number, ProbeRound>();
+  const getRound = (roundId: number): ProbeRound => {
+    let round = rounds.get(roundId);
     if (round === undefined) {
-      round = { heard: new Set(), whenHeard: () => undefined };
-      rounds.set(number, round);
-      for (const old of rounds.keys()) if (rounds.size > roundsKept) rounds.delete(old);
+      round = { senders: new Set(), onProbe: () => undefined };
+      rounds.set(roundId, round);
+      for (const oldest of rounds.keys()) if (rounds.size > maxRounds) rounds.delete(oldest);
     }
     return round;
   };
@@ -49,50 +49,50 @@ export function prober(): Prober {
     if (!text.startsWith(probePrefix)) return;
     // A peer's probe may arrive before the controller has asked this agent to start the same probe round. Record it anyway, creating the round if
     // necessary.
-    const round = roundOf(Number(text.slice(probePrefix.length)));
-    round.heard.add(sender.address);
-    round.whenHeard();
+    const round = getRound(Number(text.slice(probePrefix.length)));
+    round.senders.add(sender.address);
+    round.onProbe();
   });
   socket.bind(probePort);
 
   return {
-    probe: (number, peers, waitMs) =>
+    probe: (roundId, peers, waitMs) =>
       new Promise((resolve) => {
-        const round = roundOf(number);
+        const round = getRound(roundId);
         const send = () => {
           // `send` fails with EPERM if the packet filter drops the packet. This is expected.
-          for (const peer of peers) socket.send(probeText(number), probePort, peer, () => undefined);
+          for (const peer of peers) socket.send(probePayload(roundId), probePort, peer, () => undefined);
         };
-        round.whenHeard = () => {
-          if (peers.every((peer) => round.heard.has(peer))) resolve();
+        round.onProbe = () => {
+          if (peers.every((peer) => round.senders.has(peer))) resolve();
         };
         send();
         // Keep sending for the full duration even after hearing from every peer, because they may not have heard from this node yet.
-        const repeat = setInterval(send, repeatMs);
+        const resendTimer = setInterval(send, probeIntervalMs);
         setTimeout(() => {
-          clearInterval(repeat);
+          clearInterval(resendTimer);
           resolve();
         }, waitMs);
-        round.whenHeard();
+        round.onProbe();
       }),
-    heard: (number) => [...roundOf(number).heard],
+    senders: (roundId) => [...getRound(roundId).senders],
     echo: (address, count, messageBytes) =>
-      measureEchoes(realClock(), count, ({ opened, echoed }) => {
+      measureEchoes(realClock(), count, ({ onOpen, onEcho }) => {
         // Use a separate socket for each measurement, so that late echoes from earlier measurements are not counted.
-        const own = createSocket('udp4', (datagram) => {
-          echoed([Number.parseInt(datagram.toString('latin1', echoedPrefix.length), 10)]);
+        const echoSocket = createSocket('udp4', (datagram) => {
+          onEcho([Number.parseInt(datagram.toString('latin1', echoedPrefix.length), 10)]);
         });
-        own.bind(0, opened);
+        echoSocket.bind(0, onOpen);
         let isClosed = false;
         return {
-          send: (number) => {
+          send: (sequenceNumber) => {
             if (isClosed) return;
-            const text = `${echoPrefix}${number} `.padEnd(messageBytes, '.');
-            own.send(text, probePort, address, () => undefined);
+            const text = `${echoPrefix}${sequenceNumber} `.padEnd(messageBytes, '.');
+            echoSocket.send(text, probePort, address, () => undefined);
           },
           close: () => {
             isClosed = true;
-            own.close();
+            echoSocket.close();
           },
         };
       }),

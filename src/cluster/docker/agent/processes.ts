@@ -1,28 +1,27 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { unreachable } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
-import { patientDeadline } from '../../../base/real/patience.ts';
+import { loadScaledDeadline } from '../../../base/real/load-scaling.ts';
 import { type ProcessStat, parseStat } from './process-stat.ts';
-import type { NodeSignal, ProcessSighting } from './protocol.ts';
+import type { NodeSignal, ProcessStatus } from './protocol.ts';
 
 export interface NodeProcesses {
   /**
    * Sends a signal to all of the node's processes, and resolves to the number signalled.
    *
-   * For SIGSTOP and SIGCONT, waits until the kernel reports each process as stopped or resumed, and rejects with `signal-without-effect` on timeout.
+   * For SIGSTOP and SIGCONT, waits until the kernel reports each process as stopped or resumed, and rejects with `signal-timeout` on timeout.
    * Processes frozen by the cgroup freezer are not waited for, because they react only when thawed. For SIGKILL, does not wait for the processes to
    * exit.
    */
   signal(signal: NodeSignal): Promise<number>;
   /** Returns the state of the main process in the node's container, or null if there is no such process. */
-  sight(): Promise<ProcessSighting | null>;
+  inspect(): Promise<ProcessStatus | null>;
   /** The `/proc` directories of all the node's threads, such as `/proc/12/task/13`. */
   threads(): string[];
   /** The IDs of the node's own processes, without those that `docker exec` has added, such as health checks. */
-  ids(): number[];
+  pids(): number[];
   /** Calls `work` while all threads in these processes are stopped. Afterwards, resumes the processes unless they were already paused. */
-  whileHalted<T>(pids: readonly number[], work: () => Promise<T>): Promise<T>;
+  whileStopped<T>(pids: readonly number[], work: () => Promise<T>): Promise<T>;
 }
 
 interface NodeProcess extends ProcessStat {
@@ -31,7 +30,7 @@ interface NodeProcess extends ProcessStat {
 
 const pollMs = 2;
 /** How long to wait for a signal to take effect, in milliseconds. A process blocked on a slow disk reacts only once the I/O completes. */
-const effectWithinMs = 8_000;
+const signalTimeoutMs = 8_000;
 /**
  * How long to watch a process to determine whether it is frozen, in milliseconds. A running node is scheduled many times in this interval, if only to
  * send heartbeats.
@@ -44,58 +43,58 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
     signal: async (signal) => {
       const signalled = new Set<number>();
       // Rescan in a loop, because a process may have forked before the signal reached it.
-      for (const deadline = patientDeadline(effectWithinMs); ; await sleep(pollMs)) {
-        const found = living(proc);
-        const fresh = found.filter(({ pid }) => !signalled.has(pid));
-        for (const { pid } of fresh) {
+      for (const deadline = loadScaledDeadline(signalTimeoutMs); ; await sleep(pollMs)) {
+        const processes = liveProcesses(proc);
+        const unsignalled = processes.filter(({ pid }) => !signalled.has(pid));
+        for (const { pid } of unsignalled) {
           send(pid, signal);
           signalled.add(pid);
         }
-        const unmoved = found.filter(
-          (process) => !shows(process, signal) && !isFrozen(process.state, readWaitChannel(proc, process.pid)),
+        const unaffected = processes.filter(
+          (process) => !hasTakenEffect(process, signal) && !isFrozen(process.state, readWaitChannel(proc, process.pid)),
         );
-        if (fresh.length === 0 && unmoved.length === 0) return signalled.size;
-        if (deadline.isOver()) throw withoutEffect(signal, unmoved);
+        if (unsignalled.length === 0 && unaffected.length === 0) return signalled.size;
+        if (deadline.isExpired()) throw signalTimeoutError(signal, unaffected);
       }
     },
 
-    sight: async () => {
-      const first = sightOnce(proc);
-      if (first === null || first.isCertain) return first?.sighting ?? null;
+    inspect: async () => {
+      const first = readMainProcess(proc);
+      if (first === null || first.isCertain) return first?.status ?? null;
       // Without a wait channel, a frozen process looks like a sleeping one. The kernel omits it while a process is still on a run queue, which
       // a process that was just frozen may be on a busy machine. Some kernels always omit it: then a process is frozen if it is not scheduled.
-      const { pid, detail } = first.sighting;
-      const before = switches(proc, pid);
+      const { pid, detail } = first.status;
+      const switchesBefore = contextSwitches(proc, pid);
       await sleep(activitySampleMs);
-      const second = sightOnce(proc);
-      if (second === null || second.isCertain) return second?.sighting ?? null;
-      return switches(proc, pid) === before
+      const second = readMainProcess(proc);
+      if (second === null || second.isCertain) return second?.status ?? null;
+      return contextSwitches(proc, pid) === switchesBefore
         ? { pid, paused: true, detail: `frozen: ${detail}, not scheduled for ${activitySampleMs} ms` }
-        : second.sighting;
+        : second.status;
     },
 
     threads: () =>
-      living(proc).flatMap(({ pid }) =>
+      liveProcesses(proc).flatMap(({ pid }) =>
         listOrEmpty(`${proc}/${pid}/task`).map((thread) => `${proc}/${pid}/task/${thread}`),
       ),
 
-    ids: () => {
-      const found = living(proc);
-      const main = mainProcess(found);
-      const isOwn = (process: NodeProcess | undefined): boolean =>
+    pids: () => {
+      const processes = liveProcesses(proc);
+      const main = mainProcess(processes);
+      const belongsToNode = (process: NodeProcess | undefined): boolean =>
         process === undefined ||
-        (process.parent === 0 ? process === main : isOwn(found.find(({ pid }) => pid === process.parent)));
-      return found.filter(isOwn).map(({ pid }) => pid);
+        (process.parent === 0 ? process === main : belongsToNode(processes.find(({ pid }) => pid === process.parent)));
+      return processes.filter(belongsToNode).map(({ pid }) => pid);
     },
 
-    whileHalted: async (pids, work) => {
+    whileStopped: async (pids, work) => {
       const running = pids.filter((pid) => parseStat(readOrEmpty(`${proc}/${pid}/stat`))?.state !== 'T');
       try {
         for (const pid of running) send(pid, 'SIGSTOP');
-        for (const deadline = patientDeadline(effectWithinMs); ; await sleep(pollMs)) {
-          const unmoved = pids.flatMap((pid) => movingThreads(`${proc}/${pid}/task`));
-          if (unmoved.length === 0) return await work();
-          if (deadline.isOver()) throw withoutEffect('SIGSTOP', unmoved);
+        for (const deadline = loadScaledDeadline(signalTimeoutMs); ; await sleep(pollMs)) {
+          const unaffected = pids.flatMap((pid) => runnableThreads(`${proc}/${pid}/task`));
+          if (unaffected.length === 0) return await work();
+          if (deadline.isExpired()) throw signalTimeoutError('SIGSTOP', unaffected);
         }
       } finally {
         for (const pid of running) send(pid, 'SIGCONT');
@@ -105,24 +104,24 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
 }
 
 /** Returns the state of the main process, and whether it proves that the process is paused or is not. Returns null if there is no such process. */
-function sightOnce(proc: string): { sighting: ProcessSighting; isCertain: boolean } | null {
-  const main = mainProcess(living(proc));
+function readMainProcess(proc: string): { status: ProcessStatus; isCertain: boolean } | null {
+  const main = mainProcess(liveProcesses(proc));
   if (main === null) return null;
   const { pid, state } = main;
   const detail = stateName(state);
   // Read once: two reads could disagree.
-  const where = readWaitChannel(proc, pid);
-  if (isFrozen(state, where)) {
-    return { sighting: { pid, paused: true, detail: `frozen: ${detail} in ${where}` }, isCertain: true };
+  const waitChannel = readWaitChannel(proc, pid);
+  if (isFrozen(state, waitChannel)) {
+    return { status: { pid, paused: true, detail: `frozen: ${detail} in ${waitChannel}` }, isCertain: true };
   }
-  return { sighting: { pid, paused: state === 'T', detail }, isCertain: 'RT'.includes(state) || where !== null };
+  return { status: { pid, paused: state === 'T', detail }, isCertain: 'RT'.includes(state) || waitChannel !== null };
 }
 
 /**
  * Returns the threads in a `/proc/PID/task` directory that may still run after SIGSTOP, meaning those that are not stopped, frozen or dead. A thread
  * in uninterruptible sleep stops before its next instruction. It is not waited for, because it may itself wait for a stopped child of `vfork`.
  */
-function movingThreads(threads: string): NodeProcess[] {
+function runnableThreads(threads: string): NodeProcess[] {
   return listOrEmpty(threads).flatMap((name) => {
     const stat = parseStat(readOrEmpty(`${threads}/${name}/stat`));
     const thread = { pid: Number(name), ...(stat ?? { state: 'X', parent: 0, startedTicks: '' }) };
@@ -133,49 +132,42 @@ function movingThreads(threads: string): NodeProcess[] {
 }
 
 /**
- * Returns the node's live processes. Containers are told apart by their mount namespaces. Excluded are the agent's own container, and any that is in
- * another network namespace: a keeper (`keeper.ts`), or the agent from before a restart.
+ * Returns the node's live processes. Containers are distinguished by their mount namespaces. Excluded are the agent's own container, and any that is in
+ * another network namespace: a sidecar (`sidecar.ts`), or the agent from before a restart.
  */
-function living(proc: string): NodeProcess[] {
+function liveProcesses(proc: string): NodeProcess[] {
   const namespace = (name: string, kind: 'mnt' | 'net'): string => readlinkSync(`${proc}/${name}/ns/${kind}`);
-  const others = new Set([namespace('self', 'mnt')]);
+  const excludedMounts = new Set([namespace('self', 'mnt')]);
   const network = namespace('self', 'net');
-  const found = readdirSync(proc).flatMap((name) => {
+  const processes = readdirSync(proc).flatMap((name) => {
     if (!/^\d+$/.test(name)) return [];
     try {
       const stat = parseStat(readFileSync(`${proc}/${name}/stat`, 'utf8'));
       if (stat === null || stat.state === 'Z' || stat.state === 'X') return [];
       const mounts = namespace(name, 'mnt');
-      if (stat.parent === 0 && namespace(name, 'net') !== network) others.add(mounts);
+      if (stat.parent === 0 && namespace(name, 'net') !== network) excludedMounts.add(mounts);
       return [{ process: { pid: Number(name), ...stat }, mounts }];
     } catch {
-      return []; // It ended while it was being looked at.
+      return []; // The process exited while it was being read.
     }
   });
-  return found.flatMap(({ process, mounts }) => (others.has(mounts) ? [] : [process]));
+  return processes.flatMap(({ process, mounts }) => (excludedMounts.has(mounts) ? [] : [process]));
 }
 
 /**
  * Returns the node's main process. Only processes started by the Docker engine have a parent outside the PID namespace. The oldest of these is the
  * main process, and the others come from `docker exec`.
  */
-function mainProcess(found: readonly NodeProcess[]): NodeProcess | null {
-  const roots = found.filter(({ parent }) => parent === 0);
+function mainProcess(processes: readonly NodeProcess[]): NodeProcess | null {
+  const roots = processes.filter(({ parent }) => parent === 0);
   roots.sort((a, b) => Number(a.startedTicks) - Number(b.startedTicks) || a.pid - b.pid);
   return roots[0] ?? null;
 }
 
-function shows({ state }: NodeProcess, signal: NodeSignal): boolean {
-  switch (signal) {
-    case 'SIGSTOP':
-      return state === 'T';
-    case 'SIGCONT':
-      return state !== 'T';
-    case 'SIGKILL':
-      return true; // The engine reports when the processes have ended.
-    default:
-      return unreachable(signal);
-  }
+function hasTakenEffect({ state }: NodeProcess, signal: NodeSignal): boolean {
+  // The engine reports when killed processes have exited.
+  if (signal === 'SIGKILL') return true;
+  return signal === 'SIGSTOP' ? state === 'T' : state !== 'T';
 }
 
 /**
@@ -184,23 +176,23 @@ function shows({ state }: NodeProcess, signal: NodeSignal): boolean {
  * cgroup v2 parks it in `do_freezer_trap` (state S). cgroup v1 parks it in `__refrigerator` (state D), or in `do_signal_stop` if it was already
  * stopped. Since Linux 6.1, v1 can also freeze a process mid-sleep, which appears as state D in a function that normally has state S.
  */
-function isFrozen(state: string, where: string | null): boolean {
-  if ((state !== 'D' && state !== 'S') || where === null) return false;
-  return inFreezer.test(where) || (state === 'D' && inInterruptibleSleep.test(where));
+function isFrozen(state: string, waitChannel: string | null): boolean {
+  if ((state !== 'D' && state !== 'S') || waitChannel === null) return false;
+  return freezerFunctions.test(waitChannel) || (state === 'D' && interruptibleSleepFunctions.test(waitChannel));
 }
 
-const inFreezer = /^(__refrigerator|do_signal_stop|do_freezer_trap|get_signal)\b/;
-const inInterruptibleSleep =
+const freezerFunctions = /^(__refrigerator|do_signal_stop|do_freezer_trap|get_signal)\b/;
+const interruptibleSleepFunctions =
   /^((__)?futex_|hrtimer_nanosleep|do_nanosleep|ep_poll|do_epoll_wait|do_poll|do_select|do_sigtimedwait)/;
 
 /** Returns the kernel function that a process is blocked in, or null if the kernel does not expose it. */
 function readWaitChannel(proc: string, pid: number): string | null {
-  const where = readOrEmpty(`${proc}/${pid}/wchan`).trim();
-  return where === '' || where === '0' ? null : where;
+  const waitChannel = readOrEmpty(`${proc}/${pid}/wchan`).trim();
+  return waitChannel === '' || waitChannel === '0' ? null : waitChannel;
 }
 
 /** Returns the context switch counts of a process's threads, as a string that can be compared with a later sample. */
-function switches(proc: string, pid: number): string {
+function contextSwitches(proc: string, pid: number): string {
   return listOrEmpty(`${proc}/${pid}/task`)
     .map((thread) => readOrEmpty(`${proc}/${pid}/task/${thread}/status`).match(/ctxt_switches:\s*\d+/g))
     .join();
@@ -236,7 +228,7 @@ function kill(pid: number, signal: NodeSignal): void {
   }
 }
 
-function withoutEffect(signal: NodeSignal, unmoved: readonly NodeProcess[]): ChaosError {
-  const processes = unmoved.map(({ pid, state }) => `${pid} ${stateName(state)}`).join(', ');
-  return new ChaosError('signal-without-effect', `${signal} shows no effect: ${processes}`);
+function signalTimeoutError(signal: NodeSignal, unaffected: readonly NodeProcess[]): ChaosError {
+  const processes = unaffected.map(({ pid, state }) => `${pid} ${stateName(state)}`).join(', ');
+  return new ChaosError('signal-timeout', `timed out waiting for ${signal} to take effect: ${processes}`);
 }

@@ -2,12 +2,12 @@ import type {
   ClockChange,
   CombinedCondition,
   DiskCounters,
-  DiskImpairment,
+  DiskFault,
   LinkTraffic,
 } from '../../../base/ports/conditions.ts';
 import type { Address } from '../../../base/ports/network.ts';
 import type { FlippedBit } from '../../../system/observer.ts';
-import type { Echoes } from '../../cluster.ts';
+import type { EchoStats } from '../../cluster.ts';
 
 /**
  * The protocol between the controller and a pod's agent. The agent reads requests from stdin and writes replies to stdout, one JSON object per line.
@@ -15,75 +15,75 @@ import type { Echoes } from '../../cluster.ts';
  */
 export interface AgentCalls {
   /** Returns the Node.js, kernel and nft versions. Replies once the packet filter is ready. */
-  state: { params: object; answer: AgentState };
+  state: { params: object; result: AgentState };
   /**
    * Replaces the faults on the node's links with the given ones. An address that was blocked and stays blocked keeps its count of dropped packets.
    */
-  links: { params: LinkFaultsAt; answer: null };
+  links: { params: NodeLinkFaults; result: null };
   /** Returns the number of packets the kernel has dropped for each address since it was blocked. */
-  dropped: { params: object; answer: DroppedCounts };
+  dropped: { params: object; result: DroppedCounts };
   /**
    * Returns packet counts for each peer address, covering the time during which the link was degraded (for example, by delay or loss). `duplicated`
    * counts packets sent to the address. All other counts are for packets received from it.
    */
-  traffic: { params: object; answer: Readonly<Record<string, LinkTraffic>> };
+  traffic: { params: object; result: Readonly<Record<string, LinkTraffic>> };
   /** Sends numbered messages to the agent at an address, and measures the echoes. */
   echo: {
     params: { readonly address: string; readonly count: number; readonly messageBytes: number };
-    answer: Echoes;
+    result: EchoStats;
   };
   /** Sends probe packets to the peers for `waitMs`, or until a probe for the same round has arrived from every peer. */
   probe: {
     params: { readonly round: number; readonly peers: readonly string[]; readonly waitMs: number };
-    answer: null;
+    result: null;
   };
   /** Returns the addresses from which a probe has arrived in this round. */
-  heard: { params: { readonly round: number }; answer: readonly string[] };
+  probeSenders: { params: { readonly round: number }; result: readonly string[] };
   /**
    * Sends a signal to all of the node's processes, and returns how many were signalled. For SIGSTOP and SIGCONT, replies once the signal has taken
    * effect.
    */
-  signal: { params: { readonly signal: NodeSignal }; answer: number };
+  signal: { params: { readonly signal: NodeSignal }; result: number };
   /** Returns the state of the node's process, and tries to connect to one of its ports with a timeout of `waitMs` milliseconds. */
   observe: {
     params: { readonly address: string; readonly port: number; readonly waitMs: number };
-    answer: Sighting;
+    result: NodeInspection;
   };
   /** Returns the addresses that the node has connected to, excluding its own and loopback addresses. */
-  outbound: { params: object; answer: readonly Address[] };
+  outbound: { params: object; result: readonly Address[] };
   /** Returns the addresses that the node is listening on. */
-  listening: { params: object; answer: readonly Address[] };
+  listening: { params: object; result: readonly Address[] };
   /**
    * Changes the clocks seen by the node's processes. The change persists across node restarts. `since` says how far the clocks already deviate from
-   * the true time, and `change` is applied on top of that. Returns the new deviation.
+   * the real time, and `change` is applied on top of that. Returns the new deviation.
    */
-  clocks: { params: { readonly since: ClockShifts; readonly change: ClockChange }; answer: ClockShifts };
+  clocks: { params: { readonly since: ClockShifts; readonly change: ClockChange }; result: ClockShifts };
   /** Returns the time according to the node's clock functions, or null if the node is not running. */
-  time: { params: object; answer: NodeTime | null };
+  time: { params: object; result: NodeTime | null };
   /** Fails if this machine cannot change the clocks of processes. */
-  checkClocks: { params: object; answer: null };
+  checkClocks: { params: object; result: null };
   /**
-   * Describes a wait until a point in time that a wrong clock has disturbed, such as `futex of java`. A node without the launcher is also watched for
-   * `watchMs` for a wait that a wrong clock would disturb. Returns null if none was seen.
+   * Describes a wait whose absolute timeout was affected by clock skew, such as `futex of java`. A node without the launcher is also watched for
+   * `watchMs` for any wait with an absolute timeout. Returns null if none was seen.
    */
-  uncorrectedWait: { params: { readonly watchMs: number }; answer: string | null };
+  uncorrectedWait: { params: { readonly watchMs: number }; result: string | null };
   /**
    * Replaces the disk's current impairments with the given ones. The first such request must be sent before the node starts, because it starts the
    * helper that handles the node's disk system calls.
    */
-  disk: { params: { readonly impairments: readonly DiskImpairment[] }; answer: null };
+  disk: { params: { readonly impairments: readonly DiskFault[] }; result: null };
   /**
    * Makes the node's `atCall`-th disk system call from now, and all later ones, hang. For example, 1 blocks the very next call. Pass 0 to unblock
    * them.
    */
-  stopDisk: { params: { readonly atCall: number }; answer: null };
-  diskReport: { params: object; answer: DiskReport };
+  stopDisk: { params: { readonly atCall: number }; result: null };
+  diskReport: { params: object; result: DiskReport };
   /**
-   * Flips a bit in the node's most often synced file. `share` is the relative offset in the file, from 0 to 1. Returns null if the node has
+   * Flips a bit in the node's most often synced file. `relativeOffset` is the relative offset in the file, from 0 to 1. Returns null if the node has
    * written nothing.
    */
-  flipBit: { params: { readonly share: number; readonly bit: number }; answer: FlippedBit | null };
-  flipBack: { params: FlippedBit; answer: null };
+  flipBit: { params: { readonly relativeOffset: number; readonly bit: number }; result: FlippedBit | null };
+  flipBack: { params: FlippedBit; result: null };
   /**
    * Simulates a power cut in three steps:
    * - `silent` halts the disk, and starts dropping all packets to and from the pod. Send it before killing the node, so that the node syncs nothing
@@ -91,11 +91,11 @@ export interface AgentCalls {
    * - `off` undoes the node's unsynced writes. Send it after killing the node.
    * - `on` lets packets through again.
    */
-  power: { params: { readonly state: 'silent' | 'off' | 'on' }; answer: null };
+  power: { params: { readonly state: 'silent' | 'off' | 'on' }; result: null };
   /** Tells the agent to keep running after its stdin closes, so that the pod can outlive the controller. */
-  stay: { params: object; answer: null };
+  detach: { params: object; result: null };
   /** Returns the longest stalls that machine load has caused the node and this agent since the previous `load` request. */
-  load: { params: object; answer: AgentLoad };
+  load: { params: object; result: AgentLoad };
 }
 
 /** The longest stalls that machine load caused in a pod, in milliseconds. */
@@ -111,16 +111,16 @@ export interface AgentLoad {
 export interface DiskReport {
   readonly counters: DiskCounters;
   /** The number of the node's disk system calls that failed with an injected error since the node last started. */
-  readonly refusedInLife: number;
+  readonly errorsSinceStart: number;
   /** The blocked call and its file, such as `fdatasync of /data/log`. Null if no call is blocked. */
-  readonly stoppedAt: string | null;
+  readonly blockedCall: string | null;
 }
 
-/** A clock's deviation from the true time. At true time t, the clock reads t + `offsetNs` + (t - `anchorNs`) * `gain`. */
+/** A clock's deviation from the real time. At real time t, the clock reads t + `offsetNs` + (t - `anchorNs`) * `drift`. */
 export interface ClockShift {
   readonly anchorNs: number;
   readonly offsetNs: number;
-  readonly gain: number;
+  readonly drift: number;
 }
 
 /** The shifts applied to the wall clock and the monotonic clock. */
@@ -129,8 +129,8 @@ export interface ClockShifts {
   readonly monotonic: ClockShift;
 }
 
-const trueClock: ClockShift = { anchorNs: 0, offsetNs: 0, gain: 0 };
-export const trueClocks: ClockShifts = { wall: trueClock, monotonic: trueClock };
+const unshiftedClock: ClockShift = { anchorNs: 0, offsetNs: 0, drift: 0 };
+export const unshiftedClocks: ClockShifts = { wall: unshiftedClock, monotonic: unshiftedClock };
 
 /** A node's monotonic time in nanoseconds, and its wall-clock time in milliseconds since the Unix epoch. */
 export interface NodeTime {
@@ -140,12 +140,12 @@ export interface NodeTime {
 
 export type NodeSignal = 'SIGSTOP' | 'SIGCONT' | 'SIGKILL';
 
-export interface Sighting {
-  readonly process: ProcessSighting | null;
+export interface NodeInspection {
+  readonly process: ProcessStatus | null;
   readonly connection: 'accepted' | 'refused' | 'timeout';
 }
 
-export interface ProcessSighting {
+export interface ProcessStatus {
   /** The process ID as seen from inside the pod. */
   readonly pid: number;
   readonly paused: boolean;
@@ -154,7 +154,7 @@ export interface ProcessSighting {
 }
 
 /** The faults on one node's links, by peer address. */
-export interface LinkFaultsAt {
+export interface NodeLinkFaults {
   /** Packets from these addresses are dropped. */
   readonly inbound: readonly string[];
   /** Packets to these addresses are dropped. */
@@ -165,7 +165,7 @@ export interface LinkFaultsAt {
   readonly duplicated: Readonly<Record<string, number>>;
 }
 
-export const noLinkFaults: LinkFaultsAt = { inbound: [], outbound: [], degraded: {}, duplicated: {} };
+export const noLinkFaults: NodeLinkFaults = { inbound: [], outbound: [], degraded: {}, duplicated: {} };
 
 export interface DroppedCounts {
   readonly inbound: Readonly<Record<string, number>>;
@@ -185,7 +185,7 @@ export type AgentRequest = {
 }[AgentOperation];
 
 export type AgentReply =
-  | { readonly id: number; readonly ok: true; readonly answer: unknown }
+  | { readonly id: number; readonly ok: true; readonly result: unknown }
   | {
       readonly id: number;
       readonly ok: false;
@@ -197,7 +197,7 @@ export type AgentReply =
 /** The UDP port for the agents' probe packets. The node shares its agent's network namespace, so it cannot use this port. */
 export const probePort = 7999;
 
-export function probeText(round: number): string {
+export function probePayload(round: number): string {
   return `${probePrefix}${round}`;
 }
 

@@ -5,20 +5,20 @@
 import { constants, createServer } from 'node:http2';
 import { connect } from 'node:net';
 import { Duplex } from 'node:stream';
-import { join } from './join.ts';
+import { pipeBothWays } from './pipe.ts';
 
-const carrier = Duplex.from({ readable: process.stdin, writable: process.stdout });
-carrier.on('error', () => process.exit());
-carrier.on('close', () => process.exit());
+const transport = Duplex.from({ readable: process.stdin, writable: process.stdout });
+transport.on('error', () => process.exit());
+transport.on('close', () => process.exit());
 
 createServer()
   .on('stream', (stream, headers) => {
     const { hostname, port } = new URL(`tcp://${headers[constants.HTTP2_HEADER_AUTHORITY]}`);
     const socket = connect({ host: hostname, port: Number(port), allowHalfOpen: true });
-    join(socket, stream);
+    pipeBothWays(socket, stream);
     socket.once('connect', () => {
       if (!stream.destroyed) stream.respond();
     });
   })
   .on('sessionError', () => undefined)
-  .emit('connection', carrier);
+  .emit('connection', transport);

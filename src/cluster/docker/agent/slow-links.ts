@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { type CombinedCondition, type LinkTraffic, noTraffic } from '../../../base/ports/conditions.ts';
-import { run } from './command.ts';
-import { delayInWords, type Helper, startHelper } from './helper.ts';
-import { serialQueue } from './in-order.ts';
+import { exec } from './command.ts';
+import { formatDelay, type HelperProcess, startHelper } from './helper.ts';
+import { serialQueue, succeeds } from './promises.ts';
 
 /**
  * Delays, drops and reorders packets from selected addresses. It can also simulate a lost response, by resetting the connection instead of delivering
@@ -24,28 +24,28 @@ const chain = 'RAFT_CHAOS';
 const queueNumber = 7999;
 
 export function slowLinks(): SlowLinks {
-  const inOrder = serialQueue();
-  let pacer: Helper | null = null;
+  const enqueue = serialQueue();
+  let helper: HelperProcess | null = null;
   return {
     apply: (degraded) =>
-      inOrder(async () => {
+      enqueue(async () => {
         const addresses = Object.keys(degraded);
-        if (pacer === null && addresses.length === 0) return;
-        pacer ??= await startHelper('slow-links.pl', [String(queueNumber)], {
-          problem: ['no-slow-links', 'packets cannot be delayed'],
+        if (helper === null && addresses.length === 0) return;
+        helper ??= await startHelper('slow-links.pl', [String(queueNumber)], {
+          problem: ['no-slow-links', 'cannot delay packets'],
           remedy:
-            'the kernel of the engine needs nfnetlink_queue and xt_NFQUEUE (modprobe -a nfnetlink_queue xt_NFQUEUE); or leave out the nemesis network',
-          ended: () => {
-            pacer = null;
+            'the kernel of the Docker host needs nfnetlink_queue and xt_NFQUEUE (modprobe -a nfnetlink_queue xt_NFQUEUE); or run without the network nemesis',
+          onExit: () => {
+            helper = null;
           },
         });
-        const rules = Object.entries(degraded).map(([address, condition]) => ruleOf(address, condition));
-        await pacer.ask(['rules', ...rules].join(' '));
-        await handOver(addresses);
+        const rules = Object.entries(degraded).map(([address, condition]) => formatRule(address, condition));
+        await helper.request(['rules', ...rules].join(' '));
+        await queueToHelper(addresses);
       }),
     traffic: () =>
-      inOrder(async () =>
-        Object.fromEntries((await pacer?.ask('counts'))?.split(' ').filter(Boolean).map(countsOf) ?? []),
+      enqueue(async () =>
+        Object.fromEntries((await helper?.request('counts'))?.split(' ').filter(Boolean).map(parseTrafficCounts) ?? []),
       ),
   };
 }
@@ -57,29 +57,26 @@ export function removeSlowLinks(): void {
 }
 
 /** Queues packets from these addresses, and only these, to the Perl helper. If the helper has exited, all packets pass through. */
-async function handOver(addresses: readonly string[]): Promise<void> {
+async function queueToHelper(addresses: readonly string[]): Promise<void> {
   const rules = addresses.map(
     (address) => `-A ${chain} -s ${address} -j NFQUEUE --queue-num ${queueNumber} --queue-bypass`,
   );
-  await run('iptables-restore', ['--noflush'], ['*filter', `:${chain} - [0:0]`, ...rules, 'COMMIT', ''].join('\n'));
-  const isLinked = await run('iptables', ['-C', 'INPUT', '-j', chain]).then(
-    () => true,
-    () => false,
-  );
-  if (!isLinked) await run('iptables', ['-I', 'INPUT', '-j', chain]);
+  await exec('iptables-restore', ['--noflush'], ['*filter', `:${chain} - [0:0]`, ...rules, 'COMMIT', ''].join('\n'));
+  const hasJumpRule = await succeeds(exec('iptables', ['-C', 'INPUT', '-j', chain]));
+  if (!hasJumpRule) await exec('iptables', ['-I', 'INPUT', '-j', chain]);
 }
 
-function ruleOf(address: string, condition: CombinedCondition): string {
-  const { lossRatio, reorderRatio, lostAnswerRatio, bandwidthBytesPerS, delays } = condition;
+function formatRule(address: string, condition: CombinedCondition): string {
+  const { lossRatio, reorderRatio, responseLossRatio, bandwidthBytesPerS, delays } = condition;
   const rate = bandwidthBytesPerS === Infinity ? 0 : bandwidthBytesPerS;
-  return [address, lossRatio, reorderRatio, lostAnswerRatio, rate, delays.map(delayInWords).join('+')].join(',');
+  return [address, lossRatio, reorderRatio, responseLossRatio, rate, delays.map(formatDelay).join('+')].join(',');
 }
 
-function countsOf(line: string): [string, LinkTraffic] {
+function parseTrafficCounts(line: string): [string, LinkTraffic] {
   const [address = '', ...counts] = line.split(',');
-  const [sent = 0, lost = 0, reordered = 0, lostAnswers = 0, delayed = 0, delayedS = 0] = counts.map(Number);
+  const [sent = 0, lost = 0, reordered = 0, lostResponses = 0, delayed = 0, delayedS = 0] = counts.map(Number);
   return [
     address,
-    { ...noTraffic, sent, messages: sent, lost, reordered, lostAnswers, delayed, delayedNs: delayedS * 1e9 },
+    { ...noTraffic, sent, messages: sent, lost, reordered, lostResponses, delayed, delayedNs: delayedS * 1e9 },
   ];
 }

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The processors that there is machine code for, in the order of the columns of `node-image/system-calls.txt`. */
+/** The supported CPU architectures, in the column order of `node-image/system-calls.txt`. */
 export const processors = ['x86-64', 'arm64'] as const;
 export type Processor = (typeof processors)[number];
 
-/** Returns the numbers of a processor's system calls by name. `folder` has the file `system-calls.txt`. */
-export function systemCalls(folder: string, processor: Processor): ReadonlyMap<string, number> {
+/** Returns an architecture's system call numbers by name. `folder` contains `system-calls.txt`. */
+export function readSyscallNumbers(folder: string, processor: Processor): ReadonlyMap<string, number> {
   const lines = readFileSync(join(folder, 'system-calls.txt'), 'utf8').split('\n');
   return new Map(
     lines.flatMap((line) => {
@@ -19,5 +19,5 @@ export function systemCalls(folder: string, processor: Processor): ReadonlyMap<s
 
 /** The bits of a futex call's second argument that hold its command. */
 export const futexCommandBits = 0x7f;
-/** The futex commands whose timeout is a point in time: LOCK_PI, WAIT_BITSET, WAIT_REQUEUE_PI and LOCK_PI2. */
+/** The futex commands with an absolute timeout: LOCK_PI, WAIT_BITSET, WAIT_REQUEUE_PI and LOCK_PI2. */
 export const absoluteFutexCommands: readonly number[] = [6, 9, 11, 13];

@@ -41,13 +41,13 @@ export interface Vdso {
   readonly processor: Processor;
   readonly code: Buffer;
   /** The offset of the unused space at the end of the vDSO, where `code` is written. */
-  readonly freeAt: number;
+  readonly freeOffset: number;
   readonly jumps: readonly PatchPart[];
 }
 
 /** Bytes to be written at an offset in the vDSO. */
 export interface PatchPart {
-  readonly at: number;
+  readonly offset: number;
   readonly bytes: Buffer;
 }
 
@@ -60,138 +60,140 @@ const shiftsLength = 48;
 /** Reads the vDSO from the agent's own memory, where it is unpatched. */
 export function readVdso(): Vdso {
   const architecture = architectures[process.arch];
-  const mapping = mappingOf(process.pid);
+  const mapping = findVdsoMapping(process.pid);
   if (architecture === undefined || mapping === null) {
-    throw new ChaosError('no-clock-faults', `clocks cannot be changed on processors of the kind ${process.arch}`);
+    throw new ChaosError('no-clock-faults', `clock faults are not supported on the CPU architecture ${process.arch}`);
   }
-  const image = peek(mapping, 0, mapping.length);
+  const image = readMemory(mapping, 0, mapping.length);
   const { processor } = architecture;
   const code = readFileSync(`/app/machine-code/clock-${processor}.bin`);
   const { symbols, loadedEnd } = parseElf(image);
-  const freeAt = Math.ceil(loadedEnd / 64) * 64;
-  if (freeAt + code.length > image.length) {
-    throw new ChaosError('no-clock-faults', `the vDSO of this kernel has only ${image.length - freeAt} unused bytes`);
+  const freeOffset = Math.ceil(loadedEnd / 64) * 64;
+  if (freeOffset + code.length > image.length) {
+    throw new ChaosError('no-clock-faults', `the kernel's vDSO has only ${image.length - freeOffset} unused bytes`);
   }
-  const jumps = architecture.functions.flatMap((name, place) => {
-    const at = symbols.get(name);
-    if (at === undefined) return [];
-    return [{ at, bytes: architecture.jump(freeAt + code.readUInt32LE(shiftsLength + 4 * place) - at) }];
+  const jumps = architecture.functions.flatMap((name, index) => {
+    const offset = symbols.get(name);
+    if (offset === undefined) return [];
+    return [{ offset, bytes: architecture.jump(freeOffset + code.readUInt32LE(shiftsLength + 4 * index) - offset) }];
   });
   if (jumps.length === 0)
     throw new ChaosError('no-clock-faults', 'the vDSO of this kernel has no known clock function');
-  return { processor, code, freeAt, jumps };
+  return { processor, code, freeOffset, jumps };
 }
 
 /** Parses a 64-bit ELF image. Returns its function offsets by name and the end of its loaded segments. */
 function parseElf(image: Buffer): { readonly symbols: ReadonlyMap<string, number>; readonly loadedEnd: number } {
-  const word = (at: number): number => Number(image.readBigUInt64LE(at));
+  const readUint64 = (offset: number): number => Number(image.readBigUInt64LE(offset));
   let loadedEnd = 0;
-  let dynamicAt = 0;
-  for (let place = 0; place < image.readUInt16LE(56); place++) {
-    const header = word(32) + place * image.readUInt16LE(54);
-    if (image.readUInt32LE(header) === 1) loadedEnd = Math.max(loadedEnd, word(header + 16) + word(header + 40));
-    if (image.readUInt32LE(header) === 2) dynamicAt = word(header + 16);
+  let dynamicOffset = 0;
+  for (let index = 0; index < image.readUInt16LE(56); index++) {
+    const header = readUint64(32) + index * image.readUInt16LE(54);
+    if (image.readUInt32LE(header) === 1)
+      loadedEnd = Math.max(loadedEnd, readUint64(header + 16) + readUint64(header + 40));
+    if (image.readUInt32LE(header) === 2) dynamicOffset = readUint64(header + 16);
   }
   const tags = new Map<number, number>();
-  for (let at = dynamicAt; word(at) !== 0; at += 16) tags.set(word(at), word(at + 8));
-  const [strings = 0, first = 0] = [tags.get(5), tags.get(6)];
+  for (let offset = dynamicOffset; readUint64(offset) !== 0; offset += 16)
+    tags.set(readUint64(offset), readUint64(offset + 8));
+  const [stringTable = 0, symbolTable = 0] = [tags.get(5), tags.get(6)];
   const symbols = new Map<string, number>();
   // The symbol table's length is not recorded. The string table follows it directly, so read symbols until the string table begins.
-  for (let at = first; at < strings; at += 24) {
-    const name = strings + image.readUInt32LE(at);
-    symbols.set(image.toString('latin1', name, image.indexOf(0, name)), word(at + 8));
+  for (let offset = symbolTable; offset < stringTable; offset += 24) {
+    const name = stringTable + image.readUInt32LE(offset);
+    symbols.set(image.toString('latin1', name, image.indexOf(0, name)), readUint64(offset + 8));
   }
   return { symbols, loadedEnd };
 }
 
 /** The location of the vDSO in a process's memory. */
-interface Mapping {
+interface VdsoMapping {
   readonly pid: number;
   readonly start: number;
   readonly length: number;
 }
 
 /** Finds a process's vDSO mapping. Returns null if the process has exited or is 32-bit. */
-export function mappingOf(pid: number): Mapping | null {
+export function findVdsoMapping(pid: number): VdsoMapping | null {
   try {
-    const found = /^([0-9a-f]{9,})-([0-9a-f]+) .*\[vdso\]$/m.exec(readFileSync(`/proc/${pid}/maps`, 'latin1'));
-    if (found === null) return null;
-    const start = Number.parseInt(found[1] ?? '', 16);
-    return { pid, start, length: Number.parseInt(found[2] ?? '', 16) - start };
+    const match = /^([0-9a-f]{9,})-([0-9a-f]+) .*\[vdso\]$/m.exec(readFileSync(`/proc/${pid}/maps`, 'latin1'));
+    if (match === null) return null;
+    const start = Number.parseInt(match[1] ?? '', 16);
+    return { pid, start, length: Number.parseInt(match[2] ?? '', 16) - start };
   } catch {
     return null;
   }
 }
 
 /** Returns the patch that gives a process these clock shifts, in write order: first the code, then the jumps to it. */
-export function patchOf({ code, freeAt, jumps }: Vdso, shifts: ClockShifts): readonly PatchPart[] {
-  return [{ at: freeAt, bytes: Buffer.concat([encoded(shifts), code.subarray(shiftsLength)]) }, ...jumps];
+export function buildPatch({ code, freeOffset, jumps }: Vdso, shifts: ClockShifts): readonly PatchPart[] {
+  return [{ offset: freeOffset, bytes: Buffer.concat([encodeShifts(shifts), code.subarray(shiftsLength)]) }, ...jumps];
 }
 
-export function isShifted({ jumps }: Vdso, mapping: Mapping): boolean {
-  return jumps.every(({ at, bytes }) => peek(mapping, at, bytes.length).equals(bytes));
+export function isPatched({ jumps }: Vdso, mapping: VdsoMapping): boolean {
+  return jumps.every(({ offset, bytes }) => readMemory(mapping, offset, bytes.length).equals(bytes));
 }
 
 /**
  * Whether patching this stopped process now would overwrite code that one of its threads is executing. That code is either our replacement functions,
  * or the first bytes of a vDSO function, where the jump is written.
  */
-export function isInside({ code, freeAt, jumps }: Vdso, { pid, start }: Mapping): boolean {
-  return threadAddresses(pid).some((address) => {
-    const place = address - start;
+export function isExecutingPatchArea({ code, freeOffset, jumps }: Vdso, { pid, start }: VdsoMapping): boolean {
+  return instructionPointers(pid).some((address) => {
+    const instructionOffset = address - start;
     return (
-      (place >= freeAt && place < freeAt + code.length) ||
-      jumps.some(({ at, bytes }) => place > at && place < at + bytes.length)
+      (instructionOffset >= freeOffset && instructionOffset < freeOffset + code.length) ||
+      jumps.some(({ offset, bytes }) => instructionOffset > offset && instructionOffset < offset + bytes.length)
     );
   });
 }
 
 /** Returns each thread's instruction pointer. */
-function threadAddresses(pid: number): number[] {
+function instructionPointers(pid: number): number[] {
   return listOrEmpty(`/proc/${pid}/task`).map((thread) => {
     const fields = readOrEmpty(`/proc/${pid}/task/${thread}/syscall`).trim().split(' ');
     return Number.parseInt(fields.at(-1) ?? '', 16);
   });
 }
 
-function encoded({ wall, monotonic }: ClockShifts): Buffer {
+function encodeShifts({ wall, monotonic }: ClockShifts): Buffer {
   const bytes = Buffer.alloc(shiftsLength);
-  for (const [place, { anchorNs, offsetNs, gain }] of [wall, monotonic].entries()) {
-    bytes.writeBigInt64LE(BigInt(Math.round(anchorNs)), place * 24);
-    bytes.writeBigInt64LE(BigInt(Math.round(offsetNs)), place * 24 + 8);
-    bytes.writeBigInt64LE(BigInt(Math.round(gain * 2 ** 32)), place * 24 + 16);
+  for (const [index, { anchorNs, offsetNs, drift }] of [wall, monotonic].entries()) {
+    bytes.writeBigInt64LE(BigInt(Math.round(anchorNs)), index * 24);
+    bytes.writeBigInt64LE(BigInt(Math.round(offsetNs)), index * 24 + 8);
+    bytes.writeBigInt64LE(BigInt(Math.round(drift * 2 ** 32)), index * 24 + 16);
   }
   return bytes;
 }
 
-export function peek({ pid, start }: Mapping, at: number, length: number): Buffer {
+export function readMemory({ pid, start }: VdsoMapping, offset: number, length: number): Buffer {
   const bytes = Buffer.alloc(length);
-  withMemory(pid, 'r', (memory) => readSync(memory, bytes, 0, length, start + at));
+  withMemory(pid, 'r', (fd) => readSync(fd, bytes, 0, length, start + offset));
   return bytes;
 }
 
-export function poke({ pid, start }: Mapping, at: number, bytes: Buffer): void {
-  withMemory(pid, 'r+', (memory) => writeSync(memory, bytes, 0, bytes.length, start + at));
+export function writeMemory({ pid, start }: VdsoMapping, offset: number, bytes: Buffer): void {
+  withMemory(pid, 'r+', (fd) => writeSync(fd, bytes, 0, bytes.length, start + offset));
 }
 
-/** Does nothing if the process has ended, as it may at any moment. Throws `no-clock-faults` if the kernel refuses the access. */
-function withMemory(pid: number, flags: 'r' | 'r+', use: (memory: number) => number): void {
-  let memory: number | null = null;
+/** Does nothing if the process has exited. Throws `no-clock-faults` if the kernel refuses the access. */
+function withMemory(pid: number, flags: 'r' | 'r+', use: (fd: number) => number): void {
+  let fd: number | null = null;
   try {
-    memory = openSync(`/proc/${pid}/mem`, flags);
-    use(memory);
+    fd = openSync(`/proc/${pid}/mem`, flags);
+    use(fd);
   } catch (cause) {
-    if (mappingOf(pid) === null) return;
+    if (findVdsoMapping(pid) === null) return;
     throw new ChaosError(
       'no-clock-faults',
-      `the clock functions of a process cannot be changed: ${(cause as Error).message}`,
+      `cannot patch the clock functions of a process: ${(cause as Error).message}`,
       {
         remedy:
-          'The kernel must allow writes to /proc/PID/mem (proc_mem.force_override=always). Otherwise leave out the nemesis clock.',
+          'The kernel must allow writes to /proc/PID/mem (proc_mem.force_override=always). Otherwise run without the clock nemesis.',
         cause,
       },
     );
   } finally {
-    if (memory !== null) closeSync(memory);
+    if (fd !== null) closeSync(fd);
   }
 }

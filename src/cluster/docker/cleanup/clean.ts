@@ -1,12 +1,12 @@
 import { asChaosError } from '../../../base/errors.ts';
 import { connectEngine, describeOwner, type Engines, labelNames, ownerState } from '../engine.ts';
-import { type Removed, removeFromEngines } from './removal.ts';
+import { type RemovedResource, removeFromEngines } from './removal.ts';
 
 export interface CleanReport {
-  readonly removed: readonly Removed[];
+  readonly removed: readonly RemovedResource[];
   readonly kept: readonly { readonly run: string; readonly reason: string }[];
   /** One error for each engine that did not respond. These engines may still hold containers and networks from old runs. */
-  readonly silent: readonly string[];
+  readonly engineErrors: readonly string[];
 }
 
 /**
@@ -16,26 +16,30 @@ export interface CleanReport {
 export async function cleanDocker(
   options: { readonly all?: boolean; readonly engines?: readonly string[] } = {},
 ): Promise<CleanReport> {
-  const { engines, silent } = await answering(options.engines ?? []);
-  const removed: Removed[] = [];
+  const { engines, engineErrors } = await connectReachable(options.engines ?? []);
+  const removed: RemovedResource[] = [];
   const kept: { run: string; reason: string }[] = [];
-  for (const cluster of await clusters(engines)) {
+  for (const cluster of await findClusters(engines)) {
     const reason = options.all ? null : reasonToKeep(cluster);
-    const keep = (why: string): void => void kept.push({ run: cluster.run, reason: why });
+    const keep = (message: string): void => void kept.push({ run: cluster.run, reason: message });
     if (reason === null) removed.push(...(await removeFromEngines(engines, cluster.id, keep)));
     else keep(reason);
   }
-  return { removed, kept, silent };
+  return { removed, kept, engineErrors };
 }
 
 /** Returns the engines that respond, and an error for each one that does not. Rejects only if none responds. */
-async function answering(addresses: readonly string[]): Promise<{ engines: Engines; silent: readonly string[] }> {
-  const given = addresses.length === 0 ? [undefined] : addresses;
-  const asked = await Promise.allSettled(given.map((address) => connectEngine(address)));
-  const [first, ...others] = asked.flatMap((each) => (each.status === 'fulfilled' ? each.value : []));
-  const errors = asked.flatMap((each) => (each.status === 'rejected' ? asChaosError(each.reason, 'no engine') : []));
+async function connectReachable(
+  addresses: readonly string[],
+): Promise<{ engines: Engines; engineErrors: readonly string[] }> {
+  const candidates = addresses.length === 0 ? [undefined] : addresses;
+  const results = await Promise.allSettled(candidates.map((address) => connectEngine(address)));
+  const [first, ...others] = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
+  const errors = results.flatMap((result) =>
+    result.status === 'rejected' ? asChaosError(result.reason, 'Docker') : [],
+  );
   if (first === undefined) throw errors[0];
-  return { engines: [first, ...others], silent: errors.map(({ message }) => message) };
+  return { engines: [first, ...others], engineErrors: errors.map(({ message }) => message) };
 }
 
 interface FoundCluster {
@@ -43,7 +47,7 @@ interface FoundCluster {
   readonly run: string;
   readonly owner: string | undefined;
   readonly createdMs: number;
-  agentRuns: boolean;
+  hasRunningAgent: boolean;
 }
 
 /**
@@ -56,39 +60,39 @@ function reasonToKeep(cluster: FoundCluster): string | null {
   const owner = describeOwner(cluster.owner);
   switch (ownerState(cluster.owner)) {
     case 'alive':
-      return `${owner} is running it`;
+      return `its controller (${owner}) is still running`;
     case 'dead':
       return null;
     case 'unknown':
       // Agents exit with their controller, so a running agent proves that the remote controller is alive.
-      if (cluster.agentRuns) return `its agents are running, so ${owner} is`;
-      return Date.now() - cluster.createdMs < startupGraceMs ? `${owner} may be starting it` : null;
+      if (cluster.hasRunningAgent) return `its agents are running, so its controller (${owner}) is alive`;
+      return Date.now() - cluster.createdMs < startupGraceMs ? `its controller (${owner}) may be starting it` : null;
   }
 }
 
-async function clusters(engines: Engines): Promise<FoundCluster[]> {
+async function findClusters(engines: Engines): Promise<FoundCluster[]> {
   const filters = { label: [labelNames.cluster] };
   const [containers, networks] = await Promise.all([
     Promise.all(engines.map(({ docker }) => docker.listContainers({ all: true, filters }))),
     Promise.all(engines.map(({ docker }) => docker.listNetworks({ filters }))),
   ]);
-  const found = new Map<string, FoundCluster>();
-  const clusterOf = (labels: Readonly<Record<string, string>>): FoundCluster => {
+  const clustersById = new Map<string, FoundCluster>();
+  const getCluster = (labels: Readonly<Record<string, string>>): FoundCluster => {
     const id = labels[labelNames.cluster] ?? '';
-    const cluster = found.get(id) ?? {
+    const cluster = clustersById.get(id) ?? {
       id,
       run: labels[labelNames.run] ?? id,
       owner: labels[labelNames.owner],
       createdMs: Date.parse(labels[labelNames.created] ?? '') || 0,
-      agentRuns: false,
+      hasRunningAgent: false,
     };
-    found.set(id, cluster);
+    clustersById.set(id, cluster);
     return cluster;
   };
   for (const { Labels, State } of containers.flat()) {
-    const cluster = clusterOf(Labels);
-    if (Labels[labelNames.role] === 'agent' && State === 'running') cluster.agentRuns = true;
+    const cluster = getCluster(Labels);
+    if (Labels[labelNames.role] === 'agent' && State === 'running') cluster.hasRunningAgent = true;
   }
-  for (const { Labels } of networks.flat()) clusterOf(Labels ?? {});
-  return [...found.values()];
+  for (const { Labels } of networks.flat()) getCluster(Labels ?? {});
+  return [...clustersById.values()];
 }

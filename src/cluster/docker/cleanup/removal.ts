@@ -1,63 +1,64 @@
 import type Docker from 'dockerode';
 import { ChaosError } from '../../../base/errors.ts';
 import type { Deadline } from '../../../base/ports/clock.ts';
-import { patientDeadline } from '../../../base/real/patience.ts';
-import { type Engine, type Engines, engineMessage, engineStatus, labelNames, withinMs } from '../engine.ts';
+import { loadScaledDeadline } from '../../../base/real/load-scaling.ts';
+import { settleAll } from '../agent/promises.ts';
+import { type Engine, type Engines, engineMessage, engineStatus, labelNames, withEngineTimeout } from '../engine.ts';
 
-export interface Removed {
+export interface RemovedResource {
   readonly kind: 'container' | 'network';
   readonly name: string;
   readonly run: string;
 }
 
-const deadlineMs = 20_000;
-const retryMs = 50;
+const removalTimeoutMs = 20_000;
+const retryDelayMs = 50;
 
 /** How long to give the engine to notice that the last container has left a network, in milliseconds. */
-const emptyNetworkMs = 5000;
+const emptyNetworkTimeoutMs = 5000;
 
 /** The timeout for removing a cluster from one engine, in milliseconds. An unreachable engine would never respond. */
-const engineMs = 30_000;
+const engineTimeoutMs = 30_000;
 
 /**
  * Removes all of a cluster's containers, volumes and networks, regardless of their state. Rejects with `not-removed` if anything remains, with one
  * exception.
  *
- * A busy engine may get stuck and refuse to remove an empty network until the engine is restarted. That only produces a warning through `say`.
+ * A busy engine may get stuck and refuse to remove an empty network until the engine is restarted. That only produces a warning through `log`.
  */
 export async function removeCluster(
   docker: Docker,
   clusterId: string,
-  say: (line: string) => void = () => undefined,
+  log: (line: string) => void = () => undefined,
   withNetworks = true,
-): Promise<Removed[]> {
+): Promise<RemovedResource[]> {
   const filters = { label: [`${labelNames.cluster}=${clusterId}`] };
-  const removed = new Map<string, Removed>();
-  const deadline = patientDeadline(deadlineMs);
+  const removed = new Map<string, RemovedResource>();
+  const deadline = loadScaledDeadline(removalTimeoutMs);
   let emptyDeadline: Deadline | null = null;
-  let obstacle: unknown;
+  let lastError: unknown;
   // Repeat until nothing is left, because removals can fail temporarily. An agent's container may already be removing itself after exiting, and a
   // network cannot be removed while a container is still leaving it.
   for (;;) {
     const containers = await docker.listContainers({ all: true, filters });
     const networks = containers.length > 0 || !withNetworks ? [] : await docker.listNetworks({ filters });
     if (containers.length === 0 && networks.length === 0) return [...removed.values()];
-    emptyDeadline = containers.length > 0 ? null : (emptyDeadline ?? patientDeadline(emptyNetworkMs));
-    if (emptyDeadline?.isOver() && engineMessage(obstacle).includes('has active endpoints')) {
+    emptyDeadline = containers.length > 0 ? null : (emptyDeadline ?? loadScaledDeadline(emptyNetworkTimeoutMs));
+    if (emptyDeadline?.isExpired() && engineMessage(lastError).includes('has active endpoints')) {
       for (const { Id, Name } of networks) {
         removed.delete(Id);
-        say(
-          `the Docker engine does not remove the empty network ${Name} (${engineMessage(obstacle)}). ` +
+        log(
+          `the Docker engine failed to remove the empty network ${Name} (${engineMessage(lastError)}). ` +
             'Restart the engine, then run `raft-chaos doctor clean`.',
         );
       }
       return [...removed.values()];
     }
-    if (deadline.isOver()) throw notRemoved(containers, networks, obstacle);
-    const attempt = async (item: Removed, id: string, remove: () => Promise<unknown>): Promise<void> => {
+    if (deadline.isExpired()) throw removalError(containers, networks, lastError);
+    const attempt = async (item: RemovedResource, id: string, remove: () => Promise<unknown>): Promise<void> => {
       removed.set(id, item);
       await remove().catch((thrown: unknown) => {
-        if (engineStatus(thrown) !== 404) obstacle = thrown;
+        if (engineStatus(thrown) !== 404) lastError = thrown;
       });
     };
     await Promise.all([
@@ -74,7 +75,8 @@ export async function removeCluster(
         ),
       ),
     ]);
-    if (containers.length > 0 || obstacle !== undefined) await new Promise((resolve) => setTimeout(resolve, retryMs));
+    if (containers.length > 0 || lastError !== undefined)
+      await new Promise((resolve) => setTimeout(resolve, retryDelayMs));
   }
 }
 
@@ -85,12 +87,12 @@ export async function removeCluster(
 export async function removeFromEngines(
   engines: Engines,
   clusterId: string,
-  say?: (line: string) => void,
-): Promise<Removed[]> {
+  log?: (line: string) => void,
+): Promise<RemovedResource[]> {
   const [first] = engines;
-  const removeFrom = async ({ docker, address }: Engine, withNetworks: boolean): Promise<Removed[]> => {
+  const removeFrom = async ({ docker, address }: Engine, withNetworks: boolean): Promise<RemovedResource[]> => {
     try {
-      return await withinMs(engineMs, removeCluster(docker, clusterId, say, withNetworks));
+      return await withEngineTimeout(engineTimeoutMs, removeCluster(docker, clusterId, log, withNetworks));
     } catch (cause) {
       if (cause instanceof ChaosError) throw cause;
       throw new ChaosError('not-removed', `the Docker engine at ${address}: ${engineMessage(cause)}`, {
@@ -99,25 +101,20 @@ export async function removeFromEngines(
       });
     }
   };
-  const all = await Promise.allSettled(engines.map((engine) => removeFrom(engine, engine !== first)));
-  if (all[0]?.status === 'fulfilled') all.push(...(await Promise.allSettled([removeFrom(first, true)])));
-  return all.flatMap((settled) => {
-    if (settled.status === 'rejected') throw settled.reason;
-    return settled.value;
-  });
+  const removals = engines.map((engine) => removeFrom(engine, engine !== first));
+  const [firstResult] = await Promise.allSettled(removals);
+  if (firstResult?.status === 'fulfilled') removals.push(removeFrom(first, true));
+  return (await settleAll(removals)).flat();
 }
 
-const remedy = 'Remove the rest later with `raft-chaos doctor clean`, and with the --engines of the run.';
+const remedy = 'Run `raft-chaos doctor clean` later, with the same --engines as the run.';
 
-function notRemoved(
+function removalError(
   containers: readonly Docker.ContainerInfo[],
   networks: readonly Docker.NetworkInspectInfo[],
-  obstacle: unknown,
+  lastError: unknown,
 ): ChaosError {
   const names = [...containers.map(({ Names, Id }) => Names[0] ?? Id), ...networks.map(({ Name }) => Name)];
-  return new ChaosError(
-    'not-removed',
-    `still there after many attempts: ${names.join(', ')} (${engineMessage(obstacle)})`,
-    { remedy, cause: obstacle },
-  );
+  const message = `timed out removing ${names.join(', ')} (${engineMessage(lastError)})`;
+  return new ChaosError('not-removed', message, { remedy, cause: lastError });
 }

@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { ChaosError } from '../../../base/errors.ts';
+import { loadScaledTimeout } from '../../../base/real/load-scaling.ts';
 import { builtFolder } from '../../../base/real/package-folder.ts';
-import { patientTimeout } from '../../../base/real/patience.ts';
-import { notBuilt } from '../images/build-context.ts';
+import { notBuiltError } from '../images/build-context.ts';
 
 /** The controller's connection to its watchdog, which removes the cluster if this process exits without calling `dismiss`. */
 export interface Watchdog {
@@ -24,19 +24,19 @@ export interface GuardedCluster {
 }
 
 const program = 'cluster/docker/cleanup/watchdog.js';
-const armWithinMs = 20_000;
-const endWithinMs = 2_000;
+const startTimeoutMs = 20_000;
+const exitTimeoutMs = 2_000;
 
 /** Starts the watchdog and waits until it is ready. Rejects with `not-built` or `no-watchdog`. */
-export async function armWatchdog(guarded: GuardedCluster): Promise<Watchdog> {
+export async function armWatchdog(cluster: GuardedCluster): Promise<Watchdog> {
   const path = join(builtFolder, program);
-  if (!existsSync(path)) throw notBuilt(program);
+  if (!existsSync(path)) throw notBuiltError(program);
   // Spawn the watchdog detached, so that it does not receive Ctrl-C or other signals sent to the controller's process group.
-  const child = spawn(process.execPath, [path, JSON.stringify(guarded)], {
+  const child = spawn(process.execPath, [path, JSON.stringify(cluster)], {
     detached: true,
     stdio: ['pipe', 'pipe', 'pipe'],
   });
-  const ended = new Promise<void>((resolve) => {
+  const exited = new Promise<void>((resolve) => {
     child.once('exit', () => resolve());
     child.once('error', () => resolve());
   });
@@ -44,22 +44,22 @@ export async function armWatchdog(guarded: GuardedCluster): Promise<Watchdog> {
   child.stdin.on('error', () => undefined);
 
   await new Promise<void>((resolve, reject) => {
-    let complaint = '';
+    let stderrTail = '';
     const fail = (reason: string) => {
       cancelTimeout();
       child.kill('SIGKILL');
       reject(
-        new ChaosError('no-watchdog', `the process that cleans up after a crash does not start: ${reason}`, {
+        new ChaosError('no-watchdog', `failed to start the cleanup watchdog: ${reason}`, {
           remedy: 'make sure that this machine can start one more Node.js process',
         }),
       );
     };
-    const cancelTimeout = patientTimeout(armWithinMs, () => fail('it did not report in time'));
+    const cancelTimeout = loadScaledTimeout(startTimeoutMs, () => fail('timed out waiting for it to become ready'));
     child.stderr.on('data', (text: Buffer) => {
-      complaint = (complaint + text.toString('utf8')).slice(-1000);
+      stderrTail = (stderrTail + text.toString('utf8')).slice(-1000);
     });
     child.once('error', (error) => fail(error.message));
-    child.once('exit', (code) => fail(complaint.trim() || `it ended with ${code}`));
+    child.once('exit', (code) => fail(stderrTail.trim() || `it exited with code ${code}`));
     child.stdout.once('data', () => {
       cancelTimeout();
       resolve();
@@ -72,9 +72,9 @@ export async function armWatchdog(guarded: GuardedCluster): Promise<Watchdog> {
   return {
     dismiss: async () => {
       child.stdin.end('done\n');
-      const timeout = setTimeout(() => child.kill('SIGKILL'), endWithinMs);
+      const timeout = setTimeout(() => child.kill('SIGKILL'), exitTimeoutMs);
       child.ref();
-      await ended;
+      await exited;
       clearTimeout(timeout);
     },
   };

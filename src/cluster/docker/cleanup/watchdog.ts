@@ -3,6 +3,7 @@
  * received `done` first, there is nothing to clean up. Its only argument is a JSON-encoded `GuardedCluster`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { succeeds } from '../agent/promises.ts';
 import { restoreServices } from '../compose/compose-project.ts';
 import { connectEngines } from '../engine.ts';
 import { removeFromEngines } from './removal.ts';
@@ -12,10 +13,10 @@ import type { GuardedCluster } from './watchdog-link.ts';
  * How long the watchdog keeps looking for more containers after its first successful cleanup, in milliseconds. A create request that the controller
  * sent just before dying may complete late.
  */
-const lateMs = 3_000;
-const retryMs = 200;
+const lateContainerWaitMs = 3_000;
+const retryDelayMs = 200;
 /** The cleanup timeout, in milliseconds. `raft-chaos doctor clean` can remove the rest later. */
-const giveUpMs = 120_000;
+const cleanupTimeoutMs = 120_000;
 
 // Ignore signals sent to the controller's process group, because the watchdog must outlive the controller.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) process.on(signal, () => undefined);
@@ -28,33 +29,27 @@ const engines = await connectEngines(addresses);
 for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);
 process.stdout.write('armed\n');
 
-const lastWords = await readAll(process.stdin);
-if (!lastWords.includes('done')) await removeLeftovers();
+const finalInput = await readAll(process.stdin);
+if (!finalInput.includes('done')) await removeLeftovers();
 process.exit(0);
 
 async function removeLeftovers(): Promise<void> {
-  setTimeout(() => process.exit(1), giveUpMs);
-  for (let answeredMs: number | null = null; ; await sleep(retryMs)) {
-    const isRestored = services.length === 0 || (await restored());
+  setTimeout(() => process.exit(1), cleanupTimeoutMs);
+  for (let firstSuccessMs: number | null = null; ; await sleep(retryDelayMs)) {
+    const isRestored =
+      services.length === 0 || (await succeeds(restoreServices(engines[0].docker, clusterId, services)));
     const removed = await removeFromEngines(engines, clusterId).catch(() => null);
     if (removed === null || !isRestored) continue;
-    answeredMs ??= Date.now();
-    if (removed.length === 0 && Date.now() - answeredMs > lateMs) return;
+    firstSuccessMs ??= Date.now();
+    if (removed.length === 0 && Date.now() - firstSuccessMs > lateContainerWaitMs) return;
   }
-}
-
-function restored(): Promise<boolean> {
-  return restoreServices(engines[0].docker, clusterId, services).then(
-    () => true,
-    () => false,
-  );
 }
 
 /** Reads until end of input or a read error. */
 async function readAll(input: AsyncIterable<Buffer>): Promise<string> {
   let text = '';
   try {
-    for await (const piece of input) text += piece.toString('latin1');
+    for await (const chunk of input) text += chunk.toString('latin1');
   } catch {
     // Treat a broken connection as end of input.
   }

@@ -5,16 +5,16 @@ import { assert } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
 import type { PlannedNode } from '../../../system/definition.ts';
 import { tryConnection } from '../agent/connection.ts';
-import { diskReportOf } from '../agent/disk.ts';
-import { serialQueue } from '../agent/in-order.ts';
-import type { AgentCalls, AgentOperation, LinkFaultsAt, NodeSignal, Sighting } from '../agent/protocol.ts';
+import { parseDiskReport } from '../agent/disk.ts';
+import { serialQueue, settleAll, succeeds } from '../agent/promises.ts';
+import type { AgentCalls, AgentOperation, NodeInspection, NodeLinkFaults, NodeSignal } from '../agent/protocol.ts';
 import type { AgentLink } from '../agent-link.ts';
+import { type Pod, startAttachedAgent } from '../create-pods.ts';
 import { type Engine, engineStatus, type Labels } from '../engine.ts';
-import { noEchoes } from '../faults/link-faults.ts';
-import { type Pod, startGuestAgent } from '../make-pods.ts';
-import { connectionWaitMs, NodeProcess } from '../node-process.ts';
-import { type NodeExit, type NodeLife, type NodeWatch, watchNodes } from '../node-watch.ts';
-import { addressesOf, clientNetworks, hasKeeper, type ServiceContainer } from './compose-project.ts';
+import { emptyEchoStats } from '../faults/link-faults.ts';
+import { connectTimeoutMs, NodeProcess } from '../node-process.ts';
+import { type Lifecycle, type NodeExit, type NodeWatch, watchNodes } from '../node-watch.ts';
+import { addressesOf, clientNetworks, hasSidecar, type ServiceContainer } from './compose-project.ts';
 
 export interface AttachRequest {
   readonly services: readonly ServiceContainer[];
@@ -23,17 +23,17 @@ export interface AttachRequest {
   readonly portOf: (node: string) => number;
   readonly labels: Labels;
   readonly agentImage: string;
-  /** Whether the agents of containers that have a keeper may hurt their disks. */
-  readonly hurtsDisks: boolean;
+  /** Whether the agents of containers that have a sidecar may inject disk faults. */
+  readonly diskFaultsEnabled: boolean;
   /** Receives the subscription to the containers' start and exit events as soon as it is created. The caller must close the subscription. */
-  readonly watching: (watch: NodeWatch) => void;
-  readonly ended: (exit: NodeExit) => Promise<void>;
-  readonly started: (node: string) => void;
+  readonly onWatch: (watch: NodeWatch) => void;
+  readonly onExit: (exit: NodeExit) => Promise<void>;
+  readonly onStart: (node: string) => void;
   /** Called after a container restarts. Its new agent has no faults applied yet, and its address may have changed. */
-  readonly startedAgain: (node: string) => Promise<void>;
-  readonly faultsAt: (node: string) => LinkFaultsAt;
-  readonly linked: (node: string, link: GuestAgent) => void;
-  readonly made: (pod: Pod) => void;
+  readonly onRestart: (node: string) => Promise<void>;
+  readonly linkFaultsFor: (node: string) => NodeLinkFaults;
+  readonly onAgentStarted: (node: string, link: ComposeAgent) => void;
+  readonly onPodCreated: (pod: Pod) => void;
 }
 
 /**
@@ -47,122 +47,124 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
   const { docker } = engine;
   const { services } = request;
   const networks = await clientNetworks(docker, services);
-  const guests = new Map<string, GuestAgent>();
+  const agents = new Map<string, ComposeAgent>();
   const watch = await watchNodes([docker], {
     nodes: services.map(({ name }) => name),
     filters: { container: services.map(({ id }) => id) },
     nodeOf: ({ ID }) => services.find(({ id }) => id === ID)?.name,
-    ended: (exit) => {
-      guests.get(exit.node)?.ended();
-      return request.ended(exit);
+    onExit: (exit) => {
+      agents.get(exit.node)?.handleExit();
+      return request.onExit(exit);
     },
-    started: (node) => {
-      request.started(node);
+    onStart: (node) => {
+      request.onStart(node);
       // Ignore errors here, because the next request to the agent will report them.
-      guests
+      agents
         .get(node)
         ?.attach()
         .catch(() => undefined);
     },
   });
-  request.watching(watch);
+  request.onWatch(watch);
   const attached = services.map(async (service): Promise<PlannedNode> => {
     const { name, id } = service;
-    const life = watch.life(name);
-    life.begun();
-    const guest = new GuestAgent(docker, request, service, networks.get(name) ?? '', life);
-    guests.set(name, guest);
-    request.linked(name, guest);
-    await guest.attach();
-    request.made({
+    const lifecycle = watch.lifecycle(name);
+    lifecycle.markRunning();
+    const agent = new ComposeAgent(docker, request, service, networks.get(name) ?? '', lifecycle);
+    agents.set(name, agent);
+    request.onAgentStarted(name, agent);
+    await agent.attach();
+    request.onPodCreated({
       node: name,
       get address() {
-        return guest.address;
+        return agent.address;
       },
-      networks: Object.keys(guest.addresses),
+      networks: Object.keys(agent.addresses),
       get addresses() {
-        return guest.addresses;
+        return agent.addresses;
       },
       engine,
-      link: guest,
-      state: await guest.request('state', {}),
-      upgrade: () =>
-        Promise.reject(
-          new ChaosError(
-            'not-possible',
-            `${name} runs in a container that the harness did not create, so it cannot be upgraded`,
-          ),
-        ),
-      life,
-      process: new NodeProcess({ node: name, control: guest, container: docker.getContainer(id), life }),
+      link: agent,
+      state: await agent.request('state', {}),
+      upgrade: async () => {
+        throw new ChaosError('not-supported', `cannot upgrade ${name}: its container was not created by raft-chaos`);
+      },
+      lifecycle,
+      process: new NodeProcess({ node: name, control: agent, container: docker.getContainer(id), lifecycle }),
     });
     return {
       name,
       get host() {
-        return guest.address;
+        return agent.address;
       },
     };
   });
-  const settled = await Promise.allSettled(attached);
-  return settled.map((result) => {
-    if (result.status === 'rejected') throw result.reason;
-    return result.value;
-  });
+  return settleAll(attached);
 }
 
 /** A placeholder address for a stopped container, which has none. No packets are sent from it or delivered to it. */
 const noAddress = '255.255.255.255';
 
 /** Default replies to agent requests. They are used while the node's container is stopped and therefore has no agent. */
-const answersWithoutAgent: { readonly [Op in AgentOperation]?: AgentCalls[Op]['answer'] } = {
+const fallbackResults: { readonly [Op in AgentOperation]?: AgentCalls[Op]['result'] } = {
   links: null,
   traffic: {},
-  echo: noEchoes,
+  echo: emptyEchoStats,
   dropped: { inbound: {}, outbound: {} },
   probe: null,
-  heard: [],
+  probeSenders: [],
   outbound: [],
   listening: [],
   time: null,
   // Only containers without the launcher need these. Nothing is known about their disks.
-  ...{ disk: null, stopDisk: null, flipBit: null, power: null, diskReport: diskReportOf('') },
+  disk: null,
+  stopDisk: null,
+  flipBit: null,
+  power: null,
+  diskReport: parseDiskReport(''),
   uncorrectedWait: null,
 };
 
-/** The operations that concern the disk. A container's last agent answers them even after it has stopped, if a keeper holds its PID namespace. */
+/** The disk operations. A container's last agent still serves them after the container stops, if a sidecar holds its PID namespace. */
 const diskOperations: readonly AgentOperation[] = ['disk', 'stopDisk', 'diskReport', 'flipBit', 'flipBack', 'power'];
 
 /** The maximum number of attempts to reach or replace an agent that fails to start or respond. */
-const mostTries = 5;
-const pauseMs = 100;
+const maxAttempts = 5;
+const retryDelayMs = 100;
 
 /** The HTTP status that the engine returns when asked to kill a stopped container. */
-const statusOfNotRunning = 409;
+const notRunningStatus = 409;
 
 /** The agent for a container that the harness did not create. Each time the container restarts, a new agent replaces the old one. */
-export class GuestAgent implements AgentLink {
+export class ComposeAgent implements AgentLink {
   readonly needsFreezer = true;
   readonly #docker: Docker;
   readonly #request: AttachRequest;
   readonly #service: ServiceContainer;
   readonly #network: string;
-  readonly #life: NodeLife;
+  readonly #lifecycle: Lifecycle;
   #agent: Promise<AgentLink> = Promise.reject(new ChaosError('agent-lost', 'no agent has been started yet'));
-  #agentsMade = 0;
+  #agentCount = 0;
   /** The container's start count when its current agent started. */
-  #startsAtAgent = 0;
-  readonly #inOrder = serialQueue();
+  #startCountAtAttach = 0;
+  readonly #enqueue = serialQueue();
   #isClosed = false;
   /** The node's address on each network. Empty while the container is stopped, because its addresses may be reassigned to another container. */
   addresses: Readonly<Record<string, string>> = {};
   #lastAddress = noAddress;
 
-  constructor(docker: Docker, request: AttachRequest, service: ServiceContainer, network: string, life: NodeLife) {
+  constructor(
+    docker: Docker,
+    request: AttachRequest,
+    service: ServiceContainer,
+    network: string,
+    lifecycle: Lifecycle,
+  ) {
     this.#docker = docker;
     this.#request = request;
     this.#service = service;
     this.#network = network;
-    this.#life = life;
+    this.#lifecycle = lifecycle;
     this.#agent.catch(() => undefined);
   }
 
@@ -177,7 +179,7 @@ export class GuestAgent implements AgentLink {
    * port.
    */
   attach(): Promise<void> {
-    return this.#inOrder(async () => {
+    return this.#enqueue(async () => {
       if (this.#isClosed) return;
       this.addresses = await addressesOf(this.#docker, this.#service, this.#network);
       this.#lastAddress = this.address;
@@ -186,117 +188,114 @@ export class GuestAgent implements AgentLink {
         await this.#agent.then((agent) => agent.close()).catch(() => undefined);
         if (this.#isClosed) return;
         this.#agent = this.#startAgent();
-      } else if (hasKeeper(this.#service) && this.#life.starts > this.#startsAtAgent) {
-        this.#agent = this.#successorOf(await this.#agent);
+      } else if (hasSidecar(this.#service) && this.#lifecycle.startCount > this.#startCountAtAttach) {
+        this.#agent = this.#replaceAgent(await this.#agent);
       }
       // The node's address may have changed, so have the current faults sent to all agents again. Do not await this, so that the other agents are
       // updated while the new one starts.
-      this.#request.startedAgain(this.#service.name).catch(() => undefined);
+      this.#request.onRestart(this.#service.name).catch(() => undefined);
       const agent = await this.#agent;
       if (this.#isClosed) await agent.close();
     });
   }
 
   #hasAgent(): Promise<boolean> {
-    return this.#agent
-      .then((agent) => agent.request('state', {}))
-      .then(
-        () => true,
-        () => false,
-      );
+    return succeeds(this.#agent.then((agent) => agent.request('state', {})));
   }
 
   /**
-   * Replaces an agent that has survived its container, and is still in the old network namespace. It stays until the new one has reached the keeper,
-   * which undoes all disk faults when it has no agent. If the container has stopped again by then, it stays on.
+   * Replaces an agent that has survived its container, and is still in the old network namespace. It runs until the new one has connected to the sidecar,
+   * which undoes all disk faults when it has no agent. If the container has stopped again by then, the old agent is kept.
    */
-  async #successorOf(former: AgentLink): Promise<AgentLink> {
-    const { starts } = this.#life;
+  async #replaceAgent(previous: AgentLink): Promise<AgentLink> {
+    const { startCount } = this.#lifecycle;
     let next: AgentLink | null = null;
     try {
       next = await this.#startAgent();
       await next.request('state', {});
-      await former.close();
+      await previous.close();
       return next;
     } catch (thrown) {
       await next?.close();
-      if (!(await this.#isRunning()) || !this.#life.alive || this.#life.starts > starts) return former;
-      await former.close();
+      if (!(await this.#isRunning()) || !this.#lifecycle.alive || this.#lifecycle.startCount > startCount)
+        return previous;
+      await previous.close();
       throw thrown;
     }
   }
 
   #startAgent(): Promise<AgentLink> {
-    const { runId, labels, agentImage: image, hurtsDisks } = this.#request;
-    const usesKeeper = hurtsDisks && hasKeeper(this.#service);
-    this.#startsAtAgent = this.#life.starts;
+    const { runId, labels, agentImage: image, diskFaultsEnabled } = this.#request;
+    const usesSidecar = diskFaultsEnabled && hasSidecar(this.#service);
+    this.#startCountAtAttach = this.#lifecycle.startCount;
     const { name: node, id } = this.#service;
-    const containerName = `raft-chaos-${runId}-${node}-agent-${++this.#agentsMade}`;
-    return startGuestAgent(this.#docker, { node, guestOf: id, usesKeeper, containerName, image, labels });
+    const containerName = `raft-chaos-${runId}-${node}-agent-${++this.#agentCount}`;
+    return startAttachedAgent(this.#docker, { node, attachedTo: id, usesSidecar, containerName, image, labels });
   }
 
   /** Called when the container, and therefore its agent, has stopped. */
-  ended(): void {
+  handleExit(): void {
     this.addresses = {};
   }
 
   async request<Op extends AgentOperation>(
     op: Op,
     params: AgentCalls[Op]['params'],
-  ): Promise<AgentCalls[Op]['answer']> {
+  ): Promise<AgentCalls[Op]['result']> {
     try {
-      const hasSurvived = hasKeeper(this.#service) && (!this.#life.alive || this.#life.starts > this.#startsAtAgent);
-      if (hasSurvived && !diskOperations.includes(op))
-        throw new ChaosError('agent-lost', `the agent of ${this.#service.name} is that of a process that has ended`);
+      const isStaleAgent =
+        hasSidecar(this.#service) && (!this.#lifecycle.alive || this.#lifecycle.startCount > this.#startCountAtAttach);
+      if (isStaleAgent && !diskOperations.includes(op))
+        throw new ChaosError('agent-lost', `the agent of ${this.#service.name} is stale: its container has exited`);
       return await (await this.#agent).request(op, params);
     } catch (thrown) {
-      return this.#afterAttaching(thrown, answersWithoutAgent[op] as AgentCalls[Op]['answer'] | undefined, (agent) =>
+      return this.#retryWithNewAgent(thrown, fallbackResults[op] as AgentCalls[Op]['result'] | undefined, (agent) =>
         // When retrying a `links` request, send the current link faults rather than the original ones, which may be out of date by now.
-        agent.request(op, op === 'links' ? (this.#request.faultsAt(this.#service.name) as typeof params) : params),
+        agent.request(op, op === 'links' ? (this.#request.linkFaultsFor(this.#service.name) as typeof params) : params),
       );
     }
   }
 
   /**
-   * Retries a failed request, replacing the agent if it has died. If the node's container has stopped, resolves to the fallback reply `otherwise`, or
+   * Retries a failed request, replacing the agent if it has died. If the node's container has stopped, resolves to the fallback reply `fallback`, or
    * rejects if there is none. Makes several attempts, because the engine may report a container as running for a while after it has exited.
    */
-  async #afterAttaching<T>(
-    first: unknown,
-    otherwise: T | undefined,
-    ask: (agent: AgentLink) => Promise<T>,
+  async #retryWithNewAgent<T>(
+    firstError: unknown,
+    fallback: T | undefined,
+    send: (agent: AgentLink) => Promise<T>,
   ): Promise<T> {
-    let failure = first;
-    for (let tried = 1; tried <= mostTries; tried++) {
+    let lastError = firstError;
+    for (let attempt = 1; attempt <= maxAttempts; attempt++) {
       if (this.#isClosed) break;
       if (!(await this.#isRunning())) {
-        if (otherwise === undefined) break;
-        return otherwise;
+        if (fallback === undefined) break;
+        return fallback;
       }
       try {
         await this.attach();
-        return await ask(await this.#agent);
-      } catch (again) {
-        failure = again;
-        await sleep(pauseMs);
+        return await send(await this.#agent);
+      } catch (error) {
+        lastError = error;
+        await sleep(retryDelayMs);
       }
     }
-    throw failure;
+    throw lastError;
   }
 
   /** Sends SIGKILL through the engine rather than the agent, because a container's PID 1 ignores signals sent from inside the container. */
   async signal(signal: NodeSignal): Promise<number> {
-    assert(signal === 'SIGKILL', 'other signals would end the restart policy of the container');
-    const { starts } = this.#life;
+    assert(signal === 'SIGKILL', 'only SIGKILL is sent, because other signals disable the restart policy');
+    const { startCount } = this.#lifecycle;
     try {
       await this.#docker.getContainer(this.#service.id).kill({ signal });
       return 1;
     } catch (thrown) {
-      if (engineStatus(thrown) === statusOfNotRunning) return 0;
+      if (engineStatus(thrown) === notRunningStatus) return 0;
       // A busy engine may report an error even though it killed the container. So the kill counts as successful if the container has stopped or
       // restarted since the request.
-      const hasEnded = !this.#life.alive || this.#life.starts > starts || !(await this.#isRunning());
-      if (!hasEnded) throw thrown;
+      const hasExited = !this.#lifecycle.alive || this.#lifecycle.startCount > startCount || !(await this.#isRunning());
+      if (!hasExited) throw thrown;
       return 1;
     }
   }
@@ -305,32 +304,32 @@ export class GuestAgent implements AgentLink {
     return this.request('power', { state });
   }
 
-  async look(): Promise<Sighting> {
-    const where = {
+  async inspect(): Promise<NodeInspection> {
+    const target = {
       address: this.#lastAddress,
       port: this.#request.portOf(this.#service.name),
-      waitMs: connectionWaitMs,
+      waitMs: connectTimeoutMs,
     };
-    if (this.#life.alive) {
+    if (this.#lifecycle.alive) {
       try {
-        return await this.request('observe', where);
+        return await this.request('observe', target);
       } catch (thrown) {
         if (await this.#isRunning()) throw thrown;
       }
     }
-    return { process: null, connection: await tryConnection(where.address, where.port, where.waitMs) };
+    return { process: null, connection: await tryConnection(target.address, target.port, target.waitMs) };
   }
 
   async relay(): Promise<Duplex> {
-    const relayed = async (): Promise<Duplex> => (await this.#agent).relay();
-    return relayed().catch((thrown) => this.#afterAttaching(thrown, undefined, (agent) => agent.relay()));
+    const openRelay = async (): Promise<Duplex> => (await this.#agent).relay();
+    return openRelay().catch((thrown) => this.#retryWithNewAgent(thrown, undefined, (agent) => agent.relay()));
   }
 
   /** Closes the connection to the agent. If a replacement agent is being started, waits for it and closes that connection too. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#agent.then((agent) => agent.close()).catch(() => undefined);
-    await this.#inOrder(async () => undefined);
+    await this.#enqueue(async () => undefined);
   }
 
   async #isRunning(): Promise<boolean> {

@@ -2,22 +2,23 @@ import type Docker from 'dockerode';
 import { ChaosError } from '../../../base/errors.ts';
 import { pollUntil } from '../../../base/ports/clock.ts';
 import { realClock } from '../../../base/real/clock.ts';
-import { patientDeadline } from '../../../base/real/patience.ts';
+import { loadScaledDeadline } from '../../../base/real/load-scaling.ts';
+import { settleAll } from '../agent/promises.ts';
 import { labelNames } from '../engine.ts';
-import { insist } from '../insist.ts';
+import { retryUntil } from '../retry.ts';
 
 export interface ServiceContainer {
   /** The service name, which is also the node name. */
   readonly name: string;
   readonly id: string;
-  /** The container's labels, which say how docker-compose has made it. */
+  /** The container's labels, which record its docker-compose project and service. */
   readonly labels: Readonly<Record<string, string>>;
   /** Whether its service has several containers. */
   readonly isReplica: boolean;
 }
 
-/** Whether the container runs under the launcher, in the PID namespace of a keeper. See `compose-override.ts`. */
-export function hasKeeper({ labels }: ServiceContainer): boolean {
+/** Whether the container runs under the launcher, in the PID namespace of a sidecar. See `compose-override.ts`. */
+export function hasSidecar({ labels }: ServiceContainer): boolean {
   return labelNames.launcher in labels;
 }
 
@@ -28,7 +29,7 @@ const numberLabel = 'com.docker.compose.container-number';
 
 /**
  * Finds each service's container. For a replicated service, a name such as `orders-2` selects the second replica of `orders`. Rejects with
- * `no-service` if a service is not running, `unsuitable-service` if a name matches several containers, or `project-in-use` if another run is already
+ * `no-service` if a service is not running, `unsupported-service` if a name matches several containers, or `project-in-use` if another run is already
  * testing them.
  */
 export async function findServices(
@@ -36,31 +37,28 @@ export async function findServices(
   project: string,
   services: readonly string[],
 ): Promise<readonly ServiceContainer[]> {
-  const all = await docker.listContainers({ all: true, filters: { label: [projectLabel] } });
-  const running = all.filter(
+  const allContainers = await docker.listContainers({ all: true, filters: { label: [projectLabel] } });
+  const running = allContainers.filter(
     ({ Labels, State }) => Labels[projectLabel] === project && State === 'running' && !isOneOff(Labels),
   );
-  const guests = await docker.listContainers({ filters: { label: [labelNames.guestOf] } });
-  const taken = guests.find(({ Labels }) => {
-    const host = all.find(({ Id }) => Id === Labels[labelNames.guestOf]);
-    return host?.Labels[projectLabel] === project && services.some((service) => isNamed(service, host.Labels));
+  const agents = await docker.listContainers({ filters: { label: [labelNames.attachedTo] } });
+  const busyAgent = agents.find(({ Labels }) => {
+    const host = allContainers.find(({ Id }) => Id === Labels[labelNames.attachedTo]);
+    return host?.Labels[projectLabel] === project && services.some((service) => matchesNode(service, host.Labels));
   });
-  if (taken !== undefined) {
-    throw new ChaosError(
-      'project-in-use',
-      `the run ${taken.Labels[labelNames.run]} is testing the project ${project}`,
-      {
-        remedy: 'Wait for its end. If its controller is dead, `raft-chaos doctor clean` removes what is left of it.',
-      },
-    );
+  if (busyAgent !== undefined) {
+    const run = busyAgent.Labels[labelNames.run];
+    throw new ChaosError('project-in-use', `the project ${project} is in use by the run ${run}`, {
+      remedy: 'Wait for that run to finish. If its controller has died, run `raft-chaos doctor clean`.',
+    });
   }
   return services.map((service) => {
-    const containers = running.filter(({ Labels }) => isNamed(service, Labels));
+    const containers = running.filter(({ Labels }) => matchesNode(service, Labels));
     const [container] = containers;
-    if (container === undefined) throw noService(service, project, running, all);
+    if (container === undefined) throw missingServiceError(service, project, running, allContainers);
     if (containers.length > 1) {
       const names = containers.map(({ Labels }) => `'${service}-${Labels[numberLabel]}'`).sort();
-      throw unsuitable(service, `has ${containers.length} containers`, `Name each of them: ${names.join(', ')}.`);
+      throw serviceError(service, `has ${containers.length} containers`, `List each replica: ${names.join(', ')}.`);
     }
     const { Id: id, Labels: labels } = container;
     const isReplica = running.some((other) => other.Id !== id && other.Labels[serviceLabel] === labels[serviceLabel]);
@@ -69,7 +67,7 @@ export async function findServices(
 }
 
 /** Whether a container with these labels corresponds to the named node. */
-function isNamed(node: string, labels: Readonly<Record<string, string>>): boolean {
+function matchesNode(node: string, labels: Readonly<Record<string, string>>): boolean {
   const service = labels[serviceLabel];
   return node === service || node === `${service}-${labels[numberLabel]}`;
 }
@@ -80,7 +78,7 @@ function isOneOff(labels: Readonly<Record<string, string>>): boolean {
 }
 
 /**
- * Picks the network on which clients reach each container: the one that it shares with the most other containers. Rejects with `unsuitable-service`
+ * Picks the network on which clients reach each container: the one that it shares with the most other containers. Rejects with `unsupported-service`
  * if a container:
  * - has an IPv6 address, because partitions cut only IPv4.
  * - shares a network or PID namespace with the host or another container, because faults would affect those too.
@@ -90,39 +88,38 @@ export async function clientNetworks(
   docker: Docker,
   containers: readonly ServiceContainer[],
 ): Promise<ReadonlyMap<string, string>> {
-  const found = await Promise.all(
+  const attachments = await Promise.all(
     containers.map(async (container) => {
       const { name, id } = container;
       const { HostConfig, NetworkSettings } = await docker.getContainer(id).inspect();
-      refuseNamespacesOfOthers(container, HostConfig);
+      rejectSharedNamespaces(container, HostConfig);
       const networks = Object.entries(NetworkSettings.Networks);
       if (networks.some(([, { GlobalIPv6Address }]) => GlobalIPv6Address)) {
-        throw unsuitable(name, 'has an IPv6 address', 'Partitions cut IPv4 only: leave out enable_ipv6.');
+        throw serviceError(name, 'has an IPv6 address', 'Partitions support only IPv4: remove enable_ipv6.');
       }
       return { name, networks: networks.map(([network]) => network) };
     }),
   );
-  const membersOf = (network: string): number => found.filter(({ networks }) => networks.includes(network)).length;
+  const memberCount = (network: string): number =>
+    attachments.filter(({ networks }) => networks.includes(network)).length;
   return new Map(
-    found.map(({ name, networks }) => {
-      const [most] = networks.toSorted((one, other) => membersOf(other) - membersOf(one));
-      if (most !== undefined && (membersOf(most) > 1 || found.length === 1)) return [name, most];
-      throw unsuitable(name, 'shares no network with the others', 'Let it have a network in common with another node.');
+    attachments.map(({ name, networks }) => {
+      const [largestNetwork] = networks.toSorted((a, b) => memberCount(b) - memberCount(a));
+      if (largestNetwork !== undefined && (memberCount(largestNetwork) > 1 || attachments.length === 1))
+        return [name, largestNetwork];
+      throw serviceError(name, 'shares no network with other nodes', 'Add it to a common network.');
     }),
   );
 }
 
-function refuseNamespacesOfOthers(container: ServiceContainer, { NetworkMode = '', PidMode }: Docker.HostConfig): void {
+function rejectSharedNamespaces(container: ServiceContainer, { NetworkMode = '', PidMode }: Docker.HostConfig): void {
   const { name: service } = container;
   if (/^(host|none|container:)/.test(NetworkMode)) {
-    throw unsuitable(
-      service,
-      `has the network of ${NetworkMode}`,
-      'Partitions would hit others too: leave out network_mode.',
-    );
+    const remedy = 'Partitions would also affect other processes: remove network_mode.';
+    throw serviceError(service, `uses the network mode ${NetworkMode}`, remedy);
   }
-  if (PidMode && !hasKeeper(container))
-    throw unsuitable(service, `has the processes of ${PidMode}`, 'Faults would hit others too: leave out pid.');
+  if (PidMode && !hasSidecar(container))
+    throw serviceError(service, `uses the PID mode ${PidMode}`, 'Faults would affect other processes: remove pid.');
 }
 
 /** Returns a container's current address on each of its networks. Rejects if it has no address on the client network. */
@@ -133,8 +130,8 @@ export async function addressesOf(
 ): Promise<Readonly<Record<string, string>>> {
   const { NetworkSettings } = await docker.getContainer(id).inspect();
   if (!NetworkSettings.Networks[clientNetwork]?.IPAddress) {
-    const problem = `has no address in the network ${clientNetwork} any more`;
-    throw unsuitable(name, problem, 'Do not change the project during a run.');
+    const problem = `no longer has an address in the network ${clientNetwork}`;
+    throw serviceError(name, problem, 'Do not change the project during a run.');
   }
   return Object.fromEntries(
     Object.entries(NetworkSettings.Networks).flatMap(([network, { IPAddress }]) =>
@@ -153,51 +150,50 @@ export async function restoreServices(
   containerIds: readonly string[],
 ): Promise<void> {
   const filters = { label: [`${labelNames.cluster}=${clusterId}`] };
-  await pollUntil(realClock(), lookMs, patientDeadline(leaveWithinMs), async () =>
+  await pollUntil(realClock(), pollIntervalMs, loadScaledDeadline(agentExitTimeoutMs), async () =>
     (await docker.listContainers({ filters })).length === 0 ? true : null,
   );
-  const made = await Promise.allSettled(containerIds.map((id) => runAgain(docker.getContainer(id))));
-  for (const result of made) if (result.status === 'rejected') throw result.reason;
+  await settleAll(containerIds.map((id) => ensureRunning(docker.getContainer(id))));
 }
 
-const leaveWithinMs = 5000;
-const lookMs = 50;
+const agentExitTimeoutMs = 5000;
+const pollIntervalMs = 50;
 
-async function runAgain(container: Docker.Container): Promise<void> {
+async function ensureRunning(container: Docker.Container): Promise<void> {
   const state = async () => (await container.inspect()).State;
   const { Paused, Running } = await state();
   // Only unpause and start the container. Do not send it a signal such as SIGCONT: the engine would treat that as a stop request and disable the
   // container's restart policy.
   if (Paused) {
-    await insist(
+    await retryUntil(
       () => container.unpause(),
       async () => !(await state()).Paused,
     );
   }
   if (Running) return;
-  await insist(
+  await retryUntil(
     () => container.start(),
     async () => (await state()).Running,
   );
 }
 
-function noService(
+function missingServiceError(
   service: string,
   project: string,
   running: readonly Docker.ContainerInfo[],
-  all: readonly Docker.ContainerInfo[],
+  allContainers: readonly Docker.ContainerInfo[],
 ): ChaosError {
   const names = (containers: readonly Docker.ContainerInfo[], label: string): string =>
     [...new Set(containers.map(({ Labels }) => Labels[label]))].sort().join(', ') || 'none';
-  const there =
+  const message =
     running.length === 0
-      ? `no container of the project ${project} runs; the engine has the projects ${names(all, projectLabel)}`
-      : `the project ${project} runs no service ${service}; it runs ${names(running, serviceLabel)}`;
-  return new ChaosError('no-service', there, {
-    remedy: 'Start the project first (`docker-compose up -d`), and name it and its services as docker-compose does.',
+      ? `the project ${project} has no running containers; available projects: ${names(allContainers, projectLabel)}`
+      : `the project ${project} has no running service ${service}; running services: ${names(running, serviceLabel)}`;
+  return new ChaosError('no-service', message, {
+    remedy: 'Start the project first (`docker-compose up -d`), and use its docker-compose project and service names.',
   });
 }
 
-function unsuitable(service: string, problem: string, remedy: string): ChaosError {
-  return new ChaosError('unsuitable-service', `the service ${service} ${problem}`, { remedy });
+function serviceError(service: string, problem: string, remedy: string): ChaosError {
+  return new ChaosError('unsupported-service', `the service ${service} ${problem}`, { remedy });
 }

@@ -2,12 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../../base/errors.ts';
 import type { ClockChange } from '../../../base/ports/conditions.ts';
 import type { ClockFaults } from '../../cluster.ts';
-import { type ClockShifts, type NodeTime, trueClocks } from '../agent/protocol.ts';
-import type { Pod } from '../make-pods.ts';
+import { type ClockShifts, type NodeTime, unshiftedClocks } from '../agent/protocol.ts';
+import type { Pod } from '../create-pods.ts';
 
 /** The number of attempts to stop a node at a moment at which none of its threads is reading the clock. Together they outlast a pause of 30 s. */
-const mostAttempts = 80;
-/** How long a node without the launcher is watched for waits until a point in time before the run, in milliseconds. */
+const maxAttempts = 80;
+/** How long before the run to watch a node without the launcher for waits with absolute timeouts, in milliseconds. */
 const watchMs = 500;
 
 /**
@@ -20,7 +20,7 @@ export class AgentClockFaults implements ClockFaults {
   /** The changes that could not be made, because the node's container was stopped and had no agent. */
   readonly #postponed = new Map<string, ClockChange>();
   /** Each node's start count when its clocks were last changed. */
-  readonly #starts = new Map<string, number>();
+  readonly #startCounts = new Map<string, number>();
 
   constructor(podOf: (node: string) => Pod) {
     this.#podOf = podOf;
@@ -29,13 +29,13 @@ export class AgentClockFaults implements ClockFaults {
   /** Rejects if the clocks of these nodes cannot be changed, or only by making their waits hang. */
   async prepare(nodes: readonly string[]): Promise<void> {
     await Promise.all(nodes.map((node) => this.#podOf(node).link.request('checkClocks', {})));
-    await Promise.all(nodes.map((node) => this.#requireTrueWaits(node, watchMs)));
+    await Promise.all(nodes.map((node) => this.#rejectAbsoluteWaits(node, watchMs)));
   }
 
-  /** Also rejects if a wrong clock has disturbed a wait of the node, because the system would be blamed for what follows. */
+  /** Also rejects if clock skew has affected one of the node's absolute timeouts, because the resulting hang would be a false positive. */
   async set(node: string, change: ClockChange): Promise<void> {
     await this.#change(node, change);
-    await this.#requireTrueWaits(node, 0);
+    await this.#rejectAbsoluteWaits(node, 0);
   }
 
   read(node: string): Promise<NodeTime | null> {
@@ -43,13 +43,13 @@ export class AgentClockFaults implements ClockFaults {
   }
 
   /** Reapplies a node's clock shifts after its agent has been replaced. */
-  async renew(node: string): Promise<void> {
+  async reapply(node: string): Promise<void> {
     const shifts = this.#shifts.get(node);
     if (shifts === undefined && !this.#postponed.has(node)) return;
-    // A new process has read the true monotonic clock already, so that clock must not jump by what it had gained or lost before.
-    if (shifts !== undefined && this.#starts.get(node) !== this.#podOf(node).life.starts) {
-      this.#shifts.set(node, { ...shifts, monotonic: trueClocks.monotonic });
-      this.#postponed.set(node, { rate: 1 + shifts.monotonic.gain, ...this.#postponed.get(node) });
+    // A new process has read the real monotonic clock already, so that clock must not jump by what it had gained or lost before.
+    if (shifts !== undefined && this.#startCounts.get(node) !== this.#podOf(node).lifecycle.startCount) {
+      this.#shifts.set(node, { ...shifts, monotonic: unshiftedClocks.monotonic });
+      this.#postponed.set(node, { rate: 1 + shifts.monotonic.drift, ...this.#postponed.get(node) });
     }
     await this.#change(node, {});
   }
@@ -58,44 +58,44 @@ export class AgentClockFaults implements ClockFaults {
     await Promise.all(
       [...new Set([...this.#shifts.keys(), ...this.#postponed.keys()])].map(async (node) => {
         this.#postponed.delete(node);
-        const { wall } = this.#shifts.get(node) ?? trueClocks;
-        if (wall.gain !== 0) await this.#change(node, { rate: 1 });
+        const { wall } = this.#shifts.get(node) ?? unshiftedClocks;
+        if (wall.drift !== 0) await this.#change(node, { rate: 1 });
         const aheadNs = this.#shifts.get(node)?.wall.offsetNs ?? 0;
         if (aheadNs !== 0) await this.#change(node, { jumpMs: -aheadNs / 1e6 });
-        await this.#requireTrueWaits(node, 0);
+        await this.#rejectAbsoluteWaits(node, 0);
       }),
     );
   }
 
-  async #change(node: string, asked: ClockChange): Promise<void> {
-    const { link, process, life } = this.#podOf(node);
-    const before = this.#postponed.get(node);
+  async #change(node: string, requested: ClockChange): Promise<void> {
+    const { link, process, lifecycle } = this.#podOf(node);
+    const postponed = this.#postponed.get(node);
     this.#postponed.delete(node);
-    const change = { ...before, ...asked, jumpMs: (before?.jumpMs ?? 0) + (asked.jumpMs ?? 0) };
+    const change = { ...postponed, ...requested, jumpMs: (postponed?.jumpMs ?? 0) + (requested.jumpMs ?? 0) };
     for (let attempt = 1; ; attempt++) {
       try {
-        return await process.whileHalted(async () => {
-          const since = this.#shifts.get(node) ?? trueClocks;
+        return await process.whileStopped(async () => {
+          const since = this.#shifts.get(node) ?? unshiftedClocks;
           this.#shifts.set(node, await link.request('clocks', { since, change }));
-          this.#starts.set(node, life.starts);
+          this.#startCounts.set(node, lifecycle.startCount);
         });
       } catch (error) {
         const code = error instanceof ChaosError ? error.code : null;
-        if (code === 'agent-lost' && !life.alive) return void this.#postponed.set(node, change);
-        if (code !== 'clock-in-use' || attempt === mostAttempts) throw error;
+        if (code === 'agent-lost' && !lifecycle.alive) return void this.#postponed.set(node, change);
+        if (code !== 'clock-in-use' || attempt === maxAttempts) throw error;
         // The node must run for a moment, so that its thread leaves the clock function.
         await sleep(10 * attempt);
       }
     }
   }
 
-  async #requireTrueWaits(node: string, forMs: number): Promise<void> {
-    const wait = await this.#podOf(node).link.request('uncorrectedWait', { watchMs: forMs });
+  async #rejectAbsoluteWaits(node: string, durationMs: number): Promise<void> {
+    const wait = await this.#podOf(node).link.request('uncorrectedWait', { watchMs: durationMs });
     if (wait === null) return;
     throw new ChaosError(
       'uncorrected-wait',
-      `the nemesis clock cannot hurt ${node}: it waits until a point in time (${wait}), and with a wrong clock such a wait may hang through no fault of the system`,
-      { remedy: 'Leave out the nemesis clock, or let the harness start the containers: it then corrects such waits.' },
+      `cannot inject clock faults into ${node}: it waits with an absolute timeout (${wait}), which injected clock skew could make hang`,
+      { remedy: 'Run without the clock nemesis, or let raft-chaos start the containers (it then corrects timeouts).' },
     );
   }
 }

@@ -1,20 +1,20 @@
 import { present } from '../../../base/assert.ts';
 import {
   type CombinedCondition,
-  combined,
+  combineConditions,
   type LinkCondition,
   type LinkTraffic,
   noTraffic,
 } from '../../../base/ports/conditions.ts';
-import type { DroppedOnLink, Echoes, Link, NetworkFaults, PartitionFaults } from '../../cluster.ts';
-import { CutTable } from '../../cut-table.ts';
-import type { LinkFaultsAt } from '../agent/protocol.ts';
+import type { EchoStats, Link, LinkDropCount, NetworkFaults, PartitionFaults } from '../../cluster.ts';
+import { CutLinkTable } from '../../cut-table.ts';
+import type { NodeLinkFaults } from '../agent/protocol.ts';
 import type { AgentLink } from '../agent-link.ts';
 
 /** How long agents wait for probe packets, in milliseconds. Packets that arrive later count as lost. */
 const probeWaitMs = 300;
 
-export const noEchoes: Echoes = { sent: 0, answered: 0, repeated: 0, overtaken: 0, medianMs: null };
+export const emptyEchoStats: EchoStats = { sent: 0, received: 0, duplicated: 0, reordered: 0, medianMs: null };
 
 /** A node and its agent. */
 interface AttachedNode {
@@ -32,7 +32,7 @@ interface AttachedNode {
  */
 export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
   readonly #nodes: readonly AttachedNode[];
-  readonly #table = new CutTable();
+  readonly #table = new CutLinkTable();
   readonly #degraded = new Map<string, { readonly links: readonly Link[]; readonly condition: LinkCondition }>();
   #probeRound = 0;
 
@@ -71,18 +71,18 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
    * node, which replaces the previous list. Lists arrive in call order, so one successful call makes up for any earlier call that failed.
    */
   async apply(): Promise<void> {
-    await Promise.all(this.#nodes.map(({ node, link }) => link.request('links', this.faultsAt(node))));
+    await Promise.all(this.#nodes.map(({ node, link }) => link.request('links', this.linkFaultsFor(node))));
   }
 
   /**
    * Returns the current faults on a node's links. On a cut link, the agents at both ends drop packets. On a slow link, only the receiver's agent
    * delays them.
    */
-  faultsAt(name: string): LinkFaultsAt {
-    const node = this.#nodeNamed(name);
+  linkFaultsFor(name: string): NodeLinkFaults {
+    const node = this.#nodeByName(name);
     const links = this.#table.links();
     const addressesOf = (names: readonly string[]) =>
-      names.flatMap((peer) => addressesFor(node, this.#nodeNamed(peer)));
+      names.flatMap((peer) => sharedAddresses(node, this.#nodeByName(peer)));
     const conditionsBy = (
       peerOf: (link: Link) => string | null,
     ): (readonly [address: string, condition: CombinedCondition])[] =>
@@ -91,7 +91,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
           links.some((link) => peerOf(link) === peer.node) ? [condition] : [],
         );
         if (conditions.length === 0) return [];
-        return addressesFor(node, peer).map((address) => [address, combined(conditions)] as const);
+        return sharedAddresses(node, peer).map((address) => [address, combineConditions(conditions)] as const);
       });
     const duplicated = conditionsBy(({ from, to }) => (from === name ? to : null));
     return {
@@ -104,43 +104,43 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
     };
   }
 
-  joins({ from, to }: Link): boolean {
-    const { networks } = this.#nodeNamed(to);
-    return this.#nodeNamed(from).networks.some((network) => networks.includes(network));
+  hasLink({ from, to }: Link): boolean {
+    const { networks } = this.#nodeByName(to);
+    return this.#nodeByName(from).networks.some((network) => networks.includes(network));
   }
 
   async traffic({ from, to }: Link): Promise<LinkTraffic> {
-    const [sender, receiver] = [this.#nodeNamed(from), this.#nodeNamed(to)];
+    const [sender, receiver] = [this.#nodeByName(from), this.#nodeByName(to)];
     const [bySender, byReceiver] = await Promise.all([
       sender.link.request('traffic', {}),
       receiver.link.request('traffic', {}),
     ]);
     // Two nodes may share several networks, but in practice use only one. Return the counters for the network that carried the most packets.
-    const received = addressesFor(receiver, sender).map((address) => byReceiver[address] ?? noTraffic);
-    const sent = addressesFor(sender, receiver).map((address) => bySender[address]?.duplicated ?? 0);
-    const busiest = received.reduce((most, one) => (one.sent > most.sent ? one : most), noTraffic);
-    return { ...busiest, duplicated: sent.reduce((sum, one) => sum + one, 0) };
+    const received = sharedAddresses(receiver, sender).map((address) => byReceiver[address] ?? noTraffic);
+    const sent = sharedAddresses(sender, receiver).map((address) => bySender[address]?.duplicated ?? 0);
+    const busiest = received.reduce((max, current) => (current.sent > max.sent ? current : max), noTraffic);
+    return { ...busiest, duplicated: sent.reduce((sum, current) => sum + current, 0) };
   }
 
-  async echo({ from, to }: Link, count: number, messageBytes: number): Promise<Echoes> {
-    const sender = this.#nodeNamed(from);
-    const [address] = addressesFor(sender, this.#nodeNamed(to));
-    if (address === undefined) return noEchoes;
+  async echo({ from, to }: Link, count: number, messageBytes: number): Promise<EchoStats> {
+    const sender = this.#nodeByName(from);
+    const [address] = sharedAddresses(sender, this.#nodeByName(to));
+    if (address === undefined) return emptyEchoStats;
     return sender.link.request('echo', { address, count, messageBytes });
   }
 
-  async dropped(): Promise<readonly DroppedOnLink[]> {
+  async dropped(): Promise<readonly LinkDropCount[]> {
     const cut = this.#table.links();
     const counts = new Map(
       await Promise.all(this.#nodes.map(async ({ node, link }) => [node, await link.request('dropped', {})] as const)),
     );
     return cut.map(({ from, to }) => {
-      const [sender, receiver] = [this.#nodeNamed(from), this.#nodeNamed(to)];
-      const counted = [
-        ...addressesFor(sender, receiver).map((address) => counts.get(from)?.outbound[address] ?? 0),
-        ...addressesFor(receiver, sender).map((address) => counts.get(to)?.inbound[address] ?? 0),
+      const [sender, receiver] = [this.#nodeByName(from), this.#nodeByName(to)];
+      const packetCounts = [
+        ...sharedAddresses(sender, receiver).map((address) => counts.get(from)?.outbound[address] ?? 0),
+        ...sharedAddresses(receiver, sender).map((address) => counts.get(to)?.inbound[address] ?? 0),
       ];
-      return { from, to, packets: counted.reduce((sum, one) => sum + one, 0) };
+      return { from, to, packets: packetCounts.reduce((sum, count) => sum + count, 0) };
     });
   }
 
@@ -148,15 +148,15 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
     const round = ++this.#probeRound;
     await Promise.all(
       this.#nodes.map((node) => {
-        const peers = this.#nodes.flatMap((peer) => (peer === node ? [] : addressesFor(node, peer)));
+        const peers = this.#nodes.flatMap((peer) => (peer === node ? [] : sharedAddresses(node, peer)));
         return node.link.request('probe', { round, peers, waitMs: probeWaitMs });
       }),
     );
     // Ask the agents whose probes they received only after all of them have sent theirs. Otherwise an agent that is slow to send could appear to be
     // cut off.
-    const heard = await Promise.all(
+    const deliveringLinks = await Promise.all(
       this.#nodes.map(async ({ node, link }) => {
-        const senders = await link.request('heard', { round });
+        const senders = await link.request('probeSenders', { round });
         return this.#nodes.flatMap(({ node: from, addresses }): Link[] =>
           from !== node && Object.values(addresses).some((address) => senders.includes(address))
             ? [{ from, to: node }]
@@ -164,10 +164,10 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
         );
       }),
     );
-    return heard.flat();
+    return deliveringLinks.flat();
   }
 
-  #nodeNamed(name: string): AttachedNode {
+  #nodeByName(name: string): AttachedNode {
     return present(
       this.#nodes.find(({ node }) => node === name),
       `${name} is a node of this cluster`,
@@ -176,6 +176,6 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
 }
 
 /** Returns a peer's addresses on the networks that it shares with the node. */
-function addressesFor({ networks }: AttachedNode, { addresses }: AttachedNode): readonly string[] {
+function sharedAddresses({ networks }: AttachedNode, { addresses }: AttachedNode): readonly string[] {
   return Object.entries(addresses).flatMap(([network, address]) => (networks.includes(network) ? [address] : []));
 }

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { basename, join, resolve as resolvePath } from 'node:path';
 import type Docker from 'dockerode';
 import { asChaosError, ChaosError, failure, type Outcome, success } from '../../../base/errors.ts';
-import { engineMessage, engineStatus, prepareTestcontainers, workDone } from '../engine.ts';
+import { engineMessage, followProgress, nullIfNotFound, prepareTestcontainers } from '../engine.ts';
 
 /**
  * The image that all other images are built from. It must contain Node.js. For the agent, it must also contain nft and iptables, or apt-get to
@@ -28,60 +28,48 @@ export interface BaseImage {
 export async function baseImage(
   docker: Docker,
   environment: NodeJS.ProcessEnv,
-  say: (line: string) => void,
+  log: (line: string) => void,
 ): Promise<BaseImage> {
-  const asked = environment['RAFT_CHAOS_BASE_IMAGE'];
-  if (asked) {
-    return availableImage(docker, asked, say).catch((cause: unknown) => {
-      throw new ChaosError('no-base-image', asChaosError(cause, asked).message, {
+  const configured = environment['RAFT_CHAOS_BASE_IMAGE'];
+  if (configured) {
+    return ensureImage(docker, configured, log).catch((cause: unknown) => {
+      throw new ChaosError('no-base-image', asChaosError(cause, configured).message, {
         remedy: 'correct or unset RAFT_CHAOS_BASE_IMAGE, or load the image into the engine with `docker load`',
         cause,
       });
     });
   }
-  const assembled = assembledReference();
-  const present = (await findImage(docker, defaultBase)) ?? (await findImage(docker, assembled));
-  if (present !== null) return present;
+  const localReference = localBaseReference();
+  const cached = (await findImage(docker, defaultBase)) ?? (await findImage(docker, localReference));
+  if (cached !== null) return cached;
   const pulled = await pull(docker, defaultBase);
   if (pulled.ok) return pulled.value;
   const { message } = pulled.error;
-  say(`no registry has ${defaultBase} for this engine (${message}): assembling a base image with mmdebstrap`);
-  await assemble(docker, assembled).catch((thrown: unknown) => {
-    throw notAssembled(asChaosError(thrown, 'mmdebstrap').message, message);
+  log(`cannot pull ${defaultBase} (${message}): building a base image with mmdebstrap`);
+  await buildBaseImage(docker, localReference).catch((thrown: unknown) => {
+    throw noBaseImageError(asChaosError(thrown, 'mmdebstrap').message, message);
   });
-  return existing(docker, assembled);
+  return requireImage(docker, localReference);
 }
 
 /** Finds an image in the engine, or pulls it from a registry. Rejects with `no-image` if both fail. */
-export async function availableImage(
-  docker: Docker,
-  reference: string,
-  say: (line: string) => void,
-): Promise<BaseImage> {
-  const present = await findImage(docker, reference);
-  if (present !== null) return present;
-  say(`pulling the image ${reference}`);
+export async function ensureImage(docker: Docker, reference: string, log: (line: string) => void): Promise<BaseImage> {
+  const cached = await findImage(docker, reference);
+  if (cached !== null) return cached;
+  log(`pulling the image ${reference}`);
   const pulled = await pull(docker, reference);
   if (pulled.ok) return pulled.value;
   const withLogin = await pullWithLogin(docker, reference);
   if (withLogin !== null) return withLogin;
-  throw new ChaosError(
-    'no-image',
-    `the engine has no image ${reference}, and cannot pull it: ${pulled.error.message}`,
-    {
-      remedy: 'Correct the name, see that the engine reaches the registry, or load the image with `docker load`.',
-    },
-  );
+  throw new ChaosError('no-image', `image ${reference} not found locally, and pull failed: ${pulled.error.message}`, {
+    remedy: 'Check the image name and access to the registry, or load the image with `docker load`.',
+  });
 }
 
 /** Looks up an image in the engine by name. Resolves to null if it is not there. */
 export async function findImage(docker: Docker, reference: string): Promise<BaseImage | null> {
-  try {
-    return { reference, id: (await docker.getImage(reference).inspect()).Id };
-  } catch (thrown) {
-    if (engineStatus(thrown) === 404) return null;
-    throw thrown;
-  }
+  const image = await nullIfNotFound(docker.getImage(reference).inspect());
+  return image && { reference, id: image.Id };
 }
 
 const defaultBase = 'node:22-bookworm-slim';
@@ -95,34 +83,35 @@ const packages = ['libstdc++6', 'nftables', 'iptables', 'iproute2'];
  * How long to wait for an image registry's first response, in milliseconds. Without a timeout, a firewall that drops packets would block startup
  * forever.
  */
-const registryAnswerMs = 20_000;
+const registryTimeoutMs = 20_000;
 
-function assembledReference(): string {
+function localBaseReference(): string {
   const recipe = JSON.stringify([suite, packages, process.version, process.arch]);
   return `raft-chaos-base:${createHash('sha256').update(recipe).digest('hex').slice(0, 16)}`;
 }
 
-async function existing(docker: Docker, reference: string): Promise<BaseImage> {
+async function requireImage(docker: Docker, reference: string): Promise<BaseImage> {
   const image = await findImage(docker, reference);
-  if (image === null) throw new ChaosError('no-base-image', `the engine has lost the image ${reference}`);
+  if (image === null)
+    throw new ChaosError('no-base-image', `the image ${reference} has disappeared from the Docker engine`);
   return image;
 }
 
 async function pull(docker: Docker, reference: string): Promise<Outcome<BaseImage>> {
-  const patience = new AbortController();
-  const timeout = setTimeout(() => patience.abort(), registryAnswerMs);
+  const controller = new AbortController();
+  const timeout = setTimeout(() => controller.abort(), registryTimeoutMs);
   try {
-    const progress = await docker.pull(reference, { abortSignal: patience.signal });
+    const progress = await docker.pull(reference, { abortSignal: controller.signal });
     clearTimeout(timeout);
-    await workDone(docker, progress);
+    await followProgress(docker, progress);
   } catch (thrown) {
-    const isSilent = patience.signal.aborted;
-    const message = isSilent ? `no answer within ${registryAnswerMs / 1000} s` : engineMessage(thrown);
-    return failure(new ChaosError('not-pulled', message));
+    const timedOut = controller.signal.aborted;
+    const message = timedOut ? `no response within ${registryTimeoutMs / 1000} s` : engineMessage(thrown);
+    return failure(new ChaosError('pull-failed', message));
   } finally {
     clearTimeout(timeout);
   }
-  return success(await existing(docker, reference));
+  return success(await requireImage(docker, reference));
 }
 
 /** Pulls an image through testcontainers, which can find the `docker login` credentials. Resolves to null on failure. */
@@ -139,7 +128,7 @@ async function pullWithLogin(docker: Docker, reference: string): Promise<BaseIma
 }
 
 /** Builds a minimal Debian image with this machine's Node.js binary. Takes about 20 seconds. */
-async function assemble(docker: Docker, reference: string): Promise<void> {
+async function buildBaseImage(docker: Docker, reference: string): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), 'raft-chaos-base-'));
   const archive = join(directory, 'base.tar');
   const { sharedObjects } = process.report.getReport() as { readonly sharedObjects: readonly string[] };
@@ -160,52 +149,49 @@ async function assemble(docker: Docker, reference: string): Promise<void> {
       tag,
       changes: 'LABEL raft-chaos.image=base',
     });
-    await workDone(docker, progress);
+    await followProgress(docker, progress);
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
 }
 
 /**
- * Returns the hooks of mmdebstrap that copy a Node.js binary into the image. `loaded` lists the paths of its shared libraries. Builds such as
+ * Returns the hooks of mmdebstrap that copy a Node.js binary into the image. `libraries` lists the paths of its shared libraries. Builds such as
  * conda-forge's bring their own, in `../lib`. Those get a folder of their own, so that other programs keep using Debian's.
  */
-export function nodeHooks(node: string, loaded: readonly string[]): readonly string[] {
-  const own = loaded.filter((path) => resolvePath(path, '..') === resolvePath(node, '../../lib'));
-  const folder = own.length === 0 ? '/usr/local' : '/opt/node';
+export function nodeHooks(node: string, libraries: readonly string[]): readonly string[] {
+  const bundledLibraries = libraries.filter((path) => resolvePath(path, '..') === resolvePath(node, '../../lib'));
+  const folder = bundledLibraries.length === 0 ? '/usr/local' : '/opt/node';
   return [
     `mkdir -p "$1${folder}/bin" "$1${folder}/lib"`,
     `upload '${node}' ${folder}/bin/node`,
     `chmod 755 "$1${folder}/bin/node"`,
-    ...own.map((path) => `upload '${path}' ${folder}/lib/${basename(path)}`),
-    ...(own.length === 0 ? [] : [`ln -s ${folder}/bin/node "$1/usr/local/bin/node"`]),
+    ...bundledLibraries.map((path) => `upload '${path}' ${folder}/lib/${basename(path)}`),
+    ...(bundledLibraries.length === 0 ? [] : [`ln -s ${folder}/bin/node "$1/usr/local/bin/node"`]),
   ];
 }
 
 function run(command: string, args: readonly string[]): Promise<void> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { stdio: ['ignore', 'ignore', 'pipe'] });
-    let errors = '';
+    let stderrTail = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      errors = (errors + text).slice(-2000);
+      stderrTail = (stderrTail + text).slice(-2000);
     });
     child.on('error', reject);
     child.on('close', (status) => {
-      const lastLines = errors.trim().split('\n').slice(-3).join('; ');
+      const lastLines = stderrTail.trim().split('\n').slice(-3).join('; ');
       if (status === 0) resolve();
-      else reject(new Error(`${command} ended with status ${status}: ${lastLines}`));
+      else reject(new Error(`${command} exited with code ${status}: ${lastLines}`));
     });
   });
 }
 
-function notAssembled(failure: string, pullFailure: string): ChaosError {
-  return new ChaosError(
-    'no-base-image',
-    `no base image: ${defaultBase} cannot be pulled (${pullFailure}), nor one assembled (${failure})`,
-    {
-      remedy:
-        'give the engine a registry; or install mmdebstrap (apt-get install mmdebstrap) if a Debian mirror can be ' +
-        `reached; or load ${defaultBase} with \`docker load\`; or name an image with Node.js in RAFT_CHAOS_BASE_IMAGE`,
-    },
-  );
+function noBaseImageError(failure: string, pullFailure: string): ChaosError {
+  const message = `no base image: failed to pull ${defaultBase} (${pullFailure}) and to build one (${failure})`;
+  return new ChaosError('no-base-image', message, {
+    remedy:
+      'give Docker access to a registry; or install mmdebstrap (apt-get install mmdebstrap) if a Debian mirror is ' +
+      `reachable; or load ${defaultBase} with \`docker load\`; or set RAFT_CHAOS_BASE_IMAGE to an image with Node.js`,
+  });
 }

@@ -14,16 +14,19 @@ export type ContextFile = { readonly text: string } | { readonly source: string 
  * Creates a build context from a Dockerfile and local files and folders. `sources` maps build context paths to local paths. Rejects with `not-built`
  * if a source is missing.
  */
-export async function contextOf(dockerfile: string, sources: Readonly<Record<string, string>>): Promise<BuildContext> {
+export async function loadContext(
+  dockerfile: string,
+  sources: Readonly<Record<string, string>>,
+): Promise<BuildContext> {
   const all = { ...sources, Dockerfile: dockerfile };
-  const found = await Promise.all(Object.entries(all).map(([place, source]) => filesAt(source, place)));
-  return new Map(found.flat());
+  const files = await Promise.all(Object.entries(all).map(([contextPath, source]) => listFiles(source, contextPath)));
+  return new Map(files.flat());
 }
 
 /** Hashes all files in the build context together with `settings`, which covers everything else the image depends on. */
 export async function contextDigest(context: BuildContext, settings: string): Promise<string> {
   const hash = createHash('sha256').update(`${settings}\n`);
-  for await (const { name, mode, linkname = '', bytes } of entriesOf(context)) {
+  for await (const { name, mode, linkname = '', bytes } of readEntries(context)) {
     hash.update(`${name} ${mode} ${linkname} ${bytes.length}\n`).update(bytes);
   }
   return hash.digest('hex').slice(0, 16);
@@ -32,15 +35,15 @@ export async function contextDigest(context: BuildContext, settings: string): Pr
 /** Streams the build context as a tar archive, reading files only as fast as the engine consumes them. */
 export function contextArchive(context: BuildContext): NodeJS.ReadableStream {
   const archive = tar.pack();
-  const fill = async (): Promise<void> => {
-    for await (const { bytes, ...header } of entriesOf(context)) {
+  const writeEntries = async (): Promise<void> => {
+    for await (const { bytes, ...header } of readEntries(context)) {
       await new Promise<void>((resolve, reject) => {
         archive.entry(header, bytes, (error) => (error ? reject(error) : resolve()));
       });
     }
     archive.finalize();
   };
-  fill().catch((thrown: Error) => archive.destroy(thrown));
+  writeEntries().catch((thrown: Error) => archive.destroy(thrown));
   // The cast is safe: the archive is a readable stream, but its type comes from a different package.
   return archive as unknown as NodeJS.ReadableStream;
 }
@@ -54,16 +57,16 @@ interface Entry {
 }
 
 /** The number of files to read concurrently. Most files are small, so a batch fits in memory. */
-const groupSize = 64;
+const batchSize = 64;
 
-async function* entriesOf(context: BuildContext): AsyncGenerator<Entry> {
-  const files = [...context].sort(([one], [other]) => (one < other ? -1 : 1));
-  for (let at = 0; at < files.length; at += groupSize) {
-    yield* await Promise.all(files.slice(at, at + groupSize).map(([name, file]) => entryOf(name, file)));
+async function* readEntries(context: BuildContext): AsyncGenerator<Entry> {
+  const files = [...context].sort(([a], [b]) => (a < b ? -1 : 1));
+  for (let start = 0; start < files.length; start += batchSize) {
+    yield* await Promise.all(files.slice(start, start + batchSize).map(([name, file]) => readEntry(name, file)));
   }
 }
 
-async function entryOf(name: string, file: ContextFile): Promise<Entry> {
+async function readEntry(name: string, file: ContextFile): Promise<Entry> {
   if ('text' in file) return { name, type: 'file', mode: 0o644, bytes: Buffer.from(file.text) };
   if ('link' in file) return { name, type: 'symlink', mode: 0o777, linkname: file.link, bytes: Buffer.alloc(0) };
   const [{ mode }, bytes] = await Promise.all([stat(file.source), readFile(file.source)]);
@@ -72,32 +75,32 @@ async function entryOf(name: string, file: ContextFile): Promise<Entry> {
 }
 
 /**
- * Lists a single file, or all files and symbolic links in a folder, with their paths in the build context. `place` is the build context path of
+ * Lists a single file, or all files and symbolic links in a folder, with their paths in the build context. `contextPath` is the build context path of
  * `source`.
  */
-export async function filesAt(source: string, place: string): Promise<readonly [string, ContextFile][]> {
-  const found = await stat(source).catch((cause: unknown) => {
-    throw notBuilt(source, cause);
+export async function listFiles(source: string, contextPath: string): Promise<readonly [string, ContextFile][]> {
+  const stats = await stat(source).catch((cause: unknown) => {
+    throw notBuiltError(source, cause);
   });
-  if (!found.isDirectory()) return [[place, { source }]];
+  if (!stats.isDirectory()) return [[contextPath, { source }]];
   const entries = await readdir(source, { recursive: true, withFileTypes: true });
   const copied = entries.filter((entry) => entry.isFile() || entry.isSymbolicLink());
   return Promise.all(
     copied.map(async (entry): Promise<[string, ContextFile]> => {
       const path = join(entry.parentPath, entry.name);
       const file = entry.isFile() ? { source: path } : { link: await readlink(path) };
-      return [`${place}/${pathFrom(source, path)}`, file];
+      return [`${contextPath}/${posixPath(source, path)}`, file];
     }),
   );
 }
 
 /** Returns a file's path relative to a folder. Always uses forward slashes, as build contexts do on every platform. */
-export function pathFrom(folder: string, path: string): string {
+export function posixPath(folder: string, path: string): string {
   return relative(folder, path).split(sep).join('/');
 }
 
-export function notBuilt(path: string, cause?: unknown): ChaosError {
-  return new ChaosError('not-built', `${path} is missing, which the nodes need`, {
+export function notBuiltError(path: string, cause?: unknown): ChaosError {
+  return new ChaosError('not-built', `${path} is missing, but is required to build the node image`, {
     remedy: 'If it is a compiled program, build it: npm run build.',
     cause,
   });

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import type Docker from 'dockerode';
 import { present } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
-import { entryOf } from '../../../base/multimap.ts';
+import { getOrCreate } from '../../../base/multimap.ts';
 import { builtFolder } from '../../../base/real/package-folder.ts';
 import {
   type ClusterPlan,
@@ -18,9 +18,9 @@ import {
   programOf,
   type SystemDefinition,
 } from '../../../system/definition.ts';
-import { type Engine, engineMessage, workDone } from '../engine.ts';
-import { availableImage, type BaseImage, baseImage, findImage } from './base-image.ts';
-import { type BuildContext, contextArchive, contextDigest, contextOf, filesAt } from './build-context.ts';
+import { type Engine, engineMessage, followProgress } from '../engine.ts';
+import { type BaseImage, baseImage, ensureImage, findImage } from './base-image.ts';
+import { type BuildContext, contextArchive, contextDigest, listFiles, loadContext } from './build-context.ts';
 import { programContext } from './program-context.ts';
 
 /** The images for a cluster's containers. */
@@ -40,27 +40,27 @@ export interface ImageOptions {
   readonly systemOptions?: ClusterPlan['options'];
   readonly environment: NodeJS.ProcessEnv;
   /** Receives progress messages about slow steps, one line each. */
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
 }
 
 /** Finds or builds the agent and node images. Rejects with `not-built`, `no-base-image`, `no-image` or `image-build-failed`. */
 export async function podImages(docker: Docker, options: ImageOptions): Promise<PodImages> {
-  const { environment, say } = options;
+  const { environment, log } = options;
   const context = await agentContext();
-  const base = await baseImage(docker, environment, say);
-  const builder = new ImageBuilder(docker, base, say);
+  const base = await baseImage(docker, environment, log);
+  const builder = new ImageBuilder(docker, base, log);
   const { name, image, administration } = options.system;
   const upgradeTo = administration?.upgradeTo;
-  const made = (system: SystemDefinition): Promise<BaseImage | null> => {
+  const imageFor = (system: SystemDefinition): Promise<BaseImage | null> => {
     const source = imageOf(system, options.systemOptions ?? {});
     if (source !== undefined) return builder.nodeImage(system.name, source);
     return builder.programImage(system.name, present(system.program, 'a system has an image or a program'));
   };
-  const node = made(options.system);
+  const node = imageFor(options.system);
   // Containers in a docker-compose project already have their images.
   const names = isProject(image) ? [] : [...dependenciesOf(options.system).keys()];
   const dependencies = Promise.all(
-    names.map(async (dependency) => [dependency, await made(programOf(options.system, dependency))] as const),
+    names.map(async (dependency) => [dependency, await imageFor(programOf(options.system, dependency))] as const),
   );
   const upgrade =
     upgradeTo === undefined || upgradeTo === image ? node : builder.nodeImage(`${name}-upgrade`, upgradeTo);
@@ -68,28 +68,31 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   // Wait for all builds even if one fails, because the engine keeps running the others anyway.
   await Promise.allSettled([node, dependencies, upgrade, agent]);
   return {
-    ...{ base, node: await node, upgrade: await upgrade, agent: await agent },
+    base,
+    node: await node,
+    upgrade: await upgrade,
+    agent: await agent,
     dependencies: new Map(await dependencies),
   };
 }
 
 /** Returns a function that copies an image from `source` to another engine, at most once per image and engine. */
-export function imageCopies(
+export function imageCopier(
   source: Docker,
-  say: (line: string) => void,
+  log: (line: string) => void,
 ): (engine: Engine, reference: string | undefined) => Promise<void> {
   const copies = new Map<string, Promise<void>>();
   const copy = async ({ docker, address }: Engine, reference: string): Promise<void> => {
     if (docker === source) return;
-    const [original, present] = await Promise.all([findImage(source, reference), findImage(docker, reference)]);
-    if (original === null) await availableImage(docker, reference, say);
-    if (original === null || original.id === present?.id) return;
-    say(`copying the image ${reference} to ${address}`);
-    await workDone(docker, await docker.loadImage(await source.getImage(reference).get()));
+    const [original, existing] = await Promise.all([findImage(source, reference), findImage(docker, reference)]);
+    if (original === null) await ensureImage(docker, reference, log);
+    if (original === null || original.id === existing?.id) return;
+    log(`copying the image ${reference} to ${address}`);
+    await followProgress(docker, await docker.loadImage(await source.getImage(reference).get()));
   };
   return (engine, reference = '') => {
     const key = `${engine.address} ${reference}`;
-    return entryOf(copies, key, () => copy(engine, reference));
+    return getOrCreate(copies, key, () => copy(engine, reference));
   };
 }
 
@@ -98,7 +101,7 @@ export const nodeImageFolder = join(dirname(builtFolder), 'node-image');
 const helperFiles = ['machine-code', 'system-calls.txt', 'lib', 'disk-faults.pl', 'slow-links.pl'];
 
 function agentContext(): Promise<BuildContext> {
-  return contextOf(join(nodeImageFolder, 'agent.Dockerfile'), {
+  return loadContext(join(nodeImageFolder, 'agent.Dockerfile'), {
     'package.json': join(nodeImageFolder, 'node-package.json'),
     'dist/base': join(builtFolder, 'base'),
     'dist/cluster/echoes.js': join(builtFolder, 'cluster', 'echoes.js'),
@@ -116,12 +119,12 @@ interface Build {
 class ImageBuilder {
   readonly #docker: Docker;
   readonly #base: BaseImage;
-  readonly #say: (line: string) => void;
+  readonly #log: (line: string) => void;
 
-  constructor(docker: Docker, base: BaseImage, say: (line: string) => void) {
+  constructor(docker: Docker, base: BaseImage, log: (line: string) => void) {
     this.#docker = docker;
     this.#base = base;
-    this.#say = say;
+    this.#log = log;
   }
 
   async programImage(system: string, program: string): Promise<BaseImage> {
@@ -129,7 +132,7 @@ class ImageBuilder {
   }
 
   async nodeImage(system: string, image: ImageSource): Promise<BaseImage | null> {
-    if (typeof image === 'string') return availableImage(this.#docker, image, this.#say);
+    if (typeof image === 'string') return ensureImage(this.#docker, image, this.#log);
     const name = imageName(system);
     if ('conda' in image) return this.#condaImage(name, image);
     if ('container' in image || 'compose' in image) return null;
@@ -138,20 +141,20 @@ class ImageBuilder {
       return this.image(name, await databaseContext(lines, image));
     }
     const { dockerfile, context = dirname(dockerfile), buildArguments = {} } = image;
-    if (typeof context !== 'string') return this.image(name, await contextOf(dockerfile, context), buildArguments);
+    if (typeof context !== 'string') return this.image(name, await loadContext(dockerfile, context), buildArguments);
     // Always ask the engine to build this image, and rely on its build cache. Hashing the build context to detect changes would not work here,
     // because only the engine knows which files .dockerignore excludes.
     const reference = `${name}:latest`;
     const source = { context, src: await readdir(context) };
     await this.#build(reference, source, { dockerfile: relative(context, dockerfile), buildArguments });
-    return availableImage(this.#docker, reference, this.#say);
+    return ensureImage(this.#docker, reference, this.#log);
   }
 
   /** Builds an image unless it already exists. The tag is a hash of all the build inputs, so an existing image is never stale. */
   async image(name: string, context: BuildContext, buildArguments: Build['buildArguments'] = {}): Promise<BaseImage> {
-    const reference = await this.#referenceOf(name, context, buildArguments);
-    const present = await findImage(this.#docker, reference);
-    return present ?? this.#fromContext(reference, context, buildArguments);
+    const reference = await this.#imageReference(name, context, buildArguments);
+    const existing = await findImage(this.#docker, reference);
+    return existing ?? this.#buildFromContext(reference, context, buildArguments);
   }
 
   /**
@@ -160,32 +163,32 @@ class ImageBuilder {
    */
   async #condaImage(name: string, { conda, ...additions }: CondaPackages): Promise<BaseImage> {
     const context = await databaseContext(condaLines(conda), additions);
-    const reference = await this.#referenceOf(name, context, {});
-    const present = await findImage(this.#docker, reference);
-    if (present !== null) return present;
-    this.#say(`installing ${conda.join(', ')} from conda-forge`);
+    const reference = await this.#imageReference(name, context, {});
+    const existing = await findImage(this.#docker, reference);
+    if (existing !== null) return existing;
+    this.#log(`installing ${conda.join(', ')} from conda-forge`);
     const folder = await mkdtemp(join(tmpdir(), 'raft-chaos-conda-'));
     try {
       await installPackages(conda, join(folder, 'conda'));
-      const installed = await filesAt(join(folder, 'conda'), 'conda');
-      return await this.#fromContext(reference, new Map([...installed, ...context]), {});
+      const installed = await listFiles(join(folder, 'conda'), 'conda');
+      return await this.#buildFromContext(reference, new Map([...installed, ...context]), {});
     } finally {
       await rm(folder, { recursive: true, force: true });
     }
   }
 
-  async #referenceOf(name: string, context: BuildContext, buildArguments: Build['buildArguments']): Promise<string> {
+  async #imageReference(name: string, context: BuildContext, buildArguments: Build['buildArguments']): Promise<string> {
     return `${name}:${await contextDigest(context, JSON.stringify([this.#base.id, buildArguments]))}`;
   }
 
-  async #fromContext(
+  async #buildFromContext(
     reference: string,
     context: BuildContext,
     buildArguments: Build['buildArguments'],
   ): Promise<BaseImage> {
-    this.#say(`building the image ${reference} on ${this.#base.reference}`);
+    this.#log(`building the image ${reference} on ${this.#base.reference}`);
     await this.#build(reference, contextArchive(context), { dockerfile: 'Dockerfile', buildArguments });
-    return availableImage(this.#docker, reference, this.#say);
+    return ensureImage(this.#docker, reference, this.#log);
   }
 
   async #build(
@@ -200,12 +203,11 @@ class ImageBuilder {
       forcerm: true,
     };
     try {
-      await workDone(this.#docker, await this.#docker.buildImage(source, settings));
+      await followProgress(this.#docker, await this.#docker.buildImage(source, settings));
     } catch (cause) {
       throw new ChaosError('image-build-failed', `${reference}: ${engineMessage(cause)}`, {
         remedy:
-          'Correct the image of the system, or what it needs. If RAFT_CHAOS_BASE_IMAGE is set, it must name an image with ' +
-          'Node.js and apt-get.',
+          'Check `image` in the system definition. If RAFT_CHAOS_BASE_IMAGE is set, that image needs Node.js and apt-get.',
         cause,
       });
     }
@@ -241,37 +243,33 @@ async function databaseContext(
   { files = {}, run = [] }: ImageAdditions,
 ): Promise<BuildContext> {
   const copies = Object.entries(files);
-  const copied = await Promise.all(copies.map(([, source], at) => filesAt(source, `files/${at}`)));
+  const copied = await Promise.all(copies.map(([, source], index) => listFiles(source, `files/${index}`)));
   const additions = [
-    ...copies.map(([place], at) => `COPY ${JSON.stringify([`files/${at}`, place])}`),
+    ...copies.map(([target], index) => `COPY ${JSON.stringify([`files/${index}`, target])}`),
     ...run.map((command) => `RUN ${command}`),
   ];
-  // biome-ignore lint/suspicious/noTemplateCurlyInString: Docker puts the argument in.
-  const first = ['ARG BASE_IMAGE', 'FROM ${BASE_IMAGE}', 'LABEL raft-chaos.image=node', 'ENTRYPOINT []'];
-  return new Map([...copied.flat(), ['Dockerfile', { text: `${[...first, ...lines, ...additions].join('\n')}\n` }]]);
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: Docker substitutes the build argument.
+  const header = ['ARG BASE_IMAGE', 'FROM ${BASE_IMAGE}', 'LABEL raft-chaos.image=node', 'ENTRYPOINT []'];
+  return new Map([...copied.flat(), ['Dockerfile', { text: `${[...header, ...lines, ...additions].join('\n')}\n` }]]);
 }
 
 /** Installs packages on this machine rather than inside the image, because only this machine has the user's mirrors and certificates. */
 async function installPackages(packages: readonly string[], folder: string): Promise<void> {
-  const where = ['--prefix', folder, '--relocate-prefix', condaFolder, '--channel', 'conda-forge'];
-  const words = ['create', '--yes', '--quiet', ...where, ...packages];
+  const locationArgs = ['--prefix', folder, '--relocate-prefix', condaFolder, '--channel', 'conda-forge'];
+  const args = ['create', '--yes', '--quiet', ...locationArgs, ...packages];
   try {
-    await promisify(execFile)('micromamba', words, { maxBuffer: 2 ** 26 });
+    await promisify(execFile)('micromamba', args, { maxBuffer: 2 ** 26 });
   } catch (cause) {
     const { code, stderr = '', stdout = '' } = cause as { code?: unknown; stderr?: string; stdout?: string };
     if (code === 'ENOENT') {
-      throw new ChaosError(
-        'no-micromamba',
-        'the image needs packages of conda-forge, and micromamba is not installed',
-        {
-          remedy: 'Install it: https://mamba.readthedocs.io. Or name an image that has the program.',
-          cause,
-        },
-      );
+      throw new ChaosError('no-micromamba', 'the image needs conda-forge packages, but micromamba is not installed', {
+        remedy: 'Install it (https://mamba.readthedocs.io), or use an image that contains the program.',
+        cause,
+      });
     }
-    const said = `${stdout}${stderr}`.trim().split(/\s*\n/).slice(-8).join('; ');
-    throw new ChaosError('image-build-failed', `micromamba ${words.join(' ')}: ${said}`, {
-      remedy: 'Correct the names and versions: `micromamba search -c conda-forge NAME` lists them.',
+    const outputTail = `${stdout}${stderr}`.trim().split(/\s*\n/).slice(-8).join('; ');
+    throw new ChaosError('image-build-failed', `micromamba ${args.join(' ')}: ${outputTail}`, {
+      remedy: 'Check the package names and versions: `micromamba search -c conda-forge NAME` lists them.',
       cause,
     });
   }

@@ -7,7 +7,7 @@ import { UsageError } from '../../../base/errors.ts';
 import { builtFolder } from '../../../base/real/package-folder.ts';
 import { isRecord } from '../../../base/value-checks.ts';
 import { programFolder } from '../../../system/program.ts';
-import { type BuildContext, type ContextFile, filesAt, pathFrom } from './build-context.ts';
+import { type BuildContext, type ContextFile, listFiles, posixPath } from './build-context.ts';
 
 /**
  * Creates the build context for an unmodified Node.js program. It contains the program's package folder, plus any dependencies that Node.js resolves
@@ -16,56 +16,56 @@ import { type BuildContext, type ContextFile, filesAt, pathFrom } from './build-
 export async function programContext(program: string): Promise<BuildContext> {
   const file = await realpath(program);
   const folder = programFolder(file);
-  const found = await filesFor(folder);
-  if (!found.has(file)) {
-    throw new UsageError('bad-system', `${join(folder, '.dockerignore')} names the program ${file}`, {
-      remedy: 'Except the program there, and the files that it imports, with lines that begin with `!`.',
+  const filesByPath = await collectFiles(folder);
+  if (!filesByPath.has(file)) {
+    throw new UsageError('bad-system', `${join(folder, '.dockerignore')} excludes the program ${file}`, {
+      remedy: 'Add `!` exceptions to .dockerignore for the program and the files that it imports.',
     });
   }
-  const root = rootOf(found.keys(), folder);
-  const files = [...found].map(([path, copied]): [string, ContextFile] => {
-    const place = pathFrom(root, path);
+  const root = commonAncestor(filesByPath.keys(), folder);
+  const files = [...filesByPath].map(([path, copied]): [string, ContextFile] => {
+    const contextPath = posixPath(root, path);
     // Installed packages go in a separate image layer, which the engine reuses if only the program changes.
-    const isPackage = path !== file && place.split('/').includes('node_modules');
-    return [`${isPackage ? 'packages' : 'program'}/app/${place}`, copied];
+    const isPackage = path !== file && contextPath.split('/').includes('node_modules');
+    return [`${isPackage ? 'packages' : 'program'}/app/${contextPath}`, copied];
   });
-  const text = programDockerfile(posix.join('/app', pathFrom(root, folder)), `/app/${pathFrom(root, file)}`);
-  return new Map([...files, ...(await starterFiles()), ['Dockerfile', { text }]]);
+  const text = programDockerfile(posix.join('/app', posixPath(root, folder)), `/app/${posixPath(root, file)}`);
+  return new Map([...files, ...(await loaderFiles()), ['Dockerfile', { text }]]);
 }
 
-const starter = 'start-program.js';
+const loaderFile = 'start-program.js';
 
 /**
  * The files that a container needs to run a TypeScript program. They include a compiler, because Node.js 20 has none built in. Simulations use the
  * same compiler.
  */
-async function starterFiles(): Promise<readonly (readonly [string, ContextFile])[]> {
-  const place = 'packages/raft-chaos';
+async function loaderFiles(): Promise<readonly (readonly [string, ContextFile])[]> {
+  const contextPath = 'packages/raft-chaos';
   const jiti = dirname(createRequire(import.meta.url).resolve('jiti/package.json'));
   return [
-    [`${place}/package.json`, { text: '{ "type": "module" }' }],
-    ...(await filesAt(join(builtFolder, 'cluster', 'docker', starter), `${place}/${starter}`)),
-    ...(await filesAt(jiti, `${place}/node_modules/jiti`)),
+    [`${contextPath}/package.json`, { text: '{ "type": "module" }' }],
+    ...(await listFiles(join(builtFolder, 'cluster', 'docker', loaderFile), `${contextPath}/${loaderFile}`)),
+    ...(await listFiles(jiti, `${contextPath}/node_modules/jiti`)),
   ];
 }
 
 function programDockerfile(folder: string, program: string): string {
-  const isTyped = /\.[cm]?tsx?$/.test(program);
+  const isTypeScript = /\.[cm]?tsx?$/.test(program);
   const lines = [
     'ARG BASE_IMAGE',
-    // biome-ignore lint/suspicious/noTemplateCurlyInString: Docker puts the argument in.
+    // biome-ignore lint/suspicious/noTemplateCurlyInString: Docker substitutes the build argument.
     'FROM ${BASE_IMAGE}',
     'LABEL raft-chaos.image=node',
     'COPY packages /',
     'COPY program /',
     `WORKDIR ${folder}`,
-    `ENTRYPOINT ${JSON.stringify(['node', ...(isTyped ? [`/raft-chaos/${starter}`] : []), program])}`,
+    `ENTRYPOINT ${JSON.stringify(['node', ...(isTypeScript ? [`/raft-chaos/${loaderFile}`] : []), program])}`,
   ];
   return `${lines.join('\n')}\n`;
 }
 
 /** Returns the deepest common ancestor of these paths, which becomes `/app` in the image. */
-function rootOf(paths: Iterable<string>, folder: string): string {
+function commonAncestor(paths: Iterable<string>, folder: string): string {
   let root = folder;
   for (const path of paths) while (relative(root, path).startsWith(`..${sep}`)) root = dirname(root);
   // If the common ancestor is a `node_modules` folder, use its parent. Renaming the folder to `/app` would break imports between its packages,
@@ -77,48 +77,48 @@ function rootOf(paths: Iterable<string>, folder: string): string {
 const maxFiles = 200_000;
 
 /** Returns the files and symlinks that a program in this folder may need, keyed by local path. */
-async function filesFor(folder: string): Promise<ReadonlyMap<string, ContextFile>> {
-  const found = new Map<string, ContextFile>();
+async function collectFiles(folder: string): Promise<ReadonlyMap<string, ContextFile>> {
+  const filesByPath = new Map<string, ContextFile>();
   // This set grows during the loop as transitive dependencies are found.
   const packages = new Set([folder]);
   const addDependencies = async (manifest: string): Promise<void> => {
-    for (const name of await dependenciesIn(manifest)) {
-      const installed = installedFor(dirname(manifest), name);
+    for (const name of await readDependencyNames(manifest)) {
+      const installed = resolvePackage(dirname(manifest), name);
       if (installed === null) continue;
-      const real = await realpath(installed);
-      if (real !== installed) found.set(installed, linkBetween(installed, real));
-      packages.add(real);
+      const realPath = await realpath(installed);
+      if (realPath !== installed) filesByPath.set(installed, relativeSymlink(installed, realPath));
+      packages.add(realPath);
     }
   };
-  for (const above of foldersFrom(dirname(folder))) await addDependencies(join(above, 'package.json'));
-  const isIgnored = await ignoredIn(folder);
-  for (const place of packages) {
-    if (found.has(join(place, 'package.json'))) continue;
-    for await (const entry of entriesBelow(place)) {
+  for (const parent of ancestorFolders(dirname(folder))) await addDependencies(join(parent, 'package.json'));
+  const isIgnored = await readDockerignore(folder);
+  for (const packageFolder of packages) {
+    if (filesByPath.has(join(packageFolder, 'package.json'))) continue;
+    for await (const entry of walkFolder(packageFolder)) {
       const path = join(entry.parentPath, entry.name);
-      if (place === folder && isIgnored(pathFrom(folder, path))) continue;
-      found.set(
+      if (packageFolder === folder && isIgnored(posixPath(folder, path))) continue;
+      filesByPath.set(
         path,
-        entry.isFile() ? { source: path } : linkBetween(path, resolve(entry.parentPath, await readlink(path))),
+        entry.isFile() ? { source: path } : relativeSymlink(path, resolve(entry.parentPath, await readlink(path))),
       );
-      if (found.size > maxFiles) throw tooManyFiles(folder);
+      if (filesByPath.size > maxFiles) throw tooManyFilesError(folder);
       if (entry.name === 'package.json') await addDependencies(path);
     }
   }
-  return found;
+  return filesByPath;
 }
 
 /** Creates a symlink entry from `path` to `target`. The link is relative, because absolute paths are different in the image. */
-function linkBetween(path: string, target: string): ContextFile {
-  return { link: pathFrom(dirname(path), target) };
+function relativeSymlink(path: string, target: string): ContextFile {
+  return { link: posixPath(dirname(path), target) };
 }
 
 /** Folders that are never copied into the image. Tools create them, and modify them even when the program has not changed. */
-const neverNeeded: ReadonlySet<string> = new Set(['.git', '.cache', '.vite']);
+const excludedFolders: ReadonlySet<string> = new Set(['.git', '.cache', '.vite']);
 
-async function* entriesBelow(folder: string): AsyncGenerator<Dirent> {
+async function* walkFolder(folder: string): AsyncGenerator<Dirent> {
   for (const entry of await readdir(folder, { withFileTypes: true })) {
-    if (entry.isDirectory() && !neverNeeded.has(entry.name)) yield* entriesBelow(join(folder, entry.name));
+    if (entry.isDirectory() && !excludedFolders.has(entry.name)) yield* walkFolder(join(folder, entry.name));
     // Skip `node_modules` if it is a symlink. Each package that the program needs from it gets its own symlink when the dependencies are resolved.
     else if (entry.isFile() || (entry.isSymbolicLink() && entry.name !== 'node_modules')) yield entry;
   }
@@ -128,39 +128,39 @@ async function* entriesBelow(folder: string): AsyncGenerator<Dirent> {
  * Returns a predicate for whether `.dockerignore` excludes a path in the package folder. `node_modules` is never excluded: the image build does not
  * run `npm install`, so the packages have to be copied.
  */
-async function ignoredIn(folder: string): Promise<(path: string) => boolean> {
+async function readDockerignore(folder: string): Promise<(path: string) => boolean> {
   const text = await readFile(join(folder, '.dockerignore'), 'utf8').catch(() => '');
   const ignored = dockerIgnore.default({ ignorecase: false });
   ignored.add('runs').add(text).add(['!package.json', '!**/node_modules']);
   return (path) => ignored.ignores(path);
 }
 
-async function dependenciesIn(manifest: string): Promise<readonly string[]> {
+async function readDependencyNames(manifest: string): Promise<readonly string[]> {
   // Treat invalid JSON as empty, because some packages ship invalid manifests as test fixtures.
   const content: unknown = await readFile(manifest, 'utf8')
     .then(JSON.parse)
     .catch(() => null);
   if (!isRecord(content)) return [];
   const { dependencies, optionalDependencies, peerDependencies } = content;
-  return [dependencies, optionalDependencies, peerDependencies].flatMap((each) =>
-    isRecord(each) ? Object.keys(each) : [],
+  return [dependencies, optionalDependencies, peerDependencies].flatMap((section) =>
+    isRecord(section) ? Object.keys(section) : [],
   );
 }
 
 /** Returns the path that Node.js resolves a package to when it is imported from `folder`, or null if it is not installed. */
-function installedFor(folder: string, name: string): string | null {
-  const places = foldersFrom(folder).map((each) => join(each, 'node_modules', name));
-  return places.find((place) => existsSync(place)) ?? null;
+function resolvePackage(folder: string, name: string): string | null {
+  const candidates = ancestorFolders(folder).map((ancestor) => join(ancestor, 'node_modules', name));
+  return candidates.find((candidate) => existsSync(candidate)) ?? null;
 }
 
 /** Returns a folder and all of its ancestors. */
-function foldersFrom(folder: string): readonly string[] {
-  const above = dirname(folder);
-  return above === folder ? [folder] : [folder, ...foldersFrom(above)];
+function ancestorFolders(folder: string): readonly string[] {
+  const parent = dirname(folder);
+  return parent === folder ? [folder] : [folder, ...ancestorFolders(parent)];
 }
 
-function tooManyFiles(folder: string): UsageError {
+function tooManyFilesError(folder: string): UsageError {
   return new UsageError('bad-system', `the program's package, ${folder}, has more than ${maxFiles} files`, {
-    remedy: 'Put a package.json beside the program, or name what it does not need in .dockerignore.',
+    remedy: 'Put a package.json beside the program, or list unneeded files in .dockerignore.',
   });
 }

@@ -3,79 +3,79 @@ import { dirname } from 'node:path';
 import { writeError } from '../../../base/errors.ts';
 
 /**
- * Extracts the regular files from a tar stream. `place` maps each archive path, which may be malicious, to a path on disk, or to null to skip the
+ * Extracts the regular files from a tar stream. `mapPath` maps each archive path, which may be malicious, to a path on disk, or to null to skip the
  * file. Rejects with a ChaosError if a file cannot be written.
  *
  * If a node truncates a file while it is being copied, the engine's stream ends in the middle of that file. This function keeps all the bytes
  * received up to then. The `tar-stream` package is not used because it would drop the last ones.
  */
-export async function untar(archive: AsyncIterable<Buffer>, place: (path: string) => string | null): Promise<void> {
+export async function untar(archive: AsyncIterable<Buffer>, mapPath: (path: string) => string | null): Promise<void> {
   const chunks = archive[Symbol.asyncIterator]();
   try {
-    await extract(sourceOf(chunks), place);
+    await extract(byteReader(chunks), mapPath);
   } finally {
     // Close the stream explicitly. Padding may follow the end-of-archive marker, and unread bytes would keep the connection open.
     await chunks.return?.();
   }
 }
 
-async function extract(source: Source, place: (path: string) => string | null): Promise<void> {
+async function extract(reader: ByteReader, mapPath: (path: string) => string | null): Promise<void> {
   let longPath: string | null = null;
   for (;;) {
-    const header = await source.take(blockSize);
+    const header = await reader.readExactly(blockSize);
     if (header === null || header.every((byte) => byte === 0)) return;
-    const size = sizeOf(header);
+    const size = parseSize(header);
     const padding = (blockSize - (size % blockSize)) % blockSize;
     const kind = String.fromCharCode(header[156] as number);
     if (kind === 'x' || kind === 'L') {
-      const content = await source.take(size);
+      const content = await reader.readExactly(size);
       if (content === null) return;
       longPath = kind === 'x' ? (paxPath(content) ?? longPath) : cString(content);
     } else {
-      const target = kind === '0' || kind === '\0' ? place(longPath ?? pathOf(header)) : null;
+      const target = kind === '0' || kind === '\0' ? mapPath(longPath ?? parsePath(header)) : null;
       longPath = null;
-      if (!(await copy(source, size, target))) return;
+      if (!(await copy(reader, size, target))) return;
     }
-    await source.take(padding);
+    await reader.readExactly(padding);
   }
 }
 
 const blockSize = 512;
 
-interface Source {
+interface ByteReader {
   /** Reads exactly `size` bytes. Null if the stream ends first. */
-  take(size: number): Promise<Buffer | null>;
-  /** Reads between 1 and `most` bytes. Null at the end of the stream. */
-  some(most: number): Promise<Buffer | null>;
+  readExactly(size: number): Promise<Buffer | null>;
+  /** Reads between 1 and `maxBytes` bytes. Null at the end of the stream. */
+  readUpTo(maxBytes: number): Promise<Buffer | null>;
 }
 
-function sourceOf(chunks: AsyncIterator<Buffer>): Source {
-  let held: Buffer = Buffer.alloc(0);
+function byteReader(chunks: AsyncIterator<Buffer>): ByteReader {
+  let buffered: Buffer = Buffer.alloc(0);
   const refill = async (): Promise<boolean> => {
     const next = await chunks.next();
     if (next.done) return false;
-    held = held.length === 0 ? next.value : Buffer.concat([held, next.value]);
+    buffered = buffered.length === 0 ? next.value : Buffer.concat([buffered, next.value]);
     return true;
   };
   const split = (size: number): Buffer => {
-    const taken = held.subarray(0, size);
-    held = held.subarray(size);
-    return taken;
+    const bytes = buffered.subarray(0, size);
+    buffered = buffered.subarray(size);
+    return bytes;
   };
   return {
-    take: async (size) => {
-      while (held.length < size) if (!(await refill())) return null;
+    readExactly: async (size) => {
+      while (buffered.length < size) if (!(await refill())) return null;
       return split(size);
     },
-    some: async (most) => {
-      while (held.length === 0) if (!(await refill())) return null;
-      return split(most);
+    readUpTo: async (maxBytes) => {
+      while (buffered.length === 0) if (!(await refill())) return null;
+      return split(maxBytes);
     },
   };
 }
 
 /** Awaits a filesystem operation. On failure, throws an error that includes the path and a remedy. */
-export async function onDisk<T>(path: string, work: Promise<T>): Promise<T> {
+export async function withWriteError<T>(path: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (thrown) {
@@ -84,14 +84,14 @@ export async function onDisk<T>(path: string, work: Promise<T>): Promise<T> {
 }
 
 /** Copies one file from the archive. Returns false if the stream ends partway through the file. */
-async function copy(source: Source, size: number, target: string | null): Promise<boolean> {
+async function copy(reader: ByteReader, size: number, target: string | null): Promise<boolean> {
   const file = target === null ? null : await create(target);
-  let left = size;
+  let remainingBytes = size;
   try {
-    while (left > 0) {
-      const bytes = await source.some(left);
+    while (remainingBytes > 0) {
+      const bytes = await reader.readUpTo(remainingBytes);
       if (bytes === null) break;
-      left -= bytes.length;
+      remainingBytes -= bytes.length;
       await file?.append(bytes);
     }
   } catch (thrown) {
@@ -100,30 +100,30 @@ async function copy(source: Source, size: number, target: string | null): Promis
     throw thrown;
   }
   await file?.close();
-  return left === 0;
+  return remainingBytes === 0;
 }
 
-interface NewFile {
+interface OutputFile {
   append(bytes: Buffer): Promise<void>;
   close(): Promise<void>;
 }
 
-async function create(path: string): Promise<NewFile> {
-  await onDisk(path, mkdir(dirname(path), { recursive: true }));
-  const file = await onDisk(path, open(path, 'w'));
+async function create(path: string): Promise<OutputFile> {
+  await withWriteError(path, mkdir(dirname(path), { recursive: true }));
+  const file = await withWriteError(path, open(path, 'w'));
   return {
-    append: (bytes) => onDisk(path, file.appendFile(bytes)),
-    close: () => onDisk(path, file.close()),
+    append: (bytes) => withWriteError(path, file.appendFile(bytes)),
+    close: () => withWriteError(path, file.close()),
   };
 }
 
 /** Reads the file size from a tar header. The size is stored in octal or, for files of 8 GiB or more, in binary with the high bit set. */
-function sizeOf(header: Buffer): number {
+function parseSize(header: Buffer): number {
   if (((header[124] as number) & 0x80) !== 0) return Number(header.readBigUInt64BE(128));
   return Number.parseInt(cString(header.subarray(124, 136)).trim() || '0', 8);
 }
 
-function pathOf(header: Buffer): string {
+function parsePath(header: Buffer): string {
   const name = cString(header.subarray(0, 100));
   const isUstar = header.toString('latin1', 257, 262) === 'ustar';
   const prefix = isUstar ? cString(header.subarray(345, 500)) : '';
@@ -135,13 +135,13 @@ function pathOf(header: Buffer): string {
  * covers the whole record.
  */
 function paxPath(content: Buffer): string | null {
-  for (let at = 0; at < content.length; ) {
-    const length = Number.parseInt(content.toString('latin1', at, at + 20), 10);
+  for (let offset = 0; offset < content.length; ) {
+    const length = Number.parseInt(content.toString('latin1', offset, offset + 20), 10);
     if (!(length > 0)) return null;
-    const record = content.toString('utf8', at, at + length - 1);
+    const record = content.toString('utf8', offset, offset + length - 1);
     const [key, value] = record.slice(record.indexOf(' ') + 1).split(/=(.*)/s);
     if (key === 'path' && value !== undefined) return value;
-    at += length;
+    offset += length;
   }
   return null;
 }

@@ -1,30 +1,30 @@
 import type { Clock } from '../../../base/ports/clock.ts';
 import type { Socket } from '../../../base/ports/sockets.ts';
 import {
-  errorMessage,
-  int32,
-  letterOf,
-  message,
+  encodeError,
+  encodeInt32,
+  encodeMessage,
+  messageType,
   type PostgresMessage,
+  readStrings,
   splitMessages,
-  textsIn,
 } from '../../tracing/postgres-messages.ts';
-import { copiesFromClient } from './statements.ts';
+import { isCopyFromStdin } from './statements.ts';
 
 /** Request codes that a client sends in place of the protocol version to ask for something other than a session. */
-const special = { cancel: 80_877_102, tls: 80_877_103, gss: 80_877_104 } as const;
+const requestCodes = { cancel: 80_877_102, tls: 80_877_103, gss: 80_877_104 } as const;
 
 /** The message types that trigger a server response: `Query`, `Sync`, `Flush`, `CopyDone` and `CopyFail`. */
-const lastLetters = ['Q', 'S', 'H', 'c', 'f'];
+const requestEndTypes = ['Q', 'S', 'H', 'c', 'f'];
 
 export interface PostgresEvents {
   /** Called when a client requests a session, with startup parameters such as `user` and `database`. */
-  opened(parameters: ReadonlyMap<string, string>): void;
+  onStartup(parameters: ReadonlyMap<string, string>): void;
   /** Called when a client has sent a batch of messages that the server answers as a unit. */
-  asked(messages: readonly PostgresMessage[]): void;
+  onRequest(messages: readonly PostgresMessage[]): void;
   /** Called when a client asks to cancel the given session's current request. */
-  cancelled(session: number): void;
-  closed(): void;
+  onCancel(session: number): void;
+  onClose(): void;
 }
 
 /** A single client connection. It handles the wire protocol and knows nothing about SQL. */
@@ -32,7 +32,7 @@ export class PostgresConnection {
   readonly #socket: Socket;
   readonly #clock: Clock;
   readonly #events: PostgresEvents;
-  #bytes: Buffer = Buffer.alloc(0);
+  #buffer: Buffer = Buffer.alloc(0);
   #hasStarted = false;
   #isClosed = false;
   #request: PostgresMessage[] = [];
@@ -45,11 +45,11 @@ export class PostgresConnection {
       if (this.#isClosed) return;
       this.#isClosed = true;
       socket.close();
-      events.closed();
+      events.onClose();
     };
     socket.observe({
       opened: () => undefined,
-      received: (bytes) => this.#received(bytes),
+      received: (bytes) => this.#onData(bytes),
       ended: closed,
       drained: () => undefined,
       failed: closed,
@@ -57,21 +57,21 @@ export class PostgresConnection {
   }
 
   /**
-   * Sends bytes to the client. If `isLate` is set, the write goes through a timer, so that it happens only after the simulated time that the server
+   * Sends bytes to the client. If `isDeferred` is set, the write goes through a timer, so that it happens only after the simulated time that the server
    * spent on blocking work, such as disk writes.
    */
-  send(bytes: Uint8Array, isLate: boolean): void {
+  send(bytes: Uint8Array, isDeferred: boolean): void {
     const write = (): void => {
       if (!this.#isClosed) this.#socket.write(bytes);
     };
-    if (isLate) this.#clock.setTimer(0, write);
+    if (isDeferred) this.#clock.setTimer(0, write);
     else write();
   }
 
   /** Terminates the session with an error. */
-  refuse(code: string, text: string): void {
+  endWithError(code: string, text: string): void {
     if (this.#isClosed) return;
-    this.#socket.write(errorMessage('FATAL', code, text));
+    this.#socket.write(encodeError('FATAL', code, text));
     this.end();
   }
 
@@ -80,79 +80,82 @@ export class PostgresConnection {
     if (this.#isClosed) return;
     this.#socket.end();
     this.#isClosed = true;
-    this.#events.closed();
+    this.#events.onClose();
   }
 
-  #received(bytes: Uint8Array): void {
-    this.#bytes = Buffer.concat([this.#bytes, bytes]);
-    while (!this.#hasStarted) if (!this.#start()) return;
-    const { messages, rest } = splitMessages(this.#bytes);
-    this.#bytes = rest;
-    for (const each of messages) this.#take(each);
+  #onData(bytes: Uint8Array): void {
+    this.#buffer = Buffer.concat([this.#buffer, bytes]);
+    while (!this.#hasStarted) if (!this.#readStartupMessage()) return;
+    const { messages, rest } = splitMessages(this.#buffer);
+    this.#buffer = rest;
+    for (const message of messages) this.#handleMessage(message);
   }
 
   /** Consumes a startup message, which has no type byte. Returns false if the message has not fully arrived yet. */
-  #start(): boolean {
-    const bytes = this.#bytes;
+  #readStartupMessage(): boolean {
+    const bytes = this.#buffer;
     if (this.#isClosed || bytes.length < 8 || bytes.length < bytes.readInt32BE(0)) return false;
     const length = bytes.readInt32BE(0);
     const version = bytes.readInt32BE(4);
-    this.#bytes = bytes.subarray(length);
-    if (version === special.tls || version === special.gss) this.#socket.write(Buffer.from('N'));
-    else if (version === special.cancel) this.#events.cancelled(bytes.readInt32BE(8));
+    this.#buffer = bytes.subarray(length);
+    if (version === requestCodes.tls || version === requestCodes.gss) this.#socket.write(Buffer.from('N'));
+    else if (version === requestCodes.cancel) this.#events.onCancel(bytes.readInt32BE(8));
     else {
       this.#hasStarted = true;
-      const words = bytes.toString('utf8', 8, length).split('\0');
+      const fields = bytes.toString('utf8', 8, length).split('\0');
       const parameters = new Map<string, string>();
-      for (let at = 0; at + 1 < words.length && words[at] !== ''; at += 2)
-        parameters.set(words[at] ?? '', words[at + 1] ?? '');
-      this.#events.opened(parameters);
+      for (let index = 0; index + 1 < fields.length && fields[index] !== ''; index += 2)
+        parameters.set(fields[index] ?? '', fields[index + 1] ?? '');
+      this.#events.onStartup(parameters);
     }
     return true;
   }
 
-  #take(given: PostgresMessage): void {
-    const letter = letterOf(given);
-    if (letter === 'X') {
+  #handleMessage(request: PostgresMessage): void {
+    const type = messageType(request);
+    if (type === 'X') {
       this.#isClosed = true;
       this.#socket.close();
-      this.#events.closed();
+      this.#events.onClose();
       return;
     }
-    this.#request.push(given);
-    if (!lastLetters.includes(letter)) return;
-    if (letter === 'Q' && copiesFromClient(textsIn(given, 1)[0] ?? '')) {
+    this.#request.push(request);
+    if (!requestEndTypes.includes(type)) return;
+    if (type === 'Q' && isCopyFromStdin(readStrings(request, 1)[0] ?? '')) {
       // For `COPY ... FROM STDIN`, the client sends its data only after receiving `CopyInResponse`. Send that response from here, and hold back the
       // query until the data has arrived. The server then receives both together.
-      this.#socket.write(message('G', Buffer.from([0, 0, 0])));
+      this.#socket.write(encodeMessage('G', Buffer.from([0, 0, 0])));
       return;
     }
-    this.#events.asked(this.#request.splice(0));
+    this.#events.onRequest(this.#request.splice(0));
   }
 }
 
 /** Returns a client's startup parameters, with `options`, which is a command line, replaced by the settings in it. */
-export function settingsIn(
+export function parseStartupSettings(
   parameters: ReadonlyMap<string, string>,
 ): readonly (readonly [name: string, value: string])[] {
   const { options = '', ...others } = Object.fromEntries(parameters);
-  const words = [...options.matchAll(/(?:-c\s*|--)([\w.]+)=((?:\\.|\S)*)/g)].map(
+  const optionSettings = [...options.matchAll(/(?:-c\s*|--)([\w.]+)=((?:\\.|\S)*)/g)].map(
     ([, name = '', value = '']) => [name, value.replaceAll(/\\(.)/g, '$1')] as const,
   );
-  return [...Object.entries(others), ...words];
+  return [...Object.entries(others), ...optionSettings];
 }
 
 /** The response sent to a client at the start of its session. */
-export function welcome(session: number, parameters: readonly (readonly [name: string, value: string])[]): Buffer {
+export function encodeStartupReply(
+  session: number,
+  parameters: readonly (readonly [name: string, value: string])[],
+): Buffer {
   return Buffer.concat([
-    message('R', int32(0)),
-    ...parameters.map(([name, value]) => message('S', name, value)),
-    message('K', int32(processOf(session)), int32(session)),
-    message('Z', Buffer.from('I')),
+    encodeMessage('R', encodeInt32(0)),
+    ...parameters.map(([name, value]) => encodeMessage('S', name, value)),
+    encodeMessage('K', encodeInt32(backendPid(session)), encodeInt32(session)),
+    encodeMessage('Z', Buffer.from('I')),
   ]);
 }
 
 /** The made-up backend process ID for a session. It is sent to the client at startup, and with its notifications. */
-export function processOf(session: number): number {
+export function backendPid(session: number): number {
   return 1000 + session;
 }

@@ -6,17 +6,17 @@ import { deserialize, serialize } from 'node:v8';
 import { brotliCompress, brotliDecompress, constants } from 'node:zlib';
 import type { PGlite } from '@electric-sql/pglite';
 import type { DiskImage } from '../../../base/ports/file-system.ts';
-import { type FirstContent, firstContentUs } from './content.ts';
+import { type InitialContent, initialContentTimeUs } from './content.ts';
 import { dataPath, type EngineWorld, importPglite, PostgresEngine, pgliteVersion } from './engine.ts';
-import { guardFunctions, requireVisibleChanges } from './limits.ts';
+import { guardFunctions, rejectHiddenSessionChanges } from './limits.ts';
 import type { MemoryNode, ModuleFiles } from './module.ts';
-import { sqlText } from './statements.ts';
+import { quoteLiteral } from './statements.ts';
 
 /** A server's files, keyed by path relative to the data directory. Each directory precedes its contents. A null value denotes a directory. */
 type DataFiles = ReadonlyMap<string, Uint8Array | null>;
 
 /** Drops `template0`, which accounts for a third of all files. Only `create database` with `template template0` needs it. */
-const unusedDatabase = [
+const dropTemplateSql = [
   `update pg_database set datistemplate = false where datname = 'template0'`,
   `drop database template0`,
   `checkpoint`,
@@ -25,40 +25,41 @@ const unusedDatabase = [
 /** The number of bytes to decompress at once. One chunk for all files is three times as fast as Node's default chunks of 16 KiB. */
 const chunkBytes = 32 << 20;
 
-const prepared = new Map<string, Promise<DiskImage>>();
+const imageCache = new Map<string, Promise<DiskImage>>();
 
 /** The files for a new server with the given contents. They are built once per thread, and are read while the engine loads. */
-export function firstFiles(content: FirstContent, engine: Promise<PostgresEngine>): Promise<DiskImage> {
+export function initialDataImage(content: InitialContent, engine: Promise<PostgresEngine>): Promise<DiskImage> {
   const key = JSON.stringify(content);
-  const made =
-    prepared.get(key) ?? emptyServer(engine).then(async (files) => imageOf(filled(files, content, await engine)));
-  prepared.set(key, made);
-  return made;
+  const image =
+    imageCache.get(key) ??
+    emptyServer(engine).then(async (files) => toDiskImage(populate(files, content, await engine)));
+  imageCache.set(key, image);
+  return image;
 }
 
 /** Builds the files for an empty server and caches them in this package. */
-export async function keepEmptyServer(): Promise<void> {
+export async function cacheEmptyServer(): Promise<void> {
   await emptyServer(Promise.resolve(await PostgresEngine.load()));
 }
 
-function filled(files: DataFiles, { database, user, sql }: FirstContent, engine: PostgresEngine): DataFiles {
-  requireVisibleChanges(sql);
+function populate(files: DataFiles, { database, user, sql }: InitialContent, engine: PostgresEngine): DataFiles {
+  rejectHiddenSessionChanges(sql);
   // Rename the database and the superuser directly in the catalog, because `alter` cannot rename those of its own session. A second database would
   // add hundreds of files, which the server goes through at each start.
   const statements = [
     ...(database === 'postgres'
       ? []
-      : [`update pg_database set datname = ${sqlText(database)} where datname = 'postgres'`]),
-    ...(user === 'postgres' ? [] : [`update pg_authid set rolname = ${sqlText(user)} where oid = 10`]),
+      : [`update pg_database set datname = ${quoteLiteral(database)} where datname = 'postgres'`]),
+    ...(user === 'postgres' ? [] : [`update pg_authid set rolname = ${quoteLiteral(user)} where oid = 10`]),
     ...(sql.trim() === '' ? [] : [sql]),
   ];
-  return statements.length === 0 ? files : changed(files, statements, engine);
+  return statements.length === 0 ? files : applySql(files, statements, engine);
 }
 
 /** Starts a server on these files, runs the SQL and returns the resulting files. The given files must not be used afterwards. */
-function changed(files: DataFiles, sql: readonly string[], engine: PostgresEngine): DataFiles {
+function applySql(files: DataFiles, sql: readonly string[], engine: PostgresEngine): DataFiles {
   const mount = (FS: ModuleFiles) => mountInMemory(FS, files);
-  engine.start({ world: worldInAdvance(), database: 'postgres', settings: {}, mount });
+  engine.start({ world: deterministicWorld(), database: 'postgres', settings: {}, mount });
   for (const statements of sql) {
     engine.prepareFor(statements);
     engine.query(statements);
@@ -70,12 +71,12 @@ function changed(files: DataFiles, sql: readonly string[], engine: PostgresEngin
  * The environment in which a server's initial files are built. The clock is fixed, and the random numbers are
  * deterministic, so every thread builds identical files.
  */
-function worldInAdvance(): EngineWorld {
+function deterministicWorld(): EngineWorld {
   let state = 1;
   return {
-    wallUs: () => firstContentUs,
+    wallUs: () => initialContentTimeUs,
     monotonicNs: () => 0,
-    byte: () => {
+    randomByte: () => {
       state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fffffff;
       return (state >> 16) & 0xff;
     },
@@ -86,25 +87,25 @@ function worldInAdvance(): EngineWorld {
 /** The files for an empty server. PGlite takes seconds to build them, so they are cached next to this module and shipped in the published package. */
 async function emptyServer(engine: Promise<PostgresEngine>): Promise<DataFiles> {
   const hash = createHash('sha256').update(guardFunctions).digest('hex').slice(0, 8);
-  const kept = join(import.meta.dirname, `empty-server-${pgliteVersion()}-${hash}.br`);
-  const bytes = await readFile(kept).catch(() => null);
+  const cachePath = join(import.meta.dirname, `empty-server-${pgliteVersion()}-${hash}.br`);
+  const bytes = await readFile(cachePath).catch(() => null);
   if (bytes !== null)
     return deserialize(await promisify(brotliDecompress)(bytes, { chunkSize: chunkBytes })) as DataFiles;
   const loaded = await engine;
-  const made = changed(await initialized(), [guardFunctions, ...unusedDatabase], loaded);
+  const files = applySql(await runInitdb(), [guardFunctions, ...dropTemplateSql], loaded);
   const params = { [constants.BROTLI_PARAM_QUALITY]: 5, [constants.BROTLI_PARAM_LGWIN]: 24 };
-  const compressed = await promisify(brotliCompress)(serialize(made), { params });
+  const compressed = await promisify(brotliCompress)(serialize(files), { params });
   // Write to a temporary file and rename it, because other threads may be writing the same cache file. A failed write is ignored: if this directory
   // is not writable, each process rebuilds the files.
-  const written = `${kept}.${process.pid}-${performance.now()}`;
-  await writeFile(written, compressed).then(
-    () => rename(written, kept),
+  const tempPath = `${cachePath}.${process.pid}-${performance.now()}`;
+  await writeFile(tempPath, compressed).then(
+    () => rename(tempPath, cachePath),
     () => undefined,
   );
-  return made;
+  return files;
 }
 
-async function initialized(): Promise<DataFiles> {
+async function runInitdb(): Promise<DataFiles> {
   const { PGlite } = await importPglite();
   const server: PGlite = await PGlite.create({ initDbStartParams: ['--wal-segsize=1'] });
   const { FS } = server.Module as unknown as { readonly FS: ModuleFiles };
@@ -141,16 +142,16 @@ function readFiles(FS: ModuleFiles, directory: string): DataFiles {
 }
 
 /** Converts the files to an image for the simulated disk. */
-function imageOf(files: DataFiles): DiskImage {
-  const inDirectories = new Map<string, [string, DiskImage][]>([['.', []]]);
+function toDiskImage(files: DataFiles): DiskImage {
+  const entriesByDirectory = new Map<string, [string, DiskImage][]>([['.', []]]);
   for (const [path, content] of files) {
     const entries: [string, DiskImage][] = [];
     const image: DiskImage =
       content === null
         ? { kind: 'directory', list: () => entries }
         : { kind: 'file', size: () => content.length, read: () => content };
-    if (content === null) inDirectories.set(path, entries);
-    inDirectories.get(dirname(path))?.push([path.slice(path.lastIndexOf('/') + 1), image]);
+    if (content === null) entriesByDirectory.set(path, entries);
+    entriesByDirectory.get(dirname(path))?.push([path.slice(path.lastIndexOf('/') + 1), image]);
   }
-  return { kind: 'directory', list: () => inDirectories.get('.') ?? [] };
+  return { kind: 'directory', list: () => entriesByDirectory.get('.') ?? [] };
 }

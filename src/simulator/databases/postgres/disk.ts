@@ -1,17 +1,13 @@
 import { ChaosError } from '../../../base/errors.ts';
-import type { FileCalls, FileStatus, FileSystem, OpenHow } from '../../../base/ports/file-system.ts';
+import type { FileStatus, FileSyscalls, FileSystem, OpenFlags } from '../../../base/ports/file-system.ts';
+import { errno, toErrno } from '../wasi-errno.ts';
 import type { ModuleFiles, ModuleNode, ModuleStream } from './module.ts';
-
-/** WASI error numbers for the simulated disk's errors. */
-const errorNumbers: Readonly<Record<string, number>> = {
-  ...{ EBADF: 8, EEXIST: 20, EINVAL: 28, EIO: 29, EISDIR: 31, ENOENT: 44, ENOSPC: 51, ENOTDIR: 54, ENOTEMPTY: 55 },
-};
 
 const directoryMode = 0o40700;
 const fileMode = 0o100600;
 
 /** The `open` flag that makes every write durable (`O_DSYNC`). */
-const syncsFlag = 0o10000;
+const dsyncFlag = 0o10000;
 
 /**
  * The folder of the database `template1`, which holds almost half of all files. No client can connect to it, so they never change. They are left out
@@ -28,48 +24,48 @@ interface Attributes {
  * Mounts the simulated machine's directory `path` at the same path in the PostgreSQL WebAssembly module's file system. Returns a function that
  * unmounts it.
  *
- * PostgreSQL sees only an error number when a file operation fails, so the original error is also passed to `failed`, unless it is ENOENT.
+ * PostgreSQL sees only an error number when a file operation fails, so the original error is also passed to `onError`, unless it is ENOENT.
  */
-export function mountFiles(FS: ModuleFiles, files: FileSystem, path: string, failed: (error: Error) => void) {
-  const call = <Name extends keyof FileCalls>(name: Name, ...given: Parameters<FileCalls[Name]>) => {
+export function mountFiles(FS: ModuleFiles, files: FileSystem, path: string, onError: (error: Error) => void) {
+  const call = <Name extends keyof FileSyscalls>(name: Name, ...args: Parameters<FileSyscalls[Name]>) => {
     try {
-      return files.now(name, ...given);
+      return files.callSync(name, ...args);
     } catch (error) {
       if (!(error instanceof ChaosError)) throw error;
-      if (error.code !== 'ENOENT') failed(error);
-      throw new FS.ErrnoError(errorNumbers[error.code] ?? errorNumbers['EIO'] ?? 0);
+      if (error.code !== 'ENOENT') onError(error);
+      throw new FS.ErrnoError(toErrno(error));
     }
   };
   const pathOf = (node: ModuleNode): string => (node.parent === node ? path : `${pathOf(node.parent)}/${node.name}`);
   const createNode = (parent: ModuleNode | null, name: string, isDirectory: boolean): ModuleNode => {
     const node = FS.createNode(parent, name, isDirectory ? directoryMode : fileMode);
-    node.node_ops = nodeCalls;
-    node.stream_ops = streamCalls;
+    node.node_ops = nodeOps;
+    node.stream_ops = streamOps;
     return node;
   };
   /** Temporarily opens a file that the program has not opened itself, and passes the descriptor to `use`. */
-  const opened = <Result>(file: string, how: Partial<OpenHow>, use: (fd: number) => Result): Result => {
-    const fd = call('open', file, { ...howOf(2), ...how });
+  const withOpenFile = <Result>(file: string, flags: Partial<OpenFlags>, use: (fd: number) => Result): Result => {
+    const fd = call('open', file, { ...toOpenFlags(2), ...flags });
     try {
       return use(fd);
     } finally {
       call('close', fd);
     }
   };
-  const nodeCalls = {
-    getattr: (node: ModuleNode) => attributesOf(call('status', pathOf(node))),
+  const nodeOps = {
+    getattr: (node: ModuleNode) => toAttributes(call('status', pathOf(node))),
     setattr: (node: ModuleNode, { size }: Attributes) => {
-      if (size !== undefined) opened(pathOf(node), {}, (fd) => call('truncate', fd, size));
+      if (size !== undefined) withOpenFile(pathOf(node), {}, (fd) => call('truncate', fd, size));
     },
     lookup: (parent: ModuleNode, name: string) => {
       const { isDirectory } = call('status', `${pathOf(parent)}/${name}`);
       return createNode(parent, name, isDirectory);
     },
     mknod: (parent: ModuleNode, name: string, mode: number) => {
-      const made = `${pathOf(parent)}/${name}`;
+      const newPath = `${pathOf(parent)}/${name}`;
       const isDirectory = FS.isDir(mode);
-      if (isDirectory) call('makeDirectory', made, directoryMode);
-      else opened(made, { creates: true, mustBeNew: true }, () => undefined);
+      if (isDirectory) call('makeDirectory', newPath, directoryMode);
+      else withOpenFile(newPath, { create: true, exclusive: true }, () => undefined);
       return createNode(parent, name, isDirectory);
     },
     rename: (node: ModuleNode, directory: ModuleNode, name: string) => {
@@ -83,15 +79,15 @@ export function mountFiles(FS: ModuleFiles, files: FileSystem, path: string, fai
       return ['.', '..', ...entries.map(({ name }) => name)];
     },
   };
-  const descriptorOf = ({ simulated = -1 }: ModuleStream): number => simulated;
-  const streamCalls = {
-    getattr: (stream: ModuleStream) => attributesOf(call('status', descriptorOf(stream))),
+  const descriptorOf = ({ diskFd: simulated = -1 }: ModuleStream): number => simulated;
+  const streamOps = {
+    getattr: (stream: ModuleStream) => toAttributes(call('status', descriptorOf(stream))),
     setattr: (stream: ModuleStream, { size }: Attributes) => {
       if (size !== undefined) call('truncate', descriptorOf(stream), size);
     },
     open: (stream: ModuleStream) => {
       stream.shared.refcount = 1;
-      stream.simulated = call('open', pathOf(stream.node), howOf(stream.flags));
+      stream.diskFd = call('open', pathOf(stream.node), toOpenFlags(stream.flags));
     },
     dup: ({ shared }: ModuleStream) => {
       shared.refcount = (shared.refcount ?? 0) + 1;
@@ -111,7 +107,7 @@ export function mountFiles(FS: ModuleFiles, files: FileSystem, path: string, fai
     llseek: (stream: ModuleStream, offset: number, whence: number) => {
       const origin = [0, stream.position, whence === 2 ? call('status', descriptorOf(stream)).bytes : 0][whence];
       const position = offset + (origin ?? 0);
-      if (position < 0) throw new FS.ErrnoError(errorNumbers['EINVAL'] ?? 0);
+      if (position < 0) throw new FS.ErrnoError(errno.EINVAL);
       return position;
     },
     fsync: (stream: ModuleStream) => {
@@ -124,19 +120,19 @@ export function mountFiles(FS: ModuleFiles, files: FileSystem, path: string, fai
   return () => FS.unmount(path);
 }
 
-function howOf(flags: number): OpenHow {
+function toOpenFlags(flags: number): OpenFlags {
   const access = flags & 3;
   return {
-    reads: access !== 1,
-    writes: access !== 0,
+    read: access !== 1,
+    write: access !== 0,
     mode: fileMode,
     // These flags are always off, because Emscripten implements them itself. It creates and truncates files with separate calls, and seeks to the end
     // before appending.
-    creates: false,
-    mustBeNew: false,
-    empties: false,
-    appends: false,
-    syncs: (flags & syncsFlag) !== 0,
+    create: false,
+    exclusive: false,
+    truncate: false,
+    append: false,
+    sync: (flags & dsyncFlag) !== 0,
   };
 }
 
@@ -144,7 +140,7 @@ function howOf(flags: number): OpenHow {
  * Returns a file's attributes in the form Emscripten expects. Permissions are always owner-only, because PostgreSQL refuses a data directory that
  * other users can read.
  */
-function attributesOf({ isDirectory, inode, bytes, readMs, writtenMs, changedMs }: FileStatus) {
+function toAttributes({ isDirectory, inode, bytes, atimeMs, mtimeMs, ctimeMs }: FileStatus) {
   return {
     dev: 1,
     ino: inode,
@@ -156,8 +152,8 @@ function attributesOf({ isDirectory, inode, bytes, readMs, writtenMs, changedMs 
     blocks: Math.ceil(bytes / 512),
     mode: isDirectory ? directoryMode : fileMode,
     size: bytes,
-    atime: new Date(readMs),
-    mtime: new Date(writtenMs),
-    ctime: new Date(changedMs),
+    atime: new Date(atimeMs),
+    mtime: new Date(mtimeMs),
+    ctime: new Date(ctimeMs),
   };
 }

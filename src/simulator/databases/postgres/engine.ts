@@ -6,7 +6,7 @@ import { isMainThread } from 'node:worker_threads';
 import type { PGliteOptions } from '@electric-sql/pglite';
 import { present } from '../../../base/assert.ts';
 import { UsageError } from '../../../base/errors.ts';
-import { columnsOf, fieldsOf, letterOf, message, splitMessages } from '../../tracing/postgres-messages.ts';
+import { encodeMessage, messageType, readColumns, readFields, splitMessages } from '../../tracing/postgres-messages.ts';
 import { createdExtensions, installExtension } from './extensions.ts';
 import type { ModuleFiles, PostgresModule } from './module.ts';
 
@@ -16,7 +16,7 @@ export const dataPath = '/data/postgres';
 const sharedMemoryPath = '/dev/shm';
 
 /** The libraries to preload before a server starts. */
-const firstLibraries = ['plpgsql', 'dict_snowball'].map((name) => `/pglite/lib/postgresql/${name}.so`);
+const preloadedLibraries = ['plpgsql', 'dict_snowball'].map((name) => `/pglite/lib/postgresql/${name}.so`);
 
 /** The extensions created so far by servers on this thread. */
 const usedExtensions = new Set<string>();
@@ -25,7 +25,7 @@ const usedExtensions = new Set<string>();
  * The exit status that PGlite's build of PostgreSQL uses in place of a `longjmp` after an SQL error. The server has not really exited, and the caller
  * must run the main loop's error handler.
  */
-const jumpStatus = 100;
+const longjmpStatus = 100;
 /** The value that `main` returns when the server is ready for requests. */
 const readyStatus = 99;
 
@@ -37,9 +37,14 @@ const readyStatus = 99;
 const optimizeAfterBytes = isMainThread ? 1_000_000_000 : 100_000_000;
 
 /** Settings that make PostgreSQL run as a single process. They override the user's settings. */
-const ownSettings = {
-  ...{ max_worker_processes: '0', max_parallel_workers: '0', max_parallel_workers_per_gather: '0' },
-  ...{ max_parallel_maintenance_workers: '0', io_method: 'sync', exit_on_error: 'off', log_checkpoints: 'off' },
+const forcedSettings = {
+  max_worker_processes: '0',
+  max_parallel_workers: '0',
+  max_parallel_workers_per_gather: '0',
+  max_parallel_maintenance_workers: '0',
+  io_method: 'sync',
+  exit_on_error: 'off',
+  log_checkpoints: 'off',
   // Keep the buffer pool small, because every server start resets all of the WebAssembly memory in use.
   shared_buffers: '4MB',
   // At each start PostgreSQL opens this many files to test the limit, so keep it small.
@@ -52,7 +57,7 @@ export interface EngineWorld {
   wallUs(): number;
   monotonicNs(): number;
   /** A random byte. */
-  byte(): number;
+  randomByte(): number;
   log(line: string): void;
 }
 
@@ -65,8 +70,8 @@ export interface ServerStart {
 }
 
 /** Thrown when a PostgreSQL server exits unexpectedly. */
-export class ServerEnded extends Error {
-  override readonly name = 'ServerEnded';
+export class ServerExitError extends Error {
+  override readonly name = 'ServerExitError';
 }
 
 /**
@@ -75,33 +80,33 @@ export class ServerEnded extends Error {
  */
 export class PostgresEngine {
   readonly #module: PostgresModule;
-  readonly #place: Place;
-  readonly #memory: Uint8Array;
-  readonly #stack: number;
+  readonly #hooks: ImportHooks;
+  readonly #memorySnapshot: Uint8Array;
+  readonly #stackPointer: number;
   readonly #extensions: Set<string>;
   readonly #streams: ModuleFiles['streams'];
   #request: Uint8Array = new Uint8Array(0);
-  #requestAt = 0;
+  #requestOffset = 0;
   #replies: Uint8Array[] = [];
   #unmount: () => void = () => undefined;
 
-  private constructor(module: PostgresModule, place: Place, extensions: Set<string>) {
+  private constructor(module: PostgresModule, hooks: ImportHooks, extensions: Set<string>) {
     this.#extensions = extensions;
     this.#module = module;
-    this.#place = place;
+    this.#hooks = hooks;
     const read = module.addFunction((pointer, length) => {
-      const piece = this.#request.subarray(this.#requestAt, this.#requestAt + length);
-      module.HEAPU8.set(piece, pointer);
-      this.#requestAt += piece.length;
-      return piece.length;
+      const chunk = this.#request.subarray(this.#requestOffset, this.#requestOffset + length);
+      module.HEAPU8.set(chunk, pointer);
+      this.#requestOffset += chunk.length;
+      return chunk.length;
     }, 'ipi');
     const write = module.addFunction((pointer, length) => {
       this.#replies.push(module.HEAPU8.slice(pointer, pointer + length));
       return length;
     }, 'ipi');
     module._pgl_set_rw_cbs(read, write);
-    this.#memory = module.HEAPU8.slice(0, place.usedBytes());
-    this.#stack = module.stackSave();
+    this.#memorySnapshot = module.HEAPU8.slice(0, hooks.usedBytes());
+    this.#stackPointer = module.stackSave();
     this.#streams = [...module.FS.streams];
   }
 
@@ -109,25 +114,25 @@ export class PostgresEngine {
   static async load(): Promise<PostgresEngine> {
     const { PGlite } = await importPglite();
     setFlagsFromString(`--wasm-tiering-budget=${optimizeAfterBytes}`);
-    const place = new Place();
+    const hooks = new ImportHooks();
     const options: PGliteOptions & { readonly noInitDb: boolean } = {
       noInitDb: true,
       extensions: {
-        place: { name: 'place', setup: async (_, given) => ({ emscriptenOpts: place.added(given) as never }) },
+        hooks: { name: 'hooks', setup: async (_, options) => ({ emscriptenOpts: hooks.install(options) as never }) },
       },
     };
     const { Module } = await PGlite.create(options as PGliteOptions);
     const module = Module as unknown as PostgresModule;
-    const ofExtensions = [...usedExtensions].flatMap((name) => installExtension(module.FS, name));
-    for (const path of [...firstLibraries, ...ofExtensions]) {
+    const extensionLibraries = [...usedExtensions].flatMap((name) => installExtension(module.FS, name));
+    for (const path of [...preloadedLibraries, ...extensionLibraries]) {
       if (module._dlopen(module.stringToUTF8OnStack(path), 2) === 0) throw new Error(`${path} cannot be loaded`);
     }
-    place.hasNewLibraries = false;
+    hooks.hasNewLibraries = false;
     for (const device of ['random', 'urandom']) {
       module.FS.unlink(`/dev/${device}`);
-      module.FS.createDevice('/dev', device, () => place.byte());
+      module.FS.createDevice('/dev', device, () => hooks.randomByte());
     }
-    return new PostgresEngine(module, place, new Set(usedExtensions));
+    return new PostgresEngine(module, hooks, new Set(usedExtensions));
   }
 
   /**
@@ -135,33 +140,33 @@ export class PostgresEngine {
    * a snapshot that does not contain that library.
    */
   get isReusable(): boolean {
-    return !this.#place.hasNewLibraries;
+    return !this.#hooks.hasNewLibraries;
   }
 
-  /** Starts the server and returns once it is ready for requests. Throws `ServerEnded` if the data files are corrupt. */
+  /** Starts the server and returns once it is ready for requests. Throws `ServerExitError` if the data files are corrupt. */
   start({ world, database, settings, mount }: ServerStart): void {
     const module = this.#module;
     const { FS } = module;
-    module.HEAPU8.fill(0, this.#memory.length, this.#place.usedBytes());
-    module.HEAPU8.set(this.#memory);
-    module.stackRestore(this.#stack);
+    module.HEAPU8.fill(0, this.#memorySnapshot.length, this.#hooks.usedBytes());
+    module.HEAPU8.set(this.#memorySnapshot);
+    module.stackRestore(this.#stackPointer);
     FS.streams.splice(0, FS.streams.length, ...this.#streams);
     // A killed server leaves a megabyte of shared memory behind, in a file with a random name.
     for (const name of FS.readdir(sharedMemoryPath))
       if (name.startsWith('PostgreSQL.')) FS.unlink(`${sharedMemoryPath}/${name}`);
-    this.#place.world = world;
+    this.#hooks.world = world;
     this.#unmount();
     this.#unmount = mount(FS);
     this.#installExtensions();
-    const words = Object.entries({ ...settings, ...ownSettings }).flatMap(([name, value]) => [
+    const args = Object.entries({ ...settings, ...forcedSettings }).flatMap(([name, value]) => [
       '-c',
       `${name}=${value}`,
     ]);
-    this.#guarded(() => {
+    this.#catchExit(() => {
       module._pgl_setPGliteActive(1);
       // `-O` allows system tables to be modified. This is needed to replace the functions that limits.ts guards.
-      const status = module.callMain(['--single', '-O', '-j', ...words, '-D', dataPath, database]);
-      if (status !== readyStatus) throw new ServerEnded(`the server ended with status ${status}`);
+      const status = module.callMain(['--single', '-O', '-j', ...args, '-D', dataPath, database]);
+      if (status !== readyStatus) throw new ServerExitError(`the server exited with status ${status}`);
       module._pgl_startPGlite();
     });
     this.#replies = [];
@@ -184,14 +189,14 @@ export class PostgresEngine {
   run(request: Uint8Array): Buffer {
     const module = this.#module;
     this.#request = request;
-    this.#requestAt = 0;
-    this.#guarded(() => {
-      while (this.#requestAt < request.length || module._pq_buffer_remaining_data() > 0) {
+    this.#requestOffset = 0;
+    this.#catchExit(() => {
+      while (this.#requestOffset < request.length || module._pq_buffer_remaining_data() > 0) {
         const stack = module.stackSave();
         try {
           module._PostgresMainLoopOnce();
-        } catch (thrown) {
-          if ((thrown as { readonly status?: number }).status !== jumpStatus) throw thrown;
+        } catch (error) {
+          if ((error as { readonly status?: number }).status !== longjmpStatus) throw error;
           module.stackRestore(stack);
           module._PostgresMainLongJmp();
         }
@@ -204,10 +209,10 @@ export class PostgresEngine {
 
   /** Runs SQL and returns the rows. Throws on the first error. */
   query(sql: string): readonly (readonly (string | null)[])[] {
-    const { messages } = splitMessages(this.run(message('Q', sql)));
-    const error = messages.find((each) => letterOf(each) === 'E');
-    if (error !== undefined) throw new Error(`${fieldsOf(error).get('M')}: ${sql}`);
-    return messages.filter((each) => letterOf(each) === 'D').map(columnsOf);
+    const { messages } = splitMessages(this.run(encodeMessage('Q', sql)));
+    const error = messages.find((reply) => messageType(reply) === 'E');
+    if (error !== undefined) throw new Error(`${readFields(error).get('M')}: ${sql}`);
+    return messages.filter((reply) => messageType(reply) === 'D').map(readColumns);
   }
 
   /** Shuts the server down cleanly, so that its files need no recovery, then passes the files to `read`. */
@@ -217,18 +222,18 @@ export class PostgresEngine {
     return read(this.#module.FS);
   }
 
-  #guarded(action: () => void): void {
+  #catchExit(action: () => void): void {
     try {
       action();
-    } catch (thrown) {
-      if (thrown instanceof ServerEnded) throw thrown;
-      throw new ServerEnded(`the server has ended: ${(thrown as Error).message}`, { cause: thrown });
+    } catch (error) {
+      if (error instanceof ServerExitError) throw error;
+      throw new ServerExitError(`the server exited: ${(error as Error).message}`, { cause: error });
     }
   }
 }
 
 /** The functions that a WebAssembly module imports or exports, by name. */
-type WasmFunctions = Readonly<Record<string, (...given: readonly (number | bigint)[]) => unknown>>;
+type WasmFunctions = Readonly<Record<string, (...args: readonly (number | bigint)[]) => unknown>>;
 
 interface WasmImports {
   readonly env: WasmFunctions;
@@ -244,7 +249,7 @@ interface ModuleOptions {
 }
 
 /** Intercepts the WebAssembly module's calls to imported JavaScript functions that interact with the outside world. */
-class Place {
+class ImportHooks {
   world: EngineWorld | null = null;
   hasNewLibraries = false;
   #options: ModuleOptions | null = null;
@@ -256,19 +261,19 @@ class Place {
   }
 
   #view(): DataView {
-    return new DataView(present(this.#options, 'the module is being made').wasmMemory.buffer);
+    return new DataView(present(this.#options, 'the module options are not set').wasmMemory.buffer);
   }
 
-  byte(): number {
-    return this.world?.byte() ?? 0;
+  randomByte(): number {
+    return this.world?.randomByte() ?? 0;
   }
 
   /** Returns the module options with hooks added to intercept the module's imports and output. */
-  added(given: object): object {
-    const options = given as ModuleOptions;
+  install(moduleOptions: object): object {
+    const options = moduleOptions as ModuleOptions;
     this.#options = options;
     const instantiateWasm: ModuleOptions['instantiateWasm'] = (imports, done) =>
-      options.instantiateWasm(this.#replaced(imports), (instance, module) => {
+      options.instantiateWasm(this.#wrapImports(imports), (instance, module) => {
         this.#endOfHeap = Number(instance.exports['emscripten_get_sbrk_ptr']?.());
         done(instance, module);
       });
@@ -279,7 +284,7 @@ class Place {
     return { ...options, instantiateWasm, print, printErr: print };
   }
 
-  #replaced(imports: WasmImports): WasmImports {
+  #wrapImports(imports: WasmImports): WasmImports {
     const { env, wasi_snapshot_preview1: wasi } = imports;
     const wallUs = (): number => this.world?.wallUs() ?? Date.now() * 1000;
     const monotonicNs = (): number => this.world?.monotonicNs() ?? Math.round(performance.now() * 1e6);
@@ -308,7 +313,8 @@ class Place {
         },
         random_get: (pointer, length) => {
           const view = this.#view();
-          for (let at = 0; at < Number(length); at++) view.setUint8(Number(pointer) + at, this.byte());
+          for (let index = 0; index < Number(length); index++)
+            view.setUint8(Number(pointer) + index, this.randomByte());
           return 0;
         },
       },
@@ -317,21 +323,21 @@ class Place {
 }
 
 /** The PGlite version whose internals this package relies on. */
-const knownVersion = /^0\.6\./;
+const supportedVersion = /^0\.6\./;
 
 /** The installed PGlite version. Throws a UsageError if PGlite is not installed or has an unknown version. */
 export function pgliteVersion(): string {
-  let found = 'is not installed';
+  let problem = 'is not installed';
   try {
     const entry = createRequire(import.meta.url).resolve('@electric-sql/pglite');
     const manifest: unknown = JSON.parse(readFileSync(join(dirname(entry), '../package.json'), 'utf8'));
     const { version } = manifest as { readonly version: string };
-    if (knownVersion.test(version)) return version;
-    found = `has version ${version}`;
+    if (supportedVersion.test(version)) return version;
+    problem = `has version ${version}`;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') throw error;
   }
-  throw new UsageError('no-pglite', `postgres() needs @electric-sql/pglite 0.6 in simulations, which ${found}`, {
+  throw new UsageError('no-pglite', `postgres() needs @electric-sql/pglite 0.6 in simulations, which ${problem}`, {
     remedy: 'Install it: npm install --save-dev @electric-sql/pglite@0.6.3',
   });
 }

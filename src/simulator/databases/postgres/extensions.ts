@@ -22,18 +22,18 @@ export function installExtension(FS: ModuleFiles, name: string): readonly string
   if (!existsSync(archive)) return [];
   const bytes = gunzipSync(readFileSync(archive));
   const libraries: string[] = [];
-  for (let at = 0; at < bytes.length && bytes[at] !== 0; ) {
-    const text = (from: number, to: number): string =>
-      bytes.toString('latin1', at + from, at + to).replace(/\0[\s\S]*$/, '');
-    const path = `/pglite/${text(0, 100)}`;
-    const size = Number.parseInt(text(124, 136), 8);
-    const start = at + blockBytes;
+  for (let offset = 0; offset < bytes.length && bytes[offset] !== 0; ) {
+    const readField = (from: number, to: number): string =>
+      bytes.toString('latin1', offset + from, offset + to).replace(/\0[\s\S]*$/, '');
+    const path = `/pglite/${readField(0, 100)}`;
+    const size = Number.parseInt(readField(124, 136), 8);
+    const start = offset + blockBytes;
     if (!path.endsWith('/')) {
       FS.mkdirTree(dirname(path));
       FS.writeFile(path, bytes.subarray(start, start + size));
     }
     if (path.endsWith('.so')) libraries.push(path);
-    at = start + Math.ceil(size / blockBytes) * blockBytes;
+    offset = start + Math.ceil(size / blockBytes) * blockBytes;
   }
   return libraries;
 }

@@ -1,10 +1,10 @@
 import { UsageError } from '../../../base/errors.ts';
 
-/** The error that ends a run which needs more than PGlite can do. It is a limit of the harness, and no verdict. */
-export function pgliteRefusal(what: string): UsageError {
+/** The error that aborts a run which exceeds PGlite's limits. It is a usage error, not a verdict. */
+export function pgliteLimitError(feature: string): UsageError {
   return new UsageError(
     'not-simulated',
-    `postgres() runs one transaction at a time on PGlite, and cannot simulate ${what}`,
+    `postgres() runs one transaction at a time on PGlite, and cannot simulate ${feature}`,
     {
       remedy: 'Use postgres({ server: true }), or `--backend docker`.',
     },
@@ -14,7 +14,7 @@ export function pgliteRefusal(what: string): UsageError {
 /** The SQLSTATE of the notice by which `set_config` reports the name of a setting that outlasts the transaction. */
 export const settingChangedCode = 'RC001';
 
-const refusedPrefix = 'not simulated: ';
+const unsupportedPrefix = 'not simulated: ';
 
 /**
  * SQL that prepares a new server. Functions are replaced in the catalog, so that calls from other functions and from triggers are seen too.
@@ -27,7 +27,7 @@ export const guardFunctions = `
     loop
       execute format('alter function pg_catalog.%s(%s) rename to real_%1$s', f.proname, f.types);
       execute format('create function pg_catalog.%s(%s) returns %s language plpgsql as %L', f.proname, f.args, f.result,
-        format('begin raise assert_failure using message = %L; end', '${refusedPrefix}' || f.proname || '()'));
+        format('begin raise assert_failure using message = %L; end', '${unsupportedPrefix}' || f.proname || '()'));
     end loop;
   end $$;
   alter function pg_catalog.set_config(text, text, bool) rename to real_set_config;
@@ -42,24 +42,24 @@ export const guardFunctions = `
     when exists (select from pg_prepared_statements where from_sql) then 'a statement made by PREPARE'
   end; end $$`;
 
-/** Throws a refusal if an error from the server is one that a real server would not give. */
-export function requireGenuineError(code: string, message: string): void {
-  if (message.startsWith(refusedPrefix)) throw pgliteRefusal(message.slice(refusedPrefix.length));
+/** Throws `not-simulated` if an error from the server is one that a real server would not give. */
+export function rejectSimulationArtifact(code: string, message: string): void {
+  if (message.startsWith(unsupportedPrefix)) throw pgliteLimitError(message.slice(unsupportedPrefix.length));
   if (code === '55000' && /^(?:currval|lastval)/.test(message))
-    throw pgliteRefusal('lastval() or currval() after a request of another client');
+    throw pgliteLimitError('lastval() or currval() after a request of another client');
   if (code === '0A000' && /^extension .* is not available/.test(message))
-    throw pgliteRefusal(message.replace(' is not available', ''));
-  if (code === '26000') throw pgliteRefusal('SQL that names a statement which the driver has prepared');
+    throw pgliteLimitError(message.replace(' is not available', ''));
+  if (code === '26000') throw pgliteLimitError('SQL that refers to a statement prepared by the driver');
 }
 
-/** Statements in a function body that change the session for good. Unlike those of a client, they leave no trace in the response. */
-const hiddenChange =
+/** Statements in a function body that change the session permanently. Unlike those of a client, they leave no trace in the response. */
+const hiddenSessionChange =
   /(?:^|;|\b(?:begin|then|else|loop|execute\s+(?:format\s*\(\s*)?'))\s*(?:(?:un)?listen\s+["%\w*]|reset\s+["%\w]|set\s+(?!local\b|constraints\b|transaction\b)["%\w])/i;
 
-/** Throws a refusal if the SQL defines a function that changes the session unnoticed. */
-export function requireVisibleChanges(sql: string): void {
+/** Throws `not-simulated` if the SQL defines a function that changes the session unnoticed. */
+export function rejectHiddenSessionChanges(sql: string): void {
   for (const [, , body = ''] of sql.matchAll(/\b(?:as|do)\s+(\$\w*\$)([\s\S]*?)\1/gi)) {
-    if (hiddenChange.test(body)) throw pgliteRefusal('SET, RESET or LISTEN inside a function');
+    if (hiddenSessionChange.test(body)) throw pgliteLimitError('SET, RESET or LISTEN inside a function');
   }
 }
 
@@ -70,8 +70,8 @@ const unsupported = {
   'COPY with a file or program': /(?:^|;)\s*copy\b[^;]*\b(?:to|from)\s+(?:program\s+)?'/i,
 };
 
-/** Throws a refusal if a client's SQL needs something that PGlite would get wrong. */
-export function requireSupported(sql: string): void {
-  requireVisibleChanges(sql);
-  for (const [what, pattern] of Object.entries(unsupported)) if (pattern.test(sql)) throw pgliteRefusal(what);
+/** Throws `not-simulated` if a client's SQL needs something that PGlite would get wrong. */
+export function rejectUnsupportedSql(sql: string): void {
+  rejectHiddenSessionChanges(sql);
+  for (const [feature, pattern] of Object.entries(unsupported)) if (pattern.test(sql)) throw pgliteLimitError(feature);
 }

@@ -3,11 +3,11 @@ export interface PostgresModule {
   /** The program's memory. This array is replaced whenever the memory grows. */
   readonly HEAPU8: Uint8Array;
   readonly FS: ModuleFiles;
-  callMain(words: readonly string[]): number;
+  callMain(args: readonly string[]): number;
   stackSave(): number;
-  stackRestore(place: number): void;
+  stackRestore(stackPointer: number): void;
   /** Makes a function callable from WebAssembly and returns its function table index. */
-  addFunction(called: (pointer: number, length: number) => number, signature: string): number;
+  addFunction(callback: (pointer: number, length: number) => number, signature: string): number;
   stringToUTF8OnStack(text: string): number;
   _dlopen(path: number, flags: number): number;
   _pgl_set_rw_cbs(read: number, write: number): void;
@@ -48,7 +48,7 @@ export interface ModuleStream {
   readonly stream_ops: { readonly fsync?: (stream: ModuleStream) => number };
   readonly shared: { refcount?: number };
   /** The file descriptor on the simulated disk. */
-  simulated?: number;
+  diskFd?: number;
 }
 
 /** Emscripten's file system. Errors are `ErrnoError` instances with WASI error numbers. */

@@ -1,20 +1,20 @@
 import type { Clock, Timer } from '../../../base/ports/clock.ts';
 import type { Sockets } from '../../../base/ports/sockets.ts';
 import {
-  fieldsOf,
-  int32,
-  letterOf,
-  message,
+  encodeInt32,
+  encodeMessage,
+  messageType,
   type PostgresMessage,
+  readFields,
+  readStrings,
   splitMessages,
-  textsIn,
 } from '../../tracing/postgres-messages.ts';
-import { PostgresConnection, processOf, settingsIn, welcome } from './connection.ts';
+import { backendPid, encodeStartupReply, PostgresConnection, parseStartupSettings } from './connection.ts';
 import type { PostgresEngine } from './engine.ts';
-import { timeoutMsOf } from './installed/virtual-sql.ts';
-import { pgliteRefusal, requireGenuineError, requireSupported, settingChangedCode } from './limits.ts';
+import { parseTimeoutMs } from './installed/virtual-sql.ts';
+import { pgliteLimitError, rejectSimulationArtifact, rejectUnsupportedSql, settingChangedCode } from './limits.ts';
 import { PostgresSession, type SessionRequest } from './session.ts';
-import { applyListens, customSettingsIn, sqlText } from './statements.ts';
+import { applyListens, customSettingsIn, quoteLiteral } from './statements.ts';
 
 /**
  * How long a client may be idle while others wait for it, and how long a request may wait in all. A short wait looks like a slow server. A longer
@@ -23,7 +23,7 @@ import { applyListens, customSettingsIn, sqlText } from './statements.ts';
 const maxIdleMs = 80;
 const maxWaitMs = 1000;
 
-export interface ServerParts {
+export interface ServerDeps {
   readonly engine: PostgresEngine;
   readonly clock: Clock;
   readonly sockets: Sockets;
@@ -32,11 +32,11 @@ export interface ServerParts {
   readonly user: string;
   readonly log: (line: string) => void;
   /** Called when PostgreSQL exits with an error, or with a `UsageError` if a request cannot be simulated. */
-  readonly ended: (error: Error) => void;
+  readonly onExit: (error: Error) => void;
 }
 
 /** The parameters that the server reports to each client. */
-const toldParameters = [
+const reportedParameters = [
   ...['server_version', 'server_encoding', 'client_encoding', 'DateStyle', 'IntervalStyle', 'TimeZone'],
   ...['integer_datetimes', 'standard_conforming_strings', 'is_superuser', 'session_authorization'],
   ...['application_name', 'default_transaction_read_only', 'in_hot_standby', 'scram_iterations', 'search_path'],
@@ -47,13 +47,13 @@ const toldParameters = [
  * no state left that others would see, such as a temporary table. Only settings, prepared statements and `LISTEN` are kept for each client.
  */
 export class PostgresServer {
-  readonly #parts: ServerParts;
+  readonly #deps: ServerDeps;
   readonly #sessions = new Set<PostgresSession>();
   readonly #parameters: readonly (readonly [name: string, value: string])[];
-  readonly #mostSessions: number;
+  readonly #maxSessions: number;
   readonly #walDelayMs: number;
   /** Whether a commit may return before its data is flushed to disk, because `synchronous_commit` may be off. */
-  #commitsEarly: boolean;
+  #isAsyncCommit: boolean;
   /** The client that the engine served last. */
   #active: PostgresSession | null = null;
   /** The active client's transaction status: idle, in a transaction, in a failed one, or null in the middle of an extended query. */
@@ -62,101 +62,108 @@ export class PostgresServer {
   #queue: SessionRequest[] = [];
   /** Maps each of the engine's prepared statements to the session that owns it. */
   readonly #statements = new Map<string, number>();
-  #lastSession = 0;
-  #idle: Timer | null = null;
+  #lastSessionId = 0;
+  #idleTimer: Timer | null = null;
   #walWriter: Timer | null = null;
   #isWalDue = false;
 
-  constructor(parts: ServerParts) {
-    this.#parts = parts;
-    const { engine, sockets, port } = parts;
-    const names = [...toldParameters, 'max_connections', 'synchronous_commit'];
+  constructor(deps: ServerDeps) {
+    this.#deps = deps;
+    const { engine, sockets, port } = deps;
+    const names = [...reportedParameters, 'max_connections', 'synchronous_commit'];
     const settings = names.map((name) => `current_setting('${name}')`).join();
     const walDelay = `extract(epoch from current_setting('wal_writer_delay')::interval) * 1000`;
     const [values = []] = engine.query(`select ${settings}, ${walDelay}`);
     const settingOf = (name: string): string => values[names.indexOf(name)] ?? '';
-    this.#parameters = toldParameters.map((name) => [
+    this.#parameters = reportedParameters.map((name) => [
       name,
-      name === 'session_authorization' ? parts.user : settingOf(name),
+      name === 'session_authorization' ? deps.user : settingOf(name),
     ]);
-    this.#mostSessions = Number(settingOf('max_connections'));
-    this.#commitsEarly = settingOf('synchronous_commit') === 'off';
+    this.#maxSessions = Number(settingOf('max_connections'));
+    this.#isAsyncCommit = settingOf('synchronous_commit') === 'off';
     this.#walDelayMs = Number(values.at(-1));
     const listening = sockets.listen(port, (socket) => {
-      const connection: PostgresConnection = new PostgresConnection(socket, parts.clock, {
-        opened: (parameters) => this.#open(connection, parameters),
-        asked: (messages) => this.#ask(connection, messages),
+      const connection: PostgresConnection = new PostgresConnection(socket, deps.clock, {
+        onStartup: (parameters) => this.#open(connection, parameters),
+        onRequest: (messages) => this.#onRequest(connection, messages),
         // A request runs at once or after a short wait, so it is as if every cancellation came too late.
-        cancelled: () => undefined,
-        closed: () => this.#ask(connection, []),
+        onCancel: () => undefined,
+        onClose: () => this.#onRequest(connection, []),
       });
     });
     if (!listening.ok) throw listening.error;
   }
 
   #open(connection: PostgresConnection, parameters: ReadonlyMap<string, string>): void {
-    const { user, database, log } = this.#parts;
-    const { user: asked = user, database: wanted = asked } = Object.fromEntries(parameters);
-    if (wanted !== database) {
-      log(`FATAL:  database "${wanted}" does not exist`);
-      connection.refuse('3D000', `database "${wanted}" does not exist; this simulated server has only "${database}"`);
+    const { user, database, log } = this.#deps;
+    const { user: clientUser = user, database: clientDatabase = clientUser } = Object.fromEntries(parameters);
+    if (clientDatabase !== database) {
+      log(`FATAL:  database "${clientDatabase}" does not exist`);
+      connection.endWithError(
+        '3D000',
+        `database "${clientDatabase}" does not exist; this simulated server has only "${database}"`,
+      );
       return;
     }
-    if (this.#sessions.size >= this.#mostSessions) {
+    if (this.#sessions.size >= this.#maxSessions) {
       log('FATAL:  sorry, too many clients already');
-      connection.refuse('53300', 'sorry, too many clients already');
+      connection.endWithError('53300', 'sorry, too many clients already');
       return;
     }
-    const settings = settingsIn(parameters).filter(
+    const settings = parseStartupSettings(parameters).filter(
       ([name]) => !/^(user$|database$|client_encoding|replication|_pq_)/.test(name),
     );
-    if (asked !== user) settings.unshift(['session_authorization', asked]);
-    this.#lastSession += 1;
-    const session = new PostgresSession(this.#lastSession, connection, settings);
+    if (clientUser !== user) settings.unshift(['session_authorization', clientUser]);
+    this.#lastSessionId += 1;
+    const session = new PostgresSession(this.#lastSessionId, connection, settings);
     this.#sessions.add(session);
-    connection.send(welcome(session.id, this.#parameters), false);
+    connection.send(encodeStartupReply(session.id, this.#parameters), false);
   }
 
   /** Queues a request. An empty request means that the client has disconnected. */
-  #ask(connection: PostgresConnection, messages: readonly PostgresMessage[]): void {
-    const session = [...this.#sessions].find((each) => each.connection === connection);
+  #onRequest(connection: PostgresConnection, messages: readonly PostgresMessage[]): void {
+    const session = [...this.#sessions].find((item) => item.connection === connection);
     if (session === undefined) return;
     // A client that only disconnects must not count as waiting.
-    const isGone =
-      messages.length === 0 && session !== this.#active && !this.#queue.some((each) => each.session === session);
-    if (isGone) this.#sessions.delete(session);
-    else this.#queue.push({ session, messages, arrivedNs: this.#parts.clock.nowNs() });
-    this.#work();
+    const isDisconnect =
+      messages.length === 0 && session !== this.#active && !this.#queue.some((item) => item.session === session);
+    if (isDisconnect) this.#sessions.delete(session);
+    else this.#queue.push({ session, messages, arrivedNs: this.#deps.clock.nowNs() });
+    this.#processQueue();
   }
 
   /** Runs requests in order of arrival. While the active client cannot give up the engine, only its own requests run. */
-  #work(): void {
-    const { clock, ended } = this.#parts;
+  #processQueue(): void {
+    const { clock, onExit } = this.#deps;
     try {
       for (let [first] = this.#queue; first !== undefined; [first] = this.#queue) {
-        const held = first.session === this.#active ? null : this.#heldState();
-        const next = held === null ? first : this.#queue.find(({ session }) => session === this.#active);
+        const blockingState = first.session === this.#active ? null : this.#blockingState();
+        const next = blockingState === null ? first : this.#queue.find(({ session }) => session === this.#active);
         if (next === undefined) {
-          this.#idle ??= clock.setTimer(maxIdleMs, () =>
-            ended(pgliteRefusal(`a client that is idle for ${maxIdleMs} ms with ${held} while another client waits`)),
+          this.#idleTimer ??= clock.setTimer(maxIdleMs, () =>
+            onExit(
+              pgliteLimitError(
+                `a client that is idle for ${maxIdleMs} ms with ${blockingState} while another client waits`,
+              ),
+            ),
           );
           return;
         }
-        if (held !== null && clock.nowNs() - first.arrivedNs > maxWaitMs * 1e6)
-          throw pgliteRefusal(`a request that waits ${maxWaitMs} ms for the transactions of other clients`);
-        this.#idle?.cancel();
-        this.#idle = null;
+        if (blockingState !== null && clock.nowNs() - first.arrivedNs > maxWaitMs * 1e6)
+          throw pgliteLimitError(`a request that waits ${maxWaitMs} ms for the transactions of other clients`);
+        this.#idleTimer?.cancel();
+        this.#idleTimer = null;
         this.#queue = this.#queue.filter((request) => request !== next);
         if (next.messages.length === 0) this.#close(next.session);
         else if (this.#activate(next.session)) this.#run(next);
       }
     } catch (error) {
-      ended(error as Error);
+      onExit(error as Error);
     }
   }
 
   /** Describes what keeps the active client from giving up the engine. Returns null if nothing does. */
-  #heldState(): string | null {
+  #blockingState(): string | null {
     if (this.#active === null) return null;
     return this.#status === 'I'
       ? (this.#query('select pg_catalog.session_state()')[0]?.[0] ?? null)
@@ -164,54 +171,54 @@ export class PostgresServer {
   }
 
   #run({ session, messages: request }: SessionRequest): void {
-    const { engine, clock } = this.#parts;
+    const { engine, clock } = this.#deps;
     const startNs = clock.nowNs();
-    this.#requireNoIdleTimeout((startNs - this.#lastResponseNs) / 1e6);
+    this.#checkIdleTimeout((startNs - this.#lastResponseNs) / 1e6);
     const sql = session.statementsIn(request).join(';');
-    requireSupported(sql);
+    rejectUnsupportedSql(sql);
     engine.prepareFor(sql);
-    const { translated, parsesOfClient } = session.translated(request, this.#statements);
-    const isCopy = translated.some((each) => letterOf(each) === 'c' || letterOf(each) === 'f');
+    const { translated, isClientParse } = session.translate(request, this.#statements);
+    const isCopy = translated.some((item) => messageType(item) === 'c' || messageType(item) === 'f');
     const { messages } = splitMessages(engine.run(Buffer.concat(translated)));
-    const ready = messages.findLast((each) => letterOf(each) === 'Z');
+    const ready = messages.findLast((item) => messageType(item) === 'Z');
     this.#status = ready === undefined ? null : String.fromCharCode(ready[5] ?? 0);
     this.#lastResponseNs = clock.nowNs();
-    this.#commitsEarly ||= Buffer.concat(request).includes('synchronous_commit');
-    const replies = messages.filter((each) => {
-      const letter = letterOf(each);
-      if (letter === '1') return parsesOfClient.shift() ?? true;
-      if (letter === 'C') this.#completed(session, textsIn(each, 1)[0] ?? '', sql);
-      if (letter === 'A') this.#notify(session, each);
-      if (letter !== 'E' && letter !== 'N') return letter !== 'A' && !(letter === 'G' && isCopy);
-      const { C: code = '', M: text = '' } = Object.fromEntries(fieldsOf(each));
-      requireGenuineError(code, text);
+    this.#isAsyncCommit ||= Buffer.concat(request).includes('synchronous_commit');
+    const replies = messages.filter((item) => {
+      const type = messageType(item);
+      if (type === '1') return isClientParse.shift() ?? true;
+      if (type === 'C') this.#onCommandComplete(session, readStrings(item, 1)[0] ?? '', sql);
+      if (type === 'A') this.#notify(session, item);
+      if (type !== 'E' && type !== 'N') return type !== 'A' && !(type === 'G' && isCopy);
+      const { C: code = '', M: text = '' } = Object.fromEntries(readFields(item));
+      rejectSimulationArtifact(code, text);
       if (code !== settingChangedCode) return true;
-      session.settingsChanged([text]);
+      session.markSettingsChanged([text]);
       return false;
     });
     session.connection.send(Buffer.concat(replies), clock.nowNs() > startNs);
-    if (this.#commitsEarly) this.#writeWalSoon();
+    if (this.#isAsyncCommit) this.#scheduleWalFlush();
   }
 
   /** Records what a completed command has changed in its client's session. `tag` is PostgreSQL's name for the command. */
-  #completed(session: PostgresSession, tag: string, sql: string): void {
-    if (['SET', 'RESET', 'DISCARD ALL'].includes(tag)) session.settingsChanged(customSettingsIn(sql));
+  #onCommandComplete(session: PostgresSession, tag: string, sql: string): void {
+    if (['SET', 'RESET', 'DISCARD ALL'].includes(tag)) session.markSettingsChanged(customSettingsIn(sql));
     if (tag === 'DISCARD ALL' || tag === 'DEALLOCATE ALL') this.#statements.clear();
     if (!['LISTEN', 'UNLISTEN', 'DISCARD ALL'].includes(tag)) return;
-    if (this.#status !== 'I') throw pgliteRefusal(`${tag} in a transaction`);
+    if (this.#status !== 'I') throw pgliteLimitError(`${tag} in a transaction`);
     applyListens(tag === 'DISCARD ALL' ? 'unlisten *' : sql, session.channels);
     // One client's `unlisten` has unsubscribed the others too.
-    const channels = new Set([...this.#sessions].flatMap((each) => [...each.channels]));
+    const channels = new Set([...this.#sessions].flatMap((item) => [...item.channels]));
     this.#query([...channels].map((channel) => `listen "${channel.replaceAll('"', '""')}"`).join(';'));
   }
 
   /** The engine has no timers, so it would let a transaction go on that a real server has ended. */
-  #requireNoIdleTimeout(idleMs: number): void {
+  #checkIdleTimeout(idleMs: number): void {
     if (this.#status !== 'T' || idleMs < maxIdleMs) return;
     const name = 'idle_in_transaction_session_timeout';
     // Unlike `select`, `show` takes no snapshot.
-    const timeoutMs = timeoutMsOf(this.#query(`show ${name}`)[0]?.[0] ?? '0');
-    if (timeoutMs > 0 && idleMs >= timeoutMs) throw pgliteRefusal(`an expired ${name}`);
+    const timeoutMs = parseTimeoutMs(this.#query(`show ${name}`)[0]?.[0] ?? '0');
+    if (timeoutMs > 0 && idleMs >= timeoutMs) throw pgliteLimitError(`an expired ${name}`);
   }
 
   /** Lends the engine to a client, with that client's settings. Returns false if the settings are invalid. */
@@ -221,27 +228,27 @@ export class PostgresServer {
     if (previous?.hasChangedSettings === true) this.#readSettings(previous);
     this.#active = session;
     // A single-user server has no default user to go back to, so the user is named.
-    const reset = [`set session authorization ${sqlText(this.#parts.user)}`, 'set role none', 'reset all'];
+    const reset = [`set session authorization ${quoteLiteral(this.#deps.user)}`, 'set role none', 'reset all'];
     const set = session.settings.map(
-      ([name, value]) => `select pg_catalog.real_set_config(${sqlText(name)}, ${sqlText(value)}, false)`,
+      ([name, value]) => `select pg_catalog.real_set_config(${quoteLiteral(name)}, ${quoteLiteral(value)}, false)`,
     );
     try {
       this.#query(['discard sequences', ...(previous?.settings.length === 0 ? [] : reset), ...set].join(';'));
       return true;
     } catch (error) {
-      session.connection.refuse('22023', (error as Error).message);
+      session.connection.endWithError('22023', (error as Error).message);
       return false;
     }
   }
 
   #readSettings(session: PostgresSession): void {
     session.hasChangedSettings = false;
-    const custom = [...session.customSettings].map(sqlText).join();
+    const custom = [...session.customSettings].map(quoteLiteral).join();
     // The user and the role come last, because they may lack the right to change the other settings.
     session.settings = this.#query(`select name, setting from pg_settings where source = 'session';
         select name, current_setting(name, true) from unnest(array[${custom}]::text[]) name
           where current_setting(name, true) <> '' and name not in (select name from pg_settings);
-        select 'session_authorization', session_user where session_user <> ${sqlText(this.#parts.user)};
+        select 'session_authorization', session_user where session_user <> ${quoteLiteral(this.#deps.user)};
         select 'role', current_user where current_user <> session_user`).map(([name, value]) => [
       name ?? '',
       value ?? '',
@@ -250,9 +257,9 @@ export class PostgresServer {
 
   /** Sends a notification to all sessions listening on its channel. */
   #notify(from: PostgresSession, notification: PostgresMessage): void {
-    const [channel = ''] = textsIn(notification, 1, 9);
-    const told = message('A', int32(processOf(from.id)), notification.subarray(9));
-    for (const { channels, connection } of this.#sessions) if (channels.has(channel)) connection.send(told, true);
+    const [channel = ''] = readStrings(notification, 1, 9);
+    const forwarded = encodeMessage('A', encodeInt32(backendPid(from.id)), notification.subarray(9));
+    for (const { channels, connection } of this.#sessions) if (channels.has(channel)) connection.send(forwarded, true);
   }
 
   /** Closes a session whose client has disconnected. */
@@ -261,33 +268,33 @@ export class PostgresServer {
     if (this.#active !== session) return;
     // After an error in an extended query, the engine skips everything until `Sync`. Without an error, `Sync` would commit, so one is provoked.
     if (this.#status === null)
-      this.#parts.engine.run(Buffer.concat([message('P', '', '?', Buffer.alloc(2)), message('S')]));
+      this.#deps.engine.run(Buffer.concat([encodeMessage('P', '', '?', Buffer.alloc(2)), encodeMessage('S')]));
     if (this.#status !== 'I') this.#query('rollback');
     this.#query('close all; deallocate all; discard temp; select pg_catalog.pg_advisory_unlock_all()');
     this.#statements.clear();
     this.#status = 'I';
     this.#active = null;
-    this.#writeWalIfDue();
+    this.#flushWalIfDue();
   }
 
-  /** Runs SQL of the server's own. Any simple query drops the unnamed prepared statement. */
+  /** Runs an internal query. Any simple query drops the unnamed prepared statement. */
   #query(sql: string): ReturnType<PostgresEngine['query']> {
     this.#statements.delete('');
-    return this.#parts.engine.query(sql);
+    return this.#deps.engine.query(sql);
   }
 
   /** Flushes committed transactions to disk, like a real server's `walwriter` process. */
-  #writeWalSoon(): void {
-    this.#walWriter ??= this.#parts.clock.setTimer(this.#walDelayMs, () => {
+  #scheduleWalFlush(): void {
+    this.#walWriter ??= this.#deps.clock.setTimer(this.#walDelayMs, () => {
       this.#walWriter = null;
       this.#isWalDue = true;
-      this.#writeWalIfDue();
+      this.#flushWalIfDue();
     });
-    this.#writeWalIfDue();
+    this.#flushWalIfDue();
   }
 
   /** The flush is a query, so it waits until the open transaction has ended. */
-  #writeWalIfDue(): void {
+  #flushWalIfDue(): void {
     if (!this.#isWalDue || this.#status !== 'I') return;
     this.#isWalDue = false;
     this.#query(`select pg_logical_emit_message(false, '', '', true)`);

@@ -1,4 +1,4 @@
-import { letterOf, message, type PostgresMessage, textsIn } from '../../tracing/postgres-messages.ts';
+import { encodeMessage, messageType, type PostgresMessage, readStrings } from '../../tracing/postgres-messages.ts';
 import type { PostgresConnection } from './connection.ts';
 
 /** A batch of client messages that PostgreSQL answers as a unit. It is empty if the client has disconnected. */
@@ -9,7 +9,7 @@ export interface SessionRequest {
   readonly arrivedNs: number;
 }
 
-interface Prepared {
+interface PreparedStatement {
   /** The statement's name in the session that all clients share. */
   readonly name: string;
   readonly sql: string;
@@ -27,8 +27,8 @@ export class PostgresSession {
   hasChangedSettings = false;
   /** The names of its custom settings. PostgreSQL does not list such settings, so they are collected from requests. */
   readonly customSettings = new Set<string>();
-  readonly #prepared = new Map<string, Prepared>();
-  #statements = 0;
+  readonly #prepared = new Map<string, PreparedStatement>();
+  #statementCount = 0;
 
   constructor(id: number, connection: PostgresConnection, settings: PostgresSession['settings']) {
     this.id = id;
@@ -37,7 +37,7 @@ export class PostgresSession {
     for (const [name] of settings) if (name.includes('.')) this.customSettings.add(name);
   }
 
-  settingsChanged(names: readonly string[]): void {
+  markSettingsChanged(names: readonly string[]): void {
     this.hasChangedSettings = true;
     for (const name of names) if (name.includes('.')) this.customSettings.add(name);
   }
@@ -45,13 +45,13 @@ export class PostgresSession {
   /** The SQL text of each statement that the messages execute. */
   statementsIn(messages: readonly PostgresMessage[]): readonly string[] {
     const parsed = new Map<string, string>();
-    return messages.flatMap((each) => {
-      const letter = letterOf(each);
+    return messages.flatMap((message) => {
+      const type = messageType(message);
       const [first = '', second = ''] =
-        letter === 'Q' || letter === 'P' || letter === 'B' ? textsIn(each, letter === 'Q' ? 1 : 2) : [];
-      if (letter === 'P') parsed.set(first, second);
-      if (letter === 'Q') return [first];
-      return letter === 'B' ? [parsed.get(second) ?? this.#prepared.get(second)?.sql ?? ''] : [];
+        type === 'Q' || type === 'P' || type === 'B' ? readStrings(message, type === 'Q' ? 1 : 2) : [];
+      if (type === 'P') parsed.set(first, second);
+      if (type === 'Q') return [first];
+      return type === 'B' ? [parsed.get(second) ?? this.#prepared.get(second)?.sql ?? ''] : [];
     });
   }
 
@@ -61,42 +61,42 @@ export class PostgresSession {
    * `owners` maps each statement name in the shared session to the client that last prepared it. If another client has overwritten a statement, an
    * extra `Parse` message is inserted to prepare it again.
    *
-   * The returned `parsesOfClient` has one flag per `Parse` message. It is false for inserted messages, whose replies must not reach the client.
+   * The returned `isClientParse` has one flag per `Parse` message. It is false for inserted messages, whose replies must not reach the client.
    */
-  translated(messages: readonly PostgresMessage[], owners: Map<string, number>) {
-    const parsesOfClient: boolean[] = [];
-    const missing = (name: string): readonly PostgresMessage[] => {
+  translate(messages: readonly PostgresMessage[], owners: Map<string, number>) {
+    const isClientParse: boolean[] = [];
+    const reprepare = (name: string): readonly PostgresMessage[] => {
       const statement = this.#prepared.get(name);
       if (statement === undefined || owners.get(statement.name) === this.id) return [];
-      parsesOfClient.push(false);
+      isClientParse.push(false);
       owners.set(statement.name, this.id);
       return [statement.parse];
     };
-    const innerName = (name: string): string => this.#prepared.get(name)?.name ?? name;
-    const translated = messages.flatMap((each): readonly PostgresMessage[] => {
-      const letter = letterOf(each);
-      if (letter === 'P') {
-        const [name = '', sql = ''] = textsIn(each, 2);
-        this.#statements += 1;
-        const inner = name === '' ? '' : `s${this.id}_${this.#statements}`;
-        const parse = message('P', inner, each.subarray(6 + Buffer.byteLength(name)));
+    const sharedName = (name: string): string => this.#prepared.get(name)?.name ?? name;
+    const translated = messages.flatMap((message): readonly PostgresMessage[] => {
+      const type = messageType(message);
+      if (type === 'P') {
+        const [name = '', sql = ''] = readStrings(message, 2);
+        this.#statementCount += 1;
+        const inner = name === '' ? '' : `s${this.id}_${this.#statementCount}`;
+        const parse = encodeMessage('P', inner, message.subarray(6 + Buffer.byteLength(name)));
         this.#prepared.set(name, { name: inner, sql, parse });
         owners.set(inner, this.id);
-        parsesOfClient.push(true);
+        isClientParse.push(true);
         return [parse];
       }
-      if (letter === 'B') {
-        const [portal = '', name = ''] = textsIn(each, 2);
-        const rest = each.subarray(7 + Buffer.byteLength(portal) + Buffer.byteLength(name));
-        return [...missing(name), message('B', portal, innerName(name), rest)];
+      if (type === 'B') {
+        const [portal = '', name = ''] = readStrings(message, 2);
+        const rest = message.subarray(7 + Buffer.byteLength(portal) + Buffer.byteLength(name));
+        return [...reprepare(name), encodeMessage('B', portal, sharedName(name), rest)];
       }
-      if ((letter === 'D' || letter === 'C') && each[5] === 0x53) {
-        const [name = ''] = textsIn(each, 1, 6);
-        const inner = message(letter, Buffer.from('S'), innerName(name));
-        return letter === 'D' ? [...missing(name), inner] : [inner];
+      if ((type === 'D' || type === 'C') && message[5] === 0x53) {
+        const [name = ''] = readStrings(message, 1, 6);
+        const inner = encodeMessage(type, Buffer.from('S'), sharedName(name));
+        return type === 'D' ? [...reprepare(name), inner] : [inner];
       }
-      return [each];
+      return [message];
     });
-    return { translated, parsesOfClient };
+    return { translated, isClientParse };
   }
 }

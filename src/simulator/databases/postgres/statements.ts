@@ -1,11 +1,11 @@
 /** Strips leading comments and whitespace from a statement. */
-function bare(sql: string): string {
+function stripLeadingComments(sql: string): string {
   return sql.replace(/^(?:\s+|--.*\n|\/\*[\s\S]*?\*\/)+/, '');
 }
 
 /** Whether the statement copies data from the client to a table. */
-export function copiesFromClient(sql: string): boolean {
-  return /^copy\b[\s\S]*\bfrom\s+stdin\b/i.test(bare(sql));
+export function isCopyFromStdin(sql: string): boolean {
+  return /^copy\b[\s\S]*\bfrom\s+stdin\b/i.test(stripLeadingComments(sql));
 }
 
 /** The names of the custom settings, such as `app.tenant`, that the SQL sets with `SET`. */
@@ -15,14 +15,14 @@ export function customSettingsIn(sql: string): readonly string[] {
 
 /** Applies any `listen` and `unlisten` commands in the SQL to a session's channel set. */
 export function applyListens(sql: string, channels: Set<string>): void {
-  for (const [, un, name = ''] of sql.matchAll(/\b(un)?listen\s+("(?:[^"]|"")+"|[\w$]+|\*)/gi)) {
+  for (const [, unlistenPrefix, name = ''] of sql.matchAll(/\b(un)?listen\s+("(?:[^"]|"")+"|[\w$]+|\*)/gi)) {
     const channel = name.startsWith('"') ? name.slice(1, -1).replaceAll('""', '"') : name.toLowerCase();
-    if (un === undefined) channels.add(channel);
+    if (unlistenPrefix === undefined) channels.add(channel);
     else if (channel === '*') channels.clear();
     else channels.delete(channel);
   }
 }
 
-export function sqlText(text: string): string {
+export function quoteLiteral(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }

@@ -15,19 +15,19 @@ const version = '7.0.15';
 const archive = `http://deb.debian.org/debian/pool/main/r/redis/redis_${version}.orig.tar.gz`;
 const sha256 = '4b1dc4ee6d622a09fff9c6777191209750fb5e5a725ef78ea012d6eef4c22982';
 
-const own = import.meta.dirname;
-const target = join(own, '../../../../dist/simulator');
+const sourceFolder = import.meta.dirname;
+const target = join(sourceFolder, '../../../../dist/simulator');
 const clang = process.env['CLANG'] ?? 'clang';
 const run = promisify(execFile);
 
 /** Parts of the server that a simulated machine has no use for, or that machine.c replaces. */
-const left = ['anet', 'bio', 'memtest', 'sentinel', 'setcpuaffinity', 'setproctitle'];
+const excludedSources = ['anet', 'bio', 'memtest', 'sentinel', 'setcpuaffinity', 'setproctitle'];
 
 /**
  * The changes in Redis's own files: a fork says what it is for, the simulation runs the event loop, and the time zone is UTC where the C library
  * does not know it.
  */
-const changes = [
+const sourcePatches = [
   ['src/server.c', 'if ((childpid = fork()) == 0) {', 'if ((childpid = start_child(purpose)) == 0) {'],
   ['src/server.c', '    aeMain(server.el);\n    aeDeleteEventLoop(server.el);\n', ''],
   ['src/util.c', 'struct timezone tz;', 'struct timezone tz = {0};'],
@@ -49,47 +49,47 @@ const flags = [
 
 const folder = mkdtempSync(join(tmpdir(), 'redis-'));
 try {
-  const began = performance.now();
-  const packed = process.argv[2] === undefined ? await downloaded() : readFileSync(process.argv[2]);
-  if (createHash('sha256').update(packed).digest('hex') !== sha256) throw new Error(`this is not ${archive}`);
-  writeFileSync(join(folder, 'redis.tar.gz'), packed);
+  const startMs = performance.now();
+  const tarball = process.argv[2] === undefined ? await download() : readFileSync(process.argv[2]);
+  if (createHash('sha256').update(tarball).digest('hex') !== sha256) throw new Error(`wrong checksum: ${archive}`);
+  writeFileSync(join(folder, 'redis.tar.gz'), tarball);
   await run('tar', ['-xzf', 'redis.tar.gz', '--strip-components=1'], { cwd: folder });
   prepare();
   await compile();
   mkdirSync(target, { recursive: true });
   cpSync(join(folder, 'redis.wasm'), join(target, 'redis.wasm'));
   writeFileSync(join(target, 'redis-licences.txt'), licences());
-  process.stdout.write(`Redis ${version} is compiled, in ${Math.round((performance.now() - began) / 1000)} s\n`);
+  process.stdout.write(`Compiled Redis ${version} in ${Math.round((performance.now() - startMs) / 1000)} s\n`);
 } catch (error) {
-  process.stderr.write(`Redis is not compiled: ${error.stderr || error.message}\n`);
+  process.stderr.write(`Redis build failed: ${error.stderr || error.message}\n`);
   process.exitCode = 1;
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }
 
-async function downloaded() {
+async function download() {
   const response = await fetch(archive);
   if (!response.ok) throw new Error(`${archive}: status ${response.status}`);
   return Buffer.from(await response.arrayBuffer());
 }
 
 function prepare() {
-  for (const name of ['machine.c', 'ae_select.c']) cpSync(join(own, name), join(folder, 'src', name));
-  cpSync(join(own, 'posix.h'), join(folder, 'posix.h'));
+  for (const name of ['machine.c', 'ae_select.c']) cpSync(join(sourceFolder, name), join(folder, 'src', name));
+  cpSync(join(sourceFolder, 'posix.h'), join(folder, 'posix.h'));
   for (const name of ['dlfcn', 'netdb', 'pthread', 'setjmp', 'syslog', 'termios', 'sys/wait']) {
     mkdirSync(join(folder, name, '..'), { recursive: true });
     writeFileSync(join(folder, `${name}.h`), '#include "posix.h"\n');
   }
   const release = ['GIT_SHA1', 'GIT_DIRTY', 'BUILD_ID'].map((name) => `#define REDIS_${name} "0"\n`);
   writeFileSync(join(folder, 'src/release.h'), release.join(''));
-  for (const [name, from, to] of [...changes, ...widthPatches]) {
+  for (const [name, from, to] of [...sourcePatches, ...widthPatches]) {
     const file = join(folder, name);
     const text = readFileSync(file, 'utf8');
-    if (!text.includes(from)) throw new Error(`${name} has no ${from}`);
+    if (!text.includes(from)) throw new Error(`cannot patch ${name}: ${from} not found`);
     writeFileSync(file, text.replaceAll(from, to));
   }
   for (const directory of ['src', 'deps/lua/src']) {
-    for (const name of readdirSync(join(folder, directory)).filter((each) => /\.[ch]$/.test(each))) {
+    for (const name of readdirSync(join(folder, directory)).filter((file) => /\.[ch]$/.test(file))) {
       const file = join(folder, directory, name);
       writeFileSync(file, widenLong(readFileSync(file, 'utf8')));
     }
@@ -101,31 +101,31 @@ async function compile() {
   const server = objects.split(' ').map((name) => name.replace('.o', ''));
   const lua = readdirSync(join(folder, 'deps/lua/src')).filter((name) => /^(?!luac?\.c|print\.c).*\.c$/.test(name));
   const files = [
-    ...[...server.filter((name) => !left.includes(name)), 'machine'].map((name) => `src/${name}.c`),
+    ...[...server.filter((name) => !excludedSources.includes(name)), 'machine'].map((name) => `src/${name}.c`),
     ...lua.map((name) => `deps/lua/src/${name}`),
     'deps/hdr_histogram/hdr_histogram.c',
   ];
   const compiled = files.map((_, number) => `${number}.o`);
-  const waiting = [...files.entries()];
+  const queue = [...files.entries()];
   const worker = async () => {
-    for (let next = waiting.shift(); next !== undefined; next = waiting.shift())
+    for (let next = queue.shift(); next !== undefined; next = queue.shift())
       await run(clang, [...flags, '-c', next[1], '-o', `${next[0]}.o`], { cwd: folder });
   };
   await Promise.all(Array.from({ length: availableParallelism() }, worker));
   const libraries = ['signal', 'process-clocks', 'mman', 'getpid'].map((name) => `-lwasi-emulated-${name}`);
   const exported = ['__main_argc_argv', '__stack_pointer', 'malloc'].map((name) => `-Wl,--export=${name}`);
-  const linking = ['-Wl,--allow-undefined', '-Wl,--export-table', '-Wl,--strip-debug', '-Wl,-z,stack-size=1048576'];
-  const kind = ['--target=wasm32-wasi', '-mexec-model=reactor', '-O2'];
+  const linkerFlags = ['-Wl,--allow-undefined', '-Wl,--export-table', '-Wl,--strip-debug', '-Wl,-z,stack-size=1048576'];
+  const targetFlags = ['--target=wasm32-wasi', '-mexec-model=reactor', '-O2'];
   await run(
     clang,
     [
-      ...kind,
+      ...targetFlags,
       ...compiled,
       ...libraries,
       '-lm',
       '-lc-printscan-long-double',
       ...exported,
-      ...linking,
+      ...linkerFlags,
       '-o',
       'redis.wasm',
     ],
@@ -135,11 +135,11 @@ async function compile() {
 
 /** The licences of everything that is in the compiled program. */
 function licences() {
-  const beginningOf = (path) => /\/\*[\s\S]*?\*\//.exec(readFileSync(join(folder, path), 'utf8'))?.[0] ?? '';
+  const headerComment = (path) => /\/\*[\s\S]*?\*\//.exec(readFileSync(join(folder, path), 'utf8'))?.[0] ?? '';
   return [
     `Redis ${version}\n\n${readFileSync(join(folder, 'COPYING'), 'utf8')}`,
     `Lua 5.1\n\n${readFileSync(join(folder, 'deps/lua/COPYRIGHT'), 'utf8')}`,
     `HdrHistogram\n\n${readFileSync(join(folder, 'deps/hdr_histogram/COPYING.txt'), 'utf8')}`,
-    `LZF\n\n${beginningOf('src/lzf_c.c')}`,
+    `LZF\n\n${headerComment('src/lzf_c.c')}`,
   ].join('\n\n----\n\n');
 }

@@ -12,8 +12,8 @@ export interface OpenConnection extends OpenStream {
   readonly canWrite: boolean;
 }
 
-/** Wraps an accepted socket as an open file. `changed` is called when it becomes readable or writable. */
-export function connectionOf(socket: Socket, changed: () => void): OpenConnection {
+/** Wraps an accepted socket as an open file. `onReady` is called when it becomes readable or writable. */
+export function wrapSocket(socket: Socket, onReady: () => void): OpenConnection {
   const received: Uint8Array[] = [];
   let hasEnded = false;
   let failure: ChaosError | null = null;
@@ -22,19 +22,19 @@ export function connectionOf(socket: Socket, changed: () => void): OpenConnectio
     opened: () => undefined,
     received: (bytes) => {
       received.push(bytes);
-      changed();
+      onReady();
     },
     ended: () => {
       hasEnded = true;
-      changed();
+      onReady();
     },
     drained: () => {
       if (isClosed) socket.close();
-      else changed();
+      else onReady();
     },
     failed: (error) => {
       failure = error;
-      changed();
+      onReady();
     },
   });
   return {
@@ -51,14 +51,14 @@ export function connectionOf(socket: Socket, changed: () => void): OpenConnectio
       if (next === undefined) {
         if (failure !== null) throw failure;
         if (hasEnded) return new Uint8Array(0);
-        throw new ChaosError('EAGAIN', 'nothing has arrived');
+        throw new ChaosError('EAGAIN', 'no data available');
       }
       if (next.length > length) received.unshift(next.subarray(length));
       return next.subarray(0, length);
     },
     write: (bytes) => {
       if (failure !== null) throw failure;
-      if (socket.bufferedBytes > 0) throw new ChaosError('EAGAIN', 'the buffers are full');
+      if (socket.bufferedBytes > 0) throw new ChaosError('EAGAIN', 'the send buffer is full');
       socket.write(bytes);
       return bytes.length;
     },

@@ -2,14 +2,14 @@ import { AsyncResource } from 'node:async_hooks';
 import dns from 'node:dns';
 import { isIP } from 'node:net';
 import { promisify } from 'node:util';
-import type { HostedProcess } from '../hosted-process.ts';
-import { type ModuleExports, replacedModule } from '../replaced-module.ts';
+import { type ModuleExports, overrideModule } from '../override-module.ts';
+import type { SimProcess } from '../sim-process.ts';
 import { systemError } from '../system-error.ts';
 
 /** The duration of a DNS query, in milliseconds of virtual time. */
-const answerMs = 0.02;
+const queryLatencyMs = 0.02;
 
-type Done = (error: Error | null, ...answer: readonly unknown[]) => void;
+type Done = (error: Error | null, ...results: readonly unknown[]) => void;
 
 export interface LookupOptions {
   readonly all?: boolean;
@@ -21,7 +21,7 @@ export type Lookup = (name: string, options: LookupOptions, done: Done) => void;
  * The `node:dns` functions that always fail with `ENODATA`, because simulated hosts have only A records. Each maps to the query name that Node shows
  * in the error message.
  */
-const otherRecords = {
+const unsupportedQueries = {
   resolve6: 'queryAaaa',
   resolveCaa: 'queryCaa',
   resolveCname: 'queryCname',
@@ -37,10 +37,10 @@ const otherRecords = {
 } as const;
 
 /** A version of `node:dns` that resolves only the simulation's host names. */
-export function hostedDns(hosted: HostedProcess): ModuleExports & { readonly lookup: Lookup } {
+export function createDnsModule(simProcess: SimProcess): ModuleExports & { readonly lookup: Lookup } {
   const find = (name: string): string | undefined => {
     if (name === 'localhost' || name === '') return '127.0.0.1';
-    return isIP(name) === 0 ? hosted.addresses.addressOf(name) : name;
+    return isIP(name) === 0 ? simProcess.addresses.addressOf(name) : name;
   };
 
   function lookup(name: string, ...rest: readonly unknown[]): object {
@@ -48,10 +48,10 @@ export function hostedDns(hosted: HostedProcess): ModuleExports & { readonly loo
     if (typeof rest.at(-1) !== 'function') dns.lookup(name, undefined as never);
     const done = AsyncResource.bind(rest.at(-1) as Done);
     const { all = false } = (typeof rest[0] === 'object' && rest[0] !== null ? rest[0] : {}) as LookupOptions;
-    hosted.later(isIP(name) === 0 ? answerMs : 0, () => {
+    simProcess.schedule(isIP(name) === 0 ? queryLatencyMs : 0, () => {
       const address = find(name);
       if (address === undefined) {
-        hosted.print(`Not simulated: ${name} is no host of this simulation\n`);
+        simProcess.print(`Not simulated: unknown host ${name}\n`);
         done(systemError('ENOTFOUND', 'getaddrinfo', { hostname: name }));
       } else if (all) done(null, [{ address, family: isIP(address) }]);
       else done(null, address, isIP(address));
@@ -70,38 +70,40 @@ export function hostedDns(hosted: HostedProcess): ModuleExports & { readonly loo
   const resolve4 = (name: string, ...rest: readonly unknown[]): void => {
     const done = AsyncResource.bind(rest.at(-1) as Done);
     const withTtl = (rest[0] as { readonly ttl?: boolean }).ttl === true;
-    hosted.later(answerMs, () => {
+    simProcess.schedule(queryLatencyMs, () => {
       const address = find(name);
       if (address === undefined) done(systemError('ENOTFOUND', 'queryA', { hostname: name }));
       else done(null, [withTtl ? { address, ttl: 60 } : address]);
     });
   };
-  const nothing =
-    (call: string) =>
+  const noDataQuery =
+    (syscall: string) =>
     (name: string, ...rest: readonly unknown[]): void => {
       const done = AsyncResource.bind(rest.at(-1) as Done);
-      hosted.later(answerMs, () => done(systemError('ENODATA', call, { hostname: name })));
+      simProcess.schedule(queryLatencyMs, () => done(systemError('ENODATA', syscall, { hostname: name })));
     };
   const resolve = (name: string, ...rest: readonly unknown[]): void => {
     const type = typeof rest[0] === 'string' ? rest[0] : 'A';
-    (type === 'A' ? resolve4 : nothing(`query${type}`))(name, ...rest.slice(-1));
+    (type === 'A' ? resolve4 : noDataQuery(`query${type}`))(name, ...rest.slice(-1));
   };
-  const others = Object.fromEntries(Object.entries(otherRecords).map(([name, call]) => [name, nothing(call)]));
-  const calls = { resolve4, resolve, ...others };
+  const noDataQueries = Object.fromEntries(
+    Object.entries(unsupportedQueries).map(([name, call]) => [name, noDataQuery(call)]),
+  );
+  const calls = { resolve4, resolve, ...noDataQueries };
   const promises = Object.fromEntries(Object.entries(calls).map(([name, call]) => [name, promisify(call)]));
   const servers = { setServers: () => undefined, getServers: () => [] };
   return Object.assign(
-    replacedModule(dns, {
+    overrideModule(dns, {
       ...calls,
       ...servers,
-      Resolver: resolverWith(calls),
-      promises: { ...promises, ...servers, lookup: lookupPromise, Resolver: resolverWith(promises) },
+      Resolver: createResolverClass(calls),
+      promises: { ...promises, ...servers, lookup: lookupPromise, Resolver: createResolverClass(promises) },
     }),
     { lookup },
   );
 }
 
-function resolverWith(calls: object): new () => object {
+function createResolverClass(calls: object): new () => object {
   class Resolver {
     setServers(): void {}
     getServers(): readonly string[] {

@@ -3,48 +3,60 @@ import fs from 'node:fs';
 import { nextTick } from 'node:process';
 import { createInterface } from 'node:readline';
 import type { FileStatus } from '../../../base/ports/file-system.ts';
-import { NotSimulated } from '../not-simulated.ts';
+import { NotSimulatedError } from '../not-simulated.ts';
 
-const plainStats = Object.getPrototypeOf(fs.statSync('/')) as object;
-const bigStats = Object.getPrototypeOf(fs.statSync('/', { bigint: true })) as object;
+const statsPrototype = Object.getPrototypeOf(fs.statSync('/')) as object;
+const bigIntStatsPrototype = Object.getPrototypeOf(fs.statSync('/', { bigint: true })) as object;
 
 /** Converts a file's status to a Node `Stats` object. Methods such as `isFile` work by inspecting the mode. */
-export function statsOf(status: FileStatus, isBig: boolean): unknown {
+export function toStats(status: FileStatus, isBigInt: boolean): unknown {
   const { isDirectory, isSocket, bytes, mode, userId, groupId, inode } = status;
   const { S_IFDIR, S_IFSOCK, S_IFREG } = fs.constants;
   const type = isDirectory ? S_IFDIR : isSocket ? S_IFSOCK : S_IFREG;
-  const numbers = {
-    ...{ dev: 1, mode: type | mode, nlink: 1, uid: userId, gid: groupId, rdev: 0, blksize: 4096 },
-    ...{ ino: inode, size: bytes, blocks: Math.ceil(bytes / 512) },
+  const fields: Record<string, unknown> = {
+    dev: 1,
+    mode: type | mode,
+    nlink: 1,
+    uid: userId,
+    gid: groupId,
+    rdev: 0,
+    blksize: 4096,
+    ino: inode,
+    size: bytes,
+    blocks: Math.ceil(bytes / 512),
   };
   const times = {
-    atime: status.readMs,
-    mtime: status.writtenMs,
-    ctime: status.changedMs,
-    birthtime: status.createdMs,
+    atime: status.atimeMs,
+    mtime: status.mtimeMs,
+    ctime: status.ctimeMs,
+    birthtime: status.birthtimeMs,
   };
-  const fields: Record<string, unknown> = { ...numbers };
   for (const [name, ms] of Object.entries(times)) fields[`${name}Ms`] = ms;
-  if (isBig) {
+  if (isBigInt) {
     for (const [name, value] of Object.entries(fields)) fields[name] = BigInt(Math.floor(value as number));
     for (const [name, ms] of Object.entries(times)) fields[`${name}Ns`] = BigInt(Math.floor(ms * 1e6));
   }
   for (const [name, ms] of Object.entries(times)) fields[name] = new Date(ms);
-  return Object.create(isBig ? bigStats : plainStats, Object.getOwnPropertyDescriptors(fields));
+  return Object.create(isBigInt ? bigIntStatsPrototype : statsPrototype, Object.getOwnPropertyDescriptors(fields));
 }
 
 /** Creates a directory entry that is an instance of `fs.Dirent`. */
-export function direntOf(name: string, parentPath: string, isDirectory: boolean): fs.Dirent {
-  const is = (value: boolean) => ({ value: () => value });
+export function toDirent(name: string, parentPath: string, isDirectory: boolean): fs.Dirent {
+  const returning = (value: boolean) => ({ value: () => value });
   return Object.create(fs.Dirent.prototype, {
     ...Object.getOwnPropertyDescriptors({ name, parentPath, path: parentPath }),
-    ...{ isDirectory: is(isDirectory), isFile: is(!isDirectory), isSymbolicLink: is(false), isFIFO: is(false) },
-    ...{ isSocket: is(false), isBlockDevice: is(false), isCharacterDevice: is(false) },
+    isDirectory: returning(isDirectory),
+    isFile: returning(!isDirectory),
+    isSymbolicLink: returning(false),
+    isFIFO: returning(false),
+    isSocket: returning(false),
+    isBlockDevice: returning(false),
+    isCharacterDevice: returning(false),
   }) as fs.Dirent;
 }
 
 /** The result of `fs.opendir`. All entries are read when the directory is opened. */
-export class OpenDirectory {
+export class SimDir {
   readonly path: string;
   readonly #entries: fs.Dirent[];
   #isClosed = false;
@@ -65,11 +77,11 @@ export class OpenDirectory {
   }
 
   read(done?: (error: unknown, entry?: fs.Dirent | null) => void): Promise<fs.Dirent | null> | undefined {
-    return answered(async () => this.readSync(), done);
+    return promiseOrCallback(async () => this.readSync(), done);
   }
 
   close(done?: (error: unknown) => void): Promise<void> | undefined {
-    return answered(async () => this.closeSync(), done);
+    return promiseOrCallback(async () => this.closeSync(), done);
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<fs.Dirent> {
@@ -81,7 +93,7 @@ export class OpenDirectory {
   }
 }
 
-function answered<Value>(
+function promiseOrCallback<Value>(
   compute: () => Promise<Value>,
   done: ((error: unknown, value?: Value) => void) | undefined,
 ): Promise<Value> | undefined {
@@ -93,66 +105,66 @@ function answered<Value>(
   return undefined;
 }
 
-type Call = (...given: readonly unknown[]) => Promise<unknown>;
+type Call = (...args: readonly unknown[]) => Promise<unknown>;
 
-export interface FileHandleParts {
+export interface FileHandleDeps {
   /** Runs the named `node:fs` operation, such as `read`. */
-  readonly perform: (name: string, ...given: readonly unknown[]) => Promise<unknown>;
+  readonly perform: (name: string, ...args: readonly unknown[]) => Promise<unknown>;
   /** Returns the program's version of `node:fs`, which is used to create read and write streams. */
   readonly files: () => Pick<typeof fs, 'createReadStream' | 'createWriteStream'>;
 }
 
 /** The result of `fs.promises.open`. */
-export class OpenFileHandle extends EventEmitter {
+export class SimFileHandle extends EventEmitter {
   #fd: number;
-  readonly #parts: FileHandleParts;
-  readonly appendFile = this.#call('writeFile');
-  readonly chmod = this.#call('fchmod');
-  readonly chown = this.#call('fchown');
-  readonly datasync = this.#call('fdatasync');
-  readonly readFile = this.#call('readFile');
-  readonly stat = this.#call('fstat');
-  readonly sync = this.#call('fsync');
-  readonly truncate = this.#call('ftruncate');
-  readonly utimes = this.#call('futimes');
-  readonly writeFile = this.#call('writeFile');
+  readonly #deps: FileHandleDeps;
+  readonly appendFile = this.#bindOperation('writeFile');
+  readonly chmod = this.#bindOperation('fchmod');
+  readonly chown = this.#bindOperation('fchown');
+  readonly datasync = this.#bindOperation('fdatasync');
+  readonly readFile = this.#bindOperation('readFile');
+  readonly stat = this.#bindOperation('fstat');
+  readonly sync = this.#bindOperation('fsync');
+  readonly truncate = this.#bindOperation('ftruncate');
+  readonly utimes = this.#bindOperation('futimes');
+  readonly writeFile = this.#bindOperation('writeFile');
 
-  constructor(fd: number, parts: FileHandleParts) {
+  constructor(fd: number, deps: FileHandleDeps) {
     super();
     this.#fd = fd;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   get fd(): number {
     return this.#fd;
   }
 
-  #call(name: string): Call {
-    return async (...given) => {
+  #bindOperation(name: string): Call {
+    return async (...args) => {
       if (this.#fd < 0) throw Object.assign(new Error('file closed'), { code: 'EBADF', syscall: name });
-      return this.#parts.perform(name, this.#fd, ...given);
+      return this.#deps.perform(name, this.#fd, ...args);
     };
   }
 
-  async read(...given: readonly unknown[]): Promise<unknown> {
+  async read(...args: readonly unknown[]): Promise<unknown> {
     // The first argument to `read` is either a buffer or an options object that may contain one. Both the argument and the buffer are optional.
-    const [first] = given;
+    const [first] = args;
     const options = ArrayBuffer.isView(first) ? null : ((first ?? {}) as { readonly buffer?: NodeJS.ArrayBufferView });
     const buffer = options === null ? first : (options.buffer ?? Buffer.alloc(16384));
-    const bytesRead = await this.#call('read')(buffer, ...(options === null ? given.slice(1) : [options]));
+    const bytesRead = await this.#bindOperation('read')(buffer, ...(options === null ? args.slice(1) : [options]));
     return { bytesRead, buffer };
   }
 
-  async write(buffer: unknown, ...given: readonly unknown[]): Promise<unknown> {
-    return { bytesWritten: await this.#call('write')(buffer, ...given), buffer };
+  async write(buffer: unknown, ...args: readonly unknown[]): Promise<unknown> {
+    return { bytesWritten: await this.#bindOperation('write')(buffer, ...args), buffer };
   }
 
   async readv(buffers: unknown, position?: unknown): Promise<unknown> {
-    return { bytesRead: await this.#call('readv')(buffers, position), buffers };
+    return { bytesRead: await this.#bindOperation('readv')(buffers, position), buffers };
   }
 
   async writev(buffers: unknown, position?: unknown): Promise<unknown> {
-    return { bytesWritten: await this.#call('writev')(buffers, position), buffers };
+    return { bytesWritten: await this.#bindOperation('writev')(buffers, position), buffers };
   }
 
   readLines(options?: object): unknown {
@@ -160,20 +172,20 @@ export class OpenFileHandle extends EventEmitter {
   }
 
   readableWebStream(): never {
-    throw new NotSimulated('FileHandle.readableWebStream');
+    throw new NotSimulatedError('FileHandle.readableWebStream');
   }
 
   createReadStream(options?: object): fs.ReadStream {
-    return this.#parts.files().createReadStream('', { ...options, fd: this as never });
+    return this.#deps.files().createReadStream('', { ...options, fd: this as never });
   }
 
   createWriteStream(options?: object): fs.WriteStream {
-    return this.#parts.files().createWriteStream('', { ...options, fd: this as never });
+    return this.#deps.files().createWriteStream('', { ...options, fd: this as never });
   }
 
   async close(): Promise<void> {
     if (this.#fd < 0) return;
-    const closing = this.#call('close')();
+    const closing = this.#bindOperation('close')();
     this.#fd = -1;
     await closing;
     this.emit('close');

@@ -2,43 +2,43 @@ import fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ChaosError } from '../../../base/errors.ts';
-import type { FileCalls, OpenHow } from '../../../base/ports/file-system.ts';
+import type { FileSyscalls, OpenFlags } from '../../../base/ports/file-system.ts';
 import type { Random } from '../../../base/random.ts';
-import { NotSimulated } from '../not-simulated.ts';
+import { NotSimulatedError } from '../not-simulated.ts';
 import { fileError } from '../system-error.ts';
-import { direntOf, statsOf } from './file-objects.ts';
+import { toDirent, toStats } from './file-objects.ts';
 
 /** A system call requested by a `node:fs` operation. */
-export interface AskedCall {
-  readonly name: keyof FileCalls;
-  readonly given: readonly unknown[];
+export interface Syscall {
+  readonly name: keyof FileSyscalls;
+  readonly args: readonly unknown[];
 }
 
 /** A `node:fs` operation, written as a generator that yields system calls. The synchronous, callback and promise variants are all derived from it. */
-export type FileSteps<Value> = Generator<AskedCall, Value, unknown>;
+export type FileSteps<Value> = Generator<Syscall, Value, unknown>;
 
 /** The system call and paths to include in an error message. */
-interface ErrorPlace {
+interface ErrorContext {
   readonly call: string;
   readonly path?: string;
   readonly dest?: string;
 }
 
-function* ask<Name extends keyof FileCalls>(
-  { call, path, dest }: ErrorPlace,
+function* syscall<Name extends keyof FileSyscalls>(
+  { call, path, dest }: ErrorContext,
   name: Name,
-  ...given: Parameters<FileCalls[Name]>
-): FileSteps<ReturnType<FileCalls[Name]>> {
+  ...args: Parameters<FileSyscalls[Name]>
+): FileSteps<ReturnType<FileSyscalls[Name]>> {
   try {
-    return (yield { name, given }) as ReturnType<FileCalls[Name]>;
+    return (yield { name, args }) as ReturnType<FileSyscalls[Name]>;
   } catch (error) {
     if (!(error instanceof ChaosError)) throw error;
     // The simulated disk uses the code `bad-path` for a path that cannot exist, such as an empty one. Node reports `ENOENT` in that case.
-    const shown = fileError(error.code === 'bad-path' ? 'ENOENT' : error.code, call, path, dest);
+    const nodeError = fileError(error.code === 'bad-path' ? 'ENOENT' : error.code, call, path, dest);
     // Attach the simulated disk's error as `cause`. If the program crashes on this error, the harness can then attribute the crash to a disk fault.
     if (error.code === 'EIO' || error.code === 'ENOSPC')
-      Object.defineProperty(shown, 'cause', { value: error, configurable: true });
-    throw shown;
+      Object.defineProperty(nodeError, 'cause', { value: error, configurable: true });
+    throw nodeError;
   }
 }
 
@@ -55,39 +55,40 @@ type Position = number | bigint | null | undefined;
 type Range = Options<{ offset: number; length: number; position: Position }>;
 
 /** The chunk size for reading and writing whole files. */
-const pieceBytes = 512 * 1024;
+const chunkBytes = 512 * 1024;
 
 /** The permission bits cleared from every new file's mode. */
 const umask = 0o022;
 
-/** Creates the `node:fs` operations for a simulated program. `folder` returns the program's working directory. */
-export function fileOperations(folder: () => string, random: Random) {
+/** Creates the `node:fs` operations for a simulated program. `cwd` returns the program's working directory. */
+export function createFileOperations(cwd: () => string, random: Random) {
   /** Validates a path passed by the program. Returns the path to show in errors and the absolute path to use in system calls. */
-  const located = (given: unknown): readonly [shown: string, full: string] => {
-    const path = given instanceof URL ? fileURLToPath(given) : given instanceof Uint8Array ? textOf(given) : given;
+  const resolvePath = (pathArg: unknown): readonly [shown: string, full: string] => {
+    const path =
+      pathArg instanceof URL ? fileURLToPath(pathArg) : pathArg instanceof Uint8Array ? decodeUtf8(pathArg) : pathArg;
     // If the path is invalid, call Node's `accessSync` so that it throws the usual error.
     if (typeof path !== 'string' || path.includes('\0')) fs.accessSync(path as string);
-    else return [path, path === '' ? '..' : resolve(folder(), path)];
-    throw new NotSimulated(`the path ${String(path)}`);
+    else return [path, path === '' ? '..' : resolve(cwd(), path)];
+    throw new NotSimulatedError(`the path ${String(path)}`);
   };
 
   /** Makes a system call whose only argument is a path. */
-  const askAt = <Name extends 'status' | 'list' | 'remove' | 'removeDirectory'>(
+  const pathSyscall = <Name extends 'status' | 'list' | 'remove' | 'removeDirectory'>(
     call: string,
     name: Name,
-    given: unknown,
-  ): FileSteps<ReturnType<FileCalls[Name]>> => {
-    const [path, full] = located(given);
-    return ask({ call, path }, name, ...([full] as Parameters<FileCalls[Name]>));
+    pathArg: unknown,
+  ): FileSteps<ReturnType<FileSyscalls[Name]>> => {
+    const [path, absolutePath] = resolvePath(pathArg);
+    return syscall({ call, path }, name, ...([absolutePath] as Parameters<FileSyscalls[Name]>));
   };
 
-  function* open(given: unknown, flags: string | number | null = 'r', mode: Mode = 0o666): FileSteps<number> {
-    const [path, full] = located(given);
-    return yield* ask({ call: 'open', path }, 'open', full, openHow(flags ?? 'r', mode));
+  function* open(pathArg: unknown, flags: string | number | null = 'r', mode: Mode = 0o666): FileSteps<number> {
+    const [path, absolutePath] = resolvePath(pathArg);
+    return yield* syscall({ call: 'open', path }, 'open', absolutePath, toOpenFlags(flags ?? 'r', mode));
   }
 
   function* close(fd: number): FileSteps<void> {
-    yield* ask({ call: 'close' }, 'close', descriptor(fd));
+    yield* syscall({ call: 'close' }, 'close', validateFd(fd));
   }
 
   /** Opens a file for the duration of an operation, unless `file` is already a descriptor. */
@@ -106,11 +107,17 @@ export function fileOperations(folder: () => string, random: Random) {
     }
   }
 
-  function* read(fd: number, target: Bytes, from?: number | Range, size?: number, at?: Position): FileSteps<number> {
-    const { offset, length, position } = rangeOf(target, from, size, at);
+  function* read(
+    fd: number,
+    target: Bytes,
+    from?: number | Range,
+    size?: number,
+    filePos?: Position,
+  ): FileSteps<number> {
+    const { offset, length, position } = parseRange(target, from, size, filePos);
     if (length === 0) return 0;
-    const bytes = yield* ask({ call: 'read' }, 'read', descriptor(fd), placeOf(position), length);
-    bytesOf(target).set(bytes, offset);
+    const bytes = yield* syscall({ call: 'read' }, 'read', validateFd(fd), normalizePosition(position), length);
+    toBytes(target).set(bytes, offset);
     return bytes.length;
   }
 
@@ -119,31 +126,31 @@ export function fileOperations(folder: () => string, random: Random) {
     data: Data,
     from?: number | Range,
     size?: number | string,
-    at?: Position,
+    filePos?: Position,
   ): FileSteps<number> {
     // Node has two signatures: `write(fd, string, position, encoding)` and `write(fd, buffer, offset, length, position)`.
     const isText = typeof data === 'string';
-    const bytes = isText ? Buffer.from(data, encodingOf(size as string)) : bytesOf(data);
+    const bytes = isText ? Buffer.from(data, encodingOf(size as string)) : toBytes(data);
     const { offset, length, position } = isText
       ? { offset: 0, length: bytes.length, position: from as number }
-      : rangeOf(data, from, size as number, at);
+      : parseRange(data, from, size as number, filePos);
     const part = bytes.subarray(offset, offset + length);
-    return yield* ask({ call: 'write' }, 'write', descriptor(fd), placeOf(position), part);
+    return yield* syscall({ call: 'write' }, 'write', validateFd(fd), normalizePosition(position), part);
   }
 
   /** Reads into or writes from several buffers in sequence. */
-  function* each(
-    one: typeof read | typeof write,
+  function* vectoredIo(
+    transfer: typeof read | typeof write,
     fd: number,
     buffers: readonly Bytes[],
     start: Position,
   ): FileSteps<number> {
-    const position = placeOf(start);
+    const position = normalizePosition(start);
     let total = 0;
     for (const buffer of buffers) {
-      const done = yield* one(fd, buffer, 0, buffer.byteLength, position === null ? null : position + total);
-      total += done;
-      if (done < buffer.byteLength) break;
+      const byteCount = yield* transfer(fd, buffer, 0, buffer.byteLength, position === null ? null : position + total);
+      total += byteCount;
+      if (byteCount < buffer.byteLength) break;
     }
     return total;
   }
@@ -151,248 +158,268 @@ export function fileOperations(folder: () => string, random: Random) {
   function* readFile(file: unknown, options?: TextOptions): FileSteps<string | Buffer> {
     const { encoding, flag = 'r' } = textOptions(options);
     const content = yield* withOpen(file, flag, undefined, function* (fd) {
-      const pieces: Uint8Array[] = [];
-      for (let got = pieceBytes; got === pieceBytes; ) {
-        const piece = yield* ask({ call: 'read' }, 'read', fd, null, pieceBytes);
-        pieces.push(piece);
-        got = piece.length;
+      const chunks: Uint8Array[] = [];
+      for (let lastLength = chunkBytes; lastLength === chunkBytes; ) {
+        const chunk = yield* syscall({ call: 'read' }, 'read', fd, null, chunkBytes);
+        chunks.push(chunk);
+        lastLength = chunk.length;
       }
-      return Buffer.concat(pieces);
+      return Buffer.concat(chunks);
     });
     return encoding === undefined || encoding === 'buffer' ? content : content.toString(encodingOf(encoding));
   }
 
   function* writeFile(file: unknown, data: Data, options?: TextOptions, flags = 'w'): FileSteps<void> {
     const { encoding, flag = flags, mode, flush = false } = textOptions(options);
-    const bytes = typeof data === 'string' ? Buffer.from(data, encodingOf(encoding)) : bytesOf(data);
+    const bytes = typeof data === 'string' ? Buffer.from(data, encodingOf(encoding)) : toBytes(data);
     yield* withOpen(file, flag, mode, function* (fd) {
-      for (let start = 0; start < bytes.length; start += pieceBytes)
-        yield* ask({ call: 'write' }, 'write', fd, null, bytes.subarray(start, start + pieceBytes));
-      if (flush) yield* ask({ call: 'fsync' }, 'sync', fd);
+      for (let start = 0; start < bytes.length; start += chunkBytes)
+        yield* syscall({ call: 'write' }, 'write', fd, null, bytes.subarray(start, start + chunkBytes));
+      if (flush) yield* syscall({ call: 'fsync' }, 'sync', fd);
     });
   }
 
   function* ftruncate(fd: number, length: number | null = 0): FileSteps<void> {
-    yield* ask({ call: 'ftruncate' }, 'truncate', descriptor(fd), lengthOf(length));
+    yield* syscall({ call: 'ftruncate' }, 'truncate', validateFd(fd), validateLength(length));
   }
 
-  const statAs = (call: string) =>
+  const statOperation = (call: string) =>
     function* (file: unknown, options?: Options<{ bigint: boolean; throwIfNoEntry: boolean }>): FileSteps<unknown> {
       try {
-        const status = call === 'fstat' ? ask({ call }, 'status', descriptor(file)) : askAt(call, 'status', file);
-        return statsOf(yield* status, options?.bigint === true);
+        const status =
+          call === 'fstat' ? syscall({ call }, 'status', validateFd(file)) : pathSyscall(call, 'status', file);
+        return toStats(yield* status, options?.bigint === true);
       } catch (error) {
-        if (options?.throwIfNoEntry === false && /^(ENOENT|ENOTDIR)$/.test(codeOf(error))) return undefined;
+        if (options?.throwIfNoEntry === false && /^(ENOENT|ENOTDIR)$/.test(errorCode(error))) return undefined;
         throw error;
       }
     };
-  const lstat = statAs('lstat');
+  const lstat = statOperation('lstat');
 
   /** Creates an operation that changes a file's metadata, such as `chmod`. The arguments after the file specify the new values. */
-  const changing = <Given extends readonly unknown[]>(
+  const setAttributes = <Args extends readonly unknown[]>(
     call: string,
-    changes: (...given: Given) => Parameters<FileCalls['setStatus']>[1],
+    changes: (...args: Args) => Parameters<FileSyscalls['setStatus']>[1],
   ) =>
-    function* (file: unknown, ...given: Given): FileSteps<void> {
-      const wanted = changes(...given);
-      if (/^f/.test(call)) return yield* ask({ call }, 'setStatus', descriptor(file), wanted);
-      const [path, full] = located(file);
-      yield* ask({ call, path }, 'setStatus', full, wanted);
+    function* (file: unknown, ...args: Args): FileSteps<void> {
+      const update = changes(...args);
+      if (/^f/.test(call)) return yield* syscall({ call }, 'setStatus', validateFd(file), update);
+      const [path, absolutePath] = resolvePath(file);
+      yield* syscall({ call, path }, 'setStatus', absolutePath, update);
     };
-  const mode = (given: Mode) => ({ mode: modeOf(given) });
+  const mode = (value: Mode) => ({ mode: parseMode(value) });
   const owner = (userId: number, groupId: number) => ({ userId, groupId });
-  const times = (read: Time, written: Time) => ({ readMs: msOf(read), writtenMs: msOf(written) });
+  const times = (atime: Time, mtime: Time) => ({ atimeMs: toEpochMs(atime), mtimeMs: toEpochMs(mtime) });
 
   function* mkdir(
-    given: unknown,
+    pathArg: unknown,
     options?: Options<{ recursive: boolean; mode: Mode }> | Mode,
   ): FileSteps<string | undefined> {
-    const [path, full] = located(given);
+    const [path, absolutePath] = resolvePath(pathArg);
     const { recursive = false, mode = 0o777 } = typeof options === 'object' ? (options ?? {}) : { mode: options };
-    const make = (at: string) => ask({ call: 'mkdir', path }, 'makeDirectory', at, modeOf(mode) & ~umask);
-    if (!recursive) return void (yield* make(full));
-    const makeAll = function* (at: string): FileSteps<string | undefined> {
+    const makeOne = (dir: string) => syscall({ call: 'mkdir', path }, 'makeDirectory', dir, parseMode(mode) & ~umask);
+    if (!recursive) return void (yield* makeOne(absolutePath));
+    const makeRecursive = function* (dir: string): FileSteps<string | undefined> {
       try {
-        yield* make(at);
-        return at;
+        yield* makeOne(dir);
+        return dir;
       } catch (error) {
-        if (codeOf(error) === 'ENOENT' && dirname(at) !== at) {
-          const first = yield* makeAll(dirname(at));
-          return (yield* makeAll(at)) === undefined ? first : (first ?? at);
+        if (errorCode(error) === 'ENOENT' && dirname(dir) !== dir) {
+          const first = yield* makeRecursive(dirname(dir));
+          return (yield* makeRecursive(dir)) === undefined ? first : (first ?? dir);
         }
-        const isThere = codeOf(error) === 'EEXIST' && (yield* ask({ call: 'mkdir', path }, 'status', at)).isDirectory;
-        if (!isThere) throw error;
+        const exists =
+          errorCode(error) === 'EEXIST' && (yield* syscall({ call: 'mkdir', path }, 'status', dir)).isDirectory;
+        if (!exists) throw error;
         return undefined;
       }
     };
-    return yield* makeAll(full);
+    return yield* makeRecursive(absolutePath);
   }
 
   function* mkdtemp(prefix: unknown, options?: TextOptions): FileSteps<string | Buffer> {
-    const [path] = located(prefix);
+    const [path] = resolvePath(prefix);
     for (;;) {
-      const name = `${path}${Array.from({ length: 6 }, () => random.pick([...letters])).join('')}`;
+      const name = `${path}${Array.from({ length: 6 }, () => random.pick([...tempNameChars])).join('')}`;
       try {
-        yield* ask({ call: 'mkdtemp', path: `${path}XXXXXX` }, 'makeDirectory', resolve(folder(), name), 0o700);
-        return inEncoding(name, options);
+        yield* syscall({ call: 'mkdtemp', path: `${path}XXXXXX` }, 'makeDirectory', resolve(cwd(), name), 0o700);
+        return encodePath(name, options);
       } catch (error) {
-        if (codeOf(error) !== 'EEXIST') throw error;
+        if (errorCode(error) !== 'EEXIST') throw error;
       }
     }
   }
 
   function* readdir(
-    given: unknown,
+    pathArg: unknown,
     options?: Options<{ encoding: string; withFileTypes: boolean; recursive: boolean }> | string,
   ): FileSteps<readonly unknown[]> {
     const { withFileTypes = false, recursive = false, encoding } = typeof options === 'object' ? (options ?? {}) : {};
-    const [path] = located(given);
-    const found: unknown[] = [];
+    const [path] = resolvePath(pathArg);
+    const entries: unknown[] = [];
     const directories = [''];
-    for (const within of directories) {
-      const parent = join(path, within);
-      for (const { name, isDirectory } of yield* askAt('scandir', 'list', within === '' ? given : parent)) {
-        if (recursive && isDirectory) directories.push(join(within, name));
-        found.push(withFileTypes ? direntOf(name, within === '' ? path : parent, isDirectory) : join(within, name));
+    for (const subdir of directories) {
+      const parent = join(path, subdir);
+      for (const { name, isDirectory } of yield* pathSyscall('scandir', 'list', subdir === '' ? pathArg : parent)) {
+        if (recursive && isDirectory) directories.push(join(subdir, name));
+        entries.push(withFileTypes ? toDirent(name, subdir === '' ? path : parent, isDirectory) : join(subdir, name));
       }
     }
     const wantsBytes = (typeof options === 'string' ? options : encoding) === 'buffer';
-    return wantsBytes && !withFileTypes ? found.map((name) => Buffer.from(name as string)) : found;
+    return wantsBytes && !withFileTypes ? entries.map((name) => Buffer.from(name as string)) : entries;
   }
 
-  function* rm(given: unknown, options?: Options<{ force: boolean; recursive: boolean }>): FileSteps<void> {
-    const [path] = located(given);
+  function* rm(pathArg: unknown, options?: Options<{ force: boolean; recursive: boolean }>): FileSteps<void> {
+    const [path] = resolvePath(pathArg);
     const { force = false, recursive = false } = options ?? {};
     let isDirectory: boolean;
     try {
-      ({ isDirectory } = yield* askAt('lstat', 'status', given));
+      ({ isDirectory } = yield* pathSyscall('lstat', 'status', pathArg));
     } catch (error) {
-      if (force && codeOf(error) === 'ENOENT') return;
+      if (force && errorCode(error) === 'ENOENT') return;
       throw error;
     }
-    if (!isDirectory) return yield* askAt('unlink', 'remove', given);
+    if (!isDirectory) return yield* pathSyscall('unlink', 'remove', pathArg);
     if (!recursive) throw isDirectoryError(path);
-    for (const { name } of yield* askAt('scandir', 'list', given)) yield* rm(join(path, name), options);
-    yield* askAt('rmdir', 'removeDirectory', given);
+    for (const { name } of yield* pathSyscall('scandir', 'list', pathArg)) yield* rm(join(path, name), options);
+    yield* pathSyscall('rmdir', 'removeDirectory', pathArg);
   }
 
-  function* copyFile(from: unknown, to: unknown, how = 0): FileSteps<void> {
-    const [path, source] = located(from);
-    const [dest, target] = located(to);
-    const place = { call: 'copyfile', path, dest };
-    const mustBeNew = (how & fs.constants.COPYFILE_EXCL) !== 0;
-    const reading = yield* ask(place, 'open', source, openHow('r', 0));
+  function* copyFile(from: unknown, to: unknown, flags = 0): FileSteps<void> {
+    const [path, source] = resolvePath(from);
+    const [dest, target] = resolvePath(to);
+    const context = { call: 'copyfile', path, dest };
+    const mustBeNew = (flags & fs.constants.COPYFILE_EXCL) !== 0;
+    const sourceFd = yield* syscall(context, 'open', source, toOpenFlags('r', 0));
     try {
-      const { inode, mode } = yield* ask(place, 'status', reading);
+      const { inode, mode } = yield* syscall(context, 'status', sourceFd);
       // Do not truncate the target on open, because it may be the same file as the source.
-      const how = { ...openHow(mustBeNew ? 'wx' : 'w', mode), empties: false };
-      const writing = yield* ask(place, 'open', target, how);
+      const flags = { ...toOpenFlags(mustBeNew ? 'wx' : 'w', mode), truncate: false };
+      const targetFd = yield* syscall(context, 'open', target, flags);
       try {
-        if ((yield* ask(place, 'status', writing)).inode === inode) return;
-        yield* ask(place, 'truncate', writing, 0);
-        yield* ask(place, 'setStatus', writing, { mode });
-        for (let got = pieceBytes; got === pieceBytes; ) {
-          const piece = yield* ask(place, 'read', reading, null, pieceBytes);
-          got = yield* ask(place, 'write', writing, null, piece);
+        if ((yield* syscall(context, 'status', targetFd)).inode === inode) return;
+        yield* syscall(context, 'truncate', targetFd, 0);
+        yield* syscall(context, 'setStatus', targetFd, { mode });
+        for (let lastLength = chunkBytes; lastLength === chunkBytes; ) {
+          const chunk = yield* syscall(context, 'read', sourceFd, null, chunkBytes);
+          lastLength = yield* syscall(context, 'write', targetFd, null, chunk);
         }
       } catch (error) {
-        yield* ask(place, 'remove', target);
+        yield* syscall(context, 'remove', target);
         throw error;
       } finally {
-        yield* ask(place, 'close', writing);
+        yield* syscall(context, 'close', targetFd);
       }
     } finally {
-      yield* ask(place, 'close', reading);
+      yield* syscall(context, 'close', sourceFd);
     }
   }
 
   /** Implements `fs.realpath.native`, which makes a single system call instead of one per path component. */
-  function* nativeRealpath(given: unknown, options?: TextOptions): FileSteps<string | Buffer> {
-    yield* askAt('realpath', 'status', given);
-    return inEncoding(located(given)[1], options);
+  function* nativeRealpath(pathArg: unknown, options?: TextOptions): FileSteps<string | Buffer> {
+    yield* pathSyscall('realpath', 'status', pathArg);
+    return encodePath(resolvePath(pathArg)[1], options);
   }
 
   const operations = {
-    ...{ open, close, read, write, readFile, writeFile, ftruncate, mkdir, mkdtemp, readdir, rm, copyFile },
-    ...{ lstat, stat: statAs('stat'), fstat: statAs('fstat') },
-    ...{ chmod: changing('chmod', mode), fchmod: changing('fchmod', mode) },
-    ...{ chown: changing('chown', owner), fchown: changing('fchown', owner), lchown: changing('lchown', owner) },
-    ...{ utimes: changing('utime', times), futimes: changing('futime', times), lutimes: changing('lutime', times) },
+    open,
+    close,
+    read,
+    write,
+    readFile,
+    writeFile,
+    ftruncate,
+    mkdir,
+    mkdtemp,
+    readdir,
+    rm,
+    copyFile,
+    lstat,
+    stat: statOperation('stat'),
+    fstat: statOperation('fstat'),
+    chmod: setAttributes('chmod', mode),
+    fchmod: setAttributes('fchmod', mode),
+    chown: setAttributes('chown', owner),
+    fchown: setAttributes('fchown', owner),
+    lchown: setAttributes('lchown', owner),
+    utimes: setAttributes('utime', times),
+    futimes: setAttributes('futime', times),
+    lutimes: setAttributes('lutime', times),
     *access(path: unknown): FileSteps<void> {
-      yield* askAt('access', 'status', path);
+      yield* pathSyscall('access', 'status', path);
     },
     *appendFile(file: unknown, data: Data, options?: TextOptions): FileSteps<void> {
       yield* writeFile(file, data, options, 'a');
     },
     *readv(fd: number, buffers: readonly Bytes[], position?: Position): FileSteps<number> {
-      return yield* each(read, fd, buffers, position);
+      return yield* vectoredIo(read, fd, buffers, position);
     },
     *writev(fd: number, buffers: readonly Bytes[], position?: Position): FileSteps<number> {
-      return yield* each(write, fd, buffers, position);
+      return yield* vectoredIo(write, fd, buffers, position);
     },
     *fsync(fd: number): FileSteps<void> {
-      yield* ask({ call: 'fsync' }, 'sync', descriptor(fd));
+      yield* syscall({ call: 'fsync' }, 'sync', validateFd(fd));
     },
     *fdatasync(fd: number): FileSteps<void> {
-      yield* ask({ call: 'fdatasync' }, 'sync', descriptor(fd));
+      yield* syscall({ call: 'fdatasync' }, 'sync', validateFd(fd));
     },
     *truncate(file: unknown, length?: number | null): FileSteps<void> {
       yield* withOpen(file, 'r+', undefined, (fd) => ftruncate(fd, length));
     },
     *rename(from: unknown, to: unknown): FileSteps<void> {
-      const [path, source] = located(from);
-      const [dest, target] = located(to);
-      yield* ask({ call: 'rename', path, dest }, 'rename', source, target);
+      const [path, source] = resolvePath(from);
+      const [dest, target] = resolvePath(to);
+      yield* syscall({ call: 'rename', path, dest }, 'rename', source, target);
     },
     *link(from: unknown, to: unknown): FileSteps<void> {
-      const [path, source] = located(from);
-      const [dest, target] = located(to);
-      yield* ask({ call: 'link', path, dest }, 'link', source, target);
+      const [path, source] = resolvePath(from);
+      const [dest, target] = resolvePath(to);
+      yield* syscall({ call: 'link', path, dest }, 'link', source, target);
     },
     *unlink(path: unknown): FileSteps<void> {
-      yield* askAt('unlink', 'remove', path);
+      yield* pathSyscall('unlink', 'remove', path);
     },
     *rmdir(path: unknown, options?: Options<{ recursive: boolean }>): FileSteps<void> {
       if (options?.recursive === true) yield* rm(path, options);
-      else yield* askAt('rmdir', 'removeDirectory', path);
+      else yield* pathSyscall('rmdir', 'removeDirectory', path);
     },
     /** Makes one system call per path component, so that the error names the first missing directory. */
-    *realpath(given: unknown, options?: TextOptions): FileSteps<string | Buffer> {
-      const [, full] = located(given);
-      const names = full.split('/').slice(1);
+    *realpath(pathArg: unknown, options?: TextOptions): FileSteps<string | Buffer> {
+      const [, absolutePath] = resolvePath(pathArg);
+      const names = absolutePath.split('/').slice(1);
       for (let count = 1; count <= names.length; count++)
-        yield* askAt('lstat', 'status', `/${names.slice(0, count).join('/')}`);
-      return inEncoding(full, options);
+        yield* pathSyscall('lstat', 'status', `/${names.slice(0, count).join('/')}`);
+      return encodePath(absolutePath, options);
     },
     /** Always fails, because the simulated disk has no symbolic links. */
     *readlink(path: unknown): FileSteps<never> {
-      yield* askAt('readlink', 'status', path);
-      throw fileError('EINVAL', 'readlink', located(path)[0]);
+      yield* pathSyscall('readlink', 'status', path);
+      throw fileError('EINVAL', 'readlink', resolvePath(path)[0]);
     },
   };
   return { operations, nativeRealpath };
 }
 
-const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789';
+const tempNameChars = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789';
 
 const { O_WRONLY, O_RDWR, O_APPEND, O_CREAT, O_EXCL, O_TRUNC, O_SYNC, O_DSYNC } = fs.constants;
 
-function openHow(flags: string | number, mode: Mode): OpenHow {
-  const bits = typeof flags === 'number' ? flags : flagsOf(flags);
+function toOpenFlags(flags: string | number, mode: Mode): OpenFlags {
+  const bits = typeof flags === 'number' ? flags : parseFlags(flags);
   const has = (bit: number): boolean => (bits & bit) !== 0;
   return {
-    reads: !has(O_WRONLY),
-    writes: has(O_WRONLY | O_RDWR),
-    appends: has(O_APPEND),
-    creates: has(O_CREAT),
-    mustBeNew: has(O_EXCL),
-    empties: has(O_TRUNC),
-    syncs: has(O_SYNC | O_DSYNC),
-    mode: modeOf(mode) & ~umask,
+    read: !has(O_WRONLY),
+    write: has(O_WRONLY | O_RDWR),
+    append: has(O_APPEND),
+    create: has(O_CREAT),
+    exclusive: has(O_EXCL),
+    truncate: has(O_TRUNC),
+    sync: has(O_SYNC | O_DSYNC),
+    mode: parseMode(mode) & ~umask,
   };
 }
 
-function flagsOf(text: string): number {
+function parseFlags(text: string): number {
   if (!/^(rs?|sr|wx?|xw|a[xs]?|[xs]a)\+?$/.test(text))
     throw argumentError('ERR_INVALID_ARG_VALUE', `The argument 'flags' is invalid. Received '${text}'`);
   const kind = text.includes('w') ? O_CREAT | O_TRUNC : text.includes('a') ? O_CREAT | O_APPEND : 0;
@@ -412,14 +439,14 @@ function isDirectoryError(path: string): Error {
   return Object.assign(error, { code: 'ERR_FS_EISDIR', info, errno: 21, syscall: 'rm', path });
 }
 
-function descriptor(fd: unknown): number {
+function validateFd(fd: unknown): number {
   if (Number.isInteger(fd) && (fd as number) >= 0) return fd as number;
   // The file descriptor is invalid, so call Node's `fstatSync` to throw the usual error.
   fs.fstatSync(fd as number);
-  throw new NotSimulated(`the file descriptor ${String(fd)}`);
+  throw new NotSimulatedError(`the file descriptor ${String(fd)}`);
 }
 
-function codeOf(error: unknown): string {
+function errorCode(error: unknown): string {
   return (error as { readonly code?: string }).code ?? '';
 }
 
@@ -428,7 +455,7 @@ function textOptions(options: TextOptions | undefined): Exclude<TextOptions, str
 }
 
 /** Returns a path as a string, or as a buffer if the options request one. */
-function inEncoding(path: string, options: TextOptions | undefined): string | Buffer {
+function encodePath(path: string, options: TextOptions | undefined): string | Buffer {
   return textOptions(options).encoding === 'buffer' ? Buffer.from(path) : path;
 }
 
@@ -436,7 +463,7 @@ function encodingOf(encoding: string | null | undefined): BufferEncoding {
   return (encoding ?? 'utf8') as BufferEncoding;
 }
 
-function bytesOf(data: Bytes): Uint8Array {
+function toBytes(data: Bytes): Uint8Array {
   if (!ArrayBuffer.isView(data))
     throw argumentError(
       'ERR_INVALID_ARG_TYPE',
@@ -445,20 +472,20 @@ function bytesOf(data: Bytes): Uint8Array {
   return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
 }
 
-function textOf(bytes: Uint8Array): string {
+function decodeUtf8(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString();
 }
 
-function modeOf(mode: Mode): number {
+function parseMode(mode: Mode): number {
   return (typeof mode === 'string' ? Number.parseInt(mode, 8) : mode) & 0o7777;
 }
 
-function msOf(time: Time): number {
+function toEpochMs(time: Time): number {
   return time instanceof Date ? time.getTime() : Number(time) * 1000;
 }
 
 /** Validates a truncation length. As in Node, a negative length is treated as zero. */
-function lengthOf(length: number | null): number {
+function validateLength(length: number | null): number {
   if (Number.isInteger(length ?? 0)) return Math.max(0, length ?? 0);
   throw argumentError(
     'ERR_INVALID_ARG_TYPE',
@@ -470,19 +497,19 @@ function lengthOf(length: number | null): number {
  * Converts a file position to a number. Returns null, meaning the current position, if the argument is not a non-negative integer. Node treats such
  * arguments the same way.
  */
-function placeOf(position: Position): number | null {
-  const isPlace = typeof position === 'bigint' || Number.isInteger(position);
-  return isPlace && Number(position) >= 0 ? Number(position) : null;
+function normalizePosition(position: Position): number | null {
+  const isInteger = typeof position === 'bigint' || Number.isInteger(position);
+  return isInteger && Number(position) >= 0 ? Number(position) : null;
 }
 
 /** The range of a buffer to read or write. Callers pass the bounds either as separate arguments or as an object. */
-function rangeOf(target: Bytes, from: number | Range | undefined, size: number | undefined, at: Position) {
-  const given = typeof from === 'object' && from !== null ? from : { offset: from, length: size, position: at };
-  const offset = given.offset ?? 0;
-  const length = given.length ?? target.byteLength - offset;
+function parseRange(target: Bytes, from: number | Range | undefined, size: number | undefined, filePos: Position) {
+  const range = typeof from === 'object' && from !== null ? from : { offset: from, length: size, position: filePos };
+  const offset = range.offset ?? 0;
+  const length = range.length ?? target.byteLength - offset;
   if (offset < 0 || length < 0 || offset + length > target.byteLength)
     throw Object.assign(new RangeError(`The value of "length" is out of range. Received ${length}`), {
       code: 'ERR_OUT_OF_RANGE',
     });
-  return { offset, length, position: given.position };
+  return { offset, length, position: range.position };
 }

@@ -1,35 +1,35 @@
 import type { ClusterPlan, PlannedNode } from '../../../system/definition.ts';
 
 /** Wildcard addresses, which make a server listen on all of its machine's addresses. */
-const unspecified = ['0.0.0.0', '::'];
+const wildcardAddresses = ['0.0.0.0', '::'];
 
 /** The name of the node on this machine, and the cluster plan, which says which host each node is currently on. */
-interface Place {
+interface MachineInfo {
   readonly node: string;
   readonly cluster: Pick<ClusterPlan, 'nodes' | 'dependencies'>;
 }
 
 /** The simulated hosts that initially run no node: the clients' host and the spare hosts. Each maps to the last octet of its IP address. */
-const otherHosts: Readonly<Record<string, number>> = { clients: 250, 'spare-1': 251, 'spare-2': 252 };
+const reservedHosts: Readonly<Record<string, number>> = { clients: 250, 'spare-1': 251, 'spare-2': 252 };
 
 /**
  * The IP addresses of simulated hosts. The simulated network identifies hosts by name, but programs and drivers expect addresses such as `10.0.0.1`.
  * Node `i` initially has the address `10.0.0.i`.
  */
 export class HostAddresses {
-  readonly #machine: Place;
+  readonly #machine: MachineInfo;
   readonly #hosts = new Map<string, string>();
   readonly #addresses = new Map<string, string>();
 
-  constructor(machine: Place) {
+  constructor(machine: MachineInfo) {
     this.#machine = machine;
-    const add = (host: string, last: number): void => {
-      const address = `10.0.${last >> 8}.${last & 255}`;
+    const add = (host: string, lastOctet: number): void => {
+      const address = `10.0.${lastOctet >> 8}.${lastOctet & 255}`;
       this.#hosts.set(address, host);
       this.#addresses.set(host, address);
     };
-    this.#nodes.forEach(({ name }, place) => void add(name, place + 1));
-    for (const [host, last] of Object.entries(otherHosts)) add(host, last);
+    this.#nodes.forEach(({ name }, index) => void add(name, index + 1));
+    for (const [host, lastOctet] of Object.entries(reservedHosts)) add(host, lastOctet);
   }
 
   /** Looks up the current address of a node or other host by name. Returns undefined if the name is unknown. */
@@ -47,22 +47,22 @@ export class HostAddresses {
 
   /** Returns the simulated host name for an address, or undefined if no host has that address. */
   hostAt(address: string): string | undefined {
-    const plain = address.replace(/^::ffff:/, '');
-    return isLoopback(plain) || unspecified.includes(plain) ? this.ownHost : this.#hosts.get(plain);
+    const ipv4 = address.replace(/^::ffff:/, '');
+    return isLoopback(ipv4) || wildcardAddresses.includes(ipv4) ? this.localHost : this.#hosts.get(ipv4);
   }
 
   /** A machine's current IP address. The local machine is 127.0.0.1, and unknown machines are 10.0.0.254. */
-  ofMachine(name: string): string {
+  machineAddress(name: string): string {
     return name === this.#machine.node ? '127.0.0.1' : (this.#addresses.get(this.#hostOf(name)) ?? '10.0.0.254');
   }
 
   /** This machine's IP address, as other machines see it. */
-  get ownAddress(): string {
-    return this.#addresses.get(this.ownHost) ?? '127.0.0.1';
+  get localAddress(): string {
+    return this.#addresses.get(this.localHost) ?? '127.0.0.1';
   }
 
   /** This machine's host name on the simulated network. */
-  get ownHost(): string {
+  get localHost(): string {
     return this.#hostOf(this.#machine.node);
   }
 

@@ -8,23 +8,23 @@ import http2, {
 } from 'node:http2';
 import { isIP, type Server, type Socket } from 'node:net';
 import type { ConnectionOptions, Server as TlsServer } from 'node:tls';
-import { carrierOf, carry, useIdleTimer } from '../carriers.ts';
-import type { HostedProcess } from '../hosted-process.ts';
-import { refusedFunction } from '../not-simulated.ts';
-import { type ModuleExports, replacedModule } from '../replaced-module.ts';
-import type { HostedNet } from './net.ts';
-import type { HostedSocket } from './net-socket.ts';
-import { listenerIn, optionsIn, type ServerClass, simulatedServer } from './simulated-server.ts';
-import { type HostedTimers, longestDelayMs } from './timers.ts';
-import type { HostedTls } from './tls.ts';
+import { stubFunction } from '../not-simulated.ts';
+import { type ModuleExports, overrideModule } from '../override-module.ts';
+import type { SimProcess } from '../sim-process.ts';
+import { attachTransport, getTransport, useIdleTimer } from '../socket-transport.ts';
+import type { SimNet } from './net.ts';
+import type { SimSocket } from './net-socket.ts';
+import { createServerClass, findListener, findOptions, type ServerClass } from './simulated-server.ts';
+import { maxTimerDelayMs, type SimTimers } from './timers.ts';
+import type { SimTls } from './tls.ts';
 
 /** How long a connection with an unknown protocol stays open, in milliseconds. Matches Node's default for `unknownProtocolTimeout`. */
-const unknownProtocolMs = 10_000;
+const unknownProtocolTimeoutMs = 10_000;
 
-interface Parts {
-  readonly net: HostedNet;
-  readonly tls: HostedTls;
-  readonly timers: HostedTimers;
+interface Http2Deps {
+  readonly net: SimNet;
+  readonly tls: SimTls;
+  readonly timers: SimTimers;
   /** The `ServerResponse` class from `node:http`. */
   readonly ServerResponse: unknown;
 }
@@ -35,153 +35,153 @@ interface ClientOptions extends ConnectionOptions {
 }
 
 /** Any Node function to which a wrapper forwards the program's arguments. */
-type AnyFunction = (...given: readonly unknown[]) => unknown;
+type AnyFunction = (...args: readonly unknown[]) => unknown;
 
 /** A version of `node:http2` that runs Node's own code over simulated sockets. */
-export function hostedHttp2(hosted: HostedProcess, parts: Parts): ModuleExports {
-  const { net, tls, timers, ServerResponse } = parts;
-  const { clock } = hosted.machine;
+export function createHttp2Module(simProcess: SimProcess, deps: Http2Deps): ModuleExports {
+  const { net, tls, timers, ServerResponse } = deps;
+  const { clock } = simProcess.machine;
 
   /** Patches an HTTP/2 session's `ping` or `settings` method to report the round-trip time in virtual rather than real time. */
-  const inVirtualTime = (session: Http2Session, name: 'ping' | 'settings'): void => {
+  const patchRoundTripTime = (session: Http2Session, name: 'ping' | 'settings'): void => {
     const real = session[name] as AnyFunction;
-    const own: AnyFunction = (...given) => {
-      const done = given.at(-1);
-      if (typeof done !== 'function') return Reflect.apply(real, session, given);
+    const patched: AnyFunction = (...args) => {
+      const done = args.at(-1);
+      if (typeof done !== 'function') return Reflect.apply(real, session, args);
       const sentNs = clock.nowNs();
-      const answered: AnyFunction = (...outcome) => {
-        const tookMs = (clock.nowNs() - sentNs) / 1e6;
-        done(...outcome.map((value) => (typeof value === 'number' ? tookMs : value)));
+      const onAck: AnyFunction = (...outcome) => {
+        const elapsedMs = (clock.nowNs() - sentNs) / 1e6;
+        done(...outcome.map((value) => (typeof value === 'number' ? elapsedMs : value)));
       };
-      return Reflect.apply(real, session, [...given.slice(0, -1), answered]);
+      return Reflect.apply(real, session, [...args.slice(0, -1), onAck]);
     };
-    Object.assign(session, { [name]: own });
+    Object.assign(session, { [name]: patched });
   };
 
-  const adoptSession = (session: Http2Session, carrier: HostedSocket | null): void => {
+  const patchSession = (session: Http2Session, transport: SimSocket | null): void => {
     // `session.socket` is only a proxy. To get the actual socket, make a no-op call to `setMaxListeners`, which returns the socket that it ran on.
-    carry(session.socket.setMaxListeners(session.socket.getMaxListeners()), carrier, timers);
-    useIdleTimer(session, carrier, timers);
-    inVirtualTime(session, 'ping');
-    inVirtualTime(session, 'settings');
+    attachTransport(session.socket.setMaxListeners(session.socket.getMaxListeners()), transport, timers);
+    useIdleTimer(session, transport, timers);
+    patchRoundTripTime(session, 'ping');
+    patchRoundTripTime(session, 'settings');
   };
 
-  const adoptStream = (stream: Http2Stream): void => {
+  const patchStream = (stream: Http2Stream): void => {
     const timer = useIdleTimer(stream, null, timers);
     for (const name of ['push', 'write'] as const) {
       const real = stream[name] as AnyFunction;
-      const own: AnyFunction = (...given) => {
+      const patched: AnyFunction = (...args) => {
         timer.refresh();
-        return Reflect.apply(real, stream, given);
+        return Reflect.apply(real, stream, args);
       };
-      Object.assign(stream, { [name]: own });
+      Object.assign(stream, { [name]: patched });
     }
   };
 
-  const adoptServerStream = (stream: ServerHttp2Stream): void => {
-    adoptStream(stream);
+  const patchServerStream = (stream: ServerHttp2Stream): void => {
+    patchStream(stream);
     const { respond, pushStream } = stream;
     const date = (): string => new Date(clock.wallMs()).toUTCString();
     Object.assign(stream, {
       respond: (headers: IncomingHttpHeaders | readonly string[] = {}, options: { sendDate?: boolean } = {}) => {
-        const isDated =
+        const hasDate =
           options.sendDate === false || (Array.isArray(headers) ? headers.includes('date') : 'date' in headers);
-        const dated = Array.isArray(headers) ? [...headers, 'date', date()] : { ...headers, date: date() };
-        Reflect.apply(respond, stream, [isDated ? headers : dated, options]);
+        const datedHeaders = Array.isArray(headers) ? [...headers, 'date', date()] : { ...headers, date: date() };
+        Reflect.apply(respond, stream, [hasDate ? headers : datedHeaders, options]);
       },
-      pushStream: (...given: readonly unknown[]) => {
-        const done = given.at(-1) as AnyFunction;
-        const pushed: AnyFunction = (error, made, headers) => {
-          if (error === null) adoptServerStream(made as ServerHttp2Stream);
-          done(error, made, headers);
+      pushStream: (...args: readonly unknown[]) => {
+        const done = args.at(-1) as AnyFunction;
+        const onPush: AnyFunction = (error, pushedStream, headers) => {
+          if (error === null) patchServerStream(pushedStream as ServerHttp2Stream);
+          done(error, pushedStream, headers);
         };
-        Reflect.apply(pushStream, stream, [...given.slice(0, -1), pushed]);
+        Reflect.apply(pushStream, stream, [...args.slice(0, -1), onPush]);
       },
       // Block `respondWithFile` and `respondWithFD`, because Node would read the file from the real disk.
-      respondWithFile: refusedFunction('http2.ServerHttp2Stream.respondWithFile'),
-      respondWithFD: refusedFunction('http2.ServerHttp2Stream.respondWithFD'),
+      respondWithFile: stubFunction('http2.ServerHttp2Stream.respondWithFile'),
+      respondWithFD: stubFunction('http2.ServerHttp2Stream.respondWithFD'),
     });
   };
 
-  const serverClass = <Made extends Server>(Simulated: ServerClass<Made>): ServerClass<Made> => {
-    class Http2Server extends (Simulated as ServerClass<Server>) {
-      readonly #unknownProtocolMs: number;
+  const serverClass = <Instance extends Server>(BaseServer: ServerClass<Instance>): ServerClass<Instance> => {
+    class Http2Server extends (BaseServer as ServerClass<Server>) {
+      readonly #unknownProtocolTimeoutMs: number;
 
-      constructor(...given: readonly unknown[]) {
-        const options = optionsIn<{ readonly unknownProtocolTimeout: number }>(given);
+      constructor(...args: readonly unknown[]) {
+        const options = findOptions<{ readonly unknownProtocolTimeout: number }>(args);
         // Pass the response class under both option names: older Node versions read `Http1ServerResponse`, and newer ones read `http1Options`. Also
         // set `unknownProtocolTimeout` so high that Node's real-time timer never fires. `emit` below applies that timeout in virtual time instead.
-        const own = { Http1ServerResponse: ServerResponse, http1Options: { ServerResponse } };
-        super({ ...own, ...options, unknownProtocolTimeout: longestDelayMs }, listenerIn(given));
-        this.#unknownProtocolMs = options.unknownProtocolTimeout ?? unknownProtocolMs;
+        const defaults = { Http1ServerResponse: ServerResponse, http1Options: { ServerResponse } };
+        super({ ...defaults, ...options, unknownProtocolTimeout: maxTimerDelayMs }, findListener(args));
+        this.#unknownProtocolTimeoutMs = options.unknownProtocolTimeout ?? unknownProtocolTimeoutMs;
       }
 
-      override emit(name: string | symbol, ...values: readonly unknown[]): boolean {
-        if (name === 'connection') hosted.expectLateWork();
-        else if (name === 'session') adoptSession(values[0] as Http2Session, net.active());
-        else if (name === 'stream') adoptServerStream(values[0] as ServerHttp2Stream);
-        const isHandled = Reflect.apply(super.emit, this, [name, ...values]);
+      override emit(name: string | symbol, ...eventArgs: readonly unknown[]): boolean {
+        if (name === 'connection') simProcess.enableExtraTurns();
+        else if (name === 'session') patchSession(eventArgs[0] as Http2Session, net.activeSocket());
+        else if (name === 'stream') patchServerStream(eventArgs[0] as ServerHttp2Stream);
+        const isHandled = Reflect.apply(super.emit, this, [name, ...eventArgs]);
         if (name === 'unknownProtocol' && !isHandled) {
-          timers.setTimeout(() => (values[0] as Socket).destroy(), this.#unknownProtocolMs);
+          timers.setTimeout(() => (eventArgs[0] as Socket).destroy(), this.#unknownProtocolTimeoutMs);
         }
         return isHandled;
       }
     }
-    return Http2Server as unknown as ServerClass<Made>;
+    return Http2Server as unknown as ServerClass<Instance>;
   };
   // Node does not export its HTTP/2 server classes, so get them from two throwaway servers.
   const { constructor: RealServer } = http2.createServer();
   const { constructor: RealSecureServer } = http2.createSecureServer();
-  const Http2Server = serverClass(simulatedServer(RealServer as ServerClass<Server>, net, { allowHalfOpen: true }));
+  const Http2Server = serverClass(createServerClass(RealServer as ServerClass<Server>, net, { allowHalfOpen: true }));
   const Http2SecureServer = serverClass(tls.serverClass(RealSecureServer as ServerClass<TlsServer>));
 
-  const connect = (authority: string | URL, ...given: readonly unknown[]): ClientHttp2Session => {
-    hosted.expectLateWork();
-    const options = optionsIn<ClientOptions>(given);
+  const connect = (authority: string | URL, ...args: readonly unknown[]): ClientHttp2Session => {
+    simProcess.enableExtraTurns();
+    const options = findOptions<ClientOptions>(args);
     let socket: Socket | null = null;
-    const createConnection = (url: URL, complete: object): Socket => {
-      socket = (options.createConnection ?? connectTo)(url, complete);
+    const createConnection = (url: URL, fullOptions: object): Socket => {
+      socket = (options.createConnection ?? connectTo)(url, fullOptions);
       return socket;
     };
     const connectTo = (url: URL): Socket => {
       const isSecure = (url.protocol || options.protocol) !== 'http:';
       const host = url.hostname.replace(/^\[|\]$/g, '') || 'localhost';
-      const at = { host, port: Number(url.port || (isSecure ? 443 : 80)) };
-      if (!isSecure) return net.connect({ ...at, ...options }) as unknown as Socket;
+      const address = { host, port: Number(url.port || (isSecure ? 443 : 80)) };
+      if (!isSecure) return net.connect({ ...address, ...options }) as unknown as Socket;
       const servername = isIP(host) === 0 ? { servername: host } : {};
-      return tls.connect({ ALPNProtocols: ['h2'], ...servername, ...at, ...options });
+      return tls.connect({ ALPNProtocols: ['h2'], ...servername, ...address, ...options });
     };
-    const session = http2.connect(authority, { ...options, createConnection } as object, listenerIn(given));
-    const carrier = socket === null ? null : carrierOf(socket);
-    adoptSession(session, carrier);
-    if (carrier?.connecting === true) connectLater(session, carrier);
+    const session = http2.connect(authority, { ...options, createConnection } as object, findListener(args));
+    const transport = socket === null ? null : getTransport(socket);
+    patchSession(session, transport);
+    if (transport?.connecting === true) deferConnectEvent(session, transport);
     const { request } = session;
-    session.request = (...wanted) => {
-      const stream = Reflect.apply(request, session, wanted);
-      adoptStream(stream);
-      giveResponseFirst(stream);
+    session.request = (...requestArgs) => {
+      const stream = Reflect.apply(request, session, requestArgs);
+      patchStream(stream);
+      emitResponseBeforeData(stream);
       return stream;
     };
     return session;
   };
 
-  return replacedModule(http2, {
+  return overrideModule(http2, {
     connect,
-    createServer: (...given: readonly unknown[]) => new Http2Server(...given),
-    createSecureServer: (...given: readonly unknown[]) => new Http2SecureServer(...given),
-    performServerHandshake: refusedFunction('http2.performServerHandshake'),
+    createServer: (...args: readonly unknown[]) => new Http2Server(...args),
+    createSecureServer: (...args: readonly unknown[]) => new Http2SecureServer(...args),
+    performServerHandshake: stubFunction('http2.performServerHandshake'),
   });
 }
 
 /**
- * Delays an HTTP/2 session's `connect` event until `carrier`, the underlying simulated socket, has connected. Node would emit the event immediately,
+ * Delays an HTTP/2 session's `connect` event until `transport`, the underlying simulated socket, has connected. Node would emit the event immediately,
  * because it assumes that any stream other than a native socket is already connected.
  */
-function connectLater(session: ClientHttp2Session, carrier: HostedSocket): void {
+function deferConnectEvent(session: ClientHttp2Session, transport: SimSocket): void {
   const { emit } = session;
-  session.emit = (name: string | symbol, ...values: readonly unknown[]): boolean => {
-    if (name !== 'connect' || !carrier.connecting) return Reflect.apply(emit, session, [name, ...values]);
-    carrier.once('connect', () => session.emit('connect', ...(values as [Http2Session, Socket])));
+  session.emit = (name: string | symbol, ...eventArgs: readonly unknown[]): boolean => {
+    if (name !== 'connect' || !transport.connecting) return Reflect.apply(emit, session, [name, ...eventArgs]);
+    transport.once('connect', () => session.emit('connect', ...(eventArgs as [Http2Session, Socket])));
     return true;
   };
 }
@@ -190,16 +190,16 @@ function connectLater(session: ClientHttp2Session, carrier: HostedSocket): void 
  * Holds back an HTTP/2 stream's `data` events until it has emitted `response`. On a real socket, Node runs `process.nextTick` callbacks between the
  * headers and the data, which puts `response` first. On a simulated socket, `data` could come first if both arrive together.
  */
-function giveResponseFirst(stream: ClientHttp2Stream): void {
+function emitResponseBeforeData(stream: ClientHttp2Stream): void {
   const { emit } = stream;
-  const early: unknown[] = [];
-  stream.emit = (name: string | symbol, ...values: readonly unknown[]): boolean => {
-    if (name === 'data') return early.push(values[0]) > 0;
-    if (name !== 'response') return Reflect.apply(emit, stream, [name, ...values]);
+  const bufferedData: unknown[] = [];
+  stream.emit = (name: string | symbol, ...eventArgs: readonly unknown[]): boolean => {
+    if (name === 'data') return bufferedData.push(eventArgs[0]) > 0;
+    if (name !== 'response') return Reflect.apply(emit, stream, [name, ...eventArgs]);
     stream.emit = emit;
-    const isHeard = Reflect.apply(emit, stream, [name, ...values]);
-    while (early.length > 0 && !stream.isPaused()) Reflect.apply(emit, stream, ['data', early.shift()]);
-    for (const data of early.reverse()) stream.unshift(data);
-    return isHeard;
+    const hadListeners = Reflect.apply(emit, stream, [name, ...eventArgs]);
+    while (bufferedData.length > 0 && !stream.isPaused()) Reflect.apply(emit, stream, ['data', bufferedData.shift()]);
+    for (const data of bufferedData.reverse()) stream.unshift(data);
+    return hadListeners;
   };
 }

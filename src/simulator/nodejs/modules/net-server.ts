@@ -3,14 +3,14 @@ import { EventEmitter } from 'node:events';
 import net, { type AddressInfo, isIP } from 'node:net';
 import { nextTick } from 'node:process';
 import type { Socket as KernelSocket } from '../../../base/ports/sockets.ts';
-import { adoptingClass } from '../callable-class.ts';
+import { legacyBaseClass } from '../callable-class.ts';
 import { systemError } from '../system-error.ts';
 import { isLoopback } from './host-addresses.ts';
-import { isPort, type ListenOptions, listenArguments, type SocketOptions } from './net-arguments.ts';
-import type { HostedSocket, NetHost } from './net-socket.ts';
+import { isPort, type ListenOptions, parseSocketArgs, type SocketOptions } from './net-arguments.ts';
+import type { NetHost, SimSocket } from './net-socket.ts';
 
 /** A `node:net` server on the simulated network. */
-export class HostedServer extends adoptingClass(EventEmitter) {
+export class SimServer extends legacyBaseClass(EventEmitter) {
   maxConnections: number | undefined;
   listening = false;
   readonly #host: NetHost;
@@ -18,24 +18,24 @@ export class HostedServer extends adoptingClass(EventEmitter) {
   #listener: { readonly port: number; close(): void } | null = null;
   #path: string | null = null;
   #address = '::';
-  #scope = new AsyncResource('TCPSERVERWRAP');
+  #asyncResource = new AsyncResource('TCPSERVERWRAP');
   #isStarting = false;
   #isClosing = false;
   #isReferenced = true;
-  #connections = 0;
+  #connectionCount = 0;
 
-  /** `given` holds the arguments to `createServer`: an options object and a listener, both optional. */
-  constructor(host: NetHost, given: readonly unknown[]) {
+  /** `args` holds the arguments to `createServer`: an options object and a listener, both optional. */
+  constructor(host: NetHost, args: readonly unknown[]) {
     super();
     this.#host = host;
-    this.#options = given.find((value) => typeof value === 'object' && value !== null) ?? {};
-    const listener = given.find((value) => typeof value === 'function');
-    if (typeof given[0] === 'string') net.createServer(given[0] as never);
+    this.#options = args.find((value) => typeof value === 'object' && value !== null) ?? {};
+    const listener = args.find((value) => typeof value === 'function');
+    if (typeof args[0] === 'string') net.createServer(args[0] as never);
     if (listener !== undefined) this.on('connection', listener as () => void);
   }
 
-  listen(...given: readonly unknown[]): this {
-    const { options, done } = listenArguments(given);
+  listen(...args: readonly unknown[]): this {
+    const { options, done } = parseSocketArgs(args);
     if (done !== undefined) this.once('listening', done);
     if (this.listening || this.#isStarting) {
       const error = new Error('Listen method has been called more than once without closing.');
@@ -44,16 +44,16 @@ export class HostedServer extends adoptingClass(EventEmitter) {
     if (options.port !== undefined && options.port !== null && !isPort(options.port))
       net.createServer().listen(options);
     this.#isStarting = true;
-    this.#scope = new AsyncResource('TCPSERVERWRAP');
-    this.#closeOn(options.signal);
+    this.#asyncResource = new AsyncResource('TCPSERVERWRAP');
+    this.#closeOnAbort(options.signal);
     const { host } = options;
     if (host && isIP(host) === 0) {
       this.#host.lookup(host, {}, (error, address) => {
-        if (error === null) this.#begin(options, address as string);
-        else this.#refuse(error);
+        if (error === null) this.#bind(options, address as string);
+        else this.#emitError(error);
       });
     } else {
-      this.#begin(options, host || '::');
+      this.#bind(options, host || '::');
     }
     return this;
   }
@@ -65,7 +65,7 @@ export class HostedServer extends adoptingClass(EventEmitter) {
   }
 
   getConnections(done: (error: null, count: number) => void): this {
-    nextTick(done, null, this.#connections);
+    nextTick(done, null, this.#connectionCount);
     return this;
   }
 
@@ -81,7 +81,7 @@ export class HostedServer extends adoptingClass(EventEmitter) {
     this.#isClosing = true;
     this.#listener?.close();
     this.#listener = null;
-    this.#host.hosted.forget(this);
+    this.#host.simProcess.unrefHandle(this);
     if (this.#path !== null) this.#host.unixSockets.remove(this.#path);
     this.#closeIfUnused();
     return this;
@@ -89,13 +89,13 @@ export class HostedServer extends adoptingClass(EventEmitter) {
 
   ref(): this {
     this.#isReferenced = true;
-    if (this.listening) this.#host.hosted.waitFor(this);
+    if (this.listening) this.#host.simProcess.refHandle(this);
     return this;
   }
 
   unref(): this {
     this.#isReferenced = false;
-    this.#host.hosted.forget(this);
+    this.#host.simProcess.unrefHandle(this);
     return this;
   }
 
@@ -103,7 +103,7 @@ export class HostedServer extends adoptingClass(EventEmitter) {
     await new Promise((resolve) => this.close(resolve));
   }
 
-  #closeOn(signal: AbortSignal | undefined): void {
+  #closeOnAbort(signal: AbortSignal | undefined): void {
     if (signal === undefined) return;
     const close = (): void => void this.close();
     if (signal.aborted) {
@@ -114,71 +114,73 @@ export class HostedServer extends adoptingClass(EventEmitter) {
     this.once('close', () => signal.removeEventListener('abort', close));
   }
 
-  #begin({ port, path }: ListenOptions, address: string): void {
+  #bind({ port, path }: ListenOptions, address: string): void {
     this.#isStarting = false;
     this.#address = address;
     this.#path = path ?? null;
-    const { hosted, unixSockets } = this.#host;
-    const asked = Number(port ?? 0);
-    if (hosted.addresses.hostAt(address) !== hosted.addresses.ownHost) {
-      this.#refuse(systemError('EADDRNOTAVAIL', 'listen', { address, port: asked }));
+    const { simProcess, unixSockets } = this.#host;
+    const requestedPort = Number(port ?? 0);
+    if (simProcess.addresses.hostAt(address) !== simProcess.addresses.localHost) {
+      this.#emitError(systemError('EADDRNOTAVAIL', 'listen', { address, port: requestedPort }));
       return;
     }
-    const reach = path || isLoopback(address) ? 'local' : 'everywhere';
-    const accept = (kernel: KernelSocket): void => {
+    const scope = path || isLoopback(address) ? 'local' : 'everywhere';
+    const accept = (handle: KernelSocket): void => {
       const { allowHalfOpen, highWaterMark } = this.#options;
       // Reproduce Node's `AsyncLocalStorage` behaviour. A store that was active when `listen` was called is visible in the `connection` listener, but
       // not in the socket's later events. So create the socket outside that context, and emit `connection` inside it.
-      const socket = hosted.scope.runInAsyncScope(() => this.#host.newSocket({ allowHalfOpen, highWaterMark }));
-      this.#scope.runInAsyncScope(() => this.#accept(kernel, socket));
+      const socket = simProcess.asyncResource.runInAsyncScope(() =>
+        this.#host.createSocket({ allowHalfOpen, highWaterMark }),
+      );
+      this.#asyncResource.runInAsyncScope(() => this.#accept(handle, socket));
     };
-    const outcome = hosted.machine.sockets.listen(asked, accept, reach);
+    const outcome = simProcess.machine.sockets.listen(requestedPort, accept, scope);
     if (!outcome.ok) {
-      this.#refuse(systemError('EADDRINUSE', 'listen', { address, port: asked }));
+      this.#emitError(systemError('EADDRINUSE', 'listen', { address, port: requestedPort }));
       return;
     }
-    const refusal = path ? unixSockets.add(path, outcome.value.port) : null;
-    if (refusal !== null) {
+    const errorCode = path ? unixSockets.add(path, outcome.value.port) : null;
+    if (errorCode !== null) {
       outcome.value.close();
-      this.#refuse(systemError(refusal, 'listen', { address: path ?? '' }));
+      this.#emitError(systemError(errorCode, 'listen', { address: path ?? '' }));
       return;
     }
     this.#listener = outcome.value;
     this.listening = true;
-    if (this.#isReferenced) hosted.waitFor(this);
-    hosted.listening(outcome.value.port);
+    if (this.#isReferenced) simProcess.refHandle(this);
+    simProcess.onListening(outcome.value.port);
     nextTick(() => {
       if (this.listening) this.emit('listening');
     });
   }
 
-  #refuse(error: Error): void {
+  #emitError(error: Error): void {
     this.#isStarting = false;
     nextTick(() => this.emit('error', error));
   }
 
-  #accept(kernel: KernelSocket, socket: HostedSocket): void {
+  #accept(handle: KernelSocket, socket: SimSocket): void {
     const isUnix = this.#path !== null;
-    if (this.maxConnections !== undefined && this.#connections >= this.maxConnections) {
-      socket.accept(kernel, isUnix, () => undefined);
+    if (this.maxConnections !== undefined && this.#connectionCount >= this.maxConnections) {
+      socket.accept(handle, isUnix, () => undefined);
       socket.destroy();
       this.emit('drop', socket.address());
       return;
     }
-    this.#connections += 1;
+    this.#connectionCount += 1;
     socket.server = this;
-    socket.accept(kernel, isUnix, () => {
-      this.#connections -= 1;
+    socket.accept(handle, isUnix, () => {
+      this.#connectionCount -= 1;
       this.#closeIfUnused();
     });
-    this.#host.active = socket;
+    this.#host.activeSocket = socket;
     if (this.#options.pauseOnConnect === true) socket.pause();
     else socket.read(0);
     this.emit('connection', socket);
   }
 
   #closeIfUnused(): void {
-    if (!this.#isClosing || this.#connections > 0) return;
+    if (!this.#isClosing || this.#connectionCount > 0) return;
     this.#isClosing = false;
     nextTick(() => this.emit('close'));
   }

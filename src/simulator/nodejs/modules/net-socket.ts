@@ -4,37 +4,37 @@ import { nextTick } from 'node:process';
 import { Duplex } from 'node:stream';
 import type { ChaosError } from '../../../base/errors.ts';
 import type { Socket as KernelSocket, SocketEvents } from '../../../base/ports/sockets.ts';
-import { placeOf, type TracedMessage, TrafficReader } from '../../tracing/traffic.ts';
-import { adoptingClass } from '../callable-class.ts';
-import type { HostedProcess } from '../hosted-process.ts';
-import { type CallDetails, systemError } from '../system-error.ts';
+import { createTraceDecoder, type TracedMessage, type TrafficDecoder } from '../../tracing/traffic.ts';
+import { legacyBaseClass } from '../callable-class.ts';
+import type { SimProcess } from '../sim-process.ts';
+import { type SyscallDetails, systemError } from '../system-error.ts';
 import type { Lookup } from './dns.ts';
-import { connectArguments, isPort, type ReadInto, type SocketOptions } from './net-arguments.ts';
-import { type HostedTimers, IdleTimer } from './timers.ts';
+import { isPort, type OnReadOptions, parseSocketArgs, type SocketOptions } from './net-arguments.ts';
+import { IdleTimer, type SimTimers } from './timers.ts';
 import type { UnixSockets } from './unix-sockets.ts';
 
 type Done = (error?: Error | null) => void;
 
 /** The parts of a simulated process that are used by its sockets and servers. */
 export interface NetHost {
-  readonly hosted: HostedProcess;
-  readonly timers: HostedTimers;
+  readonly simProcess: SimProcess;
+  readonly timers: SimTimers;
   readonly lookup: Lookup;
   readonly unixSockets: UnixSockets;
-  newSocket(options: SocketOptions): HostedSocket;
+  createSocket(options: SocketOptions): SimSocket;
   /** The socket that most recently received data or was accepted. */
-  active: HostedSocket | null;
+  activeSocket: SimSocket | null;
 }
 
 /** A `node:net` socket on the simulated network. */
-export class HostedSocket extends adoptingClass(Duplex) {
+export class SimSocket extends legacyBaseClass(Duplex) {
   connecting = false;
   bytesRead = 0;
   timeout: number | undefined;
   /** The server that accepted the socket. Node's HTTP code uses this field. */
   server: object | null = null;
   /** Called when data arrives, so that HTTP servers can detect slow requests. */
-  onBytes: (() => void) | null = null;
+  onActivity: (() => void) | null = null;
   /**
    * The idle timers that reset whenever this socket sends or receives data: the socket's own timer, plus those of any TLS and HTTP/2 objects on top
    * of it.
@@ -43,8 +43,8 @@ export class HostedSocket extends adoptingClass(Duplex) {
   readonly #host: NetHost;
   readonly #options: SocketOptions;
   /** The `AsyncLocalStorage` context for this socket's events, captured when the socket connects. */
-  #scope = new AsyncResource('TCPWRAP');
-  #kernel: KernelSocket | null = null;
+  #asyncResource = new AsyncResource('TCPWRAP');
+  #handle: KernelSocket | null = null;
   /** The peer's address, cached on first access. As in Node, a closed socket reports the address only if the program read it earlier. */
   #remote: AddressInfo | undefined;
   #local: AddressInfo | undefined;
@@ -52,28 +52,28 @@ export class HostedSocket extends adoptingClass(Duplex) {
   #isUnix = false;
   #hasEnded = false;
   #isReferenced = true;
-  #written = 0;
-  readonly #traffic: { [what in TracedMessage['what']]?: TrafficReader } = {};
+  #flushedBytes = 0;
+  readonly #decoders: { [direction in TracedMessage['what']]?: TrafficDecoder } = {};
   /** The virtual time at which data last arrived, in nanoseconds. */
   #receivedNs = -1;
-  readonly #timer: IdleTimer;
+  readonly #idleTimer: IdleTimer;
   /** The pending write's callback. Called once the simulated kernel has accepted all of the data. */
-  #drained: Done | null = null;
-  #released: (() => void) | null = null;
+  #drainCallback: Done | null = null;
+  #onRelease: (() => void) | null = null;
 
   constructor(host: NetHost, options: SocketOptions = {}) {
-    const duplexOptions = duplexOptionsOf(options);
+    const duplexOptions = toDuplexOptions(options);
     super(duplexOptions);
     this.#host = host;
     this.#options = options;
-    host.hosted.streams.add(this);
-    this.#timer = new IdleTimer(this, host.timers);
-    this.idleTimers.push(this.#timer);
-    this.on('end', this.#refuseWritesAfterEnd);
+    host.simProcess.streams.add(this);
+    this.#idleTimer = new IdleTimer(this, host.timers);
+    this.idleTimers.push(this.#idleTimer);
+    this.on('end', this.#rejectWritesAfterEnd);
   }
 
   get bytesWritten(): number {
-    return this.#written + this.writableLength;
+    return this.#flushedBytes + this.writableLength;
   }
 
   get pending(): boolean {
@@ -87,47 +87,47 @@ export class HostedSocket extends adoptingClass(Duplex) {
   }
 
   get remoteAddress(): string | undefined {
-    return this.#remoteEnd?.address;
+    return this.#remoteInfo?.address;
   }
 
   get remotePort(): number | undefined {
-    return this.#remoteEnd?.port;
+    return this.#remoteInfo?.port;
   }
 
   get remoteFamily(): string | undefined {
-    return this.#remoteEnd?.family;
+    return this.#remoteInfo?.family;
   }
 
   get localAddress(): string | undefined {
-    return this.#localEnd?.address;
+    return this.#localInfo?.address;
   }
 
   get localPort(): number | undefined {
-    return this.#localEnd?.port;
+    return this.#localInfo?.port;
   }
 
   get localFamily(): string | undefined {
-    return this.#localEnd?.family;
+    return this.#localInfo?.family;
   }
 
   address(): AddressInfo | object {
-    return this.#localEnd ?? {};
+    return this.#localInfo ?? {};
   }
 
-  get #remoteEnd(): AddressInfo | undefined {
-    const { addresses } = this.#host.hosted;
-    if (this.#isOpen && this.#kernel !== null && !this.#isUnix) {
-      const { host, port } = this.#kernel.remote;
-      this.#remote ??= { address: addresses.ofMachine(host), family: 'IPv4', port };
+  get #remoteInfo(): AddressInfo | undefined {
+    const { addresses } = this.#host.simProcess;
+    if (this.#isOpen && this.#handle !== null && !this.#isUnix) {
+      const { host, port } = this.#handle.remote;
+      this.#remote ??= { address: addresses.machineAddress(host), family: 'IPv4', port };
     }
     return this.#remote;
   }
 
-  get #localEnd(): AddressInfo | undefined {
-    const { addresses, name } = this.#host.hosted;
-    if (this.#isOpen && this.#kernel !== null && !this.#isUnix) {
-      const address = this.#kernel.remote.host === name ? '127.0.0.1' : addresses.ownAddress;
-      this.#local ??= { address, family: 'IPv4', port: this.#kernel.local.port };
+  get #localInfo(): AddressInfo | undefined {
+    const { addresses, name } = this.#host.simProcess;
+    if (this.#isOpen && this.#handle !== null && !this.#isUnix) {
+      const address = this.#handle.remote.host === name ? '127.0.0.1' : addresses.localAddress;
+      this.#local ??= { address, family: 'IPv4', port: this.#handle.local.port };
     }
     return this.#local;
   }
@@ -142,38 +142,38 @@ export class HostedSocket extends adoptingClass(Duplex) {
 
   ref(): this {
     this.#isReferenced = true;
-    if (this.connecting || this.#isOpen) this.#host.hosted.waitFor(this);
+    if (this.connecting || this.#isOpen) this.#host.simProcess.refHandle(this);
     return this;
   }
 
   unref(): this {
     this.#isReferenced = false;
-    this.#host.hosted.forget(this);
+    this.#host.simProcess.unrefHandle(this);
     return this;
   }
 
   setTimeout(delayMs: number, done?: () => void): this {
     if (typeof delayMs !== 'number') new net.Socket().setTimeout(delayMs);
-    if (!this.destroyed) this.#timer.set(delayMs, done);
+    if (!this.destroyed) this.#idleTimer.set(delayMs, done);
     return this;
   }
 
-  connect(...given: readonly unknown[]): this {
-    const { options, done } = connectArguments(given);
+  connect(...args: readonly unknown[]): this {
+    const { options, done } = parseSocketArgs(args);
     // If the arguments are invalid, call Node's `connect` so that it throws the usual error.
     if (!options.path && !isPort(options.port)) net.connect(options as TcpNetConnectOpts);
     if (done !== undefined) this.once('connect', done);
-    if (this.destroyed) this.#beginAgain();
+    if (this.destroyed) this.#reinitialize();
     this.connecting = true;
-    if (this.#isReferenced) this.#host.hosted.waitFor(this);
+    if (this.#isReferenced) this.#host.simProcess.refHandle(this);
     this.#refreshTimers();
     const { unixSockets, lookup } = this.#host;
-    this.#scope = new AsyncResource('TCPWRAP');
+    this.#asyncResource = new AsyncResource('TCPWRAP');
     this.#isUnix = Boolean(options.path);
     if (options.path) {
-      const found = unixSockets.find(options.path);
-      if (typeof found === 'string') this.#fail(found, 'connect', { address: options.path });
-      else nextTick(() => this.#connectTo('127.0.0.1', found));
+      const resolved = unixSockets.find(options.path);
+      if (typeof resolved === 'string') this.#fail(resolved, 'connect', { address: options.path });
+      else nextTick(() => this.#connectTo('127.0.0.1', resolved));
       return this;
     }
     const port = Number(options.port);
@@ -182,9 +182,9 @@ export class HostedSocket extends adoptingClass(Duplex) {
       nextTick(() => this.#connectTo(name, port));
       return this;
     }
-    (options.lookup ?? lookup)(name, { all: false }, (error, found, family) => {
-      const [first] = Array.isArray(found) ? found : [];
-      const address = (first as AddressInfo | undefined)?.address ?? (found as string);
+    (options.lookup ?? lookup)(name, { all: false }, (error, resolved, family) => {
+      const [first] = Array.isArray(resolved) ? resolved : [];
+      const address = (first as AddressInfo | undefined)?.address ?? (resolved as string);
       this.emit('lookup', error, address, family, name);
       if (!this.connecting) return;
       if (error) nextTick(() => this.destroy(error));
@@ -193,15 +193,15 @@ export class HostedSocket extends adoptingClass(Duplex) {
     return this;
   }
 
-  /** Attaches this socket to a connection accepted by a server. `released` is called once the socket has closed. */
-  accept(kernel: KernelSocket, isUnix: boolean, released: () => void): void {
+  /** Attaches this socket to a connection accepted by a server. `onRelease` is called once the socket has closed. */
+  accept(handle: KernelSocket, isUnix: boolean, onRelease: () => void): void {
     this.#isUnix = isUnix;
-    this.#kernel = kernel;
+    this.#handle = handle;
     this.#isOpen = true;
-    this.#host.hosted.waitFor(this);
-    this.#released = released;
-    kernel.pause();
-    kernel.observe(this.#events());
+    this.#host.simProcess.refHandle(this);
+    this.#onRelease = onRelease;
+    handle.pause();
+    handle.observe(this.#createHandlers());
   }
 
   destroySoon(): void {
@@ -211,27 +211,27 @@ export class HostedSocket extends adoptingClass(Duplex) {
   }
 
   resetAndDestroy(): this {
-    this.#kernel?.close('reset');
+    this.#handle?.close('reset');
     return this.destroy();
   }
 
   override _read(): void {
-    if (this.#isOpen) this.#kernel?.resume();
+    if (this.#isOpen) this.#handle?.resume();
     else if (this.connecting) this.once('connect', () => this._read());
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: Done): void {
-    this.#whenOpen(done, (kernel) => {
+    this.#whenOpen(done, (handle) => {
       if (this.#hasEnded) {
         done(systemError('EPIPE', 'write'));
         return;
       }
       this.#refreshTimers();
-      this.#written += chunk.length;
-      this.#trace('sent', kernel, chunk);
-      kernel.write(new Uint8Array(chunk));
-      if (kernel.bufferedBytes === 0) done();
-      else this.#drained = AsyncResource.bind(done);
+      this.#flushedBytes += chunk.length;
+      this.#trace('sent', handle, chunk);
+      handle.write(new Uint8Array(chunk));
+      if (handle.bufferedBytes === 0) done();
+      else this.#drainCallback = AsyncResource.bind(done);
     });
   }
 
@@ -246,10 +246,10 @@ export class HostedSocket extends adoptingClass(Duplex) {
     }
     this.#whenOpen(
       () => done(),
-      (kernel) => {
+      (handle) => {
         this.#hasEnded = true;
-        kernel.end();
-        this.#host.hosted.soon(AsyncResource.bind(() => done()));
+        handle.end();
+        this.#host.simProcess.scheduleSoon(AsyncResource.bind(() => done()));
       },
     );
   }
@@ -257,69 +257,70 @@ export class HostedSocket extends adoptingClass(Duplex) {
   override _destroy(error: Error | null, done: Done): void {
     this.connecting = false;
     this.#isOpen = false;
-    this.#timer.stop();
-    this.#kernel?.close();
-    this.#host.hosted.forget(this);
+    this.#idleTimer.stop();
+    this.#handle?.close();
+    this.#host.simProcess.unrefHandle(this);
     done(error);
-    this.#host.hosted.inPhase('closing', () =>
-      this.#enter(() => {
-        this.#host.hosted.streams.delete(this);
+    this.#host.simProcess.scheduleInPhase('closing', () =>
+      this.#runInScope(() => {
+        this.#host.simProcess.streams.delete(this);
         this.emit('close', error !== null && error !== undefined);
-        this.#released?.();
+        this.#onRelease?.();
       }),
     );
   }
 
-  #enter(action: () => void): void {
-    this.#scope.runInAsyncScope(action);
+  #runInScope(action: () => void): void {
+    this.#asyncResource.runInAsyncScope(action);
   }
 
   /** Prepares a destroyed socket to reconnect. Rerunning the `Duplex` constructor on the socket resets its stream state. */
-  #beginAgain(): void {
+  #reinitialize(): void {
     const isFlowing = this.readableFlowing === true;
     Reflect.deleteProperty(this, 'write');
-    const begin = Duplex as unknown as (this: Duplex, options: object) => void;
-    begin.call(this, duplexOptionsOf(this.#options));
+    const construct = Duplex as unknown as (this: Duplex, options: object) => void;
+    construct.call(this, toDuplexOptions(this.#options));
     if (isFlowing) this.resume();
-    this.#kernel = null;
+    this.#handle = null;
     this.#hasEnded = false;
   }
 
-  #fail(code: string, call: string, details: CallDetails = {}): void {
-    nextTick(() => this.destroy(systemError(code, call, details)));
+  #fail(code: string, syscall: string, details: SyscallDetails = {}): void {
+    nextTick(() => this.destroy(systemError(code, syscall, details)));
   }
 
   #connectTo(address: string, port: number): void {
     if (!this.connecting) return;
-    const { hosted } = this.#host;
-    const host = hosted.addresses.hostAt(address);
+    const { simProcess } = this.#host;
+    const host = simProcess.addresses.hostAt(address);
     if (host === undefined) this.#fail('EHOSTUNREACH', 'connect', { address, port });
-    else this.#kernel = hosted.machine.sockets.connect({ host, port }, this.#events(address));
+    else this.#handle = simProcess.machine.sockets.connect({ host, port }, this.#createHandlers(address));
   }
 
   /**
-   * Returns the event handlers for the simulated connection. `asked` is the address that the program tried to connect to, for use in error messages.
+   * Returns the event handlers for the simulated connection. `requestedAddress` is the address that the program tried to connect to, for use in error messages.
    */
-  #events(asked?: string): SocketEvents {
+  #createHandlers(requestedAddress?: string): SocketEvents {
     return {
-      opened: () => this.#enter(() => this.#opened()),
-      received: (bytes) => this.#enter(() => this.#received(bytes)),
+      opened: () => this.#runInScope(() => this.#onOpen()),
+      received: (bytes) => this.#runInScope(() => this.#onData(bytes)),
       ended: () => {
-        const end = (): void => this.#enter(() => this.#ended());
+        const end = (): void => this.#runInScope(() => this.#onEnd());
         // As in Node, report the end of the stream in a later event loop turn than the last data.
-        if (this.#receivedNs === this.#host.hosted.machine.clock.nowNs()) this.#host.hosted.inPhase('sockets', end);
+        if (this.#receivedNs === this.#host.simProcess.machine.clock.nowNs())
+          this.#host.simProcess.scheduleInPhase('sockets', end);
         else end();
       },
-      drained: () => this.#takeDrained()?.(),
-      failed: (error) => this.#enter(() => this.#failed(error, asked)),
+      drained: () => this.#takeDrainCallback()?.(),
+      failed: (error) => this.#runInScope(() => this.#onError(error, requestedAddress)),
     };
   }
 
-  #opened(): void {
+  #onOpen(): void {
     if (this.destroyed) return;
     this.connecting = false;
     this.#isOpen = true;
-    this.#kernel?.pause();
+    this.#handle?.pause();
     this.#refreshTimers();
     this.emit('connect');
     this.emit('ready');
@@ -331,80 +332,77 @@ export class HostedSocket extends adoptingClass(Duplex) {
   }
 
   /** Extracts messages from sent or received data and adds them to the node's trace. */
-  #trace(what: TracedMessage['what'], { local, remote }: KernelSocket, bytes: Uint8Array): void {
-    const { trace } = this.#host.hosted.machine;
+  #trace(direction: TracedMessage['what'], handle: KernelSocket, bytes: Uint8Array): void {
+    const { trace } = this.#host.simProcess.machine;
     if (trace === undefined || trace === null) return;
-    const [from, to] = (what === 'sent' ? [local, remote] : [remote, local]).map(placeOf);
-    const tell = (text: string): void =>
-      trace.append(`${JSON.stringify({ time: trace.nowNs(), what, from, to, text })}\n`);
-    this.#traffic[what] ??= new TrafficReader(tell);
-    this.#traffic[what].take(bytes);
+    this.#decoders[direction] ??= createTraceDecoder(trace, direction, handle);
+    this.#decoders[direction].push(bytes);
   }
 
-  #received(bytes: Uint8Array): void {
-    if (this.#kernel !== null) this.#trace('received', this.#kernel, bytes);
-    this.#host.active = this;
+  #onData(bytes: Uint8Array): void {
+    if (this.#handle !== null) this.#trace('received', this.#handle, bytes);
+    this.#host.activeSocket = this;
     this.#refreshTimers();
-    this.#receivedNs = this.#host.hosted.machine.clock.nowNs();
+    this.#receivedNs = this.#host.simProcess.machine.clock.nowNs();
     this.bytesRead += bytes.length;
-    this.onBytes?.();
+    this.onActivity?.();
     const { onread } = this.#options;
     if (onread !== undefined) this.#readInto(bytes, onread);
-    else if (!this.push(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength))) this.#kernel?.pause();
+    else if (!this.push(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength))) this.#handle?.pause();
   }
 
-  #ended(): void {
+  #onEnd(): void {
     if (this.destroyed) return;
     this.push(null);
     // `read(0)` makes the stream detect EOF even if the program is not reading.
     this.read(0);
-    this.#host.hosted.forget(this);
+    this.#host.simProcess.unrefHandle(this);
   }
 
-  #readInto(bytes: Uint8Array, { buffer, callback }: ReadInto): void {
-    for (let at = 0; at < bytes.length; ) {
+  #readInto(bytes: Uint8Array, { buffer, callback }: OnReadOptions): void {
+    for (let offset = 0; offset < bytes.length; ) {
       const target = typeof buffer === 'function' ? buffer() : buffer;
-      const part = bytes.subarray(at, at + target.length);
-      target.set(part);
-      at += part.length;
-      if (callback(part.length, target) === false) this.#kernel?.pause();
+      const chunk = bytes.subarray(offset, offset + target.length);
+      target.set(chunk);
+      offset += chunk.length;
+      if (callback(chunk.length, target) === false) this.#handle?.pause();
     }
   }
 
-  #failed(error: ChaosError, asked: string | undefined): void {
+  #onError(error: ChaosError, requestedAddress: string | undefined): void {
     const { code } = error;
-    const waiting = this.#takeDrained();
-    if (this.connecting && asked !== undefined)
-      this.destroy(systemError(code, 'connect', { address: asked, port: this.#kernel?.remote.port ?? 0 }));
-    else if (waiting !== null) waiting(systemError(code, 'write'));
+    const callback = this.#takeDrainCallback();
+    if (this.connecting && requestedAddress !== undefined)
+      this.destroy(systemError(code, 'connect', { address: requestedAddress, port: this.#handle?.remote.port ?? 0 }));
+    else if (callback !== null) callback(systemError(code, 'write'));
     else this.destroy(systemError(code, code === 'EPIPE' ? 'write' : 'read'));
   }
 
-  #takeDrained(): Done | null {
-    const drained = this.#drained;
-    this.#drained = null;
-    return drained;
+  #takeDrainCallback(): Done | null {
+    const callback = this.#drainCallback;
+    this.#drainCallback = null;
+    return callback;
   }
 
-  #whenOpen(failed: Done, action: (kernel: KernelSocket) => void): void {
+  #whenOpen(onError: Done, action: (handle: KernelSocket) => void): void {
     if (!this.connecting) {
-      if (this.#isOpen && this.#kernel !== null) action(this.#kernel);
-      else failed(systemError('EPIPE', 'write'));
+      if (this.#isOpen && this.#handle !== null) action(this.#handle);
+      else onError(systemError('EPIPE', 'write'));
       return;
     }
-    const closed = (): void => {
+    const onClose = (): void => {
       const error = new Error('Socket closed before the connection was established');
-      failed(Object.assign(error, { code: 'ERR_SOCKET_CLOSED_BEFORE_CONNECTION' }));
+      onError(Object.assign(error, { code: 'ERR_SOCKET_CLOSED_BEFORE_CONNECTION' }));
     };
-    this.once('close', closed);
+    this.once('close', onClose);
     this.once('connect', () => {
-      this.off('close', closed);
-      this.#whenOpen(failed, action);
+      this.off('close', onClose);
+      this.#whenOpen(onError, action);
     });
   }
 
   /** Makes all writes fail once the peer has closed its end of the connection, unless `allowHalfOpen` is set. */
-  #refuseWritesAfterEnd(): void {
+  #rejectWritesAfterEnd(): void {
     if (this.allowHalfOpen) return;
     this.write = (_: unknown, ...rest: readonly unknown[]): boolean => {
       const error = Object.assign(new Error('This socket has been ended by the other party'), { code: 'EPIPE' });
@@ -416,7 +414,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
   }
 }
 
-function duplexOptionsOf({ allowHalfOpen = false, highWaterMark, signal }: SocketOptions) {
+function toDuplexOptions({ allowHalfOpen = false, highWaterMark, signal }: SocketOptions) {
   return {
     allowHalfOpen,
     emitClose: false,

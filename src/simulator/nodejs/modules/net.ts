@@ -1,66 +1,66 @@
 import type fs from 'node:fs';
 import net from 'node:net';
-import { callableClass } from '../callable-class.ts';
-import type { HostedProcess } from '../hosted-process.ts';
-import { type ModuleExports, replacedModule } from '../replaced-module.ts';
+import { makeCallable } from '../callable-class.ts';
+import { type ModuleExports, overrideModule } from '../override-module.ts';
+import type { SimProcess } from '../sim-process.ts';
 import type { Lookup } from './dns.ts';
-import { connectArguments, type SocketOptions } from './net-arguments.ts';
-import { HostedServer } from './net-server.ts';
-import { HostedSocket, type NetHost } from './net-socket.ts';
-import type { HostedTimers } from './timers.ts';
+import { parseSocketArgs, type SocketOptions } from './net-arguments.ts';
+import { SimServer } from './net-server.ts';
+import { type NetHost, SimSocket } from './net-socket.ts';
+import type { SimTimers } from './timers.ts';
 import { UnixSockets } from './unix-sockets.ts';
 
-export interface HostedNet {
+export interface SimNet {
   readonly module: ModuleExports;
-  connect(...given: readonly unknown[]): HostedSocket;
-  createServer(...given: readonly unknown[]): HostedServer;
+  connect(...args: readonly unknown[]): SimSocket;
+  createServer(...args: readonly unknown[]): SimServer;
   /**
    * Returns the simulated socket that most recently received data or was accepted. When Node's TLS or HTTP/2 code emits a new connection or session,
    * this identifies the simulated socket underneath it.
    */
-  active(): HostedSocket | null;
+  activeSocket(): SimSocket | null;
 }
 
 /** `node:net` on the simulated network. */
-export function hostedNet(
-  hosted: HostedProcess,
-  timers: HostedTimers,
+export function createNetModule(
+  simProcess: SimProcess,
+  timers: SimTimers,
   lookup: Lookup,
   files: () => typeof fs,
-): HostedNet {
-  const newSocket = (options: SocketOptions): HostedSocket => new Socket(options);
+): SimNet {
+  const createSocket = (options: SocketOptions): SimSocket => new Socket(options);
   const host: NetHost = {
-    hosted,
+    simProcess,
     timers,
     lookup,
-    unixSockets: new UnixSockets(hosted, files),
-    newSocket,
-    active: null,
+    unixSockets: new UnixSockets(simProcess, files),
+    createSocket,
+    activeSocket: null,
   };
-  class Socket extends HostedSocket {
+  class Socket extends SimSocket {
     constructor(options?: SocketOptions) {
       super(host, options);
     }
   }
-  class Server extends HostedServer {
-    constructor(...given: readonly unknown[]) {
-      super(host, given);
+  class Server extends SimServer {
+    constructor(...args: readonly unknown[]) {
+      super(host, args);
     }
   }
-  const connect = (...given: readonly unknown[]): HostedSocket => {
-    const { options } = connectArguments(given);
+  const connect = (...args: readonly unknown[]): SimSocket => {
+    const { options } = parseSocketArgs(args);
     const socket = new Socket(options);
     if (options.timeout !== undefined) socket.setTimeout(options.timeout);
-    return socket.connect(...given);
+    return socket.connect(...args);
   };
-  const createServer = (...given: readonly unknown[]): HostedServer => new Server(...given);
-  const module = replacedModule(net, {
-    Socket: callableClass(Socket, net.Socket),
-    Stream: callableClass(Socket, net.Socket),
-    Server: callableClass(Server, net.Server),
+  const createServer = (...args: readonly unknown[]): SimServer => new Server(...args);
+  const module = overrideModule(net, {
+    Socket: makeCallable(Socket, net.Socket),
+    Stream: makeCallable(Socket, net.Socket),
+    Server: makeCallable(Server, net.Server),
     connect,
     createConnection: connect,
     createServer,
   });
-  return { module, connect, createServer, active: () => host.active };
+  return { module, connect, createServer, activeSocket: () => host.activeSocket };
 }

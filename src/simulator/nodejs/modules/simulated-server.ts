@@ -1,11 +1,11 @@
 import type { Server } from 'node:net';
 import { nextTick } from 'node:process';
-import { adoptingClass } from '../callable-class.ts';
-import type { HostedNet } from './net.ts';
-import type { HostedServer } from './net-server.ts';
-import type { HostedSocket } from './net-socket.ts';
+import { legacyBaseClass } from '../callable-class.ts';
+import type { SimNet } from './net.ts';
+import type { SimServer } from './net-server.ts';
+import type { SimSocket } from './net-socket.ts';
 
-export type ServerClass<Made extends Server> = new (...given: readonly unknown[]) => Made;
+export type ServerClass<Instance extends Server> = new (...args: readonly unknown[]) => Instance;
 
 /** Options that a server applies to each of its connections. */
 interface ConnectionOptions {
@@ -17,34 +17,34 @@ interface ConnectionOptions {
  * Creates a variant of a Node server class that listens on the simulated network. Each simulated socket is handed to Node's own code through the
  * `connection` event. `defaults` holds the default connection options.
  */
-export function simulatedServer<Made extends Server>(
-  Real: ServerClass<Made>,
-  net: HostedNet,
+export function createServerClass<Instance extends Server>(
+  RealServer: ServerClass<Instance>,
+  net: SimNet,
   defaults: ConnectionOptions = {},
-): ServerClass<Made> {
-  class SimulatedServer extends adoptingClass(Real as ServerClass<Server>) {
+): ServerClass<Instance> {
+  class SimulatedServer extends legacyBaseClass(RealServer as ServerClass<Server>) {
     readonly #options: ConnectionOptions;
-    #inner: HostedServer | null = null;
+    #inner: SimServer | null = null;
     #isClosing = false;
 
-    constructor(...given: readonly unknown[]) {
-      super(...given);
-      this.#options = { ...defaults, ...optionsIn<ConnectionOptions>(given) };
+    constructor(...args: readonly unknown[]) {
+      super(...args);
+      this.#options = { ...defaults, ...findOptions<ConnectionOptions>(args) };
       // Remove Node's own `listening` listener, because it would use real timers to check for slow requests.
       this.removeAllListeners('listening');
     }
 
-    override listen(...given: readonly unknown[]): this {
-      const done = given.at(-1);
+    override listen(...args: readonly unknown[]): this {
+      const done = args.at(-1);
       if (typeof done === 'function') this.once('listening', done as () => void);
       const { allowHalfOpen, highWaterMark } = this.#options;
       const inner = net.createServer({ allowHalfOpen, highWaterMark });
       this.#inner = inner;
       inner.maxConnections = this.maxConnections;
-      inner.on('connection', (socket: HostedSocket) => this.emit('connection', socket));
+      inner.on('connection', (socket: SimSocket) => this.emit('connection', socket));
       inner.on('error', (error) => this.emit('error', error));
       inner.on('listening', () => this.emit('listening'));
-      inner.listen(...(typeof done === 'function' ? given.slice(0, -1) : given));
+      inner.listen(...(typeof done === 'function' ? args.slice(0, -1) : args));
       return this;
     }
 
@@ -63,11 +63,11 @@ export function simulatedServer<Made extends Server>(
       return this;
     }
 
-    override emit(name: string | symbol, ...values: readonly unknown[]): boolean {
+    override emit(name: string | symbol, ...eventArgs: readonly unknown[]): boolean {
       // Suppress the premature `close` event from Node's base class. The inner simulated server does the listening, so the base class knows of no
       // connections to wait for. `close` is emitted again once the inner server has closed.
       if (name === 'close' && this.#isClosing) return false;
-      return Reflect.apply(super.emit, this, [name, ...values]);
+      return Reflect.apply(super.emit, this, [name, ...eventArgs]);
     }
 
     override address(): ReturnType<Server['address']> {
@@ -100,14 +100,14 @@ export function simulatedServer<Made extends Server>(
       return this.isListening;
     },
   });
-  return SimulatedServer as unknown as ServerClass<Made>;
+  return SimulatedServer as unknown as ServerClass<Instance>;
 }
 
 /** Finds the options object among a Node function's arguments. Its position varies, and it may be absent. */
-export function optionsIn<Options extends object>(given: readonly unknown[]): Partial<Options> {
-  return (given.find((value) => typeof value === 'object' && value !== null) ?? {}) as Partial<Options>;
+export function findOptions<Options extends object>(args: readonly unknown[]): Partial<Options> {
+  return (args.find((value) => typeof value === 'object' && value !== null) ?? {}) as Partial<Options>;
 }
 
-export function listenerIn<Listener>(given: readonly unknown[]): Listener | undefined {
-  return given.find((value) => typeof value === 'function') as Listener | undefined;
+export function findListener<Listener>(args: readonly unknown[]): Listener | undefined {
+  return args.find((value) => typeof value === 'function') as Listener | undefined;
 }

@@ -2,20 +2,20 @@ import { AsyncResource } from 'node:async_hooks';
 import { promisify } from 'node:util';
 import type { Timer } from '../../../base/ports/clock.ts';
 import { stopTimer } from '../current.ts';
-import type { HostedProcess } from '../hosted-process.ts';
+import type { SimProcess } from '../sim-process.ts';
 
 /** The longest delay that Node accepts. It treats longer ones as 1 ms. */
-export const longestDelayMs = 2 ** 31 - 1;
+export const maxTimerDelayMs = 2 ** 31 - 1;
 
-export type HostedTimeout = Timeout;
+export type SimTimeout = Timeout;
 
-type Action = (...values: unknown[]) => void;
+type TimerCallback = (...args: unknown[]) => void;
 
 /** Implementations of `node:timers` and `node:timers/promises` that run on virtual time. */
-export interface HostedTimers {
-  setTimeout(action: Action, delayMs?: number, ...values: unknown[]): Timeout;
-  setInterval(action: Action, delayMs?: number, ...values: unknown[]): Timeout;
-  setImmediate(action: Action, ...values: unknown[]): object;
+export interface SimTimers {
+  setTimeout(callback: TimerCallback, delayMs?: number, ...args: unknown[]): Timeout;
+  setInterval(callback: TimerCallback, delayMs?: number, ...args: unknown[]): Timeout;
+  setImmediate(callback: TimerCallback, ...args: unknown[]): object;
   clearTimeout(timer: unknown): void;
   clearInterval(timer: unknown): void;
   clearImmediate(immediate: unknown): void;
@@ -27,34 +27,34 @@ class Timeout {
   readonly _idleTimeout: number;
   // The timer's callback. Node calls this field `_onTimeout`, but that name must be avoided here. Node's own `clearTimeout` treats any object with
   // that field as a real timer.
-  readonly #action: Action;
+  readonly #callback: TimerCallback;
   _destroyed = false;
-  readonly #process: HostedProcess;
-  readonly #values: readonly unknown[];
+  readonly #process: SimProcess;
+  readonly #args: readonly unknown[];
   readonly #repeats: boolean;
-  readonly #scope = new AsyncResource('Timeout');
-  readonly #known: Map<number, Timeout>;
+  readonly #asyncResource = new AsyncResource('Timeout');
+  readonly #timersById: Map<number, Timeout>;
   readonly #id: number;
   #timer: Timer | null = null;
   #isReferenced = true;
 
   constructor(
-    process: HostedProcess,
-    known: Map<number, Timeout>,
+    process: SimProcess,
+    timersById: Map<number, Timeout>,
     id: number,
-    action: Action,
+    callback: TimerCallback,
     delayMs: unknown,
-    values: readonly unknown[],
+    args: readonly unknown[],
     repeats: boolean,
   ) {
-    checkCallback(action);
-    const asked = Number(delayMs);
-    this._idleTimeout = asked >= 1 && asked <= longestDelayMs ? Math.trunc(asked) : 1;
-    this.#action = action;
+    validateCallback(callback);
+    const requestedMs = Number(delayMs);
+    this._idleTimeout = requestedMs >= 1 && requestedMs <= maxTimerDelayMs ? Math.trunc(requestedMs) : 1;
+    this.#callback = callback;
     this.#process = process;
-    this.#known = known;
+    this.#timersById = timersById;
     this.#id = id;
-    this.#values = values;
+    this.#args = args;
     this.#repeats = repeats;
     this.#start();
   }
@@ -66,13 +66,13 @@ class Timeout {
 
   ref(): this {
     this.#isReferenced = true;
-    if (this.#timer !== null) this.#process.waitFor(this);
+    if (this.#timer !== null) this.#process.refHandle(this);
     return this;
   }
 
   unref(): this {
     this.#isReferenced = false;
-    this.#process.forget(this);
+    this.#process.unrefHandle(this);
     return this;
   }
 
@@ -87,9 +87,9 @@ class Timeout {
   close(): this {
     this.#timer?.cancel();
     this.#timer = null;
-    this.#process.forget(this);
+    this.#process.unrefHandle(this);
     this._destroyed = true;
-    this.#known.delete(this.#id);
+    this.#timersById.delete(this.#id);
     return this;
   }
 
@@ -99,23 +99,23 @@ class Timeout {
 
   /** Returns the timer's numeric ID. Programs may store the ID instead of the object and use it to clear the timer later. */
   [Symbol.toPrimitive](): number {
-    this.#known.set(this.#id, this);
+    this.#timersById.set(this.#id, this);
     return this.#id;
   }
 
   #start(): void {
     this.#timer?.cancel();
     this.#timer = this.#process.machine.clock.setTimer(this._idleTimeout, () => this.#fire());
-    if (this.#isReferenced) this.#process.waitFor(this);
+    if (this.#isReferenced) this.#process.refHandle(this);
   }
 
   #fire(): void {
     this.#process.phase = 'timers';
     this.#timer = null;
-    this.#process.forget(this);
-    if (!this.#repeats) this.#known.delete(this.#id);
+    this.#process.unrefHandle(this);
+    if (!this.#repeats) this.#timersById.delete(this.#id);
     try {
-      this.#scope.runInAsyncScope(this.#action, this, ...this.#values);
+      this.#asyncResource.runInAsyncScope(this.#callback, this, ...this.#args);
     } finally {
       // Reschedule an interval only after its callback has run, so that timers set by the callback fire first.
       if (this.#repeats && !this._destroyed && this.#timer === null) this.#start();
@@ -124,7 +124,7 @@ class Timeout {
 }
 
 /** An object with a socket-style idle timeout. */
-export interface Idler {
+export interface IdleTimeoutTarget {
   timeout?: number | undefined;
   emit(name: 'timeout'): boolean;
   on(name: string, listener: () => void): unknown;
@@ -134,11 +134,11 @@ export interface Idler {
 
 /** A socket's idle timer. Emits `timeout` on the socket after a period of inactivity. */
 export class IdleTimer {
-  readonly #owner: Idler;
-  readonly #timers: HostedTimers;
-  #timer: HostedTimeout | null = null;
+  readonly #owner: IdleTimeoutTarget;
+  readonly #timers: SimTimers;
+  #timer: SimTimeout | null = null;
 
-  constructor(owner: Idler, timers: HostedTimers) {
+  constructor(owner: IdleTimeoutTarget, timers: SimTimers) {
     this.#owner = owner;
     this.#timers = timers;
     owner.on('close', () => this.stop());
@@ -164,17 +164,17 @@ export class IdleTimer {
 
 /** The object that `setImmediate` returns. */
 class Immediate {
-  readonly #scope = new AsyncResource('Immediate');
-  #action: Action | null;
-  readonly #values: readonly unknown[];
+  readonly #asyncResource = new AsyncResource('Immediate');
+  #callback: TimerCallback | null;
+  readonly #args: readonly unknown[];
 
-  constructor(action: Action, values: readonly unknown[]) {
-    this.#action = action;
-    this.#values = values;
+  constructor(callback: TimerCallback, args: readonly unknown[]) {
+    this.#callback = callback;
+    this.#args = args;
   }
 
   run(): void {
-    if (this.#action !== null) this.#scope.runInAsyncScope(this.#action, undefined, ...this.#values);
+    if (this.#callback !== null) this.#asyncResource.runInAsyncScope(this.#callback, undefined, ...this.#args);
   }
 
   [stopTimer](): void {
@@ -182,7 +182,7 @@ class Immediate {
   }
 
   clear(): void {
-    this.#action = null;
+    this.#callback = null;
   }
 
   ref(): this {
@@ -194,55 +194,57 @@ class Immediate {
   }
 
   hasRef(): boolean {
-    return this.#action !== null;
+    return this.#callback !== null;
   }
 }
 
 /** Throws Node's own error if the callback is not a function. */
-function checkCallback(action: unknown): void {
-  if (typeof action !== 'function') queueMicrotask(action as never);
+function validateCallback(callback: unknown): void {
+  if (typeof callback !== 'function') queueMicrotask(callback as never);
 }
 
-export function hostedTimers(process: HostedProcess): HostedTimers {
-  const known = new Map<number, Timeout>();
-  let count = 0;
-  const start = (repeats: boolean, action: Action, delayMs: unknown, values: readonly unknown[]): Timeout => {
-    count += 1;
-    return new Timeout(process, known, count, action, delayMs, values, repeats);
+export function createTimersModule(process: SimProcess): SimTimers {
+  const timersById = new Map<number, Timeout>();
+  let lastId = 0;
+  const start = (repeats: boolean, callback: TimerCallback, delayMs: unknown, args: readonly unknown[]): Timeout => {
+    lastId += 1;
+    return new Timeout(process, timersById, lastId, callback, delayMs, args, repeats);
   };
-  const setTimeout = (action: Action, delayMs?: number, ...values: unknown[]) => start(false, action, delayMs, values);
-  const setInterval = (action: Action, delayMs?: number, ...values: unknown[]) => start(true, action, delayMs, values);
-  const clearTimeout = (given: unknown): void => {
-    if (given instanceof Timeout) given.close();
-    else if (given !== null && given !== undefined) known.get(Number(given))?.close();
+  const setTimeout = (callback: TimerCallback, delayMs?: number, ...args: unknown[]) =>
+    start(false, callback, delayMs, args);
+  const setInterval = (callback: TimerCallback, delayMs?: number, ...args: unknown[]) =>
+    start(true, callback, delayMs, args);
+  const clearTimeout = (handle: unknown): void => {
+    if (handle instanceof Timeout) handle.close();
+    else if (handle !== null && handle !== undefined) timersById.get(Number(handle))?.close();
   };
 
   /**
    * The `setImmediate` callbacks still pending in this turn of the event loop. Each runs as a separate event, so that `process.nextTick` callbacks
    * and promise continuations run between them.
    */
-  let present: Immediate[] = [];
-  let next: Immediate[] = [];
+  let currentBatch: Immediate[] = [];
+  let nextBatch: Immediate[] = [];
   const runNext = (): void => {
     process.phase = 'immediates';
-    if (present.length === 0) [present, next] = [next, present];
-    const immediate = present.shift();
-    if (present.length > 0) process.later(0, runNext);
-    else if (next.length > 0) process.inPhase('immediates', runNext);
+    if (currentBatch.length === 0) [currentBatch, nextBatch] = [nextBatch, currentBatch];
+    const immediate = currentBatch.shift();
+    if (currentBatch.length > 0) process.schedule(0, runNext);
+    else if (nextBatch.length > 0) process.scheduleInPhase('immediates', runNext);
     immediate?.run();
   };
-  const setImmediate = (action: Action, ...values: unknown[]): Immediate => {
-    checkCallback(action);
-    const immediate = new Immediate(action, values);
-    next.push(immediate);
-    if (next.length === 1 && present.length === 0) process.inPhase('immediates', runNext);
+  const setImmediate = (callback: TimerCallback, ...args: unknown[]): Immediate => {
+    validateCallback(callback);
+    const immediate = new Immediate(callback, args);
+    nextBatch.push(immediate);
+    if (nextBatch.length === 1 && currentBatch.length === 0) process.scheduleInPhase('immediates', runNext);
     return immediate;
   };
-  const clearImmediate = (given: unknown): void => {
-    if (given instanceof Immediate) given.clear();
+  const clearImmediate = (handle: unknown): void => {
+    if (handle instanceof Immediate) handle.clear();
   };
 
-  const promises = promisedTimers({ setTimeout, clearTimeout, setImmediate, clearImmediate });
+  const promises = createPromiseTimers({ setTimeout, clearTimeout, setImmediate, clearImmediate });
   Object.defineProperty(setTimeout, promisify.custom, { value: promises.setTimeout });
   Object.defineProperty(setImmediate, promisify.custom, { value: promises.setImmediate });
   return {
@@ -261,7 +263,9 @@ interface TimerOptions {
 }
 
 /** Builds `node:timers/promises` on top of the callback-based timer functions. */
-function promisedTimers(timers: Pick<HostedTimers, 'setTimeout' | 'clearTimeout' | 'setImmediate' | 'clearImmediate'>) {
+function createPromiseTimers(
+  timers: Pick<SimTimers, 'setTimeout' | 'clearTimeout' | 'setImmediate' | 'clearImmediate'>,
+) {
   const wait = <Value, Handle>(
     start: (fire: () => void) => Handle,
     stop: (handle: Handle) => void,

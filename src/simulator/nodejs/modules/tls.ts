@@ -2,65 +2,70 @@ import type http from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import tls, { type ConnectionOptions, type TLSSocket } from 'node:tls';
-import { adoptingClass, callableClass } from '../callable-class.ts';
-import { carrierOf, carry } from '../carriers.ts';
-import type { HostedProcess } from '../hosted-process.ts';
-import { NotSimulated, refusedFunction } from '../not-simulated.ts';
-import { type ModuleExports, replacedModule } from '../replaced-module.ts';
-import { requestServer, withHttpClients } from './http.ts';
-import type { HostedNet } from './net.ts';
-import type { HostedSocket } from './net-socket.ts';
-import { listenerIn, optionsIn, type ServerClass, simulatedServer } from './simulated-server.ts';
-import { type HostedTimers, longestDelayMs } from './timers.ts';
+import { legacyBaseClass, makeCallable } from '../callable-class.ts';
+import { NotSimulatedError, stubFunction } from '../not-simulated.ts';
+import { type ModuleExports, overrideModule } from '../override-module.ts';
+import type { SimProcess } from '../sim-process.ts';
+import { attachTransport, getTransport } from '../socket-transport.ts';
+import { createHttpServerClass, withHttpClients } from './http.ts';
+import type { SimNet } from './net.ts';
+import type { SimSocket } from './net-socket.ts';
+import { createServerClass, findListener, findOptions, type ServerClass } from './simulated-server.ts';
+import { maxTimerDelayMs, type SimTimers } from './timers.ts';
 
 /** The TLS handshake timeout, in milliseconds. Matches Node's default for `handshakeTimeout`. */
-const handshakeMs = 120_000;
+const handshakeTimeoutMs = 120_000;
 
 type Connect = (options: ConnectionOptions) => TLSSocket;
 
-export interface HostedTls {
+export interface SimTls {
   readonly module: ModuleExports;
-  connect(...given: readonly unknown[]): TLSSocket;
+  connect(...args: readonly unknown[]): TLSSocket;
   /**
    * Creates a TLS socket on top of a simulated socket. This method adds the simulated socket to `options` and passes the result to `connect`, which
    * must call Node's real TLS implementation with those options.
    */
-  connectBy(options: ConnectionOptions, connect: Connect): TLSSocket;
+  connectWith(options: ConnectionOptions, connect: Connect): TLSSocket;
   /** Creates a subclass of one of Node's TLS server classes. The subclass listens on the simulated network. */
-  serverClass<Made extends tls.Server>(Real: ServerClass<Made>): ServerClass<Made>;
+  serverClass<Instance extends tls.Server>(RealServer: ServerClass<Instance>): ServerClass<Instance>;
 }
 
 /** The `node:tls` module for simulated programs. It runs Node's real implementation on top of simulated sockets, using the `socket` option. */
-export function hostedTls(
-  hosted: HostedProcess,
-  { net, timers, environment }: { net: HostedNet; timers: HostedTimers; environment: NodeJS.ProcessEnv },
-): HostedTls {
+export function createTlsModule(
+  simProcess: SimProcess,
+  { net, timers, environment }: { net: SimNet; timers: SimTimers; environment: NodeJS.ProcessEnv },
+): SimTls {
   /**
    * Strong references to all TLS sessions. Programs may hold sessions only weakly, as `fetch` does. Without this list, garbage collection would
    * determine which sessions can be resumed, and runs with the same seed would diverge.
    */
   const sessions: Buffer[] = [];
 
-  const connectBy = (given: ConnectionOptions, connect: Connect): TLSSocket => {
-    hosted.expectLateWork();
+  const connectWith = (userOptions: ConnectionOptions, connect: Connect): TLSSocket => {
+    simProcess.enableExtraTurns();
     // Read `NODE_TLS_REJECT_UNAUTHORIZED` from the simulated program's environment. Node itself would read the real process's environment.
     const rejectUnauthorized = environment['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0';
-    const options = { rejectUnauthorized, ...given };
+    const options = { rejectUnauthorized, ...userOptions };
     if (options.socket !== undefined) {
       const socket = connect(options);
-      adopt(socket, carrierOf(options.socket));
+      register(socket, getTransport(options.socket));
       return socket;
     }
-    const { timeout, onread: _, signal: __, ...forCarrier } = options as ConnectionOptions & Record<string, unknown>;
-    const carrier = net.connect(forCarrier);
-    const socket = connect({ ...options, socket: carrier });
-    adopt(socket, carrier);
+    const {
+      timeout,
+      onread: _,
+      signal: __,
+      ...transportOptions
+    } = options as ConnectionOptions & Record<string, unknown>;
+    const transport = net.connect(transportOptions);
+    const socket = connect({ ...options, socket: transport });
+    register(socket, transport);
     if (typeof timeout === 'number') socket.setTimeout(timeout);
     // Node does not track the connection progress of a simulated socket, so do it here. `connecting` stays true until the underlying socket has
     // connected.
     Object.assign(socket, { connecting: true });
-    carrier.on('lookup', (...found) => socket.emit('lookup', ...found));
-    carrier.once('connect', () => {
+    transport.on('lookup', (...result) => socket.emit('lookup', ...result));
+    transport.once('connect', () => {
       Object.assign(socket, { connecting: false });
       socket.emit('connect');
       socket.emit('ready');
@@ -68,110 +73,110 @@ export function hostedTls(
     return socket;
   };
 
-  const adopt = (socket: TLSSocket, carrier: HostedSocket | null): void => {
-    carry(socket, carrier, timers);
-    hosted.streams.add(socket);
-    socket.on('close', () => hosted.streams.delete(socket));
+  const register = (socket: TLSSocket, transport: SimSocket | null): void => {
+    attachTransport(socket, transport, timers);
+    simProcess.streams.add(socket);
+    socket.on('close', () => simProcess.streams.delete(socket));
     // Disallow the TLS socket's `connect` method, because it would reach the real network.
-    Object.assign(socket, { connect: refusedFunction('tls.TLSSocket.connect') });
+    Object.assign(socket, { connect: stubFunction('tls.TLSSocket.connect') });
     socket.on('session', (session) => sessions.push(session));
   };
 
-  const serverClass = <Made extends tls.Server>(Real: ServerClass<Made>): ServerClass<Made> => {
-    const Simulated = simulatedServer(Real as ServerClass<tls.Server>, net);
-    class Server extends Simulated {
-      readonly #handshakeMs: number;
+  const serverClass = <Instance extends tls.Server>(RealServer: ServerClass<Instance>): ServerClass<Instance> => {
+    const BaseServer = createServerClass(RealServer as ServerClass<tls.Server>, net);
+    class Server extends BaseServer {
+      readonly #handshakeTimeoutMs: number;
 
-      constructor(...given: readonly unknown[]) {
-        const options = optionsIn<{ readonly handshakeTimeout: number }>(given);
+      constructor(...args: readonly unknown[]) {
+        const options = findOptions<{ readonly handshakeTimeout: number }>(args);
         // A very long `handshakeTimeout` effectively disables Node's built-in timeout, which runs on real time.
-        super({ ...options, handshakeTimeout: longestDelayMs }, listenerIn(given));
-        this.#handshakeMs = options.handshakeTimeout ?? handshakeMs;
+        super({ ...options, handshakeTimeout: maxTimerDelayMs }, findListener(args));
+        this.#handshakeTimeoutMs = options.handshakeTimeout ?? handshakeTimeoutMs;
       }
 
-      override emit(name: string | symbol, ...values: readonly unknown[]): boolean {
-        if (name === 'connection') this.#expectHandshake(carrierOf(values[0] as Socket));
-        else if (name === 'secureConnection') this.#finishHandshake(values[0] as TLSSocket);
-        return Reflect.apply(super.emit, this, [name, ...values]);
+      override emit(name: string | symbol, ...eventArgs: readonly unknown[]): boolean {
+        if (name === 'connection') this.#startHandshakeTimer(getTransport(eventArgs[0] as Socket));
+        else if (name === 'secureConnection') this.#finishHandshake(eventArgs[0] as TLSSocket);
+        return Reflect.apply(super.emit, this, [name, ...eventArgs]);
       }
 
-      #expectHandshake(carrier: HostedSocket | null): void {
-        hosted.expectLateWork();
-        carrier?.setTimeout(this.#handshakeMs, () => {
+      #startHandshakeTimer(transport: SimSocket | null): void {
+        simProcess.enableExtraTurns();
+        transport?.setTimeout(this.#handshakeTimeoutMs, () => {
           const error = new Error('TLS handshake timeout');
-          carrier.emit('error', Object.assign(error, { code: 'ERR_TLS_HANDSHAKE_TIMEOUT' }));
+          transport.emit('error', Object.assign(error, { code: 'ERR_TLS_HANDSHAKE_TIMEOUT' }));
         });
       }
 
       /**
        * Cancels the handshake timeout and links the new TLS socket to its underlying simulated socket. A handshake completes when the client's final
-       * message arrives. The underlying socket is therefore the one that most recently received data, which `net.active()` returns.
+       * message arrives. The underlying socket is therefore the one that most recently received data, which `net.activeSocket()` returns.
        */
       #finishHandshake(socket: TLSSocket): void {
-        const carrier = net.active();
-        carrier?.setTimeout(0);
-        adopt(socket, carrier);
+        const transport = net.activeSocket();
+        transport?.setTimeout(0);
+        register(socket, transport);
       }
     }
-    return Server as unknown as ServerClass<Made>;
+    return Server as unknown as ServerClass<Instance>;
   };
 
-  const connect = (...given: readonly unknown[]): TLSSocket => {
-    const done = listenerIn<() => void>(given);
-    return connectBy(connectionOptions(given), (options) => tls.connect(options, done));
+  const connect = (...args: readonly unknown[]): TLSSocket => {
+    const done = findListener<() => void>(args);
+    return connectWith(connectionOptions(args), (options) => tls.connect(options, done));
   };
   const Server = serverClass(tls.Server as ServerClass<tls.Server>);
-  const module = replacedModule(tls, {
+  const module = overrideModule(tls, {
     connect,
-    Server: callableClass(Server),
-    createServer: (...given: readonly unknown[]) => new Server(...given),
+    Server: makeCallable(Server),
+    createServer: (...args: readonly unknown[]) => new Server(...args),
     TLSSocket: new Proxy(tls.TLSSocket, {
-      construct: (Real, given, called) => {
-        const [carrier] = given as [Socket?];
-        if (carrier === undefined) throw new NotSimulated('a new tls.TLSSocket without a socket');
-        hosted.expectLateWork();
-        const socket = Reflect.construct(Real, given, called) as TLSSocket;
-        adopt(socket, carrierOf(carrier));
+      construct: (RealServer, args, newTarget) => {
+        const [transport] = args as [Socket?];
+        if (transport === undefined) throw new NotSimulatedError('a new tls.TLSSocket without a socket');
+        simProcess.enableExtraTurns();
+        const socket = Reflect.construct(RealServer, args, newTarget) as TLSSocket;
+        register(socket, getTransport(transport));
         return socket;
       },
     }),
   });
-  return { module, connect, connectBy, serverClass };
+  return { module, connect, connectWith, serverClass };
 }
 
 /** Normalizes the arguments of `tls.connect`, which accepts either `(options)` or `(port or path, host, options)`. */
-function connectionOptions(given: readonly unknown[]): ConnectionOptions {
-  const [first, second] = given;
+function connectionOptions(args: readonly unknown[]): ConnectionOptions {
+  const [first, second] = args;
   const isPath = typeof first === 'string' && !/^\d+$/.test(first);
   return {
     ...(typeof first === 'object' || first === undefined ? {} : isPath ? { path: first } : { port: Number(first) }),
     ...(typeof second === 'string' ? { host: second } : {}),
-    ...optionsIn<ConnectionOptions>(given),
+    ...findOptions<ConnectionOptions>(args),
   };
 }
 
 /** The `node:https` module for simulated programs. `ServerResponse` is the response class from the simulated `node:http`. */
-export function hostedHttps(
-  hosted: HostedProcess,
-  { connectBy, serverClass }: HostedTls,
-  parts: { readonly timers: HostedTimers; readonly ServerResponse: unknown },
+export function createHttpsModule(
+  simProcess: SimProcess,
+  { connectWith, serverClass }: SimTls,
+  deps: { readonly timers: SimTimers; readonly ServerResponse: unknown },
 ): ModuleExports {
-  const Simulated = serverClass(https.Server as unknown as ServerClass<tls.Server & http.Server>);
-  const Server = requestServer(Simulated, 'secureConnection', { hosted, ...parts });
+  const BaseServer = serverClass(https.Server as unknown as ServerClass<tls.Server & http.Server>);
+  const Server = createHttpServerClass(BaseServer, 'secureConnection', { simProcess, ...deps });
 
-  class Agent extends adoptingClass(https.Agent) {
+  class Agent extends legacyBaseClass(https.Agent) {
     /**
      * Creates a request's TLS socket on the simulated network. Delegates to Node's `createConnection` so that the agent's TLS session cache still
      * works.
      */
     override createConnection(options: ConnectionOptions): Socket {
-      return connectBy(options, (complete) => super.createConnection(complete as never) as TLSSocket);
+      return connectWith(options, (fullOptions) => super.createConnection(fullOptions as never) as TLSSocket);
     }
   }
   return withHttpClients(
-    replacedModule(https, {
-      Server: callableClass(Server),
-      createServer: (...given: readonly unknown[]) => new Server(...given),
+    overrideModule(https, {
+      Server: makeCallable(Server),
+      createServer: (...args: readonly unknown[]) => new Server(...args),
     }),
     https.request,
     Agent,

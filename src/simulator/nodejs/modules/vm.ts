@@ -1,6 +1,6 @@
 import vm from 'node:vm';
-import { takeOverRealm } from '../current.ts';
-import { type ModuleExports, replacedModule } from '../replaced-module.ts';
+import { patchRealm } from '../current.ts';
+import { type ModuleExports, overrideModule } from '../override-module.ts';
 
 type Options = (vm.RunningCodeInNewContextOptions & vm.CreateContextOptions) | string | undefined;
 
@@ -12,7 +12,7 @@ function withoutLoader(options: Options): vm.BaseOptions & { importModuleDynamic
 function createContext(sandbox: vm.Context = {}, options?: Options): vm.Context {
   if (typeof sandbox === 'object' && vm.isContext(sandbox)) return sandbox;
   const context = vm.createContext(sandbox, withoutLoader(options));
-  takeOverRealm(vm.runInContext('this', context));
+  patchRealm(vm.runInContext('this', context));
   return context;
 }
 
@@ -27,8 +27,8 @@ class Script extends vm.Script {
 }
 
 /** Creates `node:vm`, whose contexts have the program's clock, randomness and locale. */
-export function hostedVm(): ModuleExports {
-  return replacedModule(vm, {
+export function createVmModule(): ModuleExports {
+  return overrideModule(vm, {
     Script,
     createContext,
     createScript: (code: string, options?: Options) => new Script(code, options),

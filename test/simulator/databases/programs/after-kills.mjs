@@ -1,4 +1,4 @@
-// Waits until the server has been killed and restarted, and says what it finds then.
+// Waits until the server has been killed and restarted, and prints what it finds then.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, oneOf, say } from './queries.mjs';
 

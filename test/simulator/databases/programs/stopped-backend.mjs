@@ -4,6 +4,6 @@ import { PostgresInstance } from '../../../../dist/simulator/databases/postgres/
 const instance = await PostgresInstance.create({ database: 'postgres', user: 'postgres', sql: '' });
 await instance.restart({});
 const backend = instance.connect([['user', 'postgres']]);
-await backend.answer();
+await backend.readResponse();
 instance.stop(backend);
 console.log((await instance.query('show data_directory'))[0][0]);

@@ -1,4 +1,4 @@
-// Each of these programs has a process to itself, and some end it.
+// Each of these programs runs in a separate process, because some exit.
 import { writeSync } from 'node:fs';
 import net from 'node:net';
 import { say } from './say.mjs';

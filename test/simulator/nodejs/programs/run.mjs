@@ -1,4 +1,4 @@
-// Runs programs of a file one after the other: `node run.mjs FILE NAME...`. What they say is compared between Node and the simulation.
+// Runs programs of a file one after the other: `node run.mjs FILE NAME...`. Their output is compared between Node and the simulation.
 const [file, ...names] = process.argv.slice(2);
 const programs = await import(`./${file}`);
 for (const name of names) {

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 
-/** Prints what one part of a program has noticed. Only the lines of the same part have a certain order. */
-export function say(part, ...words) {
-  console.log(`> ${part}:`, ...words.map(shown));
+/** Prints an observation of one part of a program. Order is only guaranteed within a part. */
+export function say(part, ...values) {
+  console.log(`> ${part}:`, ...values.map(shown));
 }
 
 function shown(word) {
@@ -11,7 +11,7 @@ function shown(word) {
   return typeof word === 'object' && word !== null ? (word.constructor?.name ?? 'Object') : String(word);
 }
 
-/** Says which events an object has. */
+/** Prints the events that an object emits. */
 export function watch(part, emitter, events) {
   for (const event of events.split(' ')) emitter.on(event, (...values) => say(part, event, ...values));
   return emitter;

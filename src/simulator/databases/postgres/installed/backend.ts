@@ -1,11 +1,11 @@
 import { connect, type Socket } from 'node:net';
 import {
-  columnsOf,
-  fieldsOf,
-  int32,
-  letterOf,
-  message,
+  encodeInt32,
+  encodeMessage,
+  messageType,
   type PostgresMessage,
+  readColumns,
+  readFields,
   splitMessages,
 } from '../../../tracing/postgres-messages.ts';
 
@@ -13,16 +13,16 @@ const protocolVersion = 3 << 16;
 
 /** A real connection to the installed server, and the backend process that serves it. */
 export class PostgresBackend {
-  /** The ID of the backend process, or 0 until the server has told it. */
+  /** The ID of the backend process, or 0 until the server has sent it. */
   pid = 0;
   /** The transaction status: `I` outside a transaction, `T` inside one, and `E` inside one that has failed. Null between a `Flush` and its `Sync`. */
   status: string | null = 'I';
   isClosed = false;
   readonly #socket: Socket;
-  #bytes: Buffer = Buffer.alloc(0);
+  #buffer: Buffer = Buffer.alloc(0);
   #messages: PostgresMessage[] = [];
-  /** Tells from a reply's type whether it completes the answer to the current request. Null if no answer is outstanding. */
-  #isLast: ((letter: string) => boolean) | null = null;
+  /** Whether a message type completes the response to the current request. Null if no response is pending. */
+  #isFinalReply: ((type: string) => boolean) | null = null;
   /** Whether the backend ignores all messages up to the next `Sync`, as it does after an error. */
   #isSkipping = false;
   #wake: () => void = () => undefined;
@@ -30,38 +30,38 @@ export class PostgresBackend {
   /** Connects to a Unix socket and requests a session. `parameters` are those of the startup message, such as `user`. */
   constructor(path: string, parameters: Iterable<readonly [name: string, value: string]>) {
     this.#socket = connect({ path });
-    this.#socket.on('data', (bytes) => this.#received(bytes));
+    this.#socket.on('data', (bytes) => this.#onData(bytes));
     // `close` follows every error.
     this.#socket.on('error', () => undefined);
     this.#socket.on('close', () => {
       this.isClosed = true;
-      this.#answered();
+      this.#finishResponse();
     });
-    this.#isLast = (letter) => letter === 'Z';
-    this.#socket.write(message('', int32(protocolVersion), ...[...parameters].flat(), ''));
+    this.#isFinalReply = (type) => type === 'Z';
+    this.#socket.write(encodeMessage('', encodeInt32(protocolVersion), ...[...parameters].flat(), ''));
   }
 
   /** Sends a batch of messages that the server answers as a unit. */
   send(messages: readonly PostgresMessage[]): void {
     if (this.isClosed) return;
-    const letters = messages.map(letterOf);
-    if (letters.at(-1) === 'H') {
-      // No message marks the end of the answer to a `Flush`. Each message before it gets one final reply, unless one of them fails.
-      let left = this.#isSkipping ? 0 : letters.filter((letter) => 'PBCDE'.includes(letter)).length;
+    const types = messages.map(messageType);
+    if (types.at(-1) === 'H') {
+      // No message marks the end of the response to a `Flush`. Each message before it gets one final reply, unless one of them fails.
+      let pendingReplies = this.#isSkipping ? 0 : types.filter((type) => 'PBCDE'.includes(type)).length;
       this.status = null;
-      const isLast = (letter: string): boolean => {
-        if ('123TnCIs'.includes(letter)) left -= 1;
-        this.#isSkipping = letter === 'E';
-        return left === 0 || this.#isSkipping;
+      const isFinalReply = (type: string): boolean => {
+        if ('123TnCIs'.includes(type)) pendingReplies -= 1;
+        this.#isSkipping = type === 'E';
+        return pendingReplies === 0 || this.#isSkipping;
       };
-      this.#isLast = left === 0 ? null : isLast;
-    } else this.#isLast = (letter) => letter === 'Z' || (letter === 'G' && !letters.includes('Q'));
+      this.#isFinalReply = pendingReplies === 0 ? null : isFinalReply;
+    } else this.#isFinalReply = (type) => type === 'Z' || (type === 'G' && !types.includes('Q'));
     this.#socket.write(Buffer.concat(messages));
   }
 
-  /** Resolves to true once the answer is complete or the backend has ended, or to false after `timeoutMs` of real time. */
-  answersWithin(timeoutMs: number): Promise<boolean> {
-    if (this.#isLast === null) return Promise.resolve(true);
+  /** Resolves to true once the response is complete or the backend has exited, or to false after `timeoutMs` of real time. */
+  respondsWithin(timeoutMs: number): Promise<boolean> {
+    if (this.#isFinalReply === null) return Promise.resolve(true);
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, timeoutMs, false);
       this.#wake = () => {
@@ -71,9 +71,9 @@ export class PostgresBackend {
     });
   }
 
-  /** Resolves to the messages that have arrived since the last call, once the answer is complete or the backend has ended. */
-  async answer(): Promise<readonly PostgresMessage[]> {
-    if (this.#isLast !== null) {
+  /** Resolves to the messages that have arrived since the last call, once the response is complete or the backend has exited. */
+  async readResponse(): Promise<readonly PostgresMessage[]> {
+    if (this.#isFinalReply !== null) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -83,20 +83,20 @@ export class PostgresBackend {
 
   /** Runs SQL and resolves to its rows. Rejects on the first error. */
   async query(sql: string): Promise<readonly (readonly (string | null)[])[]> {
-    this.send([message('Q', sql)]);
-    const messages = await this.answer();
-    const error = messages.find((each) => letterOf(each) === 'E');
-    if (error !== undefined) throw new Error(fieldsOf(error).get('M'));
+    this.send([encodeMessage('Q', sql)]);
+    const messages = await this.readResponse();
+    const error = messages.find((message) => messageType(message) === 'E');
+    if (error !== undefined) throw new Error(readFields(error).get('M'));
     if (this.isClosed) throw new Error('the server has closed the connection');
-    return messages.filter((each) => letterOf(each) === 'D').map(columnsOf);
+    return messages.filter((message) => messageType(message) === 'D').map(readColumns);
   }
 
   /** Ends the session. Resolves once the process has exited, so that its locks are free. */
   async close(): Promise<void> {
     if (this.isClosed) return;
-    this.#isLast = () => false;
-    this.#socket.write(message('X'));
-    await this.answer();
+    this.#isFinalReply = () => false;
+    this.#socket.write(encodeMessage('X'));
+    await this.readResponse();
   }
 
   /** Sends a signal to the backend process, unless it has ended. */
@@ -109,23 +109,23 @@ export class PostgresBackend {
     }
   }
 
-  #received(bytes: Buffer): void {
-    const { messages, rest } = splitMessages(Buffer.concat([this.#bytes, bytes]));
-    this.#bytes = rest;
-    for (const each of messages) {
-      const letter = letterOf(each);
-      if (letter === 'K') this.pid = each.readInt32BE(5);
-      if (letter === 'Z') {
-        this.status = each.toString('latin1', 5);
+  #onData(bytes: Buffer): void {
+    const { messages, rest } = splitMessages(Buffer.concat([this.#buffer, bytes]));
+    this.#buffer = rest;
+    for (const message of messages) {
+      const type = messageType(message);
+      if (type === 'K') this.pid = message.readInt32BE(5);
+      if (type === 'Z') {
+        this.status = message.toString('latin1', 5);
         this.#isSkipping = false;
       }
-      this.#messages.push(each);
-      if (this.#isLast?.(letter) === true) this.#answered();
+      this.#messages.push(message);
+      if (this.#isFinalReply?.(type) === true) this.#finishResponse();
     }
   }
 
-  #answered(): void {
-    this.#isLast = null;
+  #finishResponse(): void {
+    this.#isFinalReply = null;
     this.#wake();
   }
 }

@@ -4,97 +4,107 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { present } from '../../../../base/assert.ts';
 import { UsageError } from '../../../../base/errors.ts';
-import { entryOf } from '../../../../base/multimap.ts';
-import { patientDeadline } from '../../../../base/real/patience.ts';
-import { type FirstContent, firstContentUs } from '../content.ts';
+import { getOrCreate } from '../../../../base/multimap.ts';
+import { loadScaledDeadline } from '../../../../base/real/load-scaling.ts';
+import { type InitialContent, initialContentTimeUs } from '../content.ts';
 import { PostgresBackend } from './backend.ts';
 import { PostgresPrograms, type RunningProgram } from './programs.ts';
 import {
   clockFile,
-  clockText,
   defaultTimeouts,
-  realSetting,
+  formatClockFile,
+  realSettingName,
+  rewriteSql,
   type SqlTimes,
   virtualFunctions,
-  virtualSql,
 } from './virtual-sql.ts';
 
 type Settings = Readonly<Record<string, string>>;
 
 /** How long the server may take to start, in milliseconds of real time. */
-const longestStartMs = 60_000;
+const startTimeoutMs = 60_000;
 
 /** Settings that keep the server private, and keep it from acting on its own in real time. They override the user's settings. */
-const ownSettings = {
-  ...{ listen_addresses: '', port: '5432', dynamic_shared_memory_type: 'mmap', restart_after_crash: 'off' },
-  ...{ autovacuum: 'off', bgwriter_lru_maxpages: '0', checkpoint_timeout: '1d', deadlock_timeout: '24d' },
-  ...{ max_worker_processes: '0', max_logical_replication_workers: '0', jit: 'off' },
+const forcedSettings = {
+  listen_addresses: '',
+  port: '5432',
+  dynamic_shared_memory_type: 'mmap',
+  restart_after_crash: 'off',
+  autovacuum: 'off',
+  bgwriter_lru_maxpages: '0',
+  checkpoint_timeout: '1d',
+  deadlock_timeout: '24d',
+  max_worker_processes: '0',
+  max_logical_replication_workers: '0',
+  jit: 'off',
   // The real machine keeps its power, so the files are complete without syncs.
   fsync: 'off',
-  ...{ logging_collector: 'off', log_min_messages: 'fatal', log_min_error_statement: 'panic' },
+  logging_collector: 'off',
+  log_min_messages: 'fatal',
+  log_min_error_statement: 'panic',
 };
 
 const initScript = `initdb -D "$1" -U "$2" -A trust -E UTF8 --locale C.UTF-8 --wal-segsize 1 --no-sync && : > "$1/${clockFile}"`;
 const serverScript =
   'data=$1 first=$2; shift 2; [ -d "$data" ] || cp -Rp "$first" "$data" && exec postgres -D "$data" -k "$data" "$@"';
 
-let found: Promise<PostgresPrograms> | null = null;
+let programsPromise: Promise<PostgresPrograms> | null = null;
 /** The data directories from which new servers are copied, keyed by their content. They are built once per thread. */
 const templates = new Map<string, Promise<string>>();
-let lastDirectory = 0;
+let directoryCount = 0;
 
 /** A real PostgreSQL server with a data directory of its own. Each run gets a new one, so even the IDs of tables and transactions repeat. */
 export class PostgresInstance {
   readonly #programs: PostgresPrograms;
-  readonly #content: FirstContent;
+  readonly #content: InitialContent;
   readonly #directory: string;
   readonly #template: string;
   #running: { readonly program: RunningProgram; readonly monitor: PostgresBackend; readonly clock: number } | null =
     null;
   readonly #stopped = new Set<PostgresBackend>();
 
-  private constructor(programs: PostgresPrograms, content: FirstContent, template: string) {
-    lastDirectory += 1;
+  private constructor(programs: PostgresPrograms, content: InitialContent, template: string) {
+    directoryCount += 1;
     this.#programs = programs;
     this.#content = content;
-    this.#directory = join(programs.folder, String(lastDirectory));
+    this.#directory = join(programs.folder, String(directoryCount));
     this.#template = template;
   }
 
   /** Creates a server that has not been started. Rejects with a UsageError if PostgreSQL is not installed, or if the content's SQL fails. */
-  static async create(content: FirstContent): Promise<PostgresInstance> {
-    found ??= PostgresPrograms.find();
-    const programs = await found;
-    const template = entryOf(templates, JSON.stringify(content), () =>
+  static async create(content: InitialContent): Promise<PostgresInstance> {
+    programsPromise ??= PostgresPrograms.find();
+    const programs = await programsPromise;
+    const template = getOrCreate(templates, JSON.stringify(content), () =>
       new PostgresInstance(programs, content, '').#initialize(),
     );
     return new PostgresInstance(programs, content, await template);
   }
 
-  /** Fills the data directory with the first content, and resolves to its path. */
+  /** Initializes the data directory, and resolves to its path. */
   async #initialize(): Promise<string> {
     const { database, user, sql } = this.#content;
     const initdb = this.#programs.start(initScript, [this.#directory, user]);
-    if ((await initdb.ended) !== 0) throw new Error(`initdb has failed: ${initdb.lastWords()}`);
+    if ((await initdb.exited) !== 0) throw new Error(`initdb failed: ${initdb.lastOutput()}`);
     try {
       if (database !== 'postgres') {
         await this.#start({}, 'template1');
         await this.query(`alter database postgres rename to "${database.replaceAll('"', '""')}"`);
-        await this.#end('SIGINT');
+        await this.#shutdown('SIGINT');
       }
       await this.#start({}, database);
       // Without the template databases, each run has to copy only a third of the files.
       await this.query('update pg_database set datistemplate = false');
       for (const name of ['template0', 'template1']) await this.query(`drop database ${name}`);
       await this.query(`${virtualFunctions}; select setseed(0)`);
-      this.setClock([firstContentUs, firstContentUs, firstContentUs]);
-      await this.query(virtualSql(sql).sql).catch(({ message }: Error) => {
-        throw new UsageError('bad-system', `the SQL of postgres() has failed: ${message}`, {
-          remedy: 'Correct its `sql` or `files`.',
+      this.setClock([initialContentTimeUs, initialContentTimeUs, initialContentTimeUs]);
+      await this.query(rewriteSql(sql).sql).catch(({ message }: Error) => {
+        throw new UsageError('bad-system', `the SQL of postgres() failed: ${message}`, {
+          remedy: 'Fix its `sql` or `files` option.',
         });
       });
     } finally {
-      await this.#end('SIGINT');
+      await this.#shutdown('SIGINT');
     }
     return this.#directory;
   }
@@ -106,24 +116,24 @@ export class PostgresInstance {
   async restart(settings: Settings): Promise<void> {
     if (this.#running !== null) {
       await this.query(`set synchronous_commit = on; select pg_logical_emit_message(true, '', '')`);
-      await this.#end('SIGQUIT');
+      await this.#shutdown('SIGQUIT');
     }
     await this.#start(settings, this.#content.database);
   }
 
   /** Ends the server and removes its files. */
   async discard(): Promise<void> {
-    await this.#end('SIGQUIT');
+    await this.#shutdown('SIGQUIT');
     await rm(this.#directory, { recursive: true, force: true });
   }
 
   connect(parameters: Iterable<readonly [name: string, value: string]>): PostgresBackend {
-    return new PostgresBackend(join(this.#directory, `.s.PGSQL.${ownSettings.port}`), parameters);
+    return new PostgresBackend(join(this.#directory, `.s.PGSQL.${forcedSettings.port}`), parameters);
   }
 
   /** Runs SQL in a session that belongs to the simulation itself. */
   query(sql: string): ReturnType<PostgresBackend['query']> {
-    return present(this.#running, 'the server runs').monitor.query(sql);
+    return present(this.#running, 'the server is not running').monitor.query(sql);
   }
 
   /** Resolves to the IDs of the processes whose locks each of these backends is waiting for. */
@@ -136,7 +146,7 @@ export class PostgresInstance {
 
   /** Sets the time that SQL sees. */
   setClock(times: SqlTimes): void {
-    writeSync(present(this.#running, 'the server runs').clock, clockText(times), 0);
+    writeSync(present(this.#running, 'the server is not running').clock, formatClockFile(times), 0);
   }
 
   /** Stops a backend process, so that it does not continue on its own when it gets the lock that it is waiting for. */
@@ -152,40 +162,44 @@ export class PostgresInstance {
 
   async #start(settings: Settings, database: string): Promise<void> {
     // One more connection is allowed for the simulation's own session.
-    const given = {
+    const baseSettings = {
       shared_buffers: '16MB',
       ...defaultTimeouts,
       ...settings,
       max_connections: Number(settings['max_connections'] ?? 100) + 1,
     };
-    const all = [
-      ...Object.entries(given).map(([name, value]) => [realSetting(name), value]),
-      ...Object.entries(ownSettings),
+    const allSettings = [
+      ...Object.entries(baseSettings).map(([name, value]) => [realSettingName(name), value]),
+      ...Object.entries(forcedSettings),
     ];
-    const words = all.flatMap(([name, value]) => ['-c', `${name}=${value}`]);
-    const program = this.#programs.start(serverScript, [this.#directory, this.#template, ...words]);
-    for (const deadline = patientDeadline(longestStartMs); !program.hasEnded() && !deadline.isOver(); await sleep(5)) {
+    const args = allSettings.flatMap(([name, value]) => ['-c', `${name}=${value}`]);
+    const program = this.#programs.start(serverScript, [this.#directory, this.#template, ...args]);
+    for (
+      const deadline = loadScaledDeadline(startTimeoutMs);
+      !program.hasExited() && !deadline.isExpired();
+      await sleep(5)
+    ) {
       const monitor = this.connect(
         Object.entries({ user: this.#content.user, database, default_transaction_isolation: 'read committed' }),
       );
-      await monitor.answer();
+      await monitor.readResponse();
       if (monitor.isClosed) continue;
       const clock = openSync(join(this.#directory, clockFile), constants.O_WRONLY | constants.O_NOFOLLOW);
       this.#running = { program, monitor, clock };
       return;
     }
-    await program.end('SIGQUIT');
-    throw new Error(`the server did not start: ${program.lastWords()}`);
+    await program.stop('SIGQUIT');
+    throw new Error(`the server did not start: ${program.lastOutput()}`);
   }
 
   /** `SIGINT` shuts the server down cleanly. With `SIGQUIT` it exits at once, as in a crash. */
-  async #end(signal: 'SIGINT' | 'SIGQUIT'): Promise<void> {
+  async #shutdown(signal: 'SIGINT' | 'SIGQUIT'): Promise<void> {
     const running = this.#running;
     if (running === null) return;
     this.#running = null;
     closeSync(running.clock);
     for (const backend of this.#stopped) backend.signal('SIGKILL');
     this.#stopped.clear();
-    await running.program.end(signal);
+    await running.program.stop(signal);
   }
 }

@@ -5,8 +5,8 @@ import type { Socket } from 'node:net';
 import { delimiter, dirname, join } from 'node:path';
 import { UsageError } from '../../../../base/errors.ts';
 
-/** The oldest major version of PostgreSQL that tells listeners of a notification before it answers the commit. */
-const oldestVersion = 14;
+/** The oldest major version of PostgreSQL that signals listeners before it acknowledges the commit of a `NOTIFY`. */
+const minVersion = 14;
 
 /** Debian and Ubuntu install each version in a folder below this one, and none of them on the PATH. */
 const debianFolder = '/usr/lib/postgresql';
@@ -15,96 +15,94 @@ const debianFolder = '/usr/lib/postgresql';
  * Creates a temporary folder, and removes it when the standard input ends. This thread and every program that it starts hold the other end of that
  * pipe. So the folder is removed once they have all ended, even if the harness was killed.
  */
-const keeperScript =
+const cleanupScript =
   'folder=$(mktemp -d /tmp/raft-chaos-postgres-XXXXXX) || exit; echo "$folder"; read _; rm -rf "$folder"';
 
 /**
  * Precedes each script, and ends its program if the standard input ends without a line, which means that this thread has died. Child processes that
  * were stopped must continue in order to exit.
  */
-const watcherScript = `ulimit -c 0; exec 4<&0
+const watchdogScript = `ulimit -c 0; exec 4<&0
 (read _ <&4 || { kill -QUIT $$; pkill -CONT -P $$; }) >/dev/null 2>&1 &`;
 
 /** Returns the folder with PostgreSQL's server programs. Throws a UsageError if none of `folders` has a version that is new enough. */
-export function findPrograms(folders: readonly string[] = usualFolders()): string {
-  let found = 'none is installed';
+export function findPrograms(folders: readonly string[] = defaultSearchPath()): string {
+  let problem = 'none is installed';
   for (const folder of folders) {
     if (!existsSync(join(folder, 'postgres'))) continue;
     const program = realpathSync(join(folder, 'postgres'));
     const version = Number(/\d+/.exec(execFileSync(program, ['--version'], { encoding: 'utf8' }))?.[0]);
-    if (version >= oldestVersion) return dirname(program);
-    found = `${program} has version ${version}`;
+    if (version >= minVersion) return dirname(program);
+    problem = `${program} has version ${version}`;
   }
   throw new UsageError(
     'no-postgres',
-    `postgres({ server: true }) needs PostgreSQL ${oldestVersion} or newer, but ${found}`,
+    `postgres({ server: true }) needs PostgreSQL ${minVersion} or newer, but ${problem}`,
     {
       remedy:
-        'Install it (apt install postgresql), or add the folder of its program `postgres` to the PATH. It need not be running.',
+        'Install it (apt install postgresql), or add the folder of the `postgres` binary to PATH. It need not be running.',
     },
   );
 }
 
-function usualFolders(): readonly string[] {
-  const versions = existsSync(debianFolder)
-    ? readdirSync(debianFolder).sort((one, other) => Number(other) - Number(one))
-    : [];
+function defaultSearchPath(): readonly string[] {
+  const versions = existsSync(debianFolder) ? readdirSync(debianFolder).sort((a, b) => Number(b) - Number(a)) : [];
   return [
     ...(process.env['PATH'] ?? '').split(delimiter),
     ...versions.map((version) => join(debianFolder, version, 'bin')),
   ];
 }
 
-/** A running program of PostgreSQL. */
+/** A running PostgreSQL binary, such as `initdb`. */
 export interface RunningProgram {
   /** Resolves to the exit status once the program has ended, or to null if a signal ended it. */
-  readonly ended: Promise<number | null>;
-  hasEnded(): boolean;
+  readonly exited: Promise<number | null>;
+  hasExited(): boolean;
   /** The last lines of the program's error output. */
-  lastWords(): string;
+  lastOutput(): string;
   /** Sends a signal that ends the program, and waits for that. */
-  end(signal: 'SIGINT' | 'SIGQUIT'): Promise<void>;
+  stop(signal: 'SIGINT' | 'SIGQUIT'): Promise<void>;
 }
 
 /** Runs the installed programs of PostgreSQL in a temporary folder. Neither they nor the folder outlast this thread. */
 export class PostgresPrograms {
   /** The temporary folder, which only the programs' user can enter. */
   readonly folder: string;
-  readonly #keeper: ChildProcess;
+  readonly #cleanupProcess: ChildProcess;
   readonly #options: ReturnType<typeof spawnOptions>;
 
-  private constructor(folder: string, keeper: ChildProcess, options: ReturnType<typeof spawnOptions>) {
+  private constructor(folder: string, cleanupProcess: ChildProcess, options: ReturnType<typeof spawnOptions>) {
     this.folder = folder;
-    this.#keeper = keeper;
+    this.#cleanupProcess = cleanupProcess;
     this.#options = options;
   }
 
   static async find(): Promise<PostgresPrograms> {
     const options = spawnOptions(findPrograms());
-    const keeper = spawn('/bin/sh', ['-c', keeperScript], options);
+    const cleanupProcess = spawn('/bin/sh', ['-c', cleanupScript], options);
     const [line] = await Promise.race([
-      once(keeper.stdout, 'data'),
-      once(keeper.stderr, 'data'),
-      once(keeper, 'close'),
+      once(cleanupProcess.stdout, 'data'),
+      once(cleanupProcess.stderr, 'data'),
+      once(cleanupProcess, 'close'),
     ]);
     const folder = String(line).trim();
-    if (!folder.startsWith('/tmp/')) throw new Error(`no temporary folder can be created: ${folder}`);
-    keeper.stdout.destroy();
-    keeper.stderr.destroy();
-    (keeper.stdin as Socket).unref();
-    keeper.unref();
-    return new PostgresPrograms(folder, keeper, options);
+    if (!folder.startsWith('/tmp/')) throw new Error(`cannot create a temporary folder: ${folder}`);
+    cleanupProcess.stdout.destroy();
+    cleanupProcess.stderr.destroy();
+    (cleanupProcess.stdin as Socket).unref();
+    cleanupProcess.unref();
+    return new PostgresPrograms(folder, cleanupProcess, options);
   }
 
-  /** Starts a shell script in the temporary folder. `words` are its arguments. */
-  start(script: string, words: readonly string[]): RunningProgram {
-    const child = spawn('/bin/sh', ['-c', `${watcherScript}\n${script}`, 'sh', ...words], {
+  /** Starts a shell script in the temporary folder. `args` are its arguments. */
+  start(script: string, args: readonly string[]): RunningProgram {
+    const child = spawn('/bin/sh', ['-c', `${watchdogScript}\n${script}`, 'sh', ...args], {
       ...this.#options,
       cwd: this.folder,
-      stdio: ['pipe', 'ignore', 'pipe', this.#keeper.stdin],
+      stdio: ['pipe', 'ignore', 'pipe', this.#cleanupProcess.stdin],
     });
     let output = '';
-    let hasEnded = false;
+    let hasExited = false;
     child.stderr?.on('data', (text: Buffer) => {
       output = (output + text).slice(-1000);
     });
@@ -113,17 +111,17 @@ export class PostgresPrograms {
     });
     // Writing fails if the program has ended already.
     child.stdin?.on('error', () => undefined);
-    const ended = new Promise<number | null>((resolve) => child.on('close', resolve)).finally(() => {
-      hasEnded = true;
+    const exited = new Promise<number | null>((resolve) => child.on('close', resolve)).finally(() => {
+      hasExited = true;
     });
     return {
-      ended,
-      hasEnded: () => hasEnded,
-      lastWords: () => output.trim(),
-      end: async (signal) => {
+      exited,
+      hasExited: () => hasExited,
+      lastOutput: () => output.trim(),
+      stop: async (signal) => {
         child.kill(signal);
         child.stdin?.end('\n');
-        await ended;
+        await exited;
       },
     };
   }

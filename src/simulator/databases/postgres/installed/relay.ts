@@ -1,26 +1,32 @@
 import { AbortedError } from '../../../../base/errors.ts';
 import type { Sockets } from '../../../../base/ports/sockets.ts';
 import type { Random } from '../../../../base/random.ts';
-import { patientDeadline } from '../../../../base/real/patience.ts';
+import { loadScaledDeadline } from '../../../../base/real/load-scaling.ts';
 import { yieldRemedy, yieldTimeoutMs } from '../../../../base/subprocess/watchdog.ts';
 import type { SimulatedMachine } from '../../../../system/definition.ts';
-import { errorMessage, fieldsOf, letterOf, message, type PostgresMessage } from '../../../tracing/postgres-messages.ts';
-import { inRealTime } from '../../real-time.ts';
-import { PostgresConnection, settingsIn } from '../connection.ts';
-import { wallUsOf } from '../content.ts';
+import {
+  encodeError,
+  encodeMessage,
+  messageType,
+  type PostgresMessage,
+  readFields,
+} from '../../../tracing/postgres-messages.ts';
+import { runInRealTime } from '../../real-time.ts';
+import { PostgresConnection, parseStartupSettings } from '../connection.ts';
+import { wallClockUs } from '../content.ts';
 import type { PostgresInstance } from './instance.ts';
 import { RelayedSession } from './session.ts';
-import { defaultTimeouts, realSetting } from './virtual-sql.ts';
+import { defaultTimeouts, realSettingName } from './virtual-sql.ts';
 
 /** The errors that end a wait for a lock. */
-const endsOfWaits = {
-  deadlock: errorMessage('ERROR', '40P01', 'deadlock detected'),
-  lock: errorMessage('ERROR', '55P03', 'canceling statement due to lock timeout'),
-  statement: errorMessage('ERROR', '57014', 'canceling statement due to statement timeout'),
-  user: errorMessage('ERROR', '57014', 'canceling statement due to user request'),
+const lockWaitErrors = {
+  deadlock: encodeError('ERROR', '40P01', 'deadlock detected'),
+  lock: encodeError('ERROR', '55P03', 'canceling statement due to lock timeout'),
+  statement: encodeError('ERROR', '57014', 'canceling statement due to statement timeout'),
+  user: encodeError('ERROR', '57014', 'canceling statement due to user request'),
 };
 
-export interface RelayParts {
+export interface RelayDeps {
   readonly instance: PostgresInstance;
   readonly machine: Pick<SimulatedMachine, 'node' | 'clock' | 'eventLoop' | 'log'>;
   readonly sockets: Sockets;
@@ -28,40 +34,40 @@ export interface RelayParts {
   readonly port: number;
   readonly settings: Readonly<Record<string, string>>;
   /** Called when a client mentions `synchronous_commit`, which it may be turning off. */
-  readonly mayLoseCommits: () => void;
+  readonly warnNotDurable: () => void;
   /** Called if the real server fails. */
-  readonly failed: (error: Error) => void;
+  readonly onError: (error: Error) => void;
 }
 
 /**
  * Connects simulated clients to a real PostgreSQL server. Each client has a backend process of its own, so transactions overlap as they do in
  * production.
  *
- * Only one backend runs at a time, and virtual time stands still meanwhile. It runs until it has answered or waits for a lock. A waiting backend is
+ * Only one backend runs at a time, and virtual time stands still meanwhile. It runs until it has responded or waits for a lock. A waiting backend is
  * stopped, and those that have got their locks continue one after the other. So the order of everything follows from the seed.
  */
 export class PostgresRelay {
-  readonly #parts: RelayParts;
+  readonly #deps: RelayDeps;
   readonly #sessions = new Map<PostgresConnection, RelayedSession>();
   /** The sessions that wait for a lock, in the order in which they began to. */
   readonly #waiting = new Set<RelayedSession>();
   /** The work that remains before virtual time may advance. The first step is in progress. */
   readonly #steps: (() => Promise<void>)[] = [];
 
-  constructor(parts: RelayParts) {
-    this.#parts = parts;
-    const listening = parts.sockets.listen(parts.port, (socket) => {
-      const connection: PostgresConnection = new PostgresConnection(socket, parts.machine.clock, {
-        opened: (parameters) => this.#plan(() => this.#open(connection, parameters)),
-        asked: (request) => this.#plan(() => this.#ask(connection, request)),
-        cancelled: (pid) => this.#plan(() => this.#interrupt(this.#waiterOf(pid), endsOfWaits.user)),
-        closed: () => this.#plan(() => this.#ask(connection, [])),
+  constructor(deps: RelayDeps) {
+    this.#deps = deps;
+    const listening = deps.sockets.listen(deps.port, (socket) => {
+      const connection: PostgresConnection = new PostgresConnection(socket, deps.machine.clock, {
+        onStartup: (parameters) => this.#enqueue(() => this.#open(connection, parameters)),
+        onRequest: (request) => this.#enqueue(() => this.#onRequest(connection, request)),
+        onCancel: (pid) => this.#enqueue(() => this.#interrupt(this.#findWaiter(pid), lockWaitErrors.user)),
+        onClose: () => this.#enqueue(() => this.#onRequest(connection, [])),
       });
     });
     if (!listening.ok) throw listening.error;
   }
 
-  #plan(step: () => Promise<void>): void {
+  #enqueue(step: () => Promise<void>): void {
     if (this.#steps.push(step) > 1) return;
     const work = async (): Promise<void> => {
       for (; this.#steps.length > 0; this.#steps.shift()) {
@@ -69,36 +75,36 @@ export class PostgresRelay {
         await this.#resumeWaiters();
       }
     };
-    inRealTime(this.#parts.machine, work).catch(this.#parts.failed);
+    runInRealTime(this.#deps.machine, work).catch(this.#deps.onError);
   }
 
   async #open(connection: PostgresConnection, parameters: ReadonlyMap<string, string>): Promise<void> {
-    const { instance, random, settings } = this.#parts;
-    const given = settingsIn(parameters);
-    if (given.some(([name]) => name === 'synchronous_commit')) this.#parts.mayLoseCommits();
-    const backend = instance.connect(given.map(([name, value]) => [realSetting(name), value] as const));
+    const { instance, random, settings } = this.#deps;
+    const clientSettings = parseStartupSettings(parameters);
+    if (clientSettings.some(([name]) => name === 'synchronous_commit')) this.#deps.warnNotDurable();
+    const backend = instance.connect(clientSettings.map(([name, value]) => [realSettingName(name), value] as const));
     const session = new RelayedSession(connection, backend, {
       ...defaultTimeouts,
       ...settings,
-      ...Object.fromEntries(given),
+      ...Object.fromEntries(clientSettings),
     });
     this.#sessions.set(connection, session);
-    const welcome = await backend.answer();
+    const startupReply = await backend.readResponse();
     if (!backend.isClosed) await backend.query(`select setseed(${random.fraction()})`);
-    await this.#reply(session, welcome);
+    await this.#reply(session, startupReply);
   }
 
-  async #ask(connection: PostgresConnection, request: readonly PostgresMessage[]): Promise<void> {
+  async #onRequest(connection: PostgresConnection, request: readonly PostgresMessage[]): Promise<void> {
     const session = this.#sessions.get(connection);
     if (session === undefined) return;
-    if (request.some((each) => each.includes('synchronous_commit'))) this.#parts.mayLoseCommits();
+    if (request.some((item) => item.includes('synchronous_commit'))) this.#deps.warnNotDurable();
     session.requests.push(request);
     await this.#serve(session);
   }
 
   /** Runs a session's queued requests. Like a real server, it does not notice that a client has left while the client's request is waiting. */
   async #serve(session: RelayedSession): Promise<void> {
-    const { instance, machine } = this.#parts;
+    const { instance, machine } = this.#deps;
     const { backend, connection, requests } = session;
     while (requests.length > 0 && !this.#waiting.has(session)) {
       const request = requests.shift() ?? [];
@@ -108,7 +114,7 @@ export class PostgresRelay {
         await backend.close();
         return;
       }
-      const nowUs = wallUsOf(machine.clock);
+      const nowUs = wallClockUs(machine.clock);
       const prepared = session.begin(request, nowUs);
       instance.setClock([session.transactionUs, nowUs, nowUs]);
       backend.send(prepared);
@@ -116,89 +122,89 @@ export class PostgresRelay {
     }
   }
 
-  /** Lets a backend run until it has answered or waits for a lock. */
+  /** Lets a backend run until it has responded or waits for a lock. */
   async #run(session: RelayedSession): Promise<void> {
-    const { instance } = this.#parts;
+    const { instance } = this.#deps;
     const { backend } = session;
-    const deadline = patientDeadline(yieldTimeoutMs());
-    for (let waitMs = 2; !(await backend.answersWithin(waitMs)); waitMs = Math.min(2 * waitMs, 100)) {
-      if (deadline.isOver()) {
-        const what = `${this.#parts.machine.node} did not yield for ${yieldTimeoutMs() / 1000} s in a query`;
-        throw new AbortedError('did-not-yield', what, { remedy: yieldRemedy });
+    const deadline = loadScaledDeadline(yieldTimeoutMs());
+    for (let waitMs = 2; !(await backend.respondsWithin(waitMs)); waitMs = Math.min(2 * waitMs, 100)) {
+      if (deadline.isExpired()) {
+        const description = `${this.#deps.machine.node} did not yield for ${yieldTimeoutMs() / 1000} s in a query`;
+        throw new AbortedError('did-not-yield', description, { remedy: yieldRemedy });
       }
       const [blockers = []] = await instance.blockersOf([backend]);
       if (blockers.length === 0) continue;
       instance.stop(backend);
       this.#waiting.add(session);
-      this.#limitWait(session);
+      this.#startWaitTimeouts(session);
       break;
     }
-    if (!this.#waiting.has(session)) await this.#reply(session, await backend.answer());
+    if (!this.#waiting.has(session)) await this.#reply(session, await backend.readResponse());
     await this.#deliverNotifications(session);
   }
 
   async #resumeWaiters(): Promise<void> {
     while (this.#waiting.size > 0) {
-      const [free] = [...(await this.#blockers())].find(([, blockers]) => blockers.length === 0) ?? [];
-      if (free === undefined) return;
-      this.#resume(free);
-      await this.#run(free);
-      await this.#serve(free);
+      const [unblocked] = [...(await this.#blockers())].find(([, blockers]) => blockers.length === 0) ?? [];
+      if (unblocked === undefined) return;
+      this.#resume(unblocked);
+      await this.#run(unblocked);
+      await this.#serve(unblocked);
     }
   }
 
   #resume(session: RelayedSession): void {
-    const { instance, machine } = this.#parts;
+    const { instance, machine } = this.#deps;
     this.#waiting.delete(session);
     session.cancelTimers();
-    instance.setClock([session.transactionUs, session.requestUs, wallUsOf(machine.clock)]);
+    instance.setClock([session.transactionUs, session.requestUs, wallClockUs(machine.clock)]);
     instance.resume(session.backend);
   }
 
   /** Maps each waiting session to the IDs of the processes that it waits for. */
   async #blockers(): Promise<ReadonlyMap<RelayedSession, readonly number[]>> {
     const waiting = [...this.#waiting];
-    const blockers = await this.#parts.instance.blockersOf(waiting.map(({ backend }) => backend));
-    return new Map(waiting.map((session, place) => [session, blockers[place] ?? []]));
+    const blockers = await this.#deps.instance.blockersOf(waiting.map(({ backend }) => backend));
+    return new Map(waiting.map((session, index) => [session, blockers[index] ?? []]));
   }
 
-  #waiterOf(pid: number): RelayedSession | undefined {
+  #findWaiter(pid: number): RelayedSession | undefined {
     return [...this.#waiting].find(({ backend }) => backend.pid === pid);
   }
 
   /** Starts the timeouts of a session that has begun to wait. As in PostgreSQL, each wait is checked for a deadlock once. */
-  #limitWait(session: RelayedSession): void {
-    const passedMs = (wallUsOf(this.#parts.machine.clock) - session.requestUs) / 1000;
+  #startWaitTimeouts(session: RelayedSession): void {
+    const elapsedMs = (wallClockUs(this.#deps.machine.clock) - session.requestUs) / 1000;
     const statementMs = session.timeoutMs('statement_timeout');
-    this.#after(session, statementMs && Math.max(statementMs - passedMs, 0.001), () =>
-      this.#interrupt(session, endsOfWaits.statement),
+    this.#setTimeout(session, statementMs && Math.max(statementMs - elapsedMs, 0.001), () =>
+      this.#interrupt(session, lockWaitErrors.statement),
     );
-    this.#after(session, session.timeoutMs('lock_timeout'), () => this.#interrupt(session, endsOfWaits.lock));
-    this.#after(session, session.timeoutMs('deadlock_timeout'), async () => {
+    this.#setTimeout(session, session.timeoutMs('lock_timeout'), () => this.#interrupt(session, lockWaitErrors.lock));
+    this.#setTimeout(session, session.timeoutMs('deadlock_timeout'), async () => {
       const blockers = await this.#blockers();
-      const awaited = new Set(blockers.get(session));
-      for (const pid of awaited) {
-        const waiter = this.#waiterOf(pid);
-        for (const next of (waiter && blockers.get(waiter)) ?? []) awaited.add(next);
+      const blockingPids = new Set(blockers.get(session));
+      for (const pid of blockingPids) {
+        const waiter = this.#findWaiter(pid);
+        for (const next of (waiter && blockers.get(waiter)) ?? []) blockingPids.add(next);
       }
-      if (awaited.has(session.backend.pid)) await this.#interrupt(session, endsOfWaits.deadlock);
+      if (blockingPids.has(session.backend.pid)) await this.#interrupt(session, lockWaitErrors.deadlock);
     });
   }
 
-  /** Plans a step for after a timeout in virtual time, unless the timeout is zero. */
-  #after(session: RelayedSession, timeoutMs: number, step: () => Promise<void>): void {
-    if (timeoutMs > 0) session.timers.push(this.#parts.machine.clock.setTimer(timeoutMs, () => this.#plan(step)));
+  /** Schedules a step after a timeout in virtual time, unless the timeout is zero. */
+  #setTimeout(session: RelayedSession, timeoutMs: number, step: () => Promise<void>): void {
+    if (timeoutMs > 0) session.timers.push(this.#deps.machine.clock.setTimer(timeoutMs, () => this.#enqueue(step)));
   }
 
-  /** Cancels the request of a waiting session, and answers it with `error`. */
+  /** Cancels the request of a waiting session, and responds with `error`. */
   async #interrupt(session: RelayedSession | undefined, error: PostgresMessage): Promise<void> {
     if (session === undefined) return;
     session.backend.signal('SIGINT');
     this.#resume(session);
-    const replies = await session.backend.answer();
+    const replies = await session.backend.readResponse();
     await this.#reply(
       session,
-      replies.map((each) => (letterOf(each) === 'E' ? error : each)),
+      replies.map((item) => (messageType(item) === 'E' ? error : item)),
     );
     await this.#serve(session);
   }
@@ -208,32 +214,32 @@ export class PostgresRelay {
     for (const session of this.#sessions.values()) {
       const { backend, connection, mayListen } = session;
       if (!mayListen || session === sender || backend.status !== 'I' || this.#waiting.has(session)) continue;
-      backend.send([message('S')]);
-      const news = (await backend.answer()).filter((each) => letterOf(each) !== 'Z');
-      if (news.length > 0) connection.send(Buffer.concat(news), false);
+      backend.send([encodeMessage('S')]);
+      const notifications = (await backend.readResponse()).filter((item) => messageType(item) !== 'Z');
+      if (notifications.length > 0) connection.send(Buffer.concat(notifications), false);
     }
   }
 
   async #reply(session: RelayedSession, replies: readonly PostgresMessage[]): Promise<void> {
-    const { instance, machine } = this.#parts;
+    const { instance, machine } = this.#deps;
     const { backend, connection } = session;
     // A backend may end with the whole server, which is not the fault of the system under test. In that case this query fails.
     if (backend.isClosed) await instance.query('select');
-    for (const fields of replies.filter((each) => letterOf(each) === 'E').map(fieldsOf)) {
+    for (const fields of replies.filter((item) => messageType(item) === 'E').map(readFields)) {
       machine.log(`${fields.get('V')}:  ${fields.get('M')}`);
     }
     // The connection has sent `CopyInResponse` already.
-    const forwarded = replies.filter((each) => letterOf(each) !== 'G');
-    if (forwarded.length < replies.length && letterOf(replies.at(-1) ?? message('Z')) === 'G') {
-      throw new Error('COPY FROM STDIN is simulated only as a simple query of its own');
+    const forwarded = replies.filter((item) => messageType(item) !== 'G');
+    if (forwarded.length < replies.length && messageType(replies.at(-1) ?? encodeMessage('Z')) === 'G') {
+      throw new Error('COPY FROM STDIN is only simulated as a separate simple query');
     }
     if (forwarded.length > 0) connection.send(Buffer.concat(forwarded), false);
     if (backend.isClosed) connection.end();
     else if (backend.status === 'T' || backend.status === 'E') {
-      this.#after(session, session.timeoutMs('idle_in_transaction_session_timeout'), async () => {
+      this.#setTimeout(session, session.timeoutMs('idle_in_transaction_session_timeout'), async () => {
         const text = 'terminating connection due to idle-in-transaction timeout';
         machine.log(`FATAL:  ${text}`);
-        connection.refuse('25P03', text);
+        connection.endWithError('25P03', text);
       });
     }
   }

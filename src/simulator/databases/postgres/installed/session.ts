@@ -1,8 +1,8 @@
 import type { Timer } from '../../../../base/ports/clock.ts';
-import { letterOf, message, type PostgresMessage, textsIn } from '../../../tracing/postgres-messages.ts';
+import { encodeMessage, messageType, type PostgresMessage, readStrings } from '../../../tracing/postgres-messages.ts';
 import type { PostgresConnection } from '../connection.ts';
 import type { PostgresBackend } from './backend.ts';
-import { type TimeoutChange, type TimeoutName, timeoutMsOf, virtualSql } from './virtual-sql.ts';
+import { parseTimeoutMs, rewriteSql, type TimeoutChange, type TimeoutName } from './virtual-sql.ts';
 
 /** A simulated client's connection, and the real backend that serves it. */
 export class RelayedSession {
@@ -17,7 +17,7 @@ export class RelayedSession {
   requestUs = 0;
   /** The timeouts that are running, while the session waits for a lock or is idle in a transaction. */
   readonly timers: Timer[] = [];
-  readonly #initial: Readonly<Record<string, string>>;
+  readonly #initialSettings: Readonly<Record<string, string>>;
   #changes: readonly TimeoutChange[] = [];
   /** The changes of timeouts that each prepared statement makes, keyed by the statement's name. */
   readonly #prepared = new Map<string, readonly TimeoutChange[]>();
@@ -26,12 +26,14 @@ export class RelayedSession {
   constructor(connection: PostgresConnection, backend: PostgresBackend, settings: Readonly<Record<string, string>>) {
     this.connection = connection;
     this.backend = backend;
-    this.#initial = settings;
+    this.#initialSettings = settings;
   }
 
   /** The current value of a timeout, in milliseconds. Zero means that there is none. */
   timeoutMs(name: TimeoutName): number {
-    return timeoutMsOf(this.#changes.findLast((change) => change.name === name)?.value ?? this.#initial[name] ?? '0');
+    return parseTimeoutMs(
+      this.#changes.findLast((change) => change.name === name)?.value ?? this.#initialSettings[name] ?? '0',
+    );
   }
 
   cancelTimers(): void {
@@ -45,28 +47,30 @@ export class RelayedSession {
       this.transactionUs = nowUs;
       this.#changes = this.#changes.filter(({ isLocal }) => !isLocal);
     }
-    return request.map((each) => this.#rewritten(each));
+    return request.map((item) => this.#rewrite(item));
   }
 
-  #rewritten(given: PostgresMessage): PostgresMessage {
-    const letter = letterOf(given);
-    if (letter === 'B') this.#change(this.#prepared.get(textsIn(given, 2)[1] ?? '') ?? []);
-    if (letter !== 'Q' && letter !== 'P') return given;
-    const names = letter === 'P' ? textsIn(given, 1) : [];
-    const from = letter === 'P' ? given.indexOf(0, 5) + 1 : 5;
-    const [text = ''] = textsIn(given, 1, from);
-    const { sql, changes } = virtualSql(text);
+  #rewrite(original: PostgresMessage): PostgresMessage {
+    const type = messageType(original);
+    if (type === 'B') this.#applyChanges(this.#prepared.get(readStrings(original, 2)[1] ?? '') ?? []);
+    if (type !== 'Q' && type !== 'P') return original;
+    const names = type === 'P' ? readStrings(original, 1) : [];
+    const start = type === 'P' ? original.indexOf(0, 5) + 1 : 5;
+    const [text = ''] = readStrings(original, 1, start);
+    const { sql, changes } = rewriteSql(text);
     this.mayListen ||= /\blisten\b/i.test(sql);
-    if (names[0] === undefined) this.#change(changes);
+    if (names[0] === undefined) this.#applyChanges(changes);
     else this.#prepared.set(names[0], changes);
-    return sql === text ? given : message(letter, ...names, sql, given.subarray(given.indexOf(0, from) + 1));
+    return sql === text
+      ? original
+      : encodeMessage(type, ...names, sql, original.subarray(original.indexOf(0, start) + 1));
   }
 
-  #change(changes: readonly TimeoutChange[]): void {
+  #applyChanges(changes: readonly TimeoutChange[]): void {
     for (const change of changes) {
       const isReplaced = ({ name, isLocal }: TimeoutChange): boolean =>
         name === change.name && (isLocal || !change.isLocal);
-      this.#changes = [...this.#changes.filter((each) => !isReplaced(each)), change];
+      this.#changes = [...this.#changes.filter((item) => !isReplaced(item)), change];
     }
   }
 }

@@ -1,8 +1,8 @@
 import { ChaosError, UsageError } from '../../../../base/errors.ts';
 import type { SimulatedMachine } from '../../../../system/definition.ts';
-import { inRealTime } from '../../real-time.ts';
-import { tracedSockets } from '../../traced-sockets.ts';
-import type { DescribedServer } from '../content.ts';
+import { runInRealTime } from '../../real-time.ts';
+import { traceSockets } from '../../traced-sockets.ts';
+import type { ServerConfig } from '../content.ts';
 import { PostgresInstance } from './instance.ts';
 import { PostgresRelay } from './relay.ts';
 
@@ -13,44 +13,43 @@ import { PostgresRelay } from './relay.ts';
  */
 export async function simulateInstalledPostgres(
   machine: SimulatedMachine,
-  { port, settings, isDurable, content }: DescribedServer,
+  { port, settings, isDurable, content }: ServerConfig,
 ): Promise<void> {
   const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.start}`);
-  const instance = await inRealTime(machine, async () => {
+  const instance = await runInRealTime(machine, async () => {
     const created = await machine.forRun(
       () => PostgresInstance.create(content),
       // If this fails, the files are removed when the thread ends.
-      (kept) => void kept.then((each) => each.discard()).catch(() => undefined),
+      (resource) => void resource.then((server) => server.discard()).catch(() => undefined),
     );
     await created.restart(settings);
     return created;
   }).catch((error: Error) => {
-    throw notSimulated(error);
+    throw toUsageError(error);
   });
-  const mayLoseCommits = (): void =>
+  const warnNotDurable = (): void =>
     machine.notTried(
       `${machine.node} never lost commits that were not yet durable, because an installed server keeps them through a crash`,
     );
-  if (!isDurable) mayLoseCommits();
-  const failed = (error: Error): void => machine.exit(notSimulated(error));
+  if (!isDurable) warnNotDurable();
+  const onError = (error: Error): void => machine.exit(toUsageError(error));
   new PostgresRelay({
     instance,
     machine,
-    sockets: tracedSockets(machine),
+    sockets: traceSockets(machine),
     random,
     port,
     settings,
-    mayLoseCommits,
-    failed,
+    warnNotDurable,
+    onError,
   });
 }
 
-/** A failure of the real server says nothing about the system under test, so it must end the run without a verdict. */
-function notSimulated(error: Error): Error {
+/** A failure of the real server is not a bug in the system under test, so it must end the run without a verdict. */
+function toUsageError(error: Error): Error {
   if (error instanceof ChaosError) return error;
   return new UsageError('not-simulated', `the installed PostgreSQL server cannot be used: ${error.message}`, {
-    remedy:
-      'Check its `settings`, and that the user nobody may run it if you are root. Without `server: true`, it is not needed.',
+    remedy: 'Check `settings`. As root, check that the user nobody can run postgres. Or remove `server: true`.',
     cause: error,
   });
 }

@@ -11,16 +11,19 @@ const timeDigits = 20;
 /** Three readings of the virtual clock, in microseconds since the Unix epoch: the start of the transaction, the start of the statement, and now. */
 export type SqlTimes = readonly [transactionUs: number, statementUs: number, nowUs: number];
 
-export function clockText(times: SqlTimes): string {
+export function formatClockFile(times: SqlTimes): string {
   return times.map((timeUs) => String(timeUs).padStart(timeDigits)).join('');
 }
 
 /** The functions that read the clock, each with the position of its reading in `SqlTimes`. */
 const timeFunctions = { now: 0, transaction_timestamp: 0, statement_timestamp: 1, clock_timestamp: 2 };
 
-/** The keywords that read the clock, each with its type. They cannot be redefined, so `virtualSql` turns them into calls of functions. */
+/** The keywords that read the clock, each with its type. They cannot be redefined, so `rewriteSql` turns them into calls of functions. */
 const timeKeywords = {
-  ...{ current_timestamp: 'timestamptz', localtimestamp: 'timestamp', current_time: 'timetz', localtime: 'time' },
+  current_timestamp: 'timestamptz',
+  localtimestamp: 'timestamp',
+  current_time: 'timetz',
+  localtime: 'time',
   current_date: 'date',
 };
 
@@ -30,10 +33,10 @@ const uuidBody = `returns uuid language sql volatile security definer as $body$ 
 
 /** SQL that makes a new database use the virtual clock, and derive UUIDs from `random()`, which is seeded in each session. */
 export const virtualFunctions = [
-  ...Object.entries(timeFunctions).flatMap(([name, place]) => [
+  ...Object.entries(timeFunctions).flatMap(([name, index]) => [
     `alter function pg_catalog.${name}() rename to real_${name}`,
-    `create function pg_catalog.${name}() returns timestamptz language sql ${place === 2 ? 'volatile' : 'stable'} security definer as $$
-      select timestamptz 'epoch' + pg_read_file('${clockFile}', ${place * timeDigits}, ${timeDigits})::int8 * interval '1 microsecond' $$`,
+    `create function pg_catalog.${name}() returns timestamptz language sql ${index === 2 ? 'volatile' : 'stable'} security definer as $$
+      select timestamptz 'epoch' + pg_read_file('${clockFile}', ${index * timeDigits}, ${timeDigits})::int8 * interval '1 microsecond' $$`,
   ]),
   ...Object.entries(timeKeywords).map(([name, type]) => {
     const rounded = [0, 1, 2, 3, 4, 5].map((digits) => `when ${digits} then now()::${type}(${digits})`).join(' ');
@@ -54,21 +57,23 @@ export const virtualFunctions = [
 
 /** The timeouts that the simulation applies in virtual time, with their default values. */
 export const defaultTimeouts = {
-  ...{ deadlock_timeout: '1s', lock_timeout: '0', statement_timeout: '0' },
+  deadlock_timeout: '1s',
+  lock_timeout: '0',
+  statement_timeout: '0',
   idle_in_transaction_session_timeout: '0',
 };
 
 export type TimeoutName = keyof typeof defaultTimeouts;
 
 /** Returns the name under which the real server knows a setting. A timeout gets a name without a meaning, so that it never expires in real time. */
-export function realSetting(name: string): string {
+export function realSettingName(name: string): string {
   return Object.hasOwn(defaultTimeouts, name) ? `virtual.${name}` : name;
 }
 
 const unitsMs: Readonly<Record<string, number>> = { us: 0.001, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /** Converts the value of a timeout, such as `'2s'`, to milliseconds. Zero means that there is no timeout. */
-export function timeoutMsOf(value: string): number {
+export function parseTimeoutMs(value: string): number {
   const [, amount = '0', unit = ''] = /(\d*\.?\d+)\s*([a-z]*)/.exec(value) ?? [];
   return Number(amount) * (unitsMs[unit] ?? 1);
 }
@@ -81,8 +86,8 @@ export interface TimeoutChange {
   readonly isLocal: boolean;
 }
 
-/** Matches the parts of SQL that `virtualSql` replaces, as well as comments and quoted text, so that nothing inside them is matched. */
-const parts = new RegExp(
+/** Matches the parts of SQL that `rewriteSql` replaces, as well as comments and quoted text, so that nothing inside them is matched. */
+const tokenPattern = new RegExp(
   [
     String.raw`--.*|/\*[\s\S]*?\*/|\be'(?:[^'\\]|\\[\s\S]|'')*'|'[^']*'|"[^"]*"`,
     // Text in dollar quotes is data, unless it is the body of a function.
@@ -96,17 +101,17 @@ const parts = new RegExp(
 );
 
 /** Rewrites SQL so that it does not depend on real time. Also returns the changes of timeouts that it makes. */
-export function virtualSql(given: string): { readonly sql: string; readonly changes: readonly TimeoutChange[] } {
+export function rewriteSql(original: string): { readonly sql: string; readonly changes: readonly TimeoutChange[] } {
   const changes: TimeoutChange[] = [];
-  const sql = given.replace(parts, (part, ...rest) => {
+  const sql = original.replace(tokenPattern, (token, ...rest) => {
     const groups = rest.at(-1) as Readonly<Record<string, string | undefined>>;
     const { code, quote, body = '', keyword, call = '()', timeout, verb, local, value = null } = groups;
-    if (code !== undefined) return `${code}${quote}${virtualSql(body).sql}${quote}`;
+    if (code !== undefined) return `${code}${quote}${rewriteSql(body).sql}${quote}`;
     if (keyword !== undefined) return `"${keyword.toLowerCase()}"${call}`;
-    if (timeout === undefined) return part;
+    if (timeout === undefined) return token;
     const name = timeout.toLowerCase();
     if (verb?.toLowerCase() !== 'show') changes.push({ name, value, isLocal: local !== undefined });
-    return realSetting(name);
+    return realSettingName(name);
   });
   return { sql, changes };
 }

@@ -1,0 +1,32 @@
+/**
+ * Escapes control characters, line breaks and invisible characters for display in a terminal or report. Left unescaped, they could move the cursor,
+ * change colours, reverse the text or forge another line. JSON escape sequences are used, so a JSON string keeps its meaning.
+ */
+export function escapeControl(text: string): string {
+  return text.replace(controlCharacters, (characters) => {
+    let escaped = '';
+    for (let index = 0; index < characters.length; index++) {
+      escaped += `\\u${characters.charCodeAt(index).toString(16).padStart(4, '0')}`;
+    }
+    return escaped;
+  });
+}
+
+/** Escapes the same characters as `escapeControl`, except line breaks. */
+export function escapeControlLines(text: string): string {
+  return text.split('\n').map(escapeControl).join('\n');
+}
+
+/** Matches control characters other than tab, format characters such as bidirectional overrides, and Unicode line and paragraph separators. */
+const controlCharacters = /[^\P{Cc}\t]|[\p{Cf}\p{Zl}\p{Zp}]/gu;
+
+/** Quotes a word for a POSIX shell, if necessary. */
+export function shellQuote(text: string): string {
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+}
+
+/** Splits a command whose words were quoted by `shellQuote`. */
+export function shellSplit(command: string): string[] {
+  const words = command.match(/(?:'[^']*'|\\'|[^\s'\\])+/g) ?? [];
+  return words.map((word) => word.replace(/'([^']*)'|\\'/g, (_, quoted: string | undefined) => quoted ?? "'"));
+}

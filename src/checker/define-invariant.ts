@@ -1,0 +1,89 @@
+import { UsageError } from '../base/errors.ts';
+import { foundText, isRecord, isText } from '../base/value-checks.ts';
+import { clientPairs, type Operation } from '../history/operation.ts';
+import { type CheckerResult, pluralize } from './verdict.ts';
+
+/** A client call, with everything known about it. */
+export interface ClientCall {
+  /** The name of the operation in the workload, such as `index`. */
+  readonly f: string;
+  readonly key: string | number | undefined;
+  /** The argument that the workload passed to the call. */
+  readonly input: unknown;
+  /** The value returned by the client's method. Undefined if the method returned nothing or did not succeed. */
+  readonly output: unknown;
+  /** `failed` means that the call definitely had no effect. `unknown` means that it may have taken effect, or may still do so. */
+  readonly outcome: 'ok' | 'failed' | 'unknown';
+  readonly client: number | string;
+  readonly node: string | undefined;
+  /** The call's start and end times, in milliseconds since the start of the run. `endMs` is Infinity if the call never completed. */
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
+export interface InvariantViolation {
+  /** A short name that reports use to group anomalies, such as `placed-twice`. */
+  readonly kind: string;
+  /** A human-readable description of the anomaly. */
+  readonly sentence: string;
+  /** The calls that prove the anomaly. */
+  readonly calls: readonly ClientCall[];
+}
+
+/**
+ * Creates a checker from a function that expresses one of the tested system's guarantees. `findViolations` receives all client calls, sorted by start time,
+ * and returns any violations. The verdict is `unknown` if no call succeeded.
+ */
+export function defineInvariant(
+  findViolations: (calls: readonly ClientCall[]) => readonly InvariantViolation[],
+): (history: readonly Operation[]) => CheckerResult {
+  return (history) => {
+    const operations = new Map<ClientCall, readonly number[]>();
+    for (const { invocation, completion } of clientPairs(history)) {
+      const { f, key, process, node, value } = invocation;
+      const type = completion?.type ?? 'info';
+      const call: ClientCall = {
+        f,
+        key,
+        node,
+        client: process,
+        input: value,
+        output: type === 'ok' ? completion?.value : undefined,
+        outcome: type === 'ok' ? 'ok' : type === 'fail' ? 'failed' : 'unknown',
+        startMs: (invocation.time ?? 0) / 1e6,
+        endMs: completion === null ? Infinity : (completion.time ?? 0) / 1e6,
+      };
+      operations.set(call, [...new Set([invocation.index, completion?.index ?? invocation.index])]);
+    }
+    const calls = [...operations.keys()];
+    const violations: unknown = findViolations(calls);
+    if (!Array.isArray(violations)) throw badResultError('the result', 'a list of violations', violations);
+    const anomalies = violations.map((violation: unknown, index) => {
+      if (!isRecord(violation)) throw badResultError(`item ${index}`, '{ kind, sentence, calls }', violation);
+      const { kind, sentence, calls: evidence } = violation;
+      if (!isText(kind) || !isText(sentence)) throw badResultError(`item ${index}`, 'a kind and a sentence', violation);
+      const isValidEvidence = Array.isArray(evidence) && evidence.every((call) => operations.has(call as ClientCall));
+      if (!isValidEvidence) throw badResultError(`calls of item ${index}`, 'a subset of the input calls', evidence);
+      return { kind, sentence, operations: evidence.flatMap((call) => operations.get(call as ClientCall) ?? []) };
+    });
+    const succeeded = calls.filter(({ outcome }) => outcome === 'ok').length;
+    if (anomalies.length > 0)
+      return { valid: false, reason: `${pluralize(anomalies.length, 'invariant violation')}`, anomalies };
+    if (succeeded === 0) return { valid: 'unknown', reason: 'no call succeeded', anomalies };
+    return {
+      valid: true,
+      reason: `${pluralize(succeeded, 'call')} succeeded, and none violated the invariant`,
+      anomalies,
+    };
+  };
+}
+
+function badResultError(location: string, expected: string, found: unknown): UsageError {
+  return new UsageError(
+    'bad-checker',
+    `defineInvariant: ${location}: expected ${expected}, found ${foundText(found)}`,
+    {
+      remedy: 'See docs/workloads.md for an example.',
+    },
+  );
+}

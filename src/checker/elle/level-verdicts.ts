@@ -1,0 +1,87 @@
+import type { OrderVerdict } from './analysis.ts';
+import type { CycleEdge } from './cycles/cycle-edges.ts';
+import type { IsolationChecker, IsolationLevel } from './levels.ts';
+import type { OrderDecision, SearchBudget } from './registers/order-search.ts';
+import { levelBoundsFor, weakestAnomalyOf } from './registers/register-models.ts';
+
+/** An isolation level violation: the anomaly's name (`kind`) and the cycle that proves it. */
+export interface Violation {
+  readonly kind: string;
+  readonly cycle: readonly CycleEdge[];
+}
+
+/**
+ * Decides all requested models and anomalies for a register history. Most correspond to an isolation level that can be decided exactly. The rest lie
+ * between two such levels: they pass if the stronger level holds, fail if the weaker level is violated, and are otherwise undecided.
+ */
+export function decideLevels(
+  names: readonly string[],
+  levels: IsolationChecker,
+  budget: SearchBudget,
+  toVerdict: (violation: Violation) => OrderVerdict,
+): OrderVerdict {
+  const allBounds = names.map(levelBoundsFor);
+  // Try strict serializability first: most histories satisfy it, it is quick to prove, and it implies all other levels.
+  if (allBounds.some((bounds) => bounds !== null && needsSearch(bounds.holdsIf)) && levels.isStrict(budget)) {
+    return { kind: 'holds', isSerial: true, dependencies: levels.dependencies };
+  }
+  let undecided: OrderVerdict | null = null;
+  let isSerial = names.length > 0;
+  for (const [i, name] of names.entries()) {
+    const bounds = allBounds[i] ?? null;
+    isSerial &&= bounds?.holdsIf.rule === 'serial';
+    if (bounds === null) continue;
+    const { holdsIf, failsIf } = bounds;
+    const decision = levels.decide(holdsIf, budget);
+    if (decision.kind === 'holds') continue;
+    const isSame = failsIf?.rule === holdsIf.rule;
+    const lowerBound = isSame || failsIf === null ? decision : levels.decide(failsIf, budget);
+    if (failsIf !== null && lowerBound.kind === 'violated') {
+      // Report the cycle that proves the violation. If none was returned, the dependency graph itself has a cycle, and the separate cycle search
+      // reports it.
+      if (lowerBound.cycle !== null) return toVerdict(classifyViolation(failsIf, lowerBound.cycle, levels, budget));
+      return { kind: 'violated', anomaly: null };
+    }
+    undecided ??= { kind: 'undecided', reason: undecidedReason(name, decision) };
+  }
+  return undecided ?? { kind: 'holds', isSerial, dependencies: levels.dependencies };
+}
+
+/**
+ * Chooses the anomaly name for a violation of `level`. If the history also violates a weaker level, that is the more serious finding, so the weaker
+ * level's anomaly is reported instead.
+ */
+function classifyViolation(
+  level: IsolationLevel,
+  cycle: readonly CycleEdge[],
+  levels: IsolationChecker,
+  budget: SearchBudget,
+): Violation {
+  const weaker: IsolationLevel[] = [];
+  if (level.rule !== 'monotonic' && level.rule !== 'cursor') weaker.push({ rule: 'atomic', scope: 'data' });
+  if (level.scope !== 'data') weaker.push({ ...level, scope: 'data' });
+  for (const other of weaker) {
+    const decision = levels.decide(other, budget);
+    if (decision.kind === 'violated' && decision.cycle !== null)
+      return { kind: weakestAnomalyOf(other), cycle: decision.cycle };
+  }
+  // A cycle with exactly one rw edge, such as a stale read, should be called G-single whichever model was requested. Use that name if the history
+  // also violates parallel snapshot isolation, the level that forbids G-single.
+  const single: IsolationLevel = { rule: 'parallel', scope: level.scope };
+  const isSingle = cycle.filter(({ kind }) => kind === 'rw').length === 1;
+  const named = isSingle && levels.decide(single, budget).kind === 'violated' ? single : level;
+  return { kind: weakestAnomalyOf(named), cycle };
+}
+
+function needsSearch({ rule }: IsolationLevel): boolean {
+  return rule !== 'committed' && rule !== 'monotonic' && rule !== 'atomic';
+}
+
+function undecidedReason(name: string, decision: OrderDecision): string {
+  if (decision.kind !== 'undecided') {
+    return `no violation of ${name} found, but it can only be confirmed through a stronger model, which is violated`;
+  }
+  return decision.reason === 'time'
+    ? `the search for a version order that satisfies ${name} timed out`
+    : `the search for a version order that satisfies ${name} reached its step limit; record the database's version numbers in the history to decide it`;
+}

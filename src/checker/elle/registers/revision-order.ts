@@ -1,0 +1,101 @@
+import { addToList } from '../../../base/multimap.ts';
+import type { Anomaly } from '../../verdict.ts';
+import { operationIndices, txnName } from '../analysis.ts';
+import type { Transactions } from '../transactions.ts';
+import { compareRevisions, type Revision } from './revision.ts';
+import type { VersionEdge } from './version-order.ts';
+import { none } from './versions.ts';
+
+/** A version number (a revision or timestamp) that the database reported for one read or write. */
+interface RevisionReport {
+  readonly mop: number;
+  readonly revision: Revision;
+}
+
+/** Two contradictory statements by the database about a key: two versions for the same value, or the same version for two values. */
+export interface Mismatch {
+  readonly first: RevisionReport;
+  readonly second: RevisionReport;
+}
+
+export interface RevisionOrder {
+  /** For each key, an edge from each reported version to the next. */
+  readonly edges: ReadonlyMap<number, readonly VersionEdge[]>;
+  readonly mismatches: readonly Mismatch[];
+}
+
+/** Returns the version order reported by the database. */
+export function revisionOrder(transactions: Transactions): RevisionOrder {
+  const { operands, versions } = transactions;
+  const mismatches: Mismatch[] = [];
+  const byVersion = new Map<number, RevisionReport>();
+  for (const second of collectReports(transactions)) {
+    const version = operands[second.mop] as number;
+    const first = byVersion.get(version);
+    if (first === undefined) byVersion.set(version, second);
+    else if (compareRevisions(first.revision, second.revision) !== 0) mismatches.push({ first, second });
+  }
+  const byKey = new Map<number, RevisionReport[]>();
+  for (const [version, report] of byVersion) {
+    const key = versions.keys.at(version);
+    addToList(byKey, key, report);
+  }
+  const edges = new Map<number, VersionEdge[]>();
+  for (const [key, reports] of byKey) {
+    reports.sort((a, b) => compareRevisions(a.revision, b.revision));
+    const keyEdges: VersionEdge[] = [];
+    reports.forEach((second, i) => {
+      const first = reports[i - 1];
+      if (first === undefined) return;
+      if (compareRevisions(first.revision, second.revision) === 0) {
+        mismatches.push({ first, second });
+        return;
+      }
+      keyEdges.push({
+        from: operands[first.mop] as number,
+        to: operands[second.mop] as number,
+        revisions: [first.revision.text, second.revision.text],
+      });
+    });
+    if (keyEdges.length > 0) edges.set(key, keyEdges);
+  }
+  return { edges, mismatches };
+}
+
+/**
+ * Returns all version numbers that the database reported, with those for writes before those for reads. If it reported one number for a whole
+ * transaction, that number applies to the transaction's last write to each key.
+ */
+function collectReports({ revisions, starts, writes, keys, operands }: Transactions): RevisionReport[] {
+  const reports: RevisionReport[] = [];
+  for (const [transaction, version] of revisions.byTransaction) {
+    const written = new Set<number>();
+    for (let mop = (starts[transaction + 1] as number) - 1; mop >= (starts[transaction] as number); mop--) {
+      const key = keys[mop] as number;
+      if (writes[mop] === 0 || written.has(key)) continue;
+      written.add(key);
+      if (!revisions.byMop.has(mop)) reports.push({ mop, revision: version });
+    }
+  }
+  const perOp = [...revisions.byMop].filter(([mop]) => operands[mop] !== none);
+  for (const isWrite of [1, 0]) {
+    for (const [mop, version] of perOp) if (writes[mop] === isWrite) reports.push({ mop, revision: version });
+  }
+  return reports;
+}
+
+/** Describes two contradictory statements. */
+export function describeMismatch(transactions: Transactions, { first, second }: Mismatch): Omit<Anomaly, 'kind'> {
+  const { owners, keys, operands, writes, versions } = transactions;
+  const describeReport = ({ mop, revision }: RevisionReport): string => {
+    const key = versions.formatKey(keys[mop] as number);
+    const value = versions.format(operands[mop] as number);
+    const verb = writes[mop] === 1 ? 'wrote' : 'read';
+    return `${txnName(transactions, owners[mop] as number)} ${verb} ${key} = ${value} at version ${revision.text}`;
+  };
+  return {
+    sentence: `${describeReport(first)}, but ${describeReport(second)}.`,
+    operations: operationIndices(transactions, [owners[first.mop] as number, owners[second.mop] as number]),
+    details: { key: versions.formatKey(keys[first.mop] as number) },
+  };
+}

@@ -1,0 +1,131 @@
+import { addToSet } from '../../base/multimap.ts';
+import { isBoolean, isNumber, isText, isTexts, recordOf } from '../../base/value-checks.ts';
+import type { Operation } from '../../history/operation.ts';
+import { type FaultRecord, formatList } from '../verdict.ts';
+
+/** The phrase that describes each fault kind's effect on a node. Other kinds use `hit by NAME`. */
+const faultVerbs: Readonly<Record<string, string>> = {
+  partition: 'cut off',
+  pause: 'paused',
+  kill: 'killed',
+  membership: 'left out',
+};
+
+/** The completion value of the `node-role` nemesis operation, which is recorded whenever a node's reported role changes. */
+export interface NodeRole {
+  readonly node: string;
+  /** `silent` means that the node is not responding. */
+  readonly role: 'leader' | 'follower' | 'silent';
+  /** The node's term, or null if the system has no terms. */
+  readonly term: number | null;
+}
+
+/** The name of the nemesis operation that lists the connections opened by the nodes (see `NodeConnection`). */
+export const connectionsOpName = 'connections';
+
+/** A connection from the node `from` to a port on another machine. */
+export interface NodeConnection {
+  readonly from: string;
+  /** The name of a node, or the name or address of another machine. */
+  readonly to: string;
+  readonly port: number;
+  /** Whether `to` is outside the cluster. Faults cannot affect such a connection. */
+  readonly isOutside: boolean;
+}
+
+export function recordedConnections(history: readonly Operation[]): readonly NodeConnection[] {
+  const seen = history.findLast(
+    ({ process, f, type }) => process === 'nemesis' && f === connectionsOpName && type === 'info',
+  );
+  return Array.isArray(seen?.value) ? seen.value.filter(isConnection) : [];
+}
+
+function isConnection(value: unknown): value is NodeConnection {
+  const { from, to, port, isOutside } = recordOf(value);
+  return isText(from) && isText(to) && isNumber(port) && isBoolean(isOutside);
+}
+
+/** The name of the nemesis operation that lists what the run skipped because the cluster does not support it. */
+export const notTriedOpName = 'not-tried';
+
+export function skippedFeatures(history: readonly Operation[]): readonly string[] {
+  const limits = history.findLast(
+    ({ process, f, type }) => process === 'nemesis' && f === notTriedOpName && type === 'info',
+  );
+  return isTexts(limits?.value) ? limits.value : [];
+}
+
+/**
+ * Describes the gaps in a run's fault coverage: fault kinds that never took effect, leaders and nodes that were never hit by an effective fault of a
+ * given kind, and links that no fault could cut. `nemeses` lists the requested fault kinds.
+ */
+export function coverageWarnings(
+  nemeses: readonly string[],
+  nodes: readonly string[],
+  faults: readonly FaultRecord[],
+  history: readonly Operation[],
+): readonly string[] {
+  const leaderships = findLeaderships(history);
+  const isLeaderKnown = leaderships.length > 0 || faults.some(({ leader }) => typeof leader === 'string');
+  const wasLeaderQueried = faults.some(({ leader }) => leader !== undefined);
+  // Whether a fault hit a node while that node was leader, according to the roles that the nodes reported. If no node ever reported being leader,
+  // falls back to the leader that the nemesis noted for the fault, which may be missing or stale.
+  const hitLeader = ({ leader, hit = [], startTime, endTime = Number.POSITIVE_INFINITY }: FaultRecord): boolean =>
+    leaderships.length === 0
+      ? leader != null && hit.includes(leader)
+      : leaderships.some(({ node, fromNs, toNs }) => hit.includes(node) && fromNs <= endTime && toNs >= startTime);
+  const sentences = [...new Set(nemeses)].flatMap((nemesis) => {
+    const effective = faults.filter((fault) => fault.nemesis === nemesis && fault.effective);
+    if (effective.length === 0) return [`no ${nemesis} fault took effect`];
+    const hit = new Set(effective.flatMap((fault) => fault.hit ?? []));
+    // Some faults, such as a leadership transfer, do not target particular nodes, so there are no missed nodes to report.
+    if (hit.size === 0) return [];
+    const missed = nodes.filter((node) => !hit.has(node));
+    const spared = [...(isLeaderKnown && !effective.some(hitLeader) ? ['the leader'] : []), ...missed];
+    if (spared.length === 0) return [];
+    const verb = spared.length === 1 ? 'was' : 'were';
+    return [`${formatList(spared)} ${verb} never ${faultVerbs[nemesis] ?? `hit by ${nemesis}`}`];
+  });
+  const leaderWarning =
+    nodes.length > 1 && wasLeaderQueried && !isLeaderKnown
+      ? ['no node reported being leader, so it is unknown whether a fault hit the leader']
+      : [];
+  return [...sentences, ...leaderWarning, ...(nemeses.length === 0 ? [] : uncuttableLinks(history))];
+}
+
+interface Leadership {
+  readonly node: string;
+  readonly fromNs: number;
+  readonly toNs: number;
+}
+
+/**
+ * Derives a run's periods of leadership from the roles that nodes reported. If several nodes claim to be leader, the highest term wins, and ties go
+ * to the most recent claim.
+ */
+function findLeaderships(history: readonly Operation[]): readonly Leadership[] {
+  const changes: { readonly node: string | undefined; readonly fromNs: number }[] = [];
+  const claimants = new Map<string, { readonly term: number; readonly sinceNs: number }>();
+  for (const { process, f, type, time = 0, value } of history) {
+    if (process !== 'nemesis' || f !== 'node-role' || type !== 'info') continue;
+    const { node = '', role, term } = recordOf(value) as Partial<NodeRole>;
+    if (role === 'leader') claimants.set(node, { term: term ?? 0, sinceNs: time });
+    else claimants.delete(node);
+    const [latest] = [...claimants].sort(([, a], [, b]) => b.term - a.term || b.sinceNs - a.sinceNs);
+    if (latest?.[0] !== changes.at(-1)?.node) changes.push({ node: latest?.[0], fromNs: time });
+  }
+  return changes.flatMap(({ node, fromNs }, index) => {
+    const toNs = changes[index + 1]?.fromNs ?? Number.POSITIVE_INFINITY;
+    return node === undefined ? [] : [{ node, fromNs, toNs }];
+  });
+}
+
+function uncuttableLinks(history: readonly Operation[]): readonly string[] {
+  const nodesByTarget = new Map<string, Set<string>>();
+  for (const { from, to, port, isOutside } of recordedConnections(history)) {
+    if (isOutside) addToSet(nodesByTarget, `${to}:${port}`, from);
+  }
+  return [...nodesByTarget].map(
+    ([to, nodes]) => `no fault can cut ${formatList([...nodes].sort())} off from ${to}, which is outside the cluster`,
+  );
+}

@@ -1,0 +1,51 @@
+import type { Overview } from '../overview.ts';
+import type { CheckerResult } from '../verdict.ts';
+import { minFailedAttempts } from './progress.ts';
+
+/** The load requested for a run, and whether the machine was too busy to sustain it. */
+export interface RequestedLoad {
+  readonly seconds: number;
+  /** Requested number of operations per second. */
+  readonly rate: number;
+  readonly isMachineTooBusy: boolean;
+}
+
+/**
+ * The number of successful operations a run needs before it can be judged valid. With fewer, bugs go unnoticed. In an experiment with ten runs and a
+ * planted stale-read bug, no run had caught it after 25 successes, four had after 50, and nine after 100.
+ */
+const minSuccesses = 50;
+/** A short run cannot reach the usual minimum of 50 successful operations. It needs only this many per second of run time. */
+const minSuccessesPerSecond = 2;
+const minSuccessRatio = 0.05;
+
+/**
+ * Downgrades a valid result of `checkProgress` to `unknown` if too few operations succeeded to trust it. A run normally needs 50 successes, and
+ * always at least 5% of its attempts. A short or low-rate run needs fewer than 50. It is also enough if half of the attempts succeeded, unless the
+ * machine was too busy to generate the requested load.
+ */
+export function requireMinSuccesses(
+  progress: CheckerResult,
+  { seconds, rate, isMachineTooBusy }: RequestedLoad,
+): CheckerResult {
+  const { attempted, answered } = progress.stats as { readonly attempted: number; readonly answered: number };
+  const target = Math.min(minSuccesses, minSuccessesPerSecond * seconds, (rate * seconds) / 2);
+  const needed = Math.max(minSuccessRatio * attempted, isMachineTooBusy ? target : Math.min(target, attempted / 2));
+  if (progress.valid !== true || answered >= needed) return progress;
+  const duration = seconds < 0.5 ? '' : ` in ${Math.round(seconds)} s`;
+  const reason = `only ${answered} of ${attempted} operations succeeded${duration}, too few for a verdict`;
+  return { ...progress, valid: 'unknown', reason };
+}
+
+/** Applies a run's limits to the result of the guards for a history from any source: enough successes, and some of each frequent operation. */
+export function requireMinSuccessesInHistory(guards: CheckerResult, overview: Overview): CheckerResult {
+  const { attempted, succeeded, declined, byFunction, startTime = 0, endTime } = overview;
+  const answered = [...declined.values()].reduce((sum, count) => sum + count, succeeded);
+  const load = { seconds: ((endTime ?? 0) - startTime) / 1e9, rate: Number.MAX_VALUE, isMachineTooBusy: false };
+  const { valid, reason } = requireMinSuccesses({ ...guards, stats: { attempted, answered } }, load);
+  const neverSucceeded = [...byFunction].find(
+    ([f, n]) => n.ok === 0 && !declined.has(f) && n.fail + n.info >= minFailedAttempts,
+  );
+  if (valid !== true || neverSucceeded === undefined) return { ...guards, valid, reason };
+  return { ...guards, valid: 'unknown', reason: `no ${neverSucceeded[0]} ever succeeded` };
+}

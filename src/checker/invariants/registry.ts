@@ -1,0 +1,167 @@
+import { isMissing } from '../../history/fields.ts';
+import { clientPairs, type Operation } from '../../history/operation.ts';
+import { type Checker, independently } from '../compose.ts';
+import { checkAvailability } from '../health/availability.ts';
+import { initialAt } from '../linearizability/model.ts';
+import type { CheckerResult } from '../verdict.ts';
+import { bankVocabulary, checkBank } from './bank.ts';
+import { checkCounter, counterVocabulary } from './counter.ts';
+import { checkLongFork, longForkVocabulary } from './long-fork.ts';
+import { checkMonotonicReads, monotonicVocabulary } from './monotonic-reads.ts';
+import { checkQueue, checkTotalQueue, queueVocabulary } from './queue.ts';
+import { checkSessions, sessionsVocabulary } from './sessions.ts';
+import { checkSet, setVocabulary } from './set.ts';
+import { checkSetFull } from './set-full.ts';
+import { checkUniqueIds, idsVocabulary } from './unique-ids.ts';
+import { type Numeric, returnsSum } from './values.ts';
+
+/** Test parameters that are not recorded in the history. */
+export interface InvariantOptions {
+  /** A single initial value for all keys, or a record that maps each key to its initial value. */
+  readonly initial?: unknown;
+  /** For `long-fork`: the number of keys in each read. */
+  readonly groupSize?: number;
+  /** For `bank`: the sum of all balances, and whether balances may be negative. */
+  readonly total?: Numeric;
+  readonly negativeBalances?: boolean;
+  /** For queues: whether elements may be delivered more than once. */
+  readonly atLeastOnce?: boolean;
+}
+
+/** A checker for one property of a data type such as a set or a queue. It is named after the equivalent Jepsen checker, if there is one. */
+export interface Invariant {
+  readonly name: string;
+  readonly summary: string;
+  /** The names of the operations that the checker supports, or null if it accepts any operation. */
+  readonly functions: readonly string[] | null;
+  checker(options: InvariantOptions): Checker;
+  /** Whether this checker applies to a history's operations. Used to select a checker when the user has not specified one. */
+  recognizes(history: readonly Operation[], functions: ReadonlySet<string>): boolean;
+}
+
+export const invariants: readonly Invariant[] = [
+  {
+    name: 'set',
+    summary: 'the last read of a set has every element whose add was acknowledged, and no other',
+    functions: setVocabulary.functions,
+    checker: (options) => fromInitial(options, checkSet),
+    recognizes: () => false,
+  },
+  {
+    name: 'set-full',
+    summary: 'every element of a set eventually becomes and stays visible; measures visibility latency',
+    functions: setVocabulary.functions,
+    checker: (options) => fromInitial(options, checkSetFull),
+    recognizes: (history, functions) =>
+      isSubset(functions, setVocabulary.functions) &&
+      (functions.has('add') || functions.has('broadcast') || functions.has('request')) &&
+      // Counters also use `add` and `read`, so require a read that returned a list. If no read returned a value at all, the two cannot be told apart,
+      // and this checker accepts the history too.
+      (history.some(isReadWhere((value) => Array.isArray(value))) ||
+        !history.some(isReadWhere((value) => !isMissing(value)))),
+  },
+  {
+    name: 'bank',
+    summary: 'transfers between accounts keep the total that every read shows',
+    functions: bankVocabulary.functions,
+    checker: (options) => (history) => checkBank(history, options),
+    recognizes: (_, functions) => isSubset(functions, ['transfer', 'read']) && functions.has('transfer'),
+  },
+  {
+    name: 'counter',
+    summary: 'every read of a counter lies between the acknowledged and the attempted additions',
+    functions: counterVocabulary.functions,
+    checker: (options) => fromInitial(options, checkCounter),
+    recognizes: (history, functions) =>
+      isSubset(functions, ['add', 'read']) &&
+      functions.has('add') &&
+      history.every(isNumberOrNil) &&
+      // If `add` returns the counter's new value, leave the history to the linearizability checker. It verifies those results too, whereas this
+      // checker looks only at reads.
+      !clientPairs(history).some((pair) => pair.invocation.f === 'add' && returnsSum(pair)),
+  },
+  {
+    name: 'unique-ids',
+    summary: 'no id is generated twice',
+    functions: idsVocabulary.functions,
+    checker: () => independently(checkUniqueIds),
+    recognizes: (_, functions) => isSubset(functions, ['generate']),
+  },
+  {
+    name: 'long-fork',
+    summary: 'no two reads see two writes in different orders',
+    functions: longForkVocabulary.functions,
+    checker: (options) => (history) => checkLongFork(history, options),
+    recognizes: (history, functions) =>
+      isSubset(functions, ['read', 'write']) &&
+      history.some(({ process, value }) => process !== 'nemesis' && Array.isArray(value)) &&
+      history.every(hasMicroOps),
+  },
+  {
+    name: 'monotonic-reads',
+    summary: 'a process never reads a lower value of a monotonic counter',
+    functions: monotonicVocabulary.functions,
+    checker: () => independently(checkMonotonicReads),
+    recognizes: () => false,
+  },
+  {
+    name: 'sessions',
+    summary: 'read your writes, monotonic reads, monotonic writes and writes follow reads, over registers',
+    functions: sessionsVocabulary.functions,
+    checker: (options) => (history) => checkSessions(history, options),
+    recognizes: () => false,
+  },
+  {
+    name: 'queue',
+    summary: 'no element is dequeued more often than it was enqueued',
+    functions: queueVocabulary.functions,
+    checker: (options) => fromInitial(options, checkQueue),
+    recognizes: () => false,
+  },
+  {
+    name: 'total-queue',
+    summary: 'every enqueued element is dequeued exactly once',
+    functions: queueVocabulary.functions,
+    checker: (options) => fromInitial(options, checkTotalQueue),
+    recognizes: (_, functions) => isSubset(functions, ['enqueue', 'dequeue', 'drain']) && functions.has('drain'),
+  },
+  {
+    name: 'availability',
+    summary: 'how many operations succeeded, the longest outage, and the time to the first success after each fault',
+    functions: null,
+    checker: () => (history) => checkAvailability(history),
+    recognizes: () => false,
+  },
+];
+
+/** Returns a checker that checks each key independently, starting from that key's initial value. */
+function fromInitial(
+  options: InvariantOptions,
+  check: (history: readonly Operation[], options: InvariantOptions) => CheckerResult,
+): Checker {
+  return independently((part) => {
+    const key = part.find((operation) => operation.key !== undefined)?.key;
+    return check(part, { ...options, initial: initialAt(options.initial, key) });
+  });
+}
+
+function isSubset(functions: ReadonlySet<string>, names: readonly string[]): boolean {
+  return functions.size > 0 && [...functions].every((f) => names.includes(f));
+}
+
+function isReadWhere(condition: (value: unknown) => boolean): (operation: Operation) => boolean {
+  return ({ type, f, value }) => type === 'ok' && f === 'read' && condition(value);
+}
+
+/** Whether the operation's value is a list of reads and writes, such as `[["r",0,null],["r",1,1]]`. Register operations never have such values. */
+function hasMicroOps({ process, value }: Operation): boolean {
+  if (process === 'nemesis' || isMissing(value)) return true;
+  const isMicroOp = (part: unknown): boolean => Array.isArray(part) && microOpNames.includes(part[0]);
+  return Array.isArray(value) && value.length > 0 && value.every(isMicroOp);
+}
+
+const microOpNames: readonly unknown[] = ['r', 'w', 'read', 'write'];
+
+function isNumberOrNil({ process, value }: Operation): boolean {
+  return process === 'nemesis' || isMissing(value) || typeof value === 'number' || typeof value === 'bigint';
+}

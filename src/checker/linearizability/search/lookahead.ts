@@ -1,0 +1,92 @@
+import type { Call } from '../model.ts';
+import type { SearchConfiguration } from './configuration.ts';
+
+/**
+ * Lets the search backtrack early for models whose state only grows until it is overwritten, such as logs. It looks ahead to reads that must happen
+ * before anything can overwrite or shrink the state. For example, if such a read returned [1, 2], then appending 2 to an empty log is a dead end,
+ * because [2] can never grow into [1, 2].
+ */
+export class Lookahead {
+  readonly #config: SearchConfiguration;
+  readonly #canReach: ((state: unknown, action: unknown) => boolean) | undefined;
+  /**
+   * Lookup tables indexed by call number. `#nextOverwriting[i]` is the first call at or after `i` that may overwrite or shrink the state.
+   * `#nextObserving[i]` is the first required read at or after `i`.
+   */
+  readonly #nextOverwriting: Int32Array;
+  readonly #nextObserving: Int32Array;
+  /** The open call that may shrink the state, if there is exactly one; otherwise -1. */
+  #onlyShrinking = -1;
+  /** The required reads that must happen before the state can shrink. */
+  readonly #upcomingReads: Call[] = [];
+
+  constructor(config: SearchConfiguration, canReach: ((state: unknown, action: unknown) => boolean) | undefined) {
+    this.#config = config;
+    this.#canReach = canReach;
+    const count = canReach === undefined ? 0 : config.calls.length;
+    this.#nextOverwriting = new Int32Array(count + 1).fill(count);
+    this.#nextObserving = new Int32Array(count + 1).fill(count);
+    for (let call = count - 1; call >= 0; call--) {
+      const observes = config.observes[call] === 1 && config.calls[call]?.required === true;
+      this.#nextOverwriting[call] = mayShrink(config, call) ? call : (this.#nextOverwriting[call + 1] as number);
+      this.#nextObserving[call] = observes ? call : (this.#nextObserving[call + 1] as number);
+    }
+  }
+
+  /** Whether lookahead is possible. The model must define `canReach`, which says whether a state can still grow into the one that a read returned. */
+  get isEnabled(): boolean {
+    return this.#canReach !== undefined;
+  }
+
+  /**
+   * Finds the upcoming reads that `isDeadEnd` tests against. Must be called again whenever the search moves. The first `count` entries of `open` are
+   * the open calls.
+   */
+  update(open: Int32Array, count: number): void {
+    const config = this.#config;
+    this.#onlyShrinking = -1;
+    this.#upcomingReads.length = 0;
+    for (let index = 0; index < count; index++) {
+      const call = open[index] as number;
+      if (!mayShrink(config, call)) continue;
+      if (this.#onlyShrinking !== -1) {
+        this.#onlyShrinking = -1;
+        return;
+      }
+      this.#onlyShrinking = call;
+    }
+    this.#findUpcomingReads(open, count);
+  }
+
+  /** Whether applying a call that results in the state `next` would make some required read impossible. */
+  isDeadEnd(call: number, next: number): boolean {
+    if (this.#onlyShrinking !== -1 && this.#onlyShrinking !== call) return false;
+    const state = this.#config.transitions.state(next);
+    return this.#upcomingReads.some((read) => this.#canReach?.(state, read.action) === false);
+  }
+
+  /**
+   * Collects the required reads that must complete before anything can overwrite the state. Considers the open reads and the next read to be invoked.
+   */
+  #findUpcomingReads(open: Int32Array, count: number): void {
+    const config = this.#config;
+    const opened = config.timeline.opened[config.position] as number;
+    const overwriting = this.#nextOverwriting[opened] as number;
+    const overwrittenFrom = config.calls[overwriting]?.invoked ?? Number.POSITIVE_INFINITY;
+    for (let index = 0; index < count; index++) {
+      const call = open[index] as number;
+      if (config.observes[call] === 1 && config.isRequired(call)) this.#addRead(call, overwrittenFrom);
+    }
+    this.#addRead(this.#nextObserving[opened] as number, overwrittenFrom);
+  }
+
+  #addRead(id: number, overwrittenFrom: number): void {
+    const call = this.#config.calls[id];
+    if (call !== undefined && call.completed < overwrittenFrom) this.#upcomingReads.push(call);
+  }
+}
+
+/** Whether a call can remove something from the model's state. */
+function mayShrink({ observes, isBlind, overwrites }: SearchConfiguration, call: number): boolean {
+  return overwrites[call] === 1 || (observes[call] === 0 && isBlind[call] === 0);
+}

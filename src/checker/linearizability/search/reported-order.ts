@@ -1,0 +1,94 @@
+import type { Pair } from '../../../history/operation.ts';
+import type { ObjectCalls } from '../calls.ts';
+import type { Call, SequentialModel } from '../model.ts';
+import type { Witness } from '../witness.ts';
+
+/** The maximum number of steps shown when an order is reported. The last steps are kept, because they matter most. */
+const maxSteps = 12;
+
+/** The longest order of operations that the model allows, as shown in the report. Operations are identified by their history index. */
+export interface ReportedOrder {
+  /** Number of earlier steps that are not listed. */
+  readonly earlier: number;
+  readonly steps: readonly { readonly operation: number; readonly description: string; readonly state: string }[];
+  /** The operations that must come next but are illegal in the last state. */
+  readonly stuck: readonly number[];
+  /**
+   * The cause of a stale read. `source` is the operation that wrote the returned value, and `newer` is the operation that overwrote it. Each is null
+   * if unknown.
+   */
+  readonly source: number | null;
+  readonly newer: number | null;
+  /** The number of other valid orders of the same length. */
+  readonly others: number;
+}
+
+/** Returns the longest order that the model allows, formatted for the report, or null if no order is known. */
+export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplaced }: Witness): ReportedOrder | null {
+  const order = orders?.find(({ blocked }) => blocked.includes(unplaced)) ?? orders?.[0];
+  if (orders === null || order === undefined) return null;
+  const { model, initial } = problem;
+  const { pairs, problem: full } = part;
+  const steps = order.steps.map(({ index, state }) => ({ call: ids[index] as number, state }));
+  const [blocked = none] = order.blocked;
+  const source = findWriters(part, ids[blocked] ?? none).at(-1) ?? none;
+  const finalState = model.describeState(steps.at(-1)?.state ?? initial);
+  const lastWriter = steps.find(({ state }) => model.describeState(state) === finalState)?.call ?? none;
+  const newer = source === none ? none : (findWriters(part, lastWriter).at(-1) ?? lastWriter);
+  // The order may start mid-history from an unknown state, and so omit the writes that make the read stale. In that case, prepend them: the write of
+  // the value that was read, and the write that replaced it.
+  const isNew = (call: number): boolean => call !== none && !steps.some((step) => step.call === call);
+  const before = initial === model.anyState ? [source, newer].filter(isNew) : [];
+  if (respectsRealTime(full.calls, [...before, ...steps.map(({ call }) => call)])) {
+    steps.unshift(...before.map((call) => ({ call, state: model.transition?.((full.calls[call] as Call).action).to })));
+  }
+  const operationOf = (call: number): number | null => (call === none ? null : operationIndex(pairs[call] as Pair));
+  return {
+    earlier: Math.max(0, steps.length - maxSteps),
+    steps: steps.slice(-maxSteps).map(({ call, state }) => ({
+      operation: operationIndex(pairs[call] as Pair),
+      description: full.model.describe((full.calls[call] as Call).action).brief,
+      state: model.describeState(state),
+    })),
+    stuck: order.blocked.map((index) => operationIndex(pairs[ids[index] as number] as Pair)),
+    source: operationOf(source),
+    newer: operationOf(newer),
+    others: orders.length - 1,
+  };
+}
+
+/** A sentinel for "no call". */
+export const none = -1;
+
+/** Returns the calls that may have written the state observed by `reader`, or an empty list if `reader` is not a read. */
+export function findWriters({ problem: { model, calls } }: ObjectCalls, reader: number): readonly number[] {
+  const read = calls[reader];
+  const observed = read && observedStateKey(model, read.action);
+  if (read === undefined || observed === null) return [];
+  return [...calls.keys()].filter((call) => {
+    const { action, invoked } = calls[call] as Call;
+    const to = invoked < read.completed ? (model.transition?.(action).to ?? null) : null;
+    return to !== null && model.stateKey(to) === observed;
+  });
+}
+
+/** Returns the key of the state that a read observed, or null if the action is not a read. */
+export function observedStateKey(model: SequentialModel, action: unknown): string | null {
+  const from = model.effect(action) === 'observe' ? (model.transition?.(action).from ?? null) : null;
+  return from === null ? null : model.stateKey(from);
+}
+
+/** Whether the order respects the calls' real-time order. */
+function respectsRealTime(calls: readonly Call[], order: readonly number[]): boolean {
+  let latest = Number.NEGATIVE_INFINITY;
+  return order.every((index) => {
+    const { invoked, completed } = calls[index] as Call;
+    latest = Math.max(latest, invoked);
+    return completed > latest;
+  });
+}
+
+/** Returns the number that identifies an operation in reports: its completion index, or its invocation index if it never completed. */
+export function operationIndex({ invocation, completion }: Pair): number {
+  return completion?.index ?? invocation.index;
+}

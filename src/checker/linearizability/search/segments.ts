@@ -1,0 +1,132 @@
+import { type Budget, isBudgetExhausted, withDeadline, withinBudget } from '../../budget.ts';
+import type { Call, Problem, SequentialModel } from '../model.ts';
+import type { LinearizationResult } from './search.ts';
+
+/**
+ * The maximum number of calls in a segment, and the maximum number of candidate orders kept at any time. A segment is the set of calls between two
+ * points at which no call is open. If either limit is exceeded, the general search is used instead.
+ */
+const maxSegmentCalls = 8;
+const maxPrefixes = 32;
+
+const budgetCheckInterval = 4096;
+
+/** A possible order of the calls processed so far, and the resulting state. */
+interface Prefix {
+  readonly state: unknown;
+  /** A bitmask of the calls in the current segment that have taken effect. It resets to 0 once all of them have. */
+  readonly applied: number;
+  /** The calls ordered so far, as a linked list that starts with the last call. Null if empty. */
+  readonly path: Path | null;
+}
+
+interface Path {
+  readonly call: number;
+  readonly previous: Path | null;
+}
+
+/**
+ * Checks histories in which few calls overlap, for example because the clients are spread over many keys. This is faster than the general search. It
+ * splits the history into segments wherever no call is open, and tries every order of the few calls in each segment. Only the possible end states
+ * carry over from one segment to the next. Returns null if any call is optional or too many calls overlap.
+ */
+export function decideBySegments(problem: Problem, budget: Budget): LinearizationResult | null {
+  let from = 0;
+  const run = (): LinearizationResult | null => {
+    const { calls, initial, model } = problem;
+    const step = withDeadline(budget, (state: unknown, action: unknown) => model.step(state, action));
+    let prefixes: readonly Prefix[] = [{ state: initial, applied: 0, path: null }];
+    let checkBudget = budgetCheckInterval;
+    while (from < calls.length) {
+      if (from >= checkBudget) {
+        checkBudget = from + budgetCheckInterval;
+        if (isBudgetExhausted(budget)) return { kind: 'gave-up', reason: 'time', explained: from };
+      }
+      const end = findSegmentEnd(calls, from);
+      if (end < 0) return null;
+      for (let remaining = end - from; remaining > 0; remaining--) {
+        prefixes = extendAll({ calls, model, step }, prefixes, from, end);
+        if (prefixes.length > maxPrefixes) return null;
+      }
+      if (prefixes.length === 0) return { kind: 'not-linearizable', explained: from };
+      from = end;
+    }
+    return { kind: 'linearizable', order: pathToOrder(prefixes[0]?.path ?? null, calls.length) };
+  };
+  return withinBudget(run, (reason) => ({ kind: 'gave-up', reason, explained: from }));
+}
+
+/** The inputs needed to try out orders: the problem's calls, its model, and a step function with a time limit. */
+interface Context extends Pick<Problem, 'calls' | 'model'> {
+  /** The model's step function. Throws BudgetExceeded when time runs out. */
+  step(state: unknown, action: unknown): readonly unknown[];
+}
+
+/**
+ * Returns the end of a segment: the first call after `from` that was invoked while no other call was open. Returns -1 if the segment is too long or
+ * contains an optional call.
+ */
+function findSegmentEnd(calls: readonly Call[], from: number): number {
+  let latest = Number.NEGATIVE_INFINITY;
+  for (let id = from; id < calls.length; id++) {
+    const { invoked, completed, required } = calls[id] as Call;
+    if (invoked > latest && id > from) return id;
+    if (!required || id === from + maxSegmentCalls) return -1;
+    if (completed > latest) latest = completed;
+  }
+  return calls.length;
+}
+
+/** Extends each candidate order by one more call from the segment, in every way that the model and real-time order allow. */
+function extendAll(context: Context, prefixes: readonly Prefix[], from: number, end: number): Prefix[] {
+  const next: Prefix[] = [];
+  const fullMask = (1 << (end - from)) - 1;
+  for (let index = 0; index < prefixes.length; index++) {
+    const prefix = prefixes[index] as Prefix;
+    for (let id = from; id < end; id++) {
+      const applied = prefix.applied | (1 << (id - from));
+      if (applied === prefix.applied || (fullMask > 1 && !mayComeNext(context.calls, id, prefix.applied, from, end)))
+        continue;
+      extendWith(context, prefix, id, applied === fullMask ? 0 : applied, next);
+    }
+  }
+  return next;
+}
+
+/** Extends the order `previous` with `call` and appends the results to `next`, skipping duplicates. */
+function extendWith(
+  { model, calls, step }: Context,
+  prefix: Prefix,
+  call: number,
+  applied: number,
+  next: Prefix[],
+): void {
+  const states = step(prefix.state, (calls[call] as Call).action);
+  for (let index = 0; index < states.length; index++) {
+    const state = states[index];
+    if (next.length === 0 || isNew(model, next, state, applied)) {
+      next.push({ state, applied, path: { call, previous: prefix.path } });
+    }
+  }
+}
+
+function isNew(model: SequentialModel, next: readonly Prefix[], state: unknown, applied: number): boolean {
+  const key = model.stateKey(state);
+  return !next.some((other) => other.applied === applied && model.stateKey(other.state) === key);
+}
+
+/** Whether a call may take effect next. Every call in the segment that completed before this one was invoked must already have taken effect. */
+function mayComeNext(calls: readonly Call[], id: number, applied: number, from: number, end: number): boolean {
+  const { invoked } = calls[id] as Call;
+  for (let other = from; other < end; other++) {
+    if ((applied & (1 << (other - from))) === 0 && (calls[other] as Call).completed < invoked) return false;
+  }
+  return true;
+}
+
+function pathToOrder(last: Path | null, count: number): Int32Array {
+  const order = new Int32Array(count);
+  let index = count;
+  for (let path = last; path !== null; path = path.previous) order[--index] = path.call;
+  return order;
+}

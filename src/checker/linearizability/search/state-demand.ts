@@ -1,0 +1,72 @@
+import type { Problem } from '../model.ts';
+import { none, type Transitions } from './transitions.ts';
+
+/**
+ * Lets the search detect dead ends early. For each object state, counts the remaining calls that must take effect and are legal only in that state,
+ * and the remaining calls that can produce it. For example, a read of 3 needs the state 3, and a write of 3 produces it.
+ */
+export class StateDemand {
+  /**
+   * `#from` holds the state that each required call needs. `#to` holds the state that each call produces. An entry is `none` if there is no such
+   * state.
+   */
+  readonly #from: Int32Array;
+  readonly #to: Int32Array;
+  readonly #consumers: Int32Array;
+  readonly #producers: Int32Array;
+
+  constructor(from: Int32Array, to: Int32Array, stateCount: number) {
+    this.#from = from;
+    this.#to = to;
+    this.#consumers = new Int32Array(stateCount);
+    this.#producers = new Int32Array(stateCount);
+    for (let call = 0; call < from.length; call++) this.count(call, 1);
+  }
+
+  /** Adds a call to the counts if `delta` is 1, or removes it if `delta` is -1. */
+  count(call: number, delta: number): void {
+    const from = this.#from[call] as number;
+    const to = this.#to[call] as number;
+    if (from !== none) this.#consumers[from] = (this.#consumers[from] as number) + delta;
+    if (to !== none) this.#producers[to] = (this.#producers[to] as number) + delta;
+  }
+
+  /**
+   * Whether leaving the current state by applying this call is a dead end. It is if another required call needs the current state and no remaining
+   * call can produce that state again.
+   */
+  isDeadEnd(call: number, isRequired: boolean, state: number): boolean {
+    if (this.#producers[state] !== 0) return false;
+    const selfCount = isRequired && this.#from[call] === state ? 1 : 0;
+    return (this.#consumers[state] as number) > selfCount;
+  }
+
+  /**
+   * Whether the search may assume that a call had no effect. It may not if the call is the only way left to reach a state that a required call needs.
+   */
+  canSkip(call: number, state: number): boolean {
+    const to = this.#to[call] as number;
+    return to === none || to === state || this.#consumers[to] === 0 || (this.#producers[to] as number) > 1;
+  }
+}
+
+/**
+ * Counts, for each state, the calls that need it and the calls that produce it. Returns null if the model does not declare the state before and after
+ * each action, or if the initial state is unknown.
+ */
+export function countStateDemand({ model, initial, calls }: Problem, transitions: Transitions): StateDemand | null {
+  const { anyState } = model;
+  // The counts are useless if the initial state is unknown (`anyState`), because every action is legal in that state.
+  if (model.transition === undefined) return null;
+  if (anyState !== undefined && model.stateKey(initial) === model.stateKey(anyState)) return null;
+  const from = new Int32Array(calls.length).fill(none);
+  const to = new Int32Array(calls.length).fill(none);
+  let stateCount = 0;
+  for (const [call, { action, required }] of calls.entries()) {
+    const transition = model.transition(action);
+    if (transition.from !== null && required) from[call] = transitions.stateNumber(transition.from);
+    if (transition.to !== null) to[call] = transitions.stateNumber(transition.to);
+    stateCount = Math.max(stateCount, (from[call] as number) + 1, (to[call] as number) + 1);
+  }
+  return new StateDemand(from, to, stateCount);
+}

@@ -1,0 +1,28 @@
+/**
+ * The sidecar of a docker-compose service that runs under the launcher. It is a service of the same project (see `compose-override.ts`), and owns the
+ * PID namespace of the other one.
+ *
+ * A program under the launcher needs a helper for its whole lifetime, and a power cut needs one that outlives it. So the helper runs here instead of
+ * in an agent, and agents send their requests through a socket. When the last agent disconnects, for whatever reason, all disk faults are undone.
+ */
+import { rmSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { createInterface } from 'node:readline';
+import { launcherHelper, sidecarSocket } from './helper.ts';
+
+const helper = launcherHelper();
+await helper.request('rest');
+
+let agentCount = 0;
+// Remove the stale socket that a restarted container still has.
+rmSync(sidecarSocket, { force: true });
+createServer((agent) => {
+  if (++agentCount === 1) void helper.request('rules');
+  agent.on('close', () => {
+    if (--agentCount === 0) void helper.request('rest');
+  });
+  createInterface({ input: agent })
+    .on('line', async (request) => void agent.write(`${await helper.request(request)}\n`))
+    .on('error', () => undefined);
+  agent.on('error', () => undefined);
+}).listen(sidecarSocket);

@@ -1,0 +1,322 @@
+import type Docker from 'dockerode';
+import tar from 'tar-stream';
+import { present } from '../../base/assert.ts';
+import { ChaosError } from '../../base/errors.ts';
+import {
+  type ClusterPlan,
+  type ImageSource,
+  imageOf,
+  type PlannedNode,
+  programOf,
+  type SystemDefinition,
+} from '../../system/definition.ts';
+import { settleAll } from './agent/promises.ts';
+import type { AgentState } from './agent/protocol.ts';
+import { type AgentLink, attachAgent } from './agent-link.ts';
+import { dataDirectory, getDataArchive, hasDataDirectory } from './collect.ts';
+import { type Engine, type Engines, engineForNode, engineMessage, type Labels, labelNames } from './engine.ts';
+import type { BaseImage } from './images/base-image.ts';
+import { imageCopier, type PodImages } from './images/images.ts';
+import { type InterceptedSyscalls, needsLauncher, withLauncher } from './launcher.ts';
+import { type ClusterNetwork, createNetwork } from './network.ts';
+import { agentControl, NodeProcess } from './node-process.ts';
+import type { Lifecycle, NodeWatch } from './node-watch.ts';
+import { type PlannedContainer, plannedContainer } from './planned-container.ts';
+import { type ContainerSettings, settingsOf } from './testcontainer.ts';
+
+/**
+ * A running node: two containers that share network and PID namespaces. The agent's container owns the namespaces and injects faults, so the node's
+ * container needs no extra capabilities or tools.
+ */
+export interface Pod {
+  readonly node: string;
+  /** The address at which clients reach the node. */
+  readonly address: string;
+  /** The networks that the node belongs to, by name or id. */
+  readonly networks: readonly string[];
+  /** The node's current address on each network. Empty while its container is stopped. */
+  readonly addresses: Readonly<Record<string, string>>;
+  readonly engine: Engine;
+  readonly link: AgentLink;
+  readonly state: AgentState;
+  /** Replaces the node's container with one created from the upgrade image. Resolves to that image's name and ID. */
+  readonly upgrade: () => Promise<string>;
+  readonly lifecycle: Lifecycle;
+  readonly process: NodeProcess;
+}
+
+interface PodsRequest {
+  readonly runId: string;
+  /** The names of all nodes. */
+  readonly nodes: readonly string[];
+  readonly system: SystemDefinition;
+  /** Returns the complete cluster plan. Called once all node addresses are known. */
+  readonly buildPlan: (nodes: readonly PlannedNode[]) => ClusterPlan;
+  readonly labels: Labels;
+  readonly images: PodImages;
+  /** The subnet to use. Null to find a free one. */
+  readonly subnet: string | null;
+  readonly watch: NodeWatch;
+  readonly intercepted: InterceptedSyscalls;
+  /** Called before each step. Throws if the cluster has been stopped. */
+  readonly throwIfStopped: () => void;
+  readonly onAgentStarted: (node: string, link: AgentLink) => void;
+  readonly onPodCreated: (pod: Pod) => void;
+  /** Waits until the dependencies are ready. The remaining pods are created afterwards. */
+  readonly waitForDependencies: () => Promise<void>;
+  /** Receives progress messages about slow steps, one line each. */
+  readonly log: (line: string) => void;
+}
+
+/**
+ * Creates the network, then the pods of the system's dependencies, and then all other pods in parallel. Reports each agent to `onAgentStarted` and each pod
+ * to `onPodCreated` as it is created, even if another one fails. On failure, waits for all creations in progress before rejecting, so that the cleanup finds
+ * everything.
+ */
+export async function createPods(engines: Engines, request: PodsRequest): Promise<ClusterNetwork> {
+  const { runId, nodes, system, labels, throwIfStopped } = request;
+  const resourceName = (suffix: string) => `raft-chaos-${runId}-${suffix}`.replace(/[^a-zA-Z0-9_.-]/g, '-');
+  const [{ docker: first }] = engines;
+  const network = await createNetwork(first, {
+    name: resourceName('network'),
+    labels,
+    nodeCount: nodes.length,
+    engineCount: engines.length,
+    subnet: request.subnet,
+  });
+  const plan = request.buildPlan(
+    nodes.map((name, index) => ({
+      name,
+      host: present(network.addresses[index], 'every node has an address'),
+    })),
+  );
+
+  const copyImageTo = imageCopier(first, request.log);
+  const containerSettings = async (
+    node: PlannedNode,
+    image: ImageSource | undefined,
+    builtImage: BaseImage | null,
+  ): Promise<ContainerSettings> => {
+    if (typeof image === 'object' && 'container' in image) return settingsOf(image.container(node, plan));
+    const { reference } = present(builtImage, 'every node has an image');
+    return { create: { Image: reference }, host: {}, archives: [] };
+  };
+
+  const createPod = async (planned: PlannedNode, index: number): Promise<void> => {
+    const { name: node, host: address } = planned;
+    const engine = engineForNode(engines, index);
+    const program = programOf(system, node);
+    const agentImage = request.images.agent.reference;
+    await copyImageTo(engine, agentImage);
+    throwIfStopped();
+    const { id: agentId, link } = await startAgent(engine, {
+      node,
+      address,
+      nodes: [...plan.nodes, ...plan.dependencies],
+      labels,
+      containerName: resourceName(`${node}-agent`),
+      image: agentImage,
+      networkId: network.id,
+    });
+    request.onAgentStarted(node, link);
+    if (needsLauncher(request.intercepted)) await link.request('disk', { impairments: [] });
+    const nodeOptions = {
+      intercepted: request.intercepted,
+      node,
+      labels,
+      agentId,
+      ...plannedContainer(program, planned, plan),
+    };
+    const { images } = request;
+    const image = images.dependencies.has(node) ? (images.dependencies.get(node) ?? null) : images.node;
+    const settings = await containerSettings(planned, imageOf(program, plan.options), image);
+    await copyImageTo(engine, settings.create.Image);
+    throwIfStopped();
+    const container = await startNodeContainer(engine, { ...nodeOptions, containerName: resourceName(node), settings });
+    const lifecycle = request.watch.lifecycle(node);
+    const process = new NodeProcess({ node, control: agentControl(link, address, program.port), container, lifecycle });
+    const upgrade = async (): Promise<string> => {
+      const image = system.administration?.upgradeTo ?? imageOf(system, plan.options);
+      const next = await containerSettings(planned, image, images.upgrade);
+      await copyImageTo(engine, next.create.Image);
+      const containerName = resourceName(`${node}-upgrade-${lifecycle.startCount}`);
+      const upgraded = await process.replace(async (previous) => {
+        const data = await getDataArchive(previous);
+        return startNodeContainer(engine, { ...nodeOptions, containerName, settings: next, data });
+      });
+      const { Config, Image } = await upgraded.inspect();
+      return `${Config.Image} (${Image.slice(0, 19)})`;
+    };
+    request.onPodCreated({
+      node,
+      address,
+      networks: [network.id],
+      addresses: { [network.id]: address },
+      engine,
+      link,
+      upgrade,
+      lifecycle,
+      process,
+      state: await link.request('state', {}),
+    });
+  };
+  const createAll = async (planned: readonly PlannedNode[]): Promise<void> => {
+    await settleAll(planned.map((node) => createPod(node, nodes.indexOf(node.name))));
+  };
+  if (plan.dependencies.length > 0) {
+    await createAll(plan.dependencies);
+    await request.waitForDependencies();
+  }
+  await createAll(plan.nodes);
+  return network;
+}
+
+interface CommonOptions {
+  readonly node: string;
+  readonly containerName: string;
+  readonly image: string;
+  readonly labels: Labels;
+}
+
+interface AgentOptions extends CommonOptions {
+  readonly networkId: string;
+  readonly address: string;
+  /** All nodes in the cluster, used to let them reach each other by name. */
+  readonly nodes: readonly PlannedNode[];
+}
+
+export function startAgent(
+  { docker, cgroup }: Engine,
+  options: AgentOptions,
+): Promise<{ id: string; link: AgentLink }> {
+  return startAgentContainer(docker, options, {
+    Hostname: options.node,
+    HostConfig: {
+      ...cgroup,
+      NetworkMode: options.networkId,
+      // Node names are resolved through /etc/hosts, which the node's container shares. DNS is not used, because a fault could cut off the DNS server.
+      ExtraHosts: options.nodes.map(({ name, host }) => `${name}:${host}`),
+    },
+    NetworkingConfig: { EndpointsConfig: { [options.networkId]: { IPAMConfig: { IPv4Address: options.address } } } },
+  });
+}
+
+/** Starts an agent in the namespaces of the existing container `attachedTo`. With `usesSidecar`, it injects disk faults through the sidecar. */
+export async function startAttachedAgent(
+  docker: Docker,
+  {
+    attachedTo,
+    usesSidecar,
+    ...options
+  }: CommonOptions & { readonly attachedTo: string; readonly usesSidecar: boolean },
+): Promise<AgentLink> {
+  const { link } = await startAgentContainer(docker, options, {
+    Env: ['RAFT_CHAOS_ATTACHED=yes', ...(usesSidecar ? ['RAFT_CHAOS_SIDECAR=yes'] : [])],
+    Labels: { [labelNames.attachedTo]: attachedTo },
+    HostConfig: { NetworkMode: `container:${attachedTo}`, PidMode: `container:${attachedTo}` },
+  });
+  return link;
+}
+
+async function startAgentContainer(
+  docker: Docker,
+  { node, containerName, image, labels }: CommonOptions,
+  createOptions: Omit<Docker.ContainerCreateOptions, 'name' | 'Image'>,
+): Promise<{ id: string; link: AgentLink }> {
+  try {
+    const container = await docker.createContainer({
+      ...createOptions,
+      name: containerName,
+      Image: image,
+      Labels: { ...createOptions.Labels, ...labels, [labelNames.node]: node, [labelNames.role]: 'agent' },
+      OpenStdin: true,
+      StdinOnce: true,
+      // Grant the agent only the two capabilities it needs. `Privileged` would be simpler, but an engine that itself runs in a container cannot grant
+      // it.
+      HostConfig: { ...createOptions.HostConfig, AutoRemove: true, CapAdd: ['NET_ADMIN', 'SYS_PTRACE'] },
+    });
+    const link = await attachAgent(docker, container.id, node);
+    try {
+      await container.start();
+    } catch (thrown) {
+      await link.close();
+      throw thrown;
+    }
+    return { id: container.id, link };
+  } catch (thrown) {
+    throw startError(`the agent of ${node}`, thrown);
+  }
+}
+
+interface NodeOptions extends PlannedContainer {
+  readonly node: string;
+  readonly containerName: string;
+  /** The container's settings. Must include the image. */
+  readonly settings: ContainerSettings;
+  readonly agentId: string;
+  readonly labels: Labels;
+  readonly intercepted: InterceptedSyscalls;
+  /** An archive of the initial data directory. Null or absent to start with an empty directory. */
+  readonly data?: NodeJS.ReadableStream | null;
+}
+
+/** Creates and starts the node's container. Resolves once the container is running, without waiting for the node to respond. */
+export async function startNodeContainer({ docker, cgroup }: Engine, options: NodeOptions): Promise<Docker.Container> {
+  const { node, agentId, command, files, settings, intercepted } = options;
+  const { host, archives } = settings;
+  try {
+    const { create, files: launcher } = needsLauncher(intercepted)
+      ? await withLauncher(docker, settings.create, command, intercepted)
+      : { create: { ...settings.create, ...(command === undefined ? {} : { Cmd: [...command] }) }, files: {} };
+    const container = await docker.createContainer({
+      ...create,
+      name: options.containerName,
+      Env: [...(create.Env ?? []), ...Object.entries(options.environment).map(([name, value]) => `${name}=${value}`)],
+      Labels: { ...options.labels, [labelNames.node]: node, [labelNames.role]: 'node' },
+      HostConfig: {
+        ...cgroup,
+        ...host,
+        NetworkMode: `container:${agentId}`,
+        PidMode: `container:${agentId}`,
+        // Force the `json-file` log driver. The harness reads the node's output through the engine, and the engine's default driver may not support
+        // that.
+        LogConfig: { Type: 'json-file', Config: {} },
+      },
+    });
+    for (const { tar, target } of archives) await container.putArchive(tar, { path: target });
+    const hasData = await hasDataDirectory(container);
+    await container.putArchive(createArchive({ ...files, ...launcher }, hasData ? [] : [dataDirectory]), { path: '/' });
+    if (options.data != null) await container.putArchive(options.data, { path: '/' });
+    await container.start();
+    return container;
+  } catch (thrown) {
+    throw startError(`the container of ${node}`, thrown, 'Check `image`, `command` and `files` of the system.');
+  }
+}
+
+function startError(subject: string, cause: unknown, remedy?: string): ChaosError {
+  if (cause instanceof ChaosError) return cause;
+  const options = remedy === undefined ? {} : { remedy };
+  return new ChaosError('not-started', `${subject} failed to start: ${engineMessage(cause)}`, { ...options, cause });
+}
+
+/** Converts an absolute path to an archive path, which is relative to the extraction directory. */
+function toArchivePath(path: string): string {
+  return path.replace(/^\/+/, '');
+}
+
+function createArchive(
+  files: Readonly<Record<string, string | Buffer>>,
+  directories: readonly string[],
+): NodeJS.ReadableStream {
+  const archive = tar.pack();
+  // The directories are world-writable, because the image's program may run as any user.
+  for (const path of directories) archive.entry({ name: toArchivePath(path), type: 'directory', mode: 0o777 });
+  for (const [path, content] of Object.entries(files)) {
+    const isProgram = typeof content !== 'string' || content.startsWith('#!');
+    archive.entry({ name: toArchivePath(path), mode: isProgram ? 0o755 : 0o644 }, content);
+  }
+  archive.finalize();
+  // The cast is safe: the archive is a readable stream, but its type comes from a different package.
+  return archive as unknown as NodeJS.ReadableStream;
+}

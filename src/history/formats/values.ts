@@ -1,0 +1,29 @@
+import type { OperationError } from '../operation.ts';
+import { bigintReplacer } from './json.ts';
+
+/**
+ * Converts an error to the native format. Accepts `:timeout`, `[:not-found "requested lease not found"]`, Maelstrom's `[14 "abort"]` or any other
+ * value.
+ */
+export function normalizeError(error: unknown): OperationError {
+  if (isError(error)) return error;
+  const [code, text] = Array.isArray(error) ? (error as readonly unknown[]) : [error, error];
+  const isCode = typeof code === 'string' || typeof code === 'number';
+  const hasSingleMessage = !Array.isArray(error) || error.length === 2;
+  return {
+    code: isCode ? String(code) : 'error',
+    message: hasSingleMessage && typeof text === 'string' ? text : quoteValue(error),
+  };
+}
+
+export function isError(error: unknown): error is OperationError {
+  if (typeof error !== 'object' || error === null) return false;
+  const { code, message } = error as Readonly<Record<string, unknown>>;
+  return typeof code === 'string' && typeof message === 'string';
+}
+
+/** Formats a value for use in an error message. */
+export function quoteValue(value: unknown): string {
+  const text = value === undefined ? 'nothing' : JSON.stringify(value, bigintReplacer);
+  return text.length > 80 ? `${text.slice(0, 77)}...` : text;
+}

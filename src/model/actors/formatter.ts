@@ -1,0 +1,130 @@
+import { present, unreachable } from '../../base/assert.ts';
+import type { DiagramStep } from '../model.ts';
+import type { InFlightMessage, StateView } from '../state-view.ts';
+import type { ActorSystem, SystemView } from './actor.ts';
+import type { ActorAction, ActorTransitions, Envelope } from './transitions.ts';
+
+/** Produces human-readable descriptions of an actor system's states and actions. */
+export class SystemFormatter<Local, Message, Input, History> {
+  readonly #system: ActorSystem<Local, Message, Input, History>;
+  readonly #transitions: ActorTransitions<Local, Message, Input, History>;
+
+  constructor(
+    system: ActorSystem<Local, Message, Input, History>,
+    transitions: ActorTransitions<Local, Message, Input, History>,
+  ) {
+    this.#system = system;
+    this.#transitions = transitions;
+  }
+
+  action(action: ActorAction): string {
+    switch (action.kind) {
+      case 'deliver': {
+        const { from, to, message } = this.#transitions.envelope(action.envelope);
+        return `${this.#name(to)} receives from ${this.#name(from)}: ${this.#system.formatter.message(message)}`;
+      }
+      case 'drop': {
+        const { from, to, message } = this.#transitions.envelope(action.envelope);
+        return `dropped from ${this.#name(from)} to ${this.#name(to)}: ${this.#system.formatter.message(message)}`;
+      }
+      case 'timeout':
+        return `${this.#name(action.node)}: ${this.#describeEvent(action)}`;
+      case 'input':
+        return `${this.#name(action.node)} receives a request: ${this.#describeEvent(action)}`;
+      case 'choice':
+        return `${this.#name(action.node)}: ${action.description}`;
+      case 'crash':
+        return `${this.#name(action.node)} crashes${action.description === '' ? '' : `, ${action.description}`}`;
+      case 'recover':
+        return `${this.#name(action.node)} restarts`;
+      default:
+        return unreachable(action);
+    }
+  }
+
+  state({ nodes, history }: SystemView<Local, History>, envelopes: readonly Envelope<Message>[]): string[] {
+    const { formatter } = this.#system;
+    const lines = nodes.map(({ id, up, timers, local }) => {
+      const timerLines = up && timers.length > 0 ? [`timers: ${timers.map(formatter.timer).join(', ')}`] : [];
+      return `${this.#name(id)}${up ? '' : ' (down)'}: ${[...formatter.local(local), ...timerLines].join('; ')}`;
+    });
+    for (const { from, to, message } of envelopes) {
+      lines.push(`in flight from ${this.#name(from)} to ${this.#name(to)}: ${formatter.message(message)}`);
+    }
+    return [...lines, ...formatter.history(history)];
+  }
+
+  view({ nodes, history }: SystemView<Local, History>, envelopes: readonly Envelope<Message>[]): StateView | null {
+    const { card, timer, history: formatHistory } = this.#system.formatter;
+    if (card === undefined) return null;
+    return {
+      nodes: nodes.map((node) => ({
+        ...card(node),
+        name: this.#name(node.id),
+        timers: node.up ? node.timers.map(timer) : [],
+      })),
+      messages: this.#countMessages(envelopes),
+      notes: formatHistory(history),
+    };
+  }
+
+  step(
+    before: SystemView<Local, History>,
+    after: SystemView<Local, History>,
+    action: ActorAction,
+    sent: readonly number[],
+  ): DiagramStep {
+    const { formatter } = this.#system;
+    const isMessage = action.kind === 'deliver' || action.kind === 'drop';
+    const envelope = isMessage ? this.#transitions.envelope(action.envelope) : null;
+    const lifeline = isMessage ? this.#transitions.envelope(action.envelope).to : action.node;
+    const previous = present(before.nodes[lifeline], 'the lifeline belongs to an actor');
+    const current = present(after.nodes[lifeline], 'the lifeline belongs to an actor');
+    return {
+      lifeline,
+      kind: action.kind,
+      label: this.#describeEvent(action),
+      message: isMessage && envelope !== null ? { id: action.envelope, from: envelope.from } : null,
+      sent: sent.map((id) => {
+        const { to, message } = this.#transitions.envelope(id);
+        return { id, to, label: formatter.message(message) };
+      }),
+      notes: action.kind === 'drop' ? [] : formatter.notes(previous.local, current.local),
+    };
+  }
+
+  #describeEvent(action: ActorAction): string {
+    const { formatter, timers, inputs } = this.#system;
+    switch (action.kind) {
+      case 'timeout':
+        return formatter.timer(present(timers[action.index], 'the timer is known'));
+      case 'input':
+        return formatter.input(present(inputs[action.index], 'the input is known').input);
+      case 'choice':
+        return action.description;
+      case 'crash':
+        return action.description === '' ? 'crash' : `crash, ${action.description}`;
+      case 'recover':
+        return 'restart';
+      case 'deliver':
+      case 'drop':
+        return formatter.message(this.#transitions.envelope(action.envelope).message);
+      default:
+        return unreachable(action);
+    }
+  }
+
+  #countMessages(envelopes: readonly Envelope<Message>[]): InFlightMessage[] {
+    const counts = new Map<string, InFlightMessage>();
+    for (const { from, to, message } of envelopes) {
+      const label = this.#system.formatter.message(message);
+      const key = `${from} ${to} ${label}`;
+      counts.set(key, { from, to, label, count: (counts.get(key)?.count ?? 0) + 1 });
+    }
+    return [...counts.values()];
+  }
+
+  #name(id: number): string {
+    return present(this.#system.names[id], 'an actor has a name');
+  }
+}

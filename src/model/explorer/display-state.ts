@@ -1,0 +1,74 @@
+import type { Model } from '../model.ts';
+import type { LogBox, NodeCard, StateView } from '../state-view.ts';
+
+/** A state as shown on the page: a graphical view if the model provides one, or lines of text otherwise. */
+export type DisplayState =
+  | ({ readonly kind: 'view' } & StateView)
+  | { readonly kind: 'lines'; readonly lines: readonly string[] };
+
+export function toDisplayState<State, Action>(model: Model<State, Action>, state: State): DisplayState {
+  const view = model.viewState?.(state) ?? null;
+  return view === null ? { kind: 'lines', lines: model.describeState(state) } : { kind: 'view', ...view };
+}
+
+/** Describes the differences between two states as text for screen readers. */
+export function describeChanges(before: DisplayState, after: DisplayState, lifelines: readonly string[]): string[] {
+  if (before.kind === 'lines' || after.kind === 'lines') return changedLines(before, after);
+  const changes = after.nodes.flatMap((node, index) => {
+    const previous = before.nodes[index];
+    return previous === undefined ? [] : cardChanges(previous, node).map((change) => `${node.name}: ${change}`);
+  });
+  const counts = new Map<string, number>();
+  countMessages(before, -1);
+  countMessages(after, 1);
+  for (const [text, count] of counts) {
+    if (count > 0) changes.push(`sent ${text}${count === 1 ? '' : `, ${count} times`}`);
+  }
+  return [...changes, ...newLines(before.notes, after.notes)];
+
+  function countMessages({ messages }: StateView, sign: number): void {
+    for (const { from, to, label, count } of messages) {
+      const text = `${lifelines[from]} → ${lifelines[to]}: ${label}`;
+      counts.set(text, (counts.get(text) ?? 0) + sign * count);
+    }
+  }
+}
+
+function cardChanges(before: NodeCard, after: NodeCard): string[] {
+  const changes: string[] = [];
+  if (before.status !== after.status) changes.push(`${before.status} → ${after.status}`);
+  for (const { name, value } of after.fields) {
+    const previous = before.fields.find((fact) => fact.name === name)?.value;
+    if (previous !== value)
+      changes.push(previous === undefined ? `${name} ${value}` : `${name} ${previous} → ${value}`);
+  }
+  if (before.log !== null && after.log !== null) changes.push(...logChanges(before.log, after.log));
+  return changes;
+}
+
+function logChanges(before: readonly LogBox[], after: readonly LogBox[]): string[] {
+  const firstDifference = after.findIndex((box, index) => !isSameEntry(box, before[index]));
+  const commonLength = firstDifference === -1 ? Math.min(before.length, after.length) : firstDifference;
+  const changes: string[] = [];
+  if (commonLength < before.length) changes.push(`log truncated from entry ${commonLength + 1} on`);
+  for (const [index, { term, label }] of after.entries()) {
+    if (index >= commonLength) changes.push(`entry ${index + 1} added: ${label}, term ${term}`);
+  }
+  return changes;
+}
+
+export function isSameEntry(box: LogBox, other: LogBox | undefined): boolean {
+  return other !== undefined && box.term === other.term && box.label === other.label;
+}
+
+function changedLines(before: DisplayState, after: DisplayState): string[] {
+  return newLines(linesOf(before), linesOf(after));
+}
+
+function linesOf(state: DisplayState): readonly string[] {
+  return state.kind === 'lines' ? state.lines : state.notes;
+}
+
+function newLines(before: readonly string[], after: readonly string[]): string[] {
+  return after.filter((line) => !before.includes(line));
+}

@@ -1,0 +1,150 @@
+import { addToList } from '../../base/multimap.ts';
+import { isRecord } from '../../base/value-checks.ts';
+import type { Operation, Pair } from '../../history/operation.ts';
+import type { Focus } from '../../system/story.ts';
+import type { AppendTrace } from '../trace.ts';
+
+/** A log entry involved in an anomaly. */
+export interface CitedEntry {
+  readonly index: number;
+  readonly term: number;
+  /**
+   * The client operation that wrote the entry. Null if the entry was found through a log index or message in the anomaly, rather than through an
+   * operation.
+   */
+  readonly operation: Pair | null;
+}
+
+interface EntryQuery {
+  readonly operation: Pair | null;
+  /** The period in which the entry may have been appended. */
+  readonly sinceNs: number;
+  readonly untilNs: number;
+  remainingMatches: number;
+  /**
+   * The JSON-encoded values to look for, one group per write. For example, writing 5 to key `x` gives the group `"x"`, `5`. An entry matches if its
+   * command contains every value in some group.
+   */
+  readonly groups: readonly (readonly string[])[];
+  /**
+   * The operation's JSON-encoded key, used as a fallback for entries whose values match no operation. A node may log a value that it computed, such
+   * as a counter's new total, instead of the value that the client sent.
+   */
+  readonly key: string | null;
+}
+
+/** The maximum number of log entries per operation. An operation that was retried or split has several entries. */
+const maxEntriesPerOperation = 4;
+
+/**
+ * Finds the log entries involved in an anomaly. Operations do not record their log indices, so entries are matched by the values they contain. The
+ * same command may appear in the log more than once.
+ */
+export class CitedEntries {
+  readonly all: CitedEntry[] = [];
+  /**
+   * The subset of `all` that the anomaly cites, either directly or through one of its operations. For these entries, the explanation also shows each
+   * replication step.
+   */
+  readonly primary: CitedEntry[] = [];
+  /**
+   * For each operation, the entries that matched it by value rather than only by key. An entry is listed under several operations if they ran
+   * concurrently and wrote the same values.
+   */
+  readonly #exact = new Map<Pair, CitedEntry[]>();
+  readonly #cited: ReadonlySet<number>;
+  readonly #queries: readonly EntryQuery[];
+  readonly #index: number | undefined;
+
+  constructor({ operations, anomaly, rule, cited }: Focus) {
+    this.#cited = cited;
+    this.#index = rule?.entry;
+    const operationQueries = operations.map((operation) => ({
+      operation,
+      sinceNs: operation.invocation.time ?? 0,
+      untilNs: (operation.completion?.type === 'ok' && operation.completion.time) || Number.POSITIVE_INFINITY,
+      remainingMatches: maxEntriesPerOperation,
+      groups: valuesWritten(operation.invocation),
+      key: keyOf(operation),
+    }));
+    const { message, messages = [] } = anomaly.details ?? {};
+    const namedMessages = [message, ...(Array.isArray(messages) ? messages : [])].filter(
+      (value) => typeof value === 'string',
+    );
+    this.#queries = [
+      ...operationQueries.filter(({ groups }) => groups.length > 0),
+      ...namedMessages.map((value) => ({
+        operation: null,
+        sinceNs: 0,
+        untilNs: Number.POSITIVE_INFINITY,
+        remainingMatches: maxEntriesPerOperation,
+        groups: [[JSON.stringify(value)]],
+        key: null,
+      })),
+    ];
+  }
+
+  /** Called for each entry that a node appends. */
+  onAppend(timeNs: number, index: number, { term, what }: AppendTrace['entries'][number]): void {
+    if (this.#queries.length === 0 && index !== this.#index) return;
+    if (this.all.some((entry) => entry.index === index && entry.term === term)) return;
+    if (index === this.#index) {
+      this.#add({ index, term, operation: null });
+      return;
+    }
+    const entryValues = new Set(what.match(/"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?|true|false/g));
+    const inWindow = this.#queries.filter(
+      ({ sinceNs, untilNs, remainingMatches }) => remainingMatches > 0 && sinceNs <= timeNs && timeNs <= untilNs,
+    );
+    const matching = inWindow.filter(({ groups }) =>
+      groups.some((values) => values.every((value) => entryValues.has(value))),
+    );
+    const [exact] = matching;
+    const query = exact ?? inWindow.find(({ key }) => key !== null && entryValues.has(key));
+    if (query === undefined) return;
+    query.remainingMatches--;
+    this.#add({ index, term, operation: query.operation });
+    for (const { operation } of matching) {
+      if (operation !== null) addToList(this.#exact, operation, { index, term, operation });
+    }
+  }
+
+  #add(entry: CitedEntry): void {
+    this.all.push(entry);
+    if (entry.operation === null || this.#cited.has(entry.operation.invocation.index)) this.primary.push(entry);
+  }
+
+  /**
+   * The entries that an operation may have written. Empty if the operation reached the limit on matching entries, because the match is then too
+   * ambiguous to trust.
+   */
+  writtenBy(operation: Pair): readonly CitedEntry[] {
+    const isAmbiguous = this.#queries.some((query) => query.operation === operation && query.remainingMatches === 0);
+    return isAmbiguous ? [] : (this.#exact.get(operation) ?? []);
+  }
+}
+
+/**
+ * Returns an operation's JSON-encoded key, for matching log entries by key alone. Returns null unless the operation succeeded. Without a completion
+ * time to bound the search, every later entry with that key would match.
+ */
+function keyOf({ invocation, completion }: Pair): string | null {
+  return invocation.key === undefined || completion?.type !== 'ok' ? null : JSON.stringify(invocation.key);
+}
+
+/** The values that an operation wrote, one group for each write. Empty for reads. */
+function valuesWritten({ f, key, value }: Operation): string[][] {
+  if (f === 'read' || f === 'deliveries') return [];
+  if (typeof value === 'string') return [[JSON.stringify(value)]];
+  if (isRecord(value) && typeof value['message'] === 'string') return [[JSON.stringify(value['message'])]];
+  if (Array.isArray(value) && value.every(Array.isArray)) {
+    return value.filter(([part]) => part !== 'r').map(([, ...written]) => scalarsIn(written));
+  }
+  const written = scalarsIn(value);
+  return written.length === 0 ? [] : [[...scalarsIn(key), ...written]];
+}
+
+function scalarsIn(value: unknown): string[] {
+  if (Array.isArray(value) || isRecord(value)) return Object.values(value).flatMap(scalarsIn);
+  return value === undefined || value === null ? [] : [JSON.stringify(value)];
+}

@@ -1,0 +1,263 @@
+import { formatDuration } from '../../base/format.ts';
+import type { StoryStep } from '../../system/story.ts';
+import type { MessageTrace } from '../trace.ts';
+import type { NodeView } from './cluster-view.ts';
+import type { ExplanationContext } from './context.ts';
+import { formatEntryRange } from './format.ts';
+
+type MessageDescription = Pick<StoryStep, 'words' | 'weight' | 'isWrong' | 'alike' | 'election'>;
+
+interface InFlight {
+  readonly sentNs: number;
+  readonly message: MessageTrace;
+  description: MessageDescription;
+}
+
+/** The delay after which a message counts as slow, in nanoseconds. A slow message that has not arrived by the end of the explanation counts as lost. */
+const slowAfterNs = 200e6;
+
+/** Follows each message from its sender to its receiver. */
+export class MessageTracker {
+  readonly #context: ExplanationContext;
+  readonly #inFlight = new Map<string, InFlight>();
+  /**
+   * The acknowledgements sent at the explanation's current timestamp. Checking them is deferred, because another trace line with the same timestamp may
+   * report that the entries are on disk.
+   */
+  #uncheckedAcks: InFlight[] = [];
+  /** Messages that appear to arrive before they were sent because of clock skew between machines. */
+  readonly #receivedEarly = new Set<string>();
+
+  constructor(context: ExplanationContext) {
+    this.#context = context;
+  }
+
+  record(timeNs: number, node: NodeView, message: MessageTrace): StoryStep[] {
+    const { event, id } = message;
+    const sent = this.#inFlight.get(id);
+    if (event === 'receive') {
+      if (sent === undefined) this.#receivedEarly.add(id);
+      this.#inFlight.delete(id);
+      return sent === undefined ? [] : [deliveredStep(timeNs, sent.sentNs, message, sent.description)];
+    }
+    const description = describeMessage(this.#context, node, message);
+    if (event === 'drop') return [lostStep(timeNs, message, description)];
+    if (this.#receivedEarly.delete(id)) return [deliveredStep(timeNs, timeNs, message, description)];
+    const inFlight = { sentNs: timeNs, message, description };
+    this.#inFlight.set(id, inFlight);
+    const isAck = message.kind === 'append-accepted' && description.isWrong !== true;
+    if (isAck && this.#context.view.isExact) this.#uncheckedAcks.push(inFlight);
+    return [];
+  }
+
+  /** Checks the acknowledgements sent before `timeNs`. By now, all trace lines that share their timestamp have been seen. */
+  advanceTo(timeNs: number): void {
+    const [oldestAck] = this.#uncheckedAcks;
+    if (oldestAck === undefined || oldestAck.sentNs >= timeNs) return;
+    for (const sent of this.#uncheckedAcks.splice(0)) {
+      const { from, term, index } = sent.message;
+      const sender = this.#context.view.node(from);
+      if (sender === undefined || sender.term !== term || sender.durable >= (index ?? 0)) continue;
+      sent.description = describeFalseAck(
+        this.#context,
+        sent.message,
+        sent.description,
+        `its log is durable only up to entry ${sender.durable}`,
+      );
+    }
+  }
+
+  /** The messages that were sent but have not arrived by `nowNs`. */
+  lostMessages(nowNs: number): StoryStep[] {
+    const overdue = [...this.#inFlight.values()].filter(({ sentNs }) => nowNs - sentNs >= slowAfterNs);
+    return overdue.map(({ sentNs, message, description }) => lostStep(sentNs, message, description));
+  }
+}
+
+function deliveredStep(
+  timeNs: number,
+  sentNs: number,
+  { from, to }: MessageTrace,
+  description: MessageDescription,
+): StoryStep {
+  const delayNs = timeNs - sentNs;
+  const words =
+    delayNs > slowAfterNs ? `${description.words}: delayed by ${formatDuration(delayNs)}` : description.words;
+  return { ...description, timeNs, sentNs, kind: 'message', nodes: [to], from, words };
+}
+
+/**
+ * Describes a message that never arrives. A lost vote or prevote request gets a higher priority in the explanation than a delivered one, because its loss
+ * may prevent an election.
+ */
+function lostStep(timeNs: number, { kind, from, to }: MessageTrace, description: MessageDescription): StoryStep {
+  const weight = kind.startsWith('request-') ? 3 : description.weight;
+  const alike = `${description.alike ?? `${kind} ${from} ${to}`} lost`;
+  const words = `${description.words}: message lost`;
+  return { ...description, timeNs, kind: 'lost', nodes: [to], from, words, weight, alike };
+}
+
+/** Describes a message at the time it is sent. */
+function describeMessage(context: ExplanationContext, sender: NodeView, message: MessageTrace): MessageDescription {
+  const { kind, from, to, term, index } = message;
+  switch (kind) {
+    case 'request-prevote':
+      return {
+        words: `${from} requests a pre-vote from ${to} for term ${term}`,
+        weight: 5,
+        election: 'considered',
+      };
+    case 'prevote':
+      return describePrevote(message);
+    case 'request-vote':
+      return { words: `${from} requests a vote from ${to} in term ${term}`, weight: 4, alike: `ask ${from} ${to}` };
+    case 'vote':
+      return describeVote(sender, message);
+    case 'timeout-now':
+      return { words: `${from} sends ${to} TimeoutNow to transfer leadership`, weight: 2 };
+    case 'append-entries':
+      return describeAppend(context, message);
+    case 'append-accepted':
+      return describeAck(context, sender, message);
+    case 'append-rejected':
+      return describeRejection(context, sender, message);
+    case 'install-snapshot':
+      return {
+        words: `${from} sends ${to} a snapshot up to entry ${index}`,
+        weight: 3,
+        alike: `snapshot ${from} ${to}`,
+      };
+    case 'snapshot-ack':
+      return { words: `${from} acknowledges to ${to} a chunk of the snapshot up to entry ${index}`, weight: 6 };
+    case 'commit':
+      return { words: `${from} sends ${to} commit index ${index}`, weight: 6 };
+    case 'forward':
+      return { words: `${from} forwards client requests to ${to}`, weight: 6 };
+    case 'forward-responses':
+      return { words: `${from} responds to the requests forwarded by ${to}`, weight: 6 };
+    case 'forward-read':
+      return { words: `${from} requests a read index from ${to}`, weight: 6 };
+    case 'read-index':
+      return {
+        words: `${from} sends ${to} ${index === null ? 'a read index rejection' : `read index ${index}`}`,
+        weight: 6,
+      };
+    default:
+      return { words: `${from} sends ${to} a message: ${kind}`, weight: 6 };
+  }
+}
+
+/** Describes a prevote response. It is marked as part of an attempted election, and is worth showing only if no actual election follows. */
+function describePrevote({ from, to, term, granted }: MessageTrace): MessageDescription {
+  const words =
+    granted === true ? `${from} grants ${to} a pre-vote for term ${term}` : `${from} denies ${to} a pre-vote`;
+  return { words, weight: 3, alike: `prevote ${from} ${to} ${granted}`, election: 'considered' };
+}
+
+function describeVote({ votes }: NodeView, { from, to, term, granted }: MessageTrace): MessageDescription {
+  if (granted !== true) {
+    return { words: `${from} denies ${to} its vote in term ${term}`, weight: 3, alike: `refusal ${from} ${to}` };
+  }
+  const other = votes.get(term);
+  if (other === undefined || other === to) return { words: `${from} votes for ${to} in term ${term}`, weight: 2 };
+  const before = other === from ? 'itself' : other;
+  const words = `${from} votes for ${to} in term ${term}, although it already voted for ${before} in that term`;
+  return { words, weight: 1, isWrong: true };
+}
+
+function describeAppend(
+  { cited }: ExplanationContext,
+  { from, to, index, entries = 0 }: MessageTrace,
+): MessageDescription {
+  const last = index ?? 0;
+  if (entries === 0) return { words: `${from} sends ${to} a heartbeat`, weight: 6, alike: `heartbeat ${from} ${to}` };
+  const isCited = cited.primary.some((entry) => entry.index <= last && entry.index > last - entries);
+  return { words: `${from} sends ${to} ${formatEntryRange(last - entries + 1, last)}`, weight: isCited ? 2 : 5 };
+}
+
+/** Describes why a follower rejects entries: either they come from a stale leader, or the follower lacks the entry that precedes them. */
+function describeRejection(
+  { view }: ExplanationContext,
+  { last, log }: NodeView,
+  { from, to, term, index }: MessageTrace,
+): MessageDescription {
+  const leader = view.node(to);
+  const prevIndex = index ?? 0;
+  const [followerTerm, leaderTerm] = [log.get(prevIndex)?.term, leader?.log.get(prevIndex)?.term];
+  let reason = `does not have entry ${prevIndex}`;
+  if (prevIndex === 0 || (leader !== undefined && (leader.term < term || leader.role !== 'leader')))
+    reason = `is already in term ${term}`;
+  else if (prevIndex > last) reason += `, because its log ends at ${last}`;
+  else if (followerTerm !== undefined && leaderTerm !== undefined && followerTerm !== leaderTerm)
+    reason = `has entry ${prevIndex} of term ${followerTerm} instead of term ${leaderTerm}`;
+  return { words: `${from} rejects entries from ${to}: it ${reason}`, weight: 3, alike: `refusal ${from} ${to}` };
+}
+
+/**
+ * Describes a follower's acknowledgement of entries. Most acknowledgements get a low priority in the explanation. Two kinds get a high one: a response to a
+ * snapshot, and a follower's first acknowledgement of an uncommitted entry that the anomaly cites.
+ */
+function describeAck(context: ExplanationContext, sender: NodeView, message: MessageTrace): MessageDescription {
+  const { log, pendingSnapshot } = sender;
+  const { from, to, index, term } = message;
+  const upTo = index ?? 0;
+  if (upTo === 0) return { words: `${from} responds to ${to} without acknowledging any entry`, weight: 6 };
+  const isFirstMention = context.cited.primary.some(
+    (entry) =>
+      entry.index <= upTo &&
+      log.get(entry.index)?.term === entry.term &&
+      !context.committedNs.has(entry.index) &&
+      context.isFirstMention(`accepted ${from} ${entry.index} ${entry.term} ${term}`),
+  );
+  const words = `${from} acknowledges entries up to ${upTo} to ${to}`;
+  const description: MessageDescription =
+    pendingSnapshot?.from === to && upTo <= pendingSnapshot.index
+      ? {
+          words: `${words}, in response to the snapshot up to ${pendingSnapshot.index}`,
+          weight: 2,
+          alike: `answer ${from} ${to} ${upTo === pendingSnapshot.index}`,
+        }
+      : { words, weight: isFirstMention ? 2 : 6 };
+  const reason = findAckDiscrepancy(context, sender, message);
+  return reason === null ? description : describeFalseAck(context, message, description, reason);
+}
+
+/**
+ * Checks whether a follower really has the entries that it acknowledges. Returns the discrepancy, such as `its log ends prevIndex 7`, or null if none is
+ * found.
+ *
+ * An acknowledgement from an earlier term is not checked. The log may have changed while that message was waiting for a disk write.
+ */
+function findAckDiscrepancy(
+  { view }: ExplanationContext,
+  sender: NodeView,
+  { to, index, term }: MessageTrace,
+): string | null {
+  const upTo = index ?? 0;
+  if (sender.term !== term) return null;
+  if (upTo > sender.last) return `its log ends at ${sender.last}`;
+  const leader = view.node(to);
+  if (leader?.role !== 'leader' || leader.term !== term) return null;
+  const conflictIndex = view.findConflict(sender, leader, upTo);
+  if (conflictIndex === null) return null;
+  return `it has entry ${conflictIndex} of term ${sender.log.get(conflictIndex)?.term} instead of term ${leader.log.get(conflictIndex)?.term}`;
+}
+
+/**
+ * Describes an acknowledgement of entries that the follower has not actually stored. Nodes often repeat these, so only two kinds are highlighted: a
+ * follower's first in a term, and its first that covers each entry cited by the anomaly.
+ */
+function describeFalseAck(
+  context: ExplanationContext,
+  { from, to, term, index }: MessageTrace,
+  description: MessageDescription,
+  reason: string,
+): MessageDescription {
+  const cited = context.cited.primary.filter((entry) => entry.index <= (index ?? 0));
+  const isFirstMention = [null, ...cited]
+    .map((entry) => context.isFirstMention(`false ${from} ${term} ${entry?.index}`))
+    .includes(true);
+  const words = `${description.words}, although ${reason}`;
+  if (isFirstMention) return { words, weight: 1, isWrong: true };
+  return { words, weight: 3, isWrong: true, alike: `false ${from} ${to}` };
+}

@@ -1,0 +1,308 @@
+import { formatList } from '../../checker/verdict.ts';
+import type { Pair } from '../../history/operation.ts';
+import type { TraceStory } from '../../system/observer.ts';
+import { type Focus, isRead, type StoryStep } from '../../system/story.ts';
+import {
+  formatTracedMembers,
+  type MembersTrace,
+  type RecoveredTrace,
+  type RoleTrace,
+  type SnapshotTrace,
+  type TraceEvent,
+} from '../trace.ts';
+import { CitedEntries } from './cited-entries.ts';
+import { type ClusterView, type NodeView, votingMembers } from './cluster-view.ts';
+import { ExplanationContext } from './context.ts';
+import { formatEntryRange, formatTracedEntry } from './format.ts';
+import { MessageTracker } from './messages.ts';
+
+/**
+ * How long a node may take to start an election after receiving prevotes from a majority, in nanoseconds. The explanation reports a longer delay as a
+ * violation.
+ */
+const slowAfterNs = 200e6;
+
+/**
+ * Explains an anomaly using the traces of the built-in Raft nodes. Checks each event against the state of all nodes and points out events that
+ * violate Raft.
+ */
+export class RaftExplainer implements TraceStory {
+  readonly #emit: (step: StoryStep) => void;
+  readonly #electionTimeoutNs: number;
+  readonly #context: ExplanationContext;
+  readonly #messages: MessageTracker;
+  /** The operations that were acknowledged to clients, keyed by the index and term of their log entries. */
+  readonly #acknowledged = new Map<string, Pair>();
+  /** The time at which each node reached a majority of prevotes. Includes only nodes that have not yet started an election. */
+  readonly #electable = new Map<string, number>();
+  #nowNs = 0;
+
+  /** `electionTimeoutMs` is the minimum election timeout. `view` starts out empty and is updated from the traces. */
+  constructor(view: ClusterView, electionTimeoutMs: number, focus: Focus, emit: (step: StoryStep) => void) {
+    this.#emit = emit;
+    this.#electionTimeoutNs = electionTimeoutMs * 1e6;
+    this.#context = new ExplanationContext(view, new CitedEntries(focus));
+    this.#messages = new MessageTracker(this.#context);
+  }
+
+  take(timeNs: number, event: TraceEvent): void {
+    const node = this.#context.view.node(event.node);
+    if (node === undefined) return;
+    this.#nowNs = timeNs;
+    this.#messages.advanceTo(timeNs);
+    if (event.event === 'start') {
+      this.#context.startedNs.set(node.name, timeNs);
+      // A node cannot start an election while it is down, so forget when it reached a majority of prevotes.
+      this.#electable.delete(node.name);
+    } else {
+      this.#checkElectionStarts(node);
+    }
+    if (event.event === 'append') {
+      for (const [offset, entry] of event.entries.entries())
+        this.#context.cited.onAppend(timeNs, event.index + offset, entry);
+    } else {
+      this.#explainEvent(node, event);
+    }
+    this.#context.view.apply(event);
+    this.#checkElectionStarts(node);
+    if (event.event === 'append') this.#explainAppend(node, event.index, event.index + event.entries.length - 1);
+  }
+
+  /**
+   * Describes what is wrong with an operation that was acknowledged to a client, or returns an empty string. A write's entries must be durable on a
+   * majority of nodes. A read must see everything committed before it began.
+   */
+  objectionTo(pair: Pair): string {
+    const { invocation, completion } = pair;
+    const entries = this.#context.cited.writtenBy(pair);
+    // A retry after a leader change can put one request in the log several times. Treat the copies that a majority holds as the ones acknowledged to
+    // the client. If there is no such copy, use them all.
+    const replicated = entries.filter(({ index, term }) => this.#context.describeMissingQuorum(index, term) === '');
+    for (const { index, term } of replicated.length > 0 ? replicated : entries)
+      this.#acknowledged.set(`${index} ${term}`, pair);
+    const node = this.#context.view.node(completion?.node ?? invocation.node ?? '');
+    if (node === undefined || invocation.f === 'deliveries') return '';
+    if (isRead(invocation)) return this.#context.describeStaleRead(node, invocation.time ?? 0);
+    const violations = entries.map(({ index, term }) => this.#context.describeMissingQuorum(index, term));
+    return violations.includes('') ? '' : (violations[0] ?? '');
+  }
+
+  /** Reports the messages that never arrived. */
+  finish(nowNs: number): void {
+    for (const step of this.#messages.lostMessages(nowNs)) this.#emit(step);
+  }
+
+  #explainEvent(node: NodeView, event: TraceEvent): void {
+    switch (event.event) {
+      case 'recovered':
+        this.#explainRestart(node, event);
+        break;
+      case 'role':
+        this.#explainRoleChange(node, event);
+        break;
+      case 'truncate':
+        this.#explainTruncation(node, event.index);
+        break;
+      case 'durable':
+        this.#explainDurable(node, event.index);
+        break;
+      case 'commit':
+        this.#explainCommit(node, event.commitIndex);
+        break;
+      case 'snapshot':
+        this.#explainSnapshot(node, event);
+        break;
+      case 'members':
+        this.#explainConfigChange(node, event);
+        break;
+      case 'send':
+      case 'receive':
+      case 'drop':
+        for (const step of this.#messages.record(this.#nowNs, node, event)) this.#emit(step);
+        return;
+      case 'append':
+      case 'start':
+        return;
+    }
+  }
+
+  #explainRestart({ name, durable }: NodeView, { boot, term, index, snapshot }: RecoveredTrace): void {
+    if (boot === 1) return;
+    const violation = durable > index ? `, although entry ${durable} was durable` : '';
+    const from = snapshot > 0 ? `the snapshot up to entry ${snapshot} and ` : '';
+    const words = `${name} restarts in term ${term}, from ${from}a log up to entry ${index}${violation}`;
+    this.#emit({ timeNs: this.#nowNs, kind: 'start', nodes: [name], words, weight: 2, isWrong: violation !== '' });
+  }
+
+  #explainRoleChange(node: NodeView, { role, term, leader, time }: RoleTrace): void {
+    const { name } = node;
+    if (role === 'leader') {
+      const votes = this.#describeVotes(node, term);
+      const violation = votes.violation || this.#electionViolation(node, term);
+      const words = `${name} becomes the leader of term ${term}${votes.words}${violation}`;
+      this.#emitEvent(name, 1, words, { isWrong: violation !== '', election: 'won' });
+    } else if (role === 'candidate') {
+      const words = `${name} starts an election in term ${term}`;
+      this.#emitEvent(name, 2, words, { alike: `election of ${name}`, election: 'begun' });
+    } else if (role === 'pre-candidate') {
+      const words = `${name} times out and requests pre-votes`;
+      this.#emitEvent(name, 3, words, { alike: `prevotes of ${name}`, election: 'considered' });
+    } else if (node.role === 'leader') {
+      const reason = term > node.term ? `: it has seen term ${term}` : '';
+      const violation = reason === '' ? this.#stepDownViolation(node, time) : '';
+      this.#emitEvent(name, 2, `${name} steps down${reason}${violation}`, { isWrong: violation !== '' });
+    } else if (leader !== null) {
+      this.#emitEvent(name, 4, `${name} follows ${leader} in term ${term}`);
+    }
+  }
+
+  /** Reports a node that has received prevotes from a majority but does not start an election. Called before and after each of the node's events. */
+  #checkElectionStarts(node: NodeView): void {
+    const { name, role, isJoint, prevotesFor, term } = node;
+    const last = this.#electable.get(name);
+    const isElectable =
+      role === 'pre-candidate' &&
+      !isJoint &&
+      prevotesFor.size > 0 &&
+      this.#context.view.isMajority([name, ...prevotesFor], node);
+    if (!isElectable) this.#electable.delete(name);
+    else if (last === undefined) this.#electable.set(name, this.#nowNs);
+    else if (this.#nowNs - last > slowAfterNs && this.#context.isFirstMention(`${name} could lead term ${term + 1}`)) {
+      const words = `${name} does not start an election in term ${term + 1}, although ${formatList([...prevotesFor])} granted it a pre-vote, which makes a majority`;
+      this.#emitEvent(name, 1, words, { isWrong: true });
+    }
+  }
+
+  /**
+   * Describes the votes that a node received in a term. `words` is the tally, such as ` with 2 of 5 votes`. `violation` is `, although that is not a majority`
+   * if the votes fall short, and empty otherwise. Both are empty in a joint configuration, where one tally cannot express the two majorities needed.
+   */
+  #describeVotes(node: NodeView, term: number): { readonly words: string; readonly violation: string } {
+    const voters = node.voters ?? this.#context.view.nodes.map(({ name }) => name);
+    if (node.isJoint || !voters.includes(node.name)) return { words: '', violation: '' };
+    const supporters = [node.name, ...(node.votesFor.get(term) ?? [])].filter((name) => voters.includes(name));
+    const words = voters.length === 1 ? '' : ` with ${supporters.length} of ${voters.length} votes`;
+    return {
+      words,
+      violation: this.#context.view.isMajority(supporters, node) ? '' : ', although that is not a majority',
+    };
+  }
+
+  /** Explains why a node should not have been elected, or returns an empty string. */
+  #electionViolation(node: NodeView, term: number): string {
+    const { view, cited } = this.#context;
+    const other = view.nodes.find(
+      (candidate) => candidate !== node && candidate.role === 'leader' && candidate.term === term,
+    );
+    if (other !== undefined) return `, although ${other.name} is also leader of that term`;
+    for (const { index, term: entryTerm } of cited.all) {
+      const committer = view.nodes.find(({ commit, log }) => commit >= index && log.get(index)?.term === entryTerm);
+      const isMissing = node.commit < index && node.log.get(index)?.term !== entryTerm;
+      if (committer !== undefined && entryTerm < term && isMissing)
+        return `, although it is missing entry ${index}, which ${committer.name} has committed`;
+    }
+    return '';
+  }
+
+  /**
+   * Explains why a leader should not have stepped down, or returns an empty string. A leader that hears from a majority must not step down unless it
+   * has been removed.
+   */
+  #stepDownViolation(node: NodeView, atNs: number): string {
+    const responders = [...node.lastResponseNs]
+      .filter(([, lastNs]) => atNs - lastNs < this.#electionTimeoutNs / 2)
+      .map(([id]) => id);
+    const hasQuorum = this.#context.view.isMajority([node.name, ...responders], node);
+    const isVoter = node.voters?.includes(node.name) ?? true;
+    // Do not flag a leader that steps down in a joint configuration. It needs separate majorities of the old and the new voters, so the single
+    // majority counted here does not prove that it had a quorum.
+    return hasQuorum && isVoter && !node.isJoint
+      ? `, although ${formatList(responders)} ${responders.length > 1 ? 'have' : 'has'} just responded, which makes a majority`
+      : '';
+  }
+
+  #explainAppend(node: NodeView, from: number, to: number): void {
+    for (const { index, term } of this.#context.cited.all) {
+      const entry = node.log.get(index);
+      if (index < from || index > to || entry?.term !== term) continue;
+      const weight = node.role === 'leader' ? 1 : 4;
+      this.#emitEvent(node.name, weight, `${node.name} appends ${formatTracedEntry(index, entry)}`, { isCited: true });
+    }
+  }
+
+  #explainDurable({ name, role, durable, log }: NodeView, upTo: number): void {
+    if (role !== 'leader') return;
+    for (const { index, term } of this.#context.cited.primary) {
+      if (index > durable && index <= upTo && log.get(index)?.term === term)
+        this.#emitEvent(name, 3, `${name} syncs entry ${index} to disk`, { isCited: true });
+    }
+  }
+
+  #explainCommit(node: NodeView, upTo: number): void {
+    const { cited, committedNs } = this.#context;
+    for (const index of new Set(cited.all.map((entry) => entry.index))) {
+      const entry = node.log.get(index);
+      if (index <= node.commit || index > upTo || entry === undefined) continue;
+      const isFirst = !committedNs.has(index);
+      if (isFirst) committedNs.set(index, this.#nowNs);
+      // Flag the commit as a violation if the entry is not durable on a majority. Do so only when all timestamps come from a single clock. With clock
+      // skew, a correct commit may appear to happen before the other nodes stored the entry.
+      const missingQuorum = isFirst ? this.#context.describeMissingQuorum(index, entry.term) : '';
+      const violation = this.#context.view.isExact ? missingQuorum : '';
+      const words = `${node.name} commits ${formatTracedEntry(index, entry)}${violation}`;
+      this.#emitEvent(node.name, isFirst ? 1 : 3, words, { isWrong: violation !== '', isCited: true });
+    }
+  }
+
+  #explainTruncation(node: NodeView, after: number): void {
+    const { name, last, commit, log } = node;
+    const cited = this.#context.cited.all.filter(({ index, term }) => index > after && log.get(index)?.term === term);
+    const acknowledged = cited.flatMap(({ index, term }) => this.#acknowledged.get(`${index} ${term}`) ?? [])[0];
+    const committed = commit > after ? `, although it had committed them up to ${commit}` : '';
+    const client =
+      acknowledged === undefined ? '' : `, including a write acknowledged to client ${acknowledged.invocation.process}`;
+    const leader = this.#context.view.leaderOf(node);
+    const dropped = log.get(after + 1);
+    const isSame = dropped !== undefined && leader?.log.get(after + 1)?.term === dropped.term;
+    const reason = isSame ? `despite no conflict with leader ${leader?.name}` : 'due to a conflict with the leader';
+    const words = `${name} truncates ${formatEntryRange(after + 1, last)}, ${reason}${committed || client}`;
+    const isWrong = isSame || (committed || client) !== '';
+    this.#emitEvent(name, cited.length > 0 ? 1 : 3, words, { isWrong, isCited: cited.length > 0 });
+  }
+
+  #explainSnapshot({ name }: NodeView, { index, installed }: SnapshotTrace): void {
+    if (installed) {
+      const words = `${name} installs a snapshot from the leader, replacing entries up to ${index}`;
+      this.#emitEvent(name, 2, words, { alike: `snapshot of ${name}` });
+      return;
+    }
+    const covered = this.#context.cited.all.find((entry) => entry.index <= index);
+    const isFirstMention =
+      covered !== undefined && this.#context.isFirstMention(`snapshot of ${covered.index} by ${name}`);
+    this.#emitEvent(name, isFirstMention ? 2 : 5, `${name} takes a snapshot at entry ${index}`, {
+      isCited: isFirstMention,
+    });
+  }
+
+  /**
+   * Describes a membership change. If more than one voter changes, Raft requires a joint configuration, in which both the old and the new majority
+   * must agree.
+   */
+  #explainConfigChange({ name, role, voters, isJoint }: NodeView, { members }: MembersTrace): void {
+    const next = votingMembers(members);
+    const before = voters ?? this.#context.view.nodes.map((node) => node.name);
+    const changed = [...before.filter((id) => !next.includes(id)), ...next.filter((id) => !before.includes(id))];
+    const isSettled = members.every(({ role }) => role === 'voter' || role === 'learner');
+    const skipsJointConsensus = role === 'leader' && isSettled && !isJoint && changed.length > 1;
+    const violation = skipsJointConsensus ? `, without joint consensus with ${before.join(', ')}` : '';
+    // Whether this node is the first to switch to these members. Followers that switch later get a lower priority in the explanation, because they only
+    // repeat the same change.
+    const isFirst = this.#context.isFirstMention(`members ${JSON.stringify(members)}`);
+    const words = `${name} applies a new configuration: ${formatTracedMembers(members)}${violation}`;
+    this.#emitEvent(name, role === 'leader' || isFirst ? 2 : 4, words, { isWrong: skipsJointConsensus });
+  }
+
+  #emitEvent(node: string, weight: StoryStep['weight'], words: string, overrides: Partial<StoryStep> = {}): void {
+    this.#emit({ timeNs: this.#nowNs, kind: 'event', nodes: [node], words, weight, ...overrides });
+  }
+}

@@ -1,0 +1,273 @@
+import { finalConfiguration, isJoint, latestConfiguration, votersOf } from '../../raft/protocol/configuration.ts';
+import type { Effect, Event, Step, Transition } from '../../raft/protocol/events.ts';
+import type { ClientRequest, Configuration, Entry } from '../../raft/protocol/messages.ts';
+import type { State } from '../../raft/protocol/state.ts';
+
+/** A bug that alters the correct protocol's state transitions. */
+export interface ProtocolBug extends BugDescription {
+  readonly target: 'protocol';
+  plant(step: Step): Step;
+}
+
+/**
+ * Planted bug: a leader acknowledges a broadcast as soon as the entry is appended. If the leader is deposed before replicating the entry, the message
+ * is lost.
+ */
+const lostAck: ProtocolBug = {
+  target: 'protocol',
+  name: 'lost-ack',
+  summary: 'the leader acknowledges a broadcast before it is replicated',
+  workload: 'broadcast',
+  // A leader loses acknowledged messages only while it is isolated and has not yet noticed, so isolate the leader frequently.
+  nemeses: ['partition:shape=isolate-leader:every=4:for=2'],
+  plant: (step) => (state, event) => {
+    const next = step(state, event);
+    const { role } = next.state;
+    if (role.name !== 'leader' || role.pending.length === 0) return next;
+    const earlyAcks: Effect[] = [];
+    for (const { index, origin, requestId } of role.pending.slice(role.pending.first, role.pending.last)) {
+      const reply = { ok: true, index, position: positionOf(next.state, index) } as const;
+      const afterWrite = next.state.lastWrite;
+      if (origin === state.config.id) earlyAcks.push({ type: 'reply', requestId, reply, afterWrite });
+      else {
+        const message = {
+          kind: 'forward-responses',
+          term: next.state.term,
+          responses: [{ requestId, reply }],
+        } as const;
+        earlyAcks.push({ type: 'send', to: origin, message, afterWrite });
+      }
+    }
+    const acknowledged: State = {
+      ...next.state,
+      role: { ...role, pending: role.pending.dropBefore(role.pending.last + 1) },
+    };
+    return { state: acknowledged, effects: [...next.effects, ...earlyAcks] };
+  },
+};
+
+/** Returns the position that the message at log index `index` will have, assuming the log does not change before that entry commits. */
+function positionOf({ log, commitIndex, applied }: State, index: number): number {
+  return applied.position + log.slice(commitIndex + 1, index).filter(({ kind }) => kind === 'message').length;
+}
+
+/** Planted bug: every node serves reads from its local state, without checking for newer commits. */
+const staleRead: ProtocolBug = {
+  target: 'protocol',
+  name: 'stale-read',
+  summary: 'every node serves reads from its local state, without contacting the leader',
+  workload: 'register',
+  nemeses: ['partition'],
+  plant: (step) => (state, event) => {
+    if (event.type !== 'read') return step(state, event);
+    const reply = { ok: true, index: state.commitIndex, position: state.applied.position } as const;
+    return { state, effects: [{ type: 'reply', requestId: event.requestId, reply, afterWrite: 0 }] };
+  },
+};
+
+/** Planted bug: a node immediately forgets its vote. A term can therefore have two leaders, each ignoring the other. */
+const forgottenVote: ProtocolBug = {
+  target: 'protocol',
+  name: 'forgotten-vote',
+  summary: 'a node does not persist its vote, so a term may have two leaders',
+  workload: 'broadcast',
+  // Two nodes must become candidates almost simultaneously, so use a narrow election timeout range.
+  nemeses: ['kill:target=leader:every=3:for=1'],
+  options: { 'election-timeout': '300ms..305ms' },
+  plant: (step) => (state, event) => {
+    const append = event.type === 'receive' && event.message.kind === 'append-entries' ? event.message : null;
+    if (append !== null && state.role.name === 'leader' && append.term === state.term) return { state, effects: [] };
+    const next = step(state, event);
+    const effects = next.effects.map((effect) =>
+      effect.type === 'persist' ? { ...effect, write: { ...effect.write, votedFor: null } } : effect,
+    );
+    return { state: { ...next.state, votedFor: null }, effects };
+  },
+};
+
+/**
+ * Planted bug: a leader changes the membership in a single step. Removed members are not notified, and they elect another leader if they form a
+ * majority of the old configuration. Joint consensus (section 6 of the Raft paper) prevents this.
+ */
+const hastyMembership: ProtocolBug = {
+  target: 'protocol',
+  name: 'hasty-membership',
+  summary: 'a leader changes the membership in one step, without joint consensus',
+  workload: 'broadcast',
+  nemeses: ['membership:shape=remove:target=majority:every=5:for=3'],
+  plant: (step) => (state, event) => {
+    const next = step(state, event);
+    const joint = latestConfiguration(next.state);
+    return isJoint(joint) ? skipJointConsensus(next, joint) : next;
+  },
+};
+
+/** Replaces the joint configuration in the last log entry with a configuration containing only the new members. */
+function skipJointConsensus({ state, effects }: Transition, joint: Configuration): Transition {
+  const settled = finalConfiguration(joint);
+  const replaceJoint = (entries: readonly Entry[]): readonly Entry[] =>
+    entries.map((entry) =>
+      entry.kind === 'configuration' && entry.configuration === joint ? { ...entry, configuration: settled } : entry,
+    );
+  const isMember = (node: string): boolean => settled.some(({ id }) => id === node);
+  const role =
+    state.role.name === 'leader'
+      ? { ...state.role, progress: state.role.progress.filter((_, index) => isMember(joint[index]?.id ?? '')) }
+      : state.role;
+  const { log } = state;
+  return {
+    state: {
+      ...state,
+      role,
+      log: log.truncate(log.last).append(replaceJoint(log.slice(log.last, log.last))),
+      configurations: state.configurations.with(-1, { index: log.last, configuration: settled }),
+    },
+    effects: effects.flatMap((effect): Effect[] => {
+      if (effect.type === 'configure') return [{ ...effect, configuration: settled }];
+      if (effect.type === 'persist') {
+        return [{ ...effect, write: { ...effect.write, entries: replaceJoint(effect.write.entries) } }];
+      }
+      if (effect.type !== 'send' || effect.message.kind !== 'append-entries') return [effect];
+      const message = { ...effect.message, entries: replaceJoint(effect.message.entries) };
+      return isMember(effect.to) ? [{ ...effect, message }] : [];
+    }),
+  };
+}
+
+/** Planted bug: a node skips the first log entry after a snapshot, both on restart and when installing a snapshot from the leader. */
+const forgetfulSnapshot: ProtocolBug = {
+  target: 'protocol',
+  name: 'forgetful-snapshot',
+  summary: 'a node that restores a snapshot skips the first entry after it',
+  workload: 'broadcast',
+  nemeses: ['kill', 'membership'],
+  options: { 'snapshot-every': '200' },
+  plant: (step) => (state, event) => {
+    const next = step(state, event);
+    const { logStart, commitIndex } = state;
+    if (logStart.index === 0 || commitIndex !== logStart.index) return next;
+    let skipped = 0;
+    const effects = next.effects.map((effect): Effect => {
+      if (effect.type !== 'deliver') return effect;
+      const remaining = effect.deliveries.filter(({ index }) => index > commitIndex + 1);
+      skipped += effect.deliveries.length - remaining.length;
+      return {
+        ...effect,
+        deliveries: remaining.map((delivery) => ({ ...delivery, position: delivery.position - skipped })),
+      };
+    });
+    const { applied } = next.state;
+    return { state: { ...next.state, applied: { ...applied, position: applied.position - skipped } }, effects };
+  },
+};
+
+/** Planted bug: a leader forgets sessions opened before its term, so it accepts duplicates of messages that its predecessor already committed. */
+const forgottenSessions: ProtocolBug = {
+  target: 'protocol',
+  name: 'forgotten-sessions',
+  summary: 'a new leader ignores existing sessions, so a retried message is delivered twice',
+  workload: 'sessions',
+  // These faults make leaders step down before responding, which causes clients to retry.
+  nemeses: ['kill:every=3:for=1', 'transfer:every=3:hops=10'],
+  plant: (step) => (state, event) => {
+    const { role } = state;
+    if (role.name !== 'leader') return step(state, event);
+    const stripSessions = (requests: readonly ClientRequest[]): readonly ClientRequest[] =>
+      requests.map((pending) =>
+        pending.request.type === 'broadcast' && (pending.request.stamp?.session ?? role.termStart) < role.termStart
+          ? { ...pending, request: { ...pending.request, stamp: null } }
+          : pending,
+      );
+    if (event.type === 'request') return step(state, { ...event, requests: stripSessions(event.requests) });
+    if (event.type !== 'receive' || event.message.kind !== 'forward') return step(state, event);
+    return step(state, { ...event, message: { ...event.message, requests: stripSessions(event.message.requests) } });
+  },
+};
+
+/**
+ * Planted bug: a follower acknowledges log entries before syncing them. If a majority loses power, acknowledged messages are lost. A leader still
+ * syncs its own entries before counting them toward a majority, so a single-node cluster is unaffected.
+ */
+const earlyAck: ProtocolBug = {
+  target: 'protocol',
+  name: 'early-ack',
+  summary: 'a node acknowledges entries before syncing them, so a power failure loses them',
+  workload: 'broadcast',
+  nemeses: ['power:target=all:call=1:every=4:for=1'],
+  plant: (step) => (state, event) => {
+    const next = step(state, event);
+    const effects = next.effects.map((effect) =>
+      effect.type === 'send' && effect.message.kind === 'append-accepted' ? { ...effect, afterWrite: 0 } : effect,
+    );
+    return { ...next, effects };
+  },
+};
+
+export const protocolBugs: readonly ProtocolBug[] = [
+  earlyAck,
+  lostAck,
+  staleRead,
+  forgottenVote,
+  hastyMembership,
+  forgetfulSnapshot,
+  forgottenSessions,
+];
+
+/**
+ * Planted bug: elections require a unanimous vote, and a leader steps down if any member stops responding. A single failed node therefore halts the
+ * cluster. The nodes never contradict each other, so the model checker cannot find this bug.
+ */
+export const unanimousQuorum: ProtocolBug = {
+  target: 'protocol',
+  name: 'unanimous-quorum',
+  summary: 'a leader needs every node instead of a majority, so one fault stops the cluster',
+  workload: 'broadcast',
+  nemeses: ['kill:target=one'],
+  plant: (step) => (state, event) => {
+    const candidate = withVote(state, event);
+    const voters = votersOf(latestConfiguration(state));
+    // The wrapped, correct protocol would make this node leader on a simple majority. To require unanimity, record each vote here, and call that
+    // protocol only once every voter has granted its vote.
+    if (candidate !== null && !voters.every((voter) => candidate.votes.includes(voter))) {
+      return { state: { ...state, role: candidate }, effects: [] };
+    }
+    return step(event.type === 'timeout' ? markAllUnresponsive(state, voters) : state, event);
+  },
+};
+
+type Candidate = State['role'] & { readonly name: 'candidate' | 'pre-candidate' };
+
+/** Returns the candidate role with the event's vote added, or null if the event carries no vote for this candidate. */
+function withVote({ role, term }: State, event: Event): Candidate | null {
+  if (event.type !== 'receive' || (role.name !== 'candidate' && role.name !== 'pre-candidate')) return null;
+  const { from, message } = event;
+  const isVote =
+    role.name === 'candidate'
+      ? message.kind === 'vote' && message.granted && message.term === term
+      : message.kind === 'prevote' && message.granted && message.term === term + 1;
+  return isVote ? { ...role, votes: [...role.votes, from] } : null;
+}
+
+/** Modifies a leader's state so that all voters appear unresponsive if any one of them is. */
+function markAllUnresponsive(state: State, voters: readonly string[]): State {
+  const { role, config } = state;
+  if (role.name !== 'leader') return state;
+  const members = latestConfiguration(state).map(({ id }) => id);
+  const isSilent = role.progress.some(({ missedQuorumChecks }, index) => {
+    const member = members[index] ?? '';
+    return missedQuorumChecks > 0 && member !== config.id && voters.includes(member);
+  });
+  if (!isSilent) return state;
+  const progress = role.progress.map((follower) => ({ ...follower, missedQuorumChecks: 1 }));
+  return { ...state, role: { ...role, progress } };
+}
+
+export interface BugDescription {
+  readonly name: string;
+  readonly summary: string;
+  /** The workload and nemeses that expose the bug. */
+  readonly workload: string;
+  readonly nemeses: readonly string[];
+  /** Node options that make the bug more likely to appear. User-specified options take precedence. */
+  readonly options?: Readonly<Record<string, string>>;
+}

@@ -1,0 +1,376 @@
+import { getOrCreate } from '../../base/multimap.ts';
+import type { RuleViolation } from '../../checker/protocol.ts';
+import type { RaftError } from '../../raft/errors.ts';
+import { latestConfiguration } from '../../raft/protocol/configuration.ts';
+import { type Message, type NodeId, payloadBytesOf } from '../../raft/protocol/messages.ts';
+import type { Leader, State } from '../../raft/protocol/state.ts';
+import { linkTimeouts, maxReconnectDelayMs, pingIntervalMs } from '../../raft/transport/limits.ts';
+import { isUrgent } from '../../raft/transport/transport.ts';
+import type { ActiveFaults, WatchedCluster } from '../../system/observer.ts';
+import type { NodeObserver, ProtocolObserver } from '../program/node-observer.ts';
+import { adminTimeoutMs, type NodeTiming, requestTimeoutMs } from '../program/settings.ts';
+import { hasMajority } from './liveness-monitor.ts';
+import type { ObservedStep } from './step-monitor.ts';
+
+/** The errors that the library retries. A caller sees them only when its timeout expires. */
+const retriedCodes = ['no-leader', 'not-leader', 'leadership-lost', 'transferring', 'leader-too-new', 'timeout'];
+/** The errors whose cause is in the request or in the log, and which other rules check. */
+const requestErrorCodes = ['session-expired', 'already-acknowledged', 'not-a-voter', 'bad-membership'];
+/** The grace period for the nodes' initial connections, and the interval between cluster health checks, in milliseconds. */
+const startupMs = 1000;
+const reviewIntervalMs = 20;
+const largeMessageBytes = 32 * 1024;
+
+/**
+ * Checks that every error, election and delay in a simulated cluster is explained by a fault. The simulator reports which nodes and links have faults.
+ *
+ * A node or link is healthy once its last fault ended long enough ago for the connections to be replaced. A member is serving if it is healthy, has a
+ * healthy link to the leader, and has caught up. The cluster is stable while the serving members are a majority. Then a call to a serving member must
+ * succeed promptly, and none of them may time out. Leadership transfers and membership changes among serving members do not end that state.
+ */
+export class AvailabilityMonitor {
+  readonly #check: (violation: RuleViolation) => void;
+  readonly #nowMs: () => number;
+  readonly #states = new Map<NodeId, State>();
+  /** The time from which a node, or a pair of nodes (see `pairOf`), is healthy. Infinity during a fault. */
+  readonly #healthyFromMs = new Map<string, number>();
+  readonly #recoveryMs: number;
+  readonly #maxElectionTimeoutMs: number;
+  /** When each node last set its election timer. */
+  readonly #timerStartMs = new Map<NodeId, number>();
+  /** The longest time that a call needs in a stable cluster. */
+  readonly #maxCallLatencyMs: number;
+  /** Whether the timeouts leave room for the latencies of the network and disks: for heartbeats and calls, and for an election. */
+  readonly #timeoutsSuffice: { readonly heartbeats: boolean; readonly elections: boolean };
+  /** The leader of the latest term, or the target of its transfer. */
+  #leader: { readonly node: NodeId; readonly term: number } | null = null;
+  /** The leader that last transferred leadership, and the time until which members may still wait for its responses. */
+  #predecessor = { node: '', untilMs: 0 };
+  /** For each serving member, the time from which its calls are checked. */
+  readonly #serving = new Map<NodeId, number>();
+  #stableSinceMs = Number.POSITIVE_INFINITY;
+  #lastReviewMs = 0;
+  /** The last time at which the load exceeded the limits of the leader, so that calls had to queue. */
+  #lastOverloadMs = Number.NEGATIVE_INFINITY;
+  /** The last times at which a message needed several round trips because of its size, and at which a snapshot was being sent. */
+  #lastLargeMessageMs = Number.NEGATIVE_INFINITY;
+  #lastSnapshotMs = Number.NEGATIVE_INFINITY;
+  /** For each healthy but lagging follower, its replication progress and when that last changed. */
+  readonly #lagging = new Map<NodeId, { readonly progress: string; readonly sinceMs: number }>();
+  /** One message in transit for each direction of a link, as a sample. */
+  readonly #inTransit = new Map<string, { readonly id: string; readonly kind: string; readonly sentMs: number }>();
+  /** For each node, the last time that its membership changed, that it installed a snapshot, and that one of its calls failed. */
+  readonly #lastEventMs = new Map<NodeId, { configured: number; installed: number; failed: number }>();
+  readonly #admin = { active: 0, overlappedMs: Number.NEGATIVE_INFINITY };
+
+  constructor(timing: NodeTiming, { nowMs, maxLatencyMs }: WatchedCluster, check: (violation: RuleViolation) => void) {
+    const { link, disk } = maxLatencyMs;
+    const [electionMs] = timing.electionTimeoutMs;
+    const { connectMs, idleMs: silenceMs } = linkTimeouts(timing.electionTimeoutMs);
+    const slackMs = electionMs - timing.heartbeatIntervalMs;
+    this.#check = check;
+    this.#maxElectionTimeoutMs = timing.electionTimeoutMs[1];
+    this.#nowMs = nowMs;
+    this.#recoveryMs = Math.max(silenceMs + pingIntervalMs, connectMs) + maxReconnectDelayMs + 8 * (link + disk);
+    this.#maxCallLatencyMs = 200 + 2 * timing.heartbeatIntervalMs + 20 * (link + disk);
+    const heartbeats = 2 * link < slackMs && this.#maxCallLatencyMs < adminTimeoutMs;
+    this.#timeoutsSuffice = { heartbeats, elections: heartbeats && 4 * (link + disk) < slackMs };
+  }
+
+  faultsChanged({ nodes, links }: ActiveFaults): void {
+    const active = new Set([...nodes, ...links.map(({ from, to }) => pairOf(from, to))]);
+    const nowMs = this.#nowMs();
+    for (const [key, fromMs] of this.#healthyFromMs) {
+      if (fromMs === Number.POSITIVE_INFINITY && !active.has(key))
+        this.#healthyFromMs.set(key, nowMs + this.#recoveryMs);
+    }
+    for (const key of active) this.#healthyFromMs.set(key, Number.POSITIVE_INFINITY);
+    const { node, untilMs } = this.#predecessor;
+    const isPartitioned = (other: NodeId) => active.has(pairOf(node, other));
+    if (nowMs < untilMs && (active.has(node) || [...this.#serving.keys()].some(isPartitioned))) this.#serving.clear();
+    this.#review();
+  }
+
+  /** Extends the observer of a node that is starting. */
+  observer(node: NodeId, protocol: ProtocolObserver): NodeObserver {
+    return {
+      ...protocol,
+      onStep: (before, after, events, effects) => {
+        protocol.onStep(before, after, events, effects);
+        this.#onStep(node, { before, after, events, effects });
+      },
+      onMessage: (event, from, to, message, id) => {
+        protocol.onMessage(event, from, to, message, id);
+        this.#onMessage(event, from, to, message, id);
+      },
+      onCall: (route) => this.#onCall(node, route),
+    };
+  }
+
+  #onStep(node: NodeId, { before, after, events, effects }: ObservedStep): void {
+    const nowMs = this.#nowMs();
+    this.#states.set(node, after);
+    const isConfigured = after.configurations !== before.configurations;
+    if (isConfigured) this.#lastEventsOf(node).configured = nowMs;
+    if (after.logStart.index > before.commitIndex) this.#lastEventsOf(node).installed = nowMs;
+    const isTimeout = events.some((event) => event.type === 'timeout' && event.timer === 'election');
+    const leader = this.#leader;
+    if (isTimeout && before.role.name !== 'leader' && this.#isServing(node)) {
+      this.#report('spurious-election', node, `${node} has an election timeout in term ${before.term}`);
+    }
+    if (isTimeout && before.role.name === 'pre-candidate') this.#checkTimer(node, before);
+    for (const effect of effects) {
+      if (effect.type === 'set-timer' && effect.timer === 'election') this.#timerStartMs.set(node, nowMs);
+      if (effect.type === 'send' && effect.message.kind === 'timeout-now' && node === leader?.node) {
+        this.#predecessor = { node, untilMs: nowMs + this.#maxElectionTimeoutMs };
+        this.#expectLeader(effect.to, effect.message.term + 1, this.#canTakeOver(effect.to));
+      }
+    }
+    const wasLeader = this.#leader?.node === node && before.role.name === 'leader' && before.term === this.#leader.term;
+    if (wasLeader && after.role.name !== 'leader' && after.term === before.term && this.#isServing(node)) {
+      this.#report('spurious-election', node, `${node} steps down in term ${after.term} without a successor`);
+    }
+    // The cause of a term change is checked on the node that started the new term.
+    const { role, term } = after;
+    if (role.name === 'leader' && term >= (this.#leader?.term ?? 0)) {
+      if (term !== this.#leader?.term || node !== this.#leader.node) this.#expectLeader(node, term, false);
+      if (role.transfer !== null && !this.#canTakeOver(role.transfer.to)) this.#expectLeader(node, term, false);
+      if (role.uncommittedBytes > after.config.maxUncommittedBytes || isWindowFull(after, role, this.#serving))
+        this.#lastOverloadMs = nowMs;
+    } else if (term > (this.#leader?.term ?? 0) && term > before.term) this.#expectLeader('', term, false);
+    if (isConfigured || nowMs - this.#lastReviewMs >= reviewIntervalMs) this.#review();
+  }
+
+  /** Checks that a pre-candidate, which has no reason to back off, times out within the configured range. */
+  #checkTimer(node: NodeId, { term }: State): void {
+    const setMs = this.#timerStartMs.get(node) ?? 0;
+    const waitedMs = Math.round(this.#nowMs() - setMs);
+    if (waitedMs <= this.#maxElectionTimeoutMs + 1 || !this.#isHealthy(node, setMs)) return;
+    const sentence = `${node} waits ${waitedMs} ms for pre-votes, although the maximum election timeout is ${this.#maxElectionTimeoutMs} ms`;
+    this.#check({ rule: 'election-timer', nodes: [node], sentence, term });
+  }
+
+  /** Checks a sample of the messages between healthy members. They must arrive. */
+  #onMessage(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, message: Message, id: string): void {
+    const key = `${from}>${to}`;
+    const sample = this.#inTransit.get(key);
+    const nowMs = this.#nowMs();
+    if (message.kind === 'install-snapshot') this.#lastSnapshotMs = nowMs;
+    if (isLarge(message)) this.#lastLargeMessageMs = nowMs;
+    if (event === 'receive') {
+      if (sample?.id === id) this.#inTransit.delete(key);
+      return;
+    }
+    if (sample !== undefined && nowMs - sample.sentMs <= this.#maxCallLatencyMs) return;
+    if (sample !== undefined && this.#timeoutsSuffice.heartbeats && this.#areConnected(from, to, sample.sentMs)) {
+      const sentence = `a message (${sample.kind}) from ${from} to ${to} has not arrived after ${Math.round(nowMs - sample.sentMs)} ms, although both nodes and their link are healthy`;
+      this.#check({ rule: 'stalled', nodes: [from, to], sentence });
+    }
+    if (isUrgent(message)) this.#inTransit.set(key, { id, kind: message.kind, sentMs: nowMs });
+    else this.#inTransit.delete(key);
+  }
+
+  /** Records the start of a call to a node's client API, such as `POST /write`. Returns the function that checks its outcome. */
+  #onCall(node: NodeId, route: string): (error: RaftError | null) => void {
+    const startMs = this.#nowMs();
+    const isAdmin = route === 'POST /members' || route === 'POST /transfer';
+    if (isAdmin && this.#admin.active++ > 0) this.#admin.overlappedMs = Number.POSITIVE_INFINITY;
+    return (error) => {
+      const nowMs = this.#nowMs();
+      const isOnlyAdminCall = this.#admin.overlappedMs < startMs;
+      if (isAdmin && --this.#admin.active === 0 && !isOnlyAdminCall) this.#admin.overlappedMs = nowMs;
+      // Only a client that numbers its own messages can send one that it has acknowledged.
+      if (error?.code === 'already-acknowledged' && route !== 'POST /broadcast') {
+        const sentence = `${route} on ${node} ${describeFailure(error)}, although its session had not seen the outcome`;
+        this.#check({ rule: 'spurious-error', nodes: [node], sentence });
+      }
+      if (error !== null && requestErrorCodes.includes(error.code)) return;
+      if (!isAdmin) this.#checkCall(node, route, startMs, error);
+      else if (
+        error !== null &&
+        isOnlyAdminCall &&
+        this.#isQuiescentSince(startMs) &&
+        this.#checkedFromMs(node) <= startMs
+      )
+        this.#report('spurious-error', node, `${route} on ${node} ${describeFailure(error)}`);
+      if (error !== null) this.#lastEventsOf(node).failed = nowMs;
+    };
+  }
+
+  #checkCall(node: NodeId, route: string, startMs: number, error: RaftError | null): void {
+    const nowMs = this.#nowMs();
+    const { installed, failed } = this.#lastEventsOf(node);
+    const elapsedMs = Math.round(nowMs - startMs);
+    // A call may wait behind an earlier one in the node's session, and then shares its fate. An application may have to reload after a snapshot.
+    if (Math.max(failed, installed + this.#recoveryMs) >= startMs) return;
+    const mustRetry =
+      error !== null && retriedCodes.includes(error.code) && (error.definite || route.startsWith('GET'));
+    if (mustRetry && elapsedMs < requestTimeoutMs - 1 && this.#isHealthy(node, startMs)) {
+      const sentence = `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms, although it could be retried for ${requestTimeoutMs} ms`;
+      this.#check({ rule: 'spurious-error', nodes: [node], sentence });
+    }
+    const fromMs = this.#checkedFromMs(node);
+    const wasLarge = this.#lastLargeMessageMs >= startMs - this.#maxCallLatencyMs;
+    const hasQueued = wasLarge || this.#lastOverloadMs >= startMs;
+    const isLate = !hasQueued && nowMs - Math.max(fromMs, startMs) > this.#maxCallLatencyMs;
+    if (error === null) {
+      if (isLate && fromMs <= startMs) this.#report('stalled', node, `${route} on ${node} takes ${elapsedMs} ms`);
+      return;
+    }
+    // A call that began before the cluster was stable may have been lost. But if it certainly had no effect, it should have been retried since.
+    const isExpected =
+      (hasQueued && elapsedMs >= requestTimeoutMs - 1) || (wasLarge && error.code === 'leadership-lost');
+    if ((fromMs <= startMs && !isExpected) || (isLate && error.definite))
+      this.#report('spurious-error', node, `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms`);
+  }
+
+  /** Expects `node` to lead `term`. Unless that is planned, the cluster is not stable until the members have caught up with it. */
+  #expectLeader(node: NodeId, term: number, isPlanned: boolean): void {
+    this.#leader = { node, term };
+    this.#lagging.clear();
+    if (!isPlanned) this.#serving.clear();
+    this.#review();
+  }
+
+  #canTakeOver(node: NodeId): boolean {
+    const since = this.#nowMs();
+    return (
+      this.#timeoutsSuffice.elections &&
+      this.#isServing(node) &&
+      [...this.#serving.keys()].every((other) => other === node || this.#isLinked(node, other, since))
+    );
+  }
+
+  /** Updates the set of serving members and whether they are a majority. */
+  #review(): void {
+    const nowMs = this.#nowMs();
+    this.#lastReviewMs = nowMs;
+    const { node: leader = '', term = 0 } = this.#leader ?? {};
+    const state = this.#states.get(leader);
+    const members = state === undefined ? [] : latestConfiguration(state).map(({ id }) => id);
+    const isReachable = (node: NodeId) =>
+      this.#isLinked(leader, node, nowMs) && (node === leader || members.includes(node));
+    for (const node of this.#serving.keys()) if (!isReachable(node)) this.#serving.delete(node);
+    if (state?.role.name === 'leader' && state.term === term && this.#timeoutsSuffice.heartbeats) {
+      const { role } = state;
+      for (const [index, node] of members.entries()) {
+        if (isReachable(node)) this.#reviewMember(node, index, state, role);
+        else this.#lagging.delete(node);
+      }
+    }
+    const serving = [...this.#serving.keys()];
+    const isStable =
+      this.#serving.has(leader) &&
+      state?.configurations.every(({ configuration }) => hasMajority(configuration, serving));
+    this.#stableSinceMs = isStable ? Math.min(this.#stableSinceMs, nowMs) : Number.POSITIVE_INFINITY;
+  }
+
+  #reviewMember(node: NodeId, index: number, state: State, role: Leader): void {
+    const nowMs = this.#nowMs();
+    const { match = 0, next, mode } = role.progress[index] ?? {};
+    const isLeader = node === state.config.id;
+    const memberState = this.#states.get(node);
+    const hasCaughtUp =
+      isLeader ||
+      (match >= state.commitIndex && memberState?.role.name === 'follower' && memberState.role.leader !== null);
+    const hasSameMembers = memberState?.configurations.at(-1)?.index === state.configurations.at(-1)?.index;
+    const mayServe = hasCaughtUp && hasSameMembers && state.commitIndex >= role.termStart && role.transfer === null;
+    if (mayServe && !this.#serving.has(node)) this.#serving.set(node, nowMs);
+    if (isLeader || match === state.log.last) {
+      this.#lagging.delete(node);
+      return;
+    }
+    const progress = `${match} ${mode?.name === 'snapshot' ? mode.offset : mode?.name === 'probe' ? next : ''}`;
+    const lag = this.#lagging.get(node);
+    if (lag?.progress !== progress) this.#lagging.set(node, { progress, sinceMs: nowMs });
+    else if (nowMs - lag.sinceMs > this.#maxCallLatencyMs + this.#recoveryMs) {
+      const sentence = `${state.config.id} is leader of term ${state.term}, but follower ${node} has made no progress for ${Math.round(nowMs - lag.sinceMs)} ms, although it is behind and both nodes and their link are healthy`;
+      this.#check({ rule: 'stalled', nodes: [state.config.id, node], sentence, term: state.term });
+    }
+  }
+
+  #report(rule: RuleViolation['rule'], node: NodeId, problem: string): void {
+    const forMs = Math.round(this.#nowMs() - this.#stableSinceMs);
+    const serving = [...this.#serving.keys()].sort().join(' ');
+    const sentence = `${problem}, although a majority has been healthy and connected to its leader for ${forMs} ms (now ${serving})`;
+    this.#check({ rule, nodes: [node], sentence });
+  }
+
+  /** The time since which the node has been serving in a stable cluster, or Infinity if it is not. */
+  #checkedFromMs(node: NodeId): number {
+    return Math.max(this.#stableSinceMs, this.#serving.get(node) ?? Number.POSITIVE_INFINITY);
+  }
+
+  #isServing(node: NodeId): boolean {
+    return this.#checkedFromMs(node) <= this.#nowMs();
+  }
+
+  #isHealthy(key: string, sinceMs: number): boolean {
+    return (this.#healthyFromMs.get(key) ?? startupMs) <= sinceMs;
+  }
+
+  #isLinked(first: NodeId, other: NodeId, sinceMs: number): boolean {
+    return (
+      this.#isHealthy(first, sinceMs) &&
+      this.#isHealthy(other, sinceMs) &&
+      this.#isHealthy(pairOf(first, other), sinceMs)
+    );
+  }
+
+  /** Whether the transport has had no reason since `sinceMs` to lose a message between two nodes. */
+  #areConnected(first: NodeId, other: NodeId, sinceMs: number): boolean {
+    const isSettled = (node: NodeId): boolean => {
+      const state = this.#states.get(node);
+      const members = state === undefined ? [] : latestConfiguration(state).map(({ id }) => id);
+      const { configured, installed } = this.#lastEventsOf(node);
+      return (
+        members.includes(first) &&
+        members.includes(other) &&
+        Math.max(configured, installed) + this.#recoveryMs < sinceMs
+      );
+    };
+    return this.#isLinked(first, other, sinceMs) && isSettled(first) && isSettled(other);
+  }
+
+  /** Whether there has been no fault, overload or snapshot transfer since `sinceMs`. A transfer or a membership change may need every node. */
+  #isQuiescentSince(sinceMs: number): boolean {
+    const isHealthy = [...this.#healthyFromMs.values()].every((fromMs) => fromMs <= sinceMs);
+    return (
+      isHealthy &&
+      this.#timeoutsSuffice.elections &&
+      Math.max(this.#lastOverloadMs, this.#lastLargeMessageMs, this.#lastSnapshotMs) < sinceMs
+    );
+  }
+
+  #lastEventsOf(node: NodeId) {
+    const never = Number.NEGATIVE_INFINITY;
+    return getOrCreate(this.#lastEventMs, node, () => ({ configured: never, installed: never, failed: never }));
+  }
+}
+
+function pairOf(first: NodeId, other: NodeId): string {
+  return first < other ? `${first} ${other}` : `${other} ${first}`;
+}
+
+function isLarge(message: Message): boolean {
+  if (message.kind === 'append-entries')
+    return message.entries.some((entry) => payloadBytesOf(entry) > largeMessageBytes);
+  if (message.kind !== 'forward') return false;
+  return message.requests.some(
+    ({ request }) => request.type === 'broadcast' && request.payload.length > largeMessageBytes,
+  );
+}
+
+function describeFailure({ code, definite }: RaftError): string {
+  return `${definite ? 'fails' : 'ends with an unknown outcome'} (${code})`;
+}
+
+/** Whether a serving follower lacks more entries than the leader may send without waiting for an acknowledgement. */
+function isWindowFull(state: State, { progress }: Leader, serving: ReadonlyMap<NodeId, unknown>): boolean {
+  const { maxInflightMessages, id: self } = state.config;
+  return latestConfiguration(state).some(({ id }, index) => {
+    const { mode, match = 0 } = progress[index] ?? {};
+    const isFull = mode?.name === 'replicate' && mode.inflight >= maxInflightMessages;
+    return id !== self && serving.has(id) && isFull && state.log.last - match > maxInflightMessages;
+  });
+}

@@ -1,0 +1,282 @@
+import { getOrCreate } from '../../base/multimap.ts';
+import type { RuleViolation } from '../../checker/protocol.ts';
+import type { BroadcastInfo, RequestResult } from '../../raft/member.ts';
+import { latestConfiguration } from '../../raft/protocol/configuration.ts';
+import type { Delivery, Effect, Event } from '../../raft/protocol/events.ts';
+import type { Message, NodeId, SessionStamp } from '../../raft/protocol/messages.ts';
+import type { State } from '../../raft/protocol/state.ts';
+import {
+  checkAckDelivered,
+  checkCompaction,
+  checkDeliveredOnce,
+  checkReadApplied,
+  checkReadFreshness,
+  checkReadQuorum,
+  checkRejectedNotDelivered,
+  checkRequestIdUnique,
+  checkStopsAfterFailure,
+  stuckRequestViolation,
+} from './guarantees.ts';
+
+/** Checks the Raft library's responses to its callers against what the nodes actually do. */
+export class CallerMonitor {
+  readonly #check: (violation: RuleViolation | null) => void;
+  readonly #incarnations = new Map<NodeId, Incarnation>();
+  /** For each node, the last message position that its application has saved, and whether the application has failed since the node started. */
+  readonly #applications = new Map<NodeId, { persistedPosition: number; hasFailed: boolean }>();
+  /**
+   * When each node last sent a response to a leader, keyed first by that leader and its term, then by the responding node. Times are logical: they
+   * come from a counter of observed steps and responses.
+   */
+  readonly #responseTimes = new Map<string, Map<NodeId, number>>();
+  /** The latest term in which any node has responded to a leader. */
+  #latestTerm = 0;
+  /** The number of steps and responses observed so far across all nodes. Used as a logical clock to order events. */
+  #logicalTime = 0;
+  /** The position of the last message committed on any node. */
+  #committedPosition = 0;
+  /** The fingerprints of all delivered messages, in position order. Positions are one-based. */
+  readonly #delivered: number[] = [];
+  /** The position at which each session message was delivered, keyed by its session ID and sequence number packed into one number. */
+  readonly #sessionPositions = new Map<number, number>();
+  /**
+   * How many more times each message may be delivered, keyed by a hash of the message. Each broadcast adds one. Each delivery subtracts one, and so
+   * does each failure that is reported as having had no effect. A negative count is a violation.
+   */
+  readonly #allowedDeliveries = new Map<number, number>();
+
+  /** `check` is called with the result of each comparison: a violation, or null. */
+  constructor(check: (violation: RuleViolation | null) => void) {
+    this.#check = check;
+  }
+
+  /**
+   * Records that a node has started. `isNew` means that this monitor has not seen the node before. Its log may then hold messages whose broadcasts
+   * were never observed, so each of them is allowed one delivery.
+   */
+  started(node: NodeId, { log }: State, isNew: boolean): void {
+    if (isNew) {
+      for (const entry of log.slice(log.first, log.last))
+        if (entry.kind === 'message') this.#adjustAllowance(fingerprintOf(entry.payload), 1);
+    }
+    const highestId = this.#incarnations.get(node)?.highestId ?? -1;
+    this.#incarnations.set(node, {
+      steps: 0,
+      highestId,
+      highestIdBefore: highestId,
+      waiting: new Set(),
+      reads: new Map(),
+    });
+  }
+
+  stepped(node: NodeId, before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void {
+    const incarnation = this.#incarnations.get(node);
+    if (incarnation === undefined) return;
+    this.#committedPosition = Math.max(this.#committedPosition, after.applied.position);
+    this.#check(checkStopsAfterFailure(node, this.#applicationOf(node).hasFailed));
+    const logicalTime = ++this.#logicalTime;
+    for (const event of events) {
+      if (event.type === 'request')
+        for (const { requestId } of event.requests) this.#trackRequest(node, incarnation, requestId);
+      else if (event.type === 'snapshot-stored' && event.origin === 'local')
+        this.#check(checkCompaction(node, event.snapshot.position, this.#applicationOf(node).persistedPosition));
+      else if (event.type === 'give-up')
+        for (const requestId of event.requestIds) incarnation.waiting.delete(requestId);
+      else if (event.type === 'read') {
+        this.#trackRequest(node, incarnation, event.requestId);
+        if (before.role.name === 'leader')
+          incarnation.reads.set(`${node} ${event.requestId}`, { logicalTime, nowMs: event.nowMs });
+      } else if (event.type === 'receive' && event.message.kind === 'forward-read')
+        incarnation.reads.set(`${event.from} ${event.message.requestId}`, { logicalTime, nowMs: event.nowMs });
+    }
+    for (const effect of effects) {
+      if (effect.type === 'deliver')
+        for (const delivery of effect.deliveries) this.#checkDelivery(node, delivery, after);
+      else if (effect.type === 'reply') {
+        incarnation.waiting.delete(effect.requestId);
+        this.#checkReadCompletion(incarnation, `${node} ${effect.requestId}`, effect.reply.ok, before, after);
+      } else if (effect.type === 'send' && effect.message.kind === 'read-index')
+        this.#checkReadCompletion(
+          incarnation,
+          `${effect.to} ${effect.message.requestId}`,
+          effect.message.index !== null,
+          before,
+          after,
+        );
+    }
+    const reason =
+      stuckReason(after) ?? (this.#hasForgotten(incarnation, before, after) ? 'the node no longer tracks it' : null);
+    if (reason !== null) this.#check(stuckRequestViolation(node, reason));
+  }
+
+  #trackRequest(node: NodeId, incarnation: Incarnation, requestId: number): void {
+    this.#check(checkRequestIdUnique(node, requestId, incarnation.highestIdBefore));
+    incarnation.highestId = Math.max(incarnation.highestId, requestId);
+    incarnation.waiting.add(requestId);
+  }
+
+  message(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, { kind, term }: Message): void {
+    if (event !== 'send' || !(kind === 'append-accepted' || kind === 'append-rejected' || kind === 'snapshot-ack'))
+      return;
+    getOrCreate(this.#responseTimes, `${to} ${term}`, () => new Map()).set(from, ++this.#logicalTime);
+    this.#latestTerm = Math.max(this.#latestTerm, term);
+  }
+
+  /**
+   * Records that a caller on this node is broadcasting the message `request`, or reading if `request` is null. Returns a function that checks the
+   * response to the caller.
+   */
+  onRequest(node: NodeId, request: BroadcastInfo | null): (result: RequestResult, applied: number) => void {
+    const committed = this.#committedPosition;
+    if (request === null) {
+      return (result, applied) => {
+        if (!result.ok) return;
+        this.#check(checkReadFreshness(node, result.position, committed));
+        this.#check(checkReadApplied(node, result.position, applied));
+      };
+    }
+    const message = fingerprintOf(request.payload);
+    this.#adjustAllowance(message, 1);
+    return (result) => {
+      if (result.ok)
+        this.#check(
+          checkAckDelivered(node, result.position, this.#isDeliveredAt(result.position, message, request.stamp)),
+        );
+      else if (result.definite) this.#check(checkRejectedNotDelivered(node, this.#adjustAllowance(message, -1) < 0));
+    };
+  }
+
+  /** Records that a node's process is starting. The node has not read its disk yet. */
+  starting(node: NodeId): void {
+    this.#applicationOf(node).hasFailed = false;
+  }
+
+  /** Whether the message was delivered at this position. Payloads are not compared for session messages, because they may differ between retries. */
+  #isDeliveredAt(position: number, message: number, stamp: SessionStamp | null): boolean {
+    const delivered = this.#delivered[position - 1];
+    if (stamp === null) return delivered === message;
+    return delivered !== undefined && (this.#sessionPositions.get(sessionKey(stamp)) ?? position) === position;
+  }
+
+  beforeApply(node: NodeId): void {
+    this.#check(checkStopsAfterFailure(node, this.#applicationOf(node).hasFailed));
+  }
+
+  onApplyError(node: NodeId): void {
+    this.#applicationOf(node).hasFailed = true;
+  }
+
+  persistedPosition(node: NodeId, position: number): void {
+    const application = this.#applicationOf(node);
+    application.persistedPosition = Math.max(application.persistedPosition, position);
+  }
+
+  #applicationOf(node: NodeId): { persistedPosition: number; hasFailed: boolean } {
+    return getOrCreate(this.#applications, node, () => ({ persistedPosition: 0, hasFailed: false }));
+  }
+
+  /** Adjusts how many more times a message may be delivered, and returns the new count. */
+  #adjustAllowance(message: number, delta: number): number {
+    const allowed = (this.#allowedDeliveries.get(message) ?? 0) + delta;
+    if (allowed === 0) this.#allowedDeliveries.delete(message);
+    else this.#allowedDeliveries.set(message, allowed);
+    return allowed;
+  }
+
+  #checkDelivery(node: NodeId, { position, index, payload }: Delivery, { log }: State): void {
+    if (this.#delivered[position - 1] !== undefined) return;
+    const message = fingerprintOf(payload);
+    this.#delivered[position - 1] = message;
+    this.#check(checkRejectedNotDelivered(node, this.#adjustAllowance(message, -1) < 0));
+    const entry = index >= log.first && index <= log.last ? log.get(index) : null;
+    if (entry?.kind !== 'message' || entry.stamp === null) return;
+    const stamp = sessionKey(entry.stamp);
+    this.#check(checkDeliveredOnce(node, position, this.#sessionPositions.get(stamp)));
+    this.#sessionPositions.set(stamp, position);
+  }
+
+  /**
+   * Checks a read that a leader has finished handling. If the read was served, a majority or a lease must have confirmed that the node was still the
+   * leader.
+   */
+  #checkReadCompletion(incarnation: Incarnation, read: string, isServed: boolean, before: State, after: State): void {
+    const arrival = incarnation.reads.get(read);
+    incarnation.reads.delete(read);
+    const { role, term, config } = before;
+    if (arrival === undefined || !isServed || role.name !== 'leader') return;
+    const leases = [before, after].map((state) => (state.role.name === 'leader' ? (state.role.leaseUntilMs ?? 0) : 0));
+    // A read that arrived during the leader's lease needs no confirmation, because no other node can have been leader at that time. This holds even
+    // if the read was served after the lease expired.
+    if (arrival.nowMs < Math.max(...leases)) return;
+    // If there is no newer leader, the read is correct even without confirmation.
+    if (this.#latestTerm <= term) return;
+    const responses = [...(this.#responseTimes.get(`${config.id} ${term}`) ?? [])];
+    const responders = responses.filter(([, last]) => last > arrival.logicalTime).map(([other]) => other);
+    this.#check(checkReadQuorum(config.id, term, [config.id, ...responders], [before, after].map(latestConfiguration)));
+  }
+
+  /**
+   * Whether the node has forgotten a request whose caller is still waiting. The check is expensive, so most steps skip it. Checking occasionally is
+   * enough, because a forgotten request stays forgotten.
+   */
+  #hasForgotten(incarnation: Incarnation, before: State, after: State): boolean {
+    const hasNewTermOrRole = before.term !== after.term || before.role.name !== after.role.name;
+    if (incarnation.waiting.size === 0 || !(hasNewTermOrRole || ++incarnation.steps % 16 === 0)) return false;
+    const tracked = trackedRequests(after);
+    return [...incarnation.waiting].some((requestId) => !tracked.has(requestId));
+  }
+}
+
+/** Explains why a waiting caller will never get a response. Returns null if no caller is stuck. */
+function stuckReason({ role, waitingReads, commitIndex }: State): string | null {
+  for (const { index } of waitingReads)
+    if (index <= commitIndex) return `its read waits for entry ${index}, which is already committed`;
+  if (role.name === 'follower' && role.leader === null && role.forwarded.length > 0)
+    return 'the request was forwarded to a leader that the node no longer follows';
+  if (role.name !== 'leader' || role.reads.length === 0 || commitIndex < role.termStart) return null;
+  return role.confirmedRound === role.round ? 'its read needs a quorum, but no heartbeat round is in progress' : null;
+}
+
+/** State tracked for a node since it last started. */
+interface Incarnation {
+  steps: number;
+  /** The highest request ID that the node has used so far, and the highest before this start. */
+  highestId: number;
+  readonly highestIdBefore: number;
+  /** Unanswered requests from the node's callers. */
+  readonly waiting: Set<number>;
+  /**
+   * The reads that this node received as leader, keyed by originating node and request ID. Each has two arrival times: `index` on the monitor's logical
+   * clock, and `nowMs` on this node's clock.
+   */
+  readonly reads: Map<string, { readonly logicalTime: number; readonly nowMs: number }>;
+}
+
+/** Returns the requests from this node's callers that the protocol has yet to answer and is still tracking. */
+function trackedRequests({ role, waitingReads, draining, config }: State): ReadonlySet<number> {
+  const tracked = new Set([...waitingReads.map(({ requestId }) => requestId), ...(draining?.requestIds ?? [])]);
+  if (role.name === 'follower') for (const requestId of role.forwarded) tracked.add(requestId);
+  if (role.name !== 'leader') return tracked;
+  const { pending, reads, transfer, change } = role;
+  const requesters = [...pending.slice(pending.first, pending.last), ...reads, ...(change?.requesters ?? [])];
+  if (transfer !== null) requesters.push(transfer);
+  for (const { origin, requestId } of requesters) if (origin === config.id) tracked.add(requestId);
+  return tracked;
+}
+
+/** Packs a message's session and sequence number into a single number. The result is unique because no session in a run reaches 2^20 messages. */
+function sessionKey({ session, sequence }: SessionStamp): number {
+  return session * 1_048_576 + sequence;
+}
+
+/** Hashes a message's length and up to 64 of its bytes. A collision can hide a bug but cannot cause a false positive. */
+function fingerprintOf(payload: Uint8Array): number {
+  let hash = 0x811c9dc5 ^ payload.length;
+  const add = (from: number, to: number): void => {
+    for (let index = from; index < to; index++) hash = Math.imul(hash ^ (payload[index] as number), 0x01000193);
+  };
+  const prefixLength = Math.min(payload.length, 48);
+  add(0, prefixLength);
+  add(Math.max(prefixLength, payload.length - 16), payload.length);
+  return hash;
+}

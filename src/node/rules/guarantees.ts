@@ -1,0 +1,145 @@
+import type { RuleViolation } from '../../checker/protocol.ts';
+import { formatList } from '../../checker/verdict.ts';
+import type { TracedMember } from '../trace.ts';
+import { missingMajority } from './rules.ts';
+
+/*
+ * The Raft library's guarantees to its callers. As in rules.ts, each function takes an observation and the relevant history, and
+ * returns the violation, or null. Positions number the delivered messages, from 1.
+ */
+
+type Verdict = RuleViolation | null;
+
+/**
+ * Checks that a read sees every message that had been committed on any node when the read was requested. `committed` is the position of the last such
+ * message.
+ */
+export function checkReadFreshness(node: string, position: number, committed: number): Verdict {
+  if (position >= committed) return null;
+  const sentence = `${node} serves a read at position ${position}, although message ${committed} was committed before the read began`;
+  return { rule: 'fresh-read', nodes: [node], sentence };
+}
+
+/** Checks that a node answers a read only after it has applied everything that the read must see. */
+export function checkReadApplied(node: string, position: number, applied: number): Verdict {
+  if (applied >= position) return null;
+  const sentence = `${node} serves a read that must see message ${position}, but has applied only ${applied}`;
+  return { rule: 'fresh-read', nodes: [node], sentence };
+}
+
+/**
+ * Checks that a leader without a lease serves a read only after hearing from a majority since the read was requested. `responders` lists the leader and
+ * the nodes it has heard from.
+ *
+ * The step that served the read may have changed the membership. `configurations` therefore holds the membership before and after that step, and a
+ * majority in either one is enough.
+ */
+export function checkReadQuorum(
+  node: string,
+  term: number,
+  responders: readonly string[],
+  configurations: readonly (readonly TracedMember[])[],
+): Verdict {
+  const missing = missingMajority(configurations, responders);
+  if (missing === null) return null;
+  const others = responders.filter((other) => other !== node);
+  const subject =
+    others.length === 0 ? 'no node has' : `only ${formatList(others.sort())} ${others.length > 1 ? 'have' : 'has'}`;
+  const sentence = `${node} serves a read in term ${term}, but ${subject} responded since the read began: no majority of ${missing}`;
+  return { rule: 'current-leader', nodes: [node], sentence, term };
+}
+
+/** Reports a leader that still holds a lease while another node is leader of a later term. */
+export function overlappingLeaseViolation(node: string, term: number, next: string, nextTerm: number): Verdict {
+  const sentence = `${node} may still serve reads under its lease for term ${term}, while ${next} is leader of term ${nextTerm}`;
+  return { rule: 'current-leader', nodes: [next, node], sentence, term: nextTerm };
+}
+
+/**
+ * Checks that a session message is delivered only once, no matter how many times it is sent. `earlier` is the position of its previous delivery, if
+ * any.
+ */
+export function checkDeliveredOnce(node: string, position: number, earlier: number | undefined): Verdict {
+  if (earlier === undefined || earlier === position) return null;
+  const sentence = `${node} delivers a session message at position ${position} that was already delivered at position ${earlier}`;
+  return { rule: 'delivered-once', nodes: [node], sentence };
+}
+
+/**
+ * Checks that a session's highest acknowledged sequence number never decreases, even if an old message is resent. Messages up to that number are
+ * rejected as duplicates, so lowering it could let one be delivered twice. `before` and `after` are its values before and after a step.
+ */
+export function checkSessionAckMonotonic(node: string, session: number, before: number, after: number): Verdict {
+  if (after >= before) return null;
+  const sentence = `${node} lowers the acknowledged sequence number of session ${session} from ${before} to ${after}`;
+  return { rule: 'delivered-once', nodes: [node], sentence };
+}
+
+/** Reports a session that has expired, although it is among the `maxSessions` most recently used ones. */
+export function checkSessionEviction(node: string, evicted: number | undefined, maxSessions: number): Verdict {
+  if (evicted === undefined) return null;
+  const sentence = `${node} evicted session ${evicted}, although it is among the ${maxSessions} most recently used`;
+  return { rule: 'spurious-error', nodes: [node], sentence };
+}
+
+/** Checks that an acknowledged message is delivered at the position reported to its caller. */
+export function checkAckDelivered(node: string, position: number, isDelivered: boolean): Verdict {
+  if (isDelivered) return null;
+  const sentence = `${node} acknowledges a message at position ${position}, where no node has delivered it`;
+  return { rule: 'premature-ack', nodes: [node], sentence };
+}
+
+/**
+ * Checks that a message is delivered no more often than it was broadcast. A broadcast that was reported to its caller as a definite failure must
+ * never be delivered.
+ */
+export function checkRejectedNotDelivered(node: string, isRejected: boolean): Verdict {
+  if (!isRejected) return null;
+  const sentence = `${node} reports a definite failure for a message that is delivered`;
+  return { rule: 'premature-ack', nodes: [node], sentence };
+}
+
+/** Checks that a node discards messages only after its application has saved them, either in a complete snapshot or in its own database. */
+export function checkCompaction(node: string, position: number, persisted: number): Verdict {
+  if (position <= persisted) return null;
+  const sentence = `${node} compacts its log up to message ${position}, but its application has persisted only ${persisted}`;
+  return { rule: 'application', nodes: [node], sentence };
+}
+
+/** Checks that a leader has no lease once it has sent TimeoutNow to another node. The others vote for that node without waiting for the lease. */
+export function checkNoLeaseAfterTransfer(node: string, term: number, hasLease: boolean): Verdict {
+  if (!hasLease) return null;
+  const sentence = `${node} has a lease in term ${term}, although it has started a leadership transfer`;
+  return { rule: 'current-leader', nodes: [node], sentence, term };
+}
+
+/** Checks that a node does not vote while a lease that it may have granted is still running. `leaseMs` is null if the cluster has no leases. */
+export function checkLeaseExpired(node: string, term: number, waitedMs: number, leaseMs: number | null): Verdict {
+  if (leaseMs === null || waitedMs >= leaseMs) return null;
+  const subject = `${Math.round(waitedMs)} ms after it started or heard from a leader`;
+  const sentence = `${node} votes in term ${term}, ${subject}, although a lease lasts ${Math.round(leaseMs)} ms`;
+  return { rule: 'current-leader', nodes: [node], sentence, term };
+}
+
+/** Checks that a restarted node does not reuse the ID of a request. A late response to the old request would be mistaken for the response to the new one. */
+export function checkRequestIdUnique(node: string, requestId: number, highestBefore: number): Verdict {
+  if (requestId > highestBefore) return null;
+  const sentence = `${node} reuses request ID ${requestId}: its IDs had reached ${highestBefore} before the restart`;
+  return { rule: 'premature-ack', nodes: [node], sentence };
+}
+
+/** Checks that a node neither applies a message nor takes a step after its state machine has failed. */
+export function checkStopsAfterFailure(node: string, hasFailed: boolean): Verdict {
+  if (!hasFailed) return null;
+  const sentence = `${node} keeps running, although its state machine has failed to apply a message`;
+  return { rule: 'application', nodes: [node], sentence };
+}
+
+/** Reports a caller that is waiting for a response that will never arrive. `reason` gives the reason. */
+export function stuckRequestViolation(node: string, reason: string): Verdict {
+  return {
+    rule: 'stuck-request',
+    nodes: [node],
+    sentence: `a request to ${node} will never get a response: ${reason}`,
+  };
+}

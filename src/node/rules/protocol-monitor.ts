@@ -1,0 +1,379 @@
+import type { RuleViolation } from '../../checker/protocol.ts';
+import { latestConfiguration } from '../../raft/protocol/configuration.ts';
+import type { Effect, Event } from '../../raft/protocol/events.ts';
+import type { Configuration, Entry, NodeId } from '../../raft/protocol/messages.ts';
+import type { Progress, State } from '../../raft/protocol/state.ts';
+import type { ProtocolObserver } from '../program/node-observer.ts';
+import { StateCoverage } from '../rare-states.ts';
+import { CallerMonitor } from './caller-monitor.ts';
+import { sameEntry } from './entries.ts';
+import { ProtocolFacts } from './facts.ts';
+import { checkSessionAckMonotonic, checkSessionEviction, overlappingLeaseViolation } from './guarantees.ts';
+import { LivenessMonitor } from './liveness-monitor.ts';
+import {
+  checkAcknowledgedRetained,
+  checkAppendRejection,
+  checkCommitQuorum,
+  checkCommitTerm,
+  checkCommittedRetained,
+  checkDurableLog,
+  checkDurableVote,
+  checkElectionRestriction,
+  checkLeaderAppendOnly,
+  checkMatchIndex,
+  checkSingleVote,
+  checkTruncation,
+  checkVoteQuorum,
+  checkVoteRejection,
+  type LogView,
+} from './rules.ts';
+import { StateLog } from './state-log.ts';
+import { StepMonitor } from './step-monitor.ts';
+
+/**
+ * Compares the nodes of a simulated cluster after every step and reports the first step that breaks a Raft rule. Clients would notice the effects
+ * much later, if at all. Only the state that a step changed is checked.
+ */
+export class ProtocolMonitor {
+  readonly coverage = new StateCoverage();
+  readonly #facts: ProtocolFacts<Entry>;
+  readonly #callers: CallerMonitor;
+  /** The latest state of each node. A node that is down keeps its last state. */
+  readonly #states = new Map<NodeId, State>();
+  /** The nodes that have started but not yet taken a step. `#states` still holds their state from before the restart. */
+  readonly #starting = new Set<NodeId>();
+  readonly #clocks = new Map<NodeId, () => number>();
+  /** For each node, the sequence number of the write that persists its latest vote. */
+  readonly #voteWrites = new Map<NodeId, number>();
+
+  /** The sessions that must be open after the entry at `index`, least recently used first. */
+  readonly #sessions = { index: 0, open: new Set<number>() };
+
+  /** Calls `onViolation` at most once per rule. */
+  constructor(onViolation: (rule: RuleViolation) => void) {
+    this.#facts = new ProtocolFacts<Entry>(entryKind, onViolation);
+    this.#callers = new CallerMonitor((violation) => this.#facts.check(violation));
+  }
+
+  /** Reports a violation that was found elsewhere, unless its rule has been reported before. */
+  check(violation: RuleViolation): void {
+    this.#facts.check(violation);
+  }
+
+  /** Returns the leader with the highest term among these nodes, or null if none of them is a leader. */
+  leaderAmong(nodes: readonly NodeId[]): NodeId | null {
+    let latest: { readonly node: NodeId; readonly term: number } | null = null;
+    for (const node of nodes) {
+      const state = this.#starting.has(node) ? undefined : this.#states.get(node);
+      if (state?.role.name === 'leader' && state.term > (latest?.term ?? 0)) latest = { node, term: state.term };
+    }
+    return latest?.node ?? null;
+  }
+
+  /** Creates the observer for a node that is starting. `nowMs` reads the node's clock, and `storedLog` the log on its disk, if that is readable. */
+  observer(node: NodeId, nowMs: () => number, storedLog: () => LogView | null = () => null): ProtocolObserver {
+    const steps = new StepMonitor(node, nowMs(), (violation) => this.#facts.check(violation), storedLog);
+    const liveness = new LivenessMonitor(node, (violation) => this.#facts.check(violation));
+    this.#starting.add(node);
+    this.#clocks.set(node, nowMs);
+    this.#callers.starting(node);
+    return {
+      onStep: (before, after, events, effects) => {
+        if (this.#starting.delete(node)) {
+          this.#checkRestart(node, before);
+          // The vote was just read from disk, so it is already durable.
+          this.#voteWrites.delete(node);
+        }
+        this.#checkStep(node, before, after);
+        for (const effect of effects)
+          if (effect.type === 'send') this.#checkRejection(node, before, after, events, effect);
+        steps.stepped({ before, after, events, effects });
+        this.#callers.stepped(node, before, after, events, effects);
+        liveness.stepped({ before, after, events, effects });
+        this.coverage.received(after, events);
+      },
+      onRequest: (message) => this.#callers.onRequest(node, message),
+      onNotice: (code) => this.coverage.onNotice(node, code),
+      beforeApply: () => this.#callers.beforeApply(node),
+      onApplyError: () => this.#callers.onApplyError(node),
+      onPersisted: (position) => this.#callers.persistedPosition(node, position),
+      onMessage: (event, from, to, message) => {
+        this.#callers.message(event, from, to, message);
+        if (event !== 'send' || message.kind !== 'vote' || !message.granted) return;
+        const { term = 0, votedFor = null } = this.#states.get(from) ?? {};
+        // If the sender already has a vote in this term, record that vote first. It may be a candidate's vote for itself, which appears in no
+        // message. Granting a second vote would otherwise go unnoticed.
+        if (term === message.term && votedFor !== null) this.#facts.recordVote(from, votedFor, term);
+        this.#facts.recordVote(from, to, message.term);
+      },
+    };
+  }
+
+  /** Checks a restarted node's state against what it had persisted earlier. */
+  #checkRestart(node: NodeId, recovered: State): void {
+    const last = this.#states.get(node);
+    this.#callers.started(node, recovered, last === undefined);
+    this.#facts.recordInitialMembers(recovered.config.initial);
+    if (last === undefined) {
+      this.#checkEntries(node, null, recovered);
+      return;
+    }
+    this.coverage.restarted(node, last, recovered);
+    const { term, votedFor, durableWrite, durableIndex } = last;
+    if (durableWrite >= last.termWrite) this.#facts.check(checkDurableVote(node, { term, votedFor: null }, recovered));
+    if (votedFor !== null && recovered.term === term && this.#hasStoredVote(node, last))
+      this.#facts.check(checkDurableVote(node, last, recovered));
+    // Compare the old and new logs only if the new one starts at or before the old commit index. A later start means that the node restarted from a
+    // leader's snapshot, which it had stored but not yet installed. That snapshot legitimately replaces the log.
+    if (recovered.logStart.index <= last.commitIndex)
+      this.#facts.check(checkDurableLog(node, durableIndex, new StateLog(last), new StateLog(recovered)));
+  }
+
+  #checkStep(node: NodeId, before: State, after: State): void {
+    this.#states.set(node, after);
+    const { term, votedFor, role } = after;
+    const isNewTerm = term !== before.term;
+    if (votedFor !== before.votedFor || isNewTerm) this.#voteWrites.set(node, after.lastWrite);
+    if (votedFor !== before.votedFor) this.#checkVote(node, before, after);
+    if (role !== before.role && role.name === 'leader') {
+      if (before.role.name !== 'leader' || isNewTerm) this.#checkElection(node, before, after);
+      this.#checkProgress(node, before, after);
+    }
+    if (after.log !== before.log) this.#checkLog(node, before, after);
+    if (after.logStart.index > before.commitIndex) this.#checkSnapshotBoundary(node, after);
+    if (after.commitIndex !== before.commitIndex) this.#checkCommit(node, before, after);
+    if (after.applied.sessions !== before.applied.sessions) this.#checkSessions(node, before, after);
+    if (after.snapshot !== before.snapshot) this.#checkSnapshot(node, after);
+    this.coverage.stepped(node, before, after, this.#states);
+  }
+
+  #checkVote(voter: NodeId, before: State, after: State): void {
+    const { term, votedFor, log } = after;
+    if (before.term === term) this.#facts.check(checkSingleVote(voter, term, votedFor, before.votedFor));
+    const candidate = votedFor === null ? undefined : this.#states.get(votedFor);
+    // Skip the check that the candidate's log is at least as up-to-date if this step also changed the voter's log. It is then unknown which version
+    // of that log the vote was based on.
+    if (votedFor === null || candidate?.role.name !== 'candidate' || candidate.term !== term || log !== before.log)
+      return;
+    const [voterLog, candidateLog] = [new StateLog(after), new StateLog(candidate)];
+    this.#facts.check(checkElectionRestriction(voter, voterLog, votedFor, candidateLog, term));
+  }
+
+  /** Checks a leader's election. Votes are checked first, because missing votes may be the root cause of a second leader or of missing entries. */
+  #checkElection(node: NodeId, before: State, after: State): void {
+    const { term } = after;
+    const voters = this.#nodesWhere((state, voter) => {
+      // A node that has moved on to a later term no longer records its vote in this one. Assume that it voted for this leader, to avoid a false
+      // alarm.
+      if (state.term !== term) return state.term > term;
+      return state.votedFor === node && this.#hasStoredVote(voter, state);
+    });
+    this.#facts.check(checkVoteQuorum(node, term, voters, [before, after].map(latestConfiguration)));
+    this.#facts.recordElection(node, term, new StateLog(after));
+    for (const [other, { role, term: earlier, commitIndex }] of this.#states) {
+      if (role.name !== 'leader' || earlier >= term || this.#starting.has(other) || commitIndex < role.termStart)
+        continue;
+      const nowMs = this.#clocks.get(other)?.() ?? Number.POSITIVE_INFINITY;
+      if (nowMs < (role.leaseUntilMs ?? 0)) this.#facts.check(overlappingLeaseViolation(other, earlier, node, term));
+    }
+  }
+
+  #hasStoredVote(node: NodeId, { durableWrite }: State): boolean {
+    return durableWrite >= (this.#voteWrites.get(node) ?? 0);
+  }
+
+  #nodesWhere(predicate: (state: State, node: NodeId) => boolean): NodeId[] {
+    return [...this.#states].filter(([node, state]) => predicate(state, node)).map(([node]) => node);
+  }
+
+  /** Checks each matchIndex that changed during the leader's step. */
+  #checkProgress(leader: NodeId, before: State, after: State): void {
+    const members = latestConfiguration(after);
+    const [previous, current] = [progressOf(before), progressOf(after)];
+    if (previous === current) return;
+    // Whether the configuration is unchanged. A leader stores follower progress in an array in configuration order, so only then does an array index
+    // refer to the same member before and after the step.
+    const hasSameConfiguration = latestConfiguration(before) === members;
+    for (const [index, { id }] of members.entries()) {
+      const match = current[index]?.match ?? 0;
+      const previousMatch = hasSameConfiguration ? (previous[index]?.match ?? 0) : matchIndexOf(before, id);
+      if (match > 0 && match !== previousMatch && id !== leader) this.#checkMatch(leader, after, id, match);
+    }
+  }
+
+  #checkMatch(leader: NodeId, state: State, follower: NodeId, match: number): void {
+    const other = this.#states.get(follower);
+    const { term } = state;
+    // Skip a follower that has moved on to a later term, because it may legitimately have dropped entries that it had acknowledged. A follower in an
+    // earlier term is still checked: it cannot have acknowledged anything to this leader.
+    if (other === undefined || other.term > term) return;
+    const progress = { match, stored: Math.max(other.durableIndex, other.logStart.index), term };
+    this.#facts.check(checkMatchIndex(leader, new StateLog(state), follower, new StateLog(other), progress));
+  }
+
+  #checkLog(node: NodeId, before: State, after: State): void {
+    const { term } = after;
+    const [previous, current] = [new StateLog(before), new StateLog(after)];
+    if (before.term === term) this.#facts.check(checkTruncation(node, term, previous, current));
+    const isLeader = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
+    this.#facts.check(
+      isLeader
+        ? checkLeaderAppendOnly(node, term, previous, current)
+        : checkCommittedRetained(node, before.commitIndex, previous, current),
+    );
+    this.#checkEntries(node, before, after);
+    this.#checkAcknowledged(node, before, after);
+  }
+
+  /**
+   * Checks each entry that a step added against every entry seen so far with the same index and term, on any node. Comparing with one leader's log
+   * would not be enough, because a single step may accept entries from the leaders of several terms.
+   */
+  #checkEntries(node: NodeId, before: State | null, after: State): void {
+    const log = new StateLog(after);
+    for (let index = after.log.last; index >= after.log.first; index--) {
+      const entry = after.log.get(index);
+      const isOld = before !== null && index >= before.log.first && index <= before.log.last;
+      if (isOld && before.log.get(index) === entry) return;
+      this.#facts.recordEntry(node, index, entry, log.termAt(index - 1) ?? 0);
+    }
+  }
+
+  /** Checks that any entries retained after installing a leader's snapshot are a valid continuation of that snapshot. */
+  #checkSnapshotBoundary(node: NodeId, { log, logStart }: State): void {
+    if (log.length > 0) this.#facts.recordEntry(node, log.first, log.get(log.first), logStart.term);
+  }
+
+  #checkSessions(node: NodeId, before: State, after: State): void {
+    for (const [index, session] of after.applied.sessions.entries()) {
+      const earlier = before.applied.sessions[index];
+      if (earlier === session || earlier?.id !== session.id) continue;
+      this.#facts.check(checkSessionAckMonotonic(node, session.id, earlier.acknowledged, session.acknowledged));
+    }
+  }
+
+  #checkAcknowledged(node: NodeId, before: State, { term, log }: State): void {
+    const leader = this.#facts.leaderOf(term);
+    const state = leader === undefined ? undefined : this.#states.get(leader);
+    if (leader === undefined || leader === node || state?.term !== term) return;
+    const match = matchIndexOf(state, node);
+    if (log.last >= match) return;
+    // The node's log is shorter than the leader's matchIndex for it. If the node had that entry earlier in this term, blame the node for dropping an
+    // acknowledged entry. Otherwise, it cannot have acknowledged the entry, so blame the leader's matchIndex.
+    if (before.term === term && before.log.last >= match)
+      this.#facts.check(checkAcknowledgedRetained(node, log.last, { leader, match, term }));
+    else this.#checkMatch(leader, state, node, match);
+  }
+
+  /** Checks that a node has a valid reason to reject a vote request or entries. A needless rejection loses no data, but it can stall the cluster. */
+  #checkRejection(
+    node: NodeId,
+    before: State,
+    after: State,
+    events: readonly Event[],
+    { to, message }: Effect & { type: 'send' },
+  ): void {
+    const isVote = message.kind === 'vote' && !message.granted && after.votedFor === null && before.log === after.log;
+    if (!isVote && message.kind !== 'append-rejected') return;
+    const { term } = message;
+    const other = this.#states.get(to);
+    // Whether the rejected message may be from an earlier term. Rejecting such a message is always correct, so the check is skipped.
+    const isStale = events.some((event) => event.type === 'receive' && event.from === to && event.message.term < term);
+    if (other?.term !== term || after.term !== term || isStale) return;
+    const log = new StateLog(other);
+    if (message.kind === 'append-rejected') {
+      if (other.role.name !== 'leader' || before.term !== term) return;
+      const followerLogs = [before, after].map((state) => new StateLog(state));
+      this.#facts.check(checkAppendRejection(node, to, message.prevLogIndex, followerLogs, log));
+    } else if (other.role.name === 'candidate') {
+      const mayVote = checkElectionRestriction(node, new StateLog(after), to, log, term) === null;
+      this.#facts.check(checkVoteRejection(node, to, term, mayVote));
+    }
+  }
+
+  #checkCommit(node: NodeId, before: State, after: State): void {
+    const { log, commitIndex, term } = after;
+    const isCounted = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
+    // Verify that a majority stores the entry in two cases: this node committed it as leader, or no node has committed it before. Otherwise, the node
+    // is a follower that merely learned of an earlier commit.
+    if (isCounted || commitIndex > this.#facts.lastCommitted) this.#checkCommitQuorum(node, before, after, isCounted);
+    for (let index = Math.max(before.commitIndex + 1, log.first); index <= commitIndex; index++)
+      this.#facts.recordCommit(node, index, log.get(index), term);
+    this.#facts.recordDelivery(node, commitIndex, after.applied.position);
+    this.#checkOpenSessions(node, after);
+  }
+
+  /** Checks that a session expires only when there are too many and it is the least recently used. */
+  #checkOpenSessions(node: NodeId, { log, commitIndex, config, applied }: State): void {
+    const { index: checkedIndex, open } = this.#sessions;
+    if (checkedIndex >= commitIndex || checkedIndex < log.first - 1) return;
+    for (let index = checkedIndex + 1; index <= commitIndex; index++) {
+      const entry = log.get(index);
+      if (entry.kind === 'session') open.add(index);
+      if (entry.kind === 'message' && entry.stamp !== null && open.delete(entry.stamp.session))
+        open.add(entry.stamp.session);
+      for (const oldest of open.size > config.maxSessions ? open : []) if (open.delete(oldest)) break;
+    }
+    this.#sessions.index = commitIndex;
+    if (open.size === 0) return;
+    const openIds = new Set(applied.sessions.map(({ id }) => id));
+    const evicted = [...open].find((id) => !openIds.has(id));
+    this.#facts.check(checkSessionEviction(node, evicted, config.maxSessions));
+  }
+
+  /**
+   * Checks that a majority has stored a committed entry. `isCounted` means that the node was leader of the same term before and after the step, so it
+   * committed the entry by counting replicas.
+   */
+  #checkCommitQuorum(node: NodeId, before: State, after: State, isCounted: boolean): void {
+    const { commitIndex, term } = after;
+    const entryTerm = new StateLog(after).termAt(commitIndex);
+    if (isCounted) this.#facts.check(checkCommitTerm(node, term, commitIndex, entryTerm));
+    const replicas = this.#nodesWhere(
+      (state) =>
+        commitIndex <= state.logStart.index ||
+        (commitIndex <= state.durableIndex && new StateLog(state).termAt(commitIndex) === entryTerm),
+    );
+    const configurations = [before, after].map(latestConfiguration);
+    // A leader that commits a joint configuration switches to the final one in the same step, and may commit more entries under it. If that step also
+    // deposes the leader, the final configuration may already be gone from its log. Reconstruct it, so that a majority of the new voters is accepted
+    // too.
+    if (before.role.name === 'leader' && term > before.term)
+      configurations.push(finalConfiguration(latestConfiguration(before)));
+    this.#facts.check(checkCommitQuorum(node, commitIndex, term, replicas, configurations));
+  }
+
+  #checkSnapshot(node: NodeId, { snapshot }: State): void {
+    if (snapshot === null) return;
+    this.#facts.recordSnapshot(node, snapshot.index, snapshot.term, snapshot.configuration);
+    this.#facts.recordDelivery(node, snapshot.index, snapshot.position);
+    this.#facts.compact(Math.min(...[...this.#states.values()].map(({ logStart }) => logStart.index)));
+  }
+}
+
+const entryKind = {
+  isSame: sameEntry,
+  membersOf: (entry: Entry) => (entry.kind === 'configuration' ? entry.configuration : null),
+};
+
+const noProgress: readonly Progress[] = [];
+
+/** Returns a leader's replication progress for each member, in the order of the latest configuration. Empty if the node is not a leader. */
+function progressOf({ role }: State): readonly Progress[] {
+  return role.name === 'leader' ? role.progress : noProgress;
+}
+
+/** Returns the index of the last entry that the leader believes the member has stored, or 0 if there is none. */
+function matchIndexOf(leader: State, member: NodeId): number {
+  const index = latestConfiguration(leader).findIndex(({ id }) => id === member);
+  return progressOf(leader)[index]?.match ?? 0;
+}
+
+/** The configuration that follows a joint one. */
+function finalConfiguration(members: Configuration): Configuration {
+  return members.flatMap((member) => {
+    if (member.role === 'outgoing') return [];
+    const role = { incoming: 'voter', demoted: 'learner', voter: 'voter', learner: 'learner' } as const;
+    return [{ ...member, role: role[member.role] }];
+  });
+}

@@ -1,0 +1,198 @@
+import type { RuleViolation } from '../../checker/protocol.ts';
+import type { Effect, Event } from '../../raft/protocol/events.ts';
+import type { Message, NodeId } from '../../raft/protocol/messages.ts';
+import type { State } from '../../raft/protocol/state.ts';
+import { checkLeaseExpired, checkNoLeaseAfterTransfer } from './guarantees.ts';
+import {
+  checkDurableIndex,
+  checkLogOnDisk,
+  checkMessageIgnored,
+  checkSingleConfigChange,
+  checkSingleSnapshotSender,
+  electionTimerViolation,
+  type LogView,
+  staleTermViolation,
+} from './rules.ts';
+import { StateLog } from './state-log.ts';
+
+export interface ObservedStep {
+  readonly before: State;
+  readonly after: State;
+  readonly events: readonly Event[];
+  readonly effects: readonly Effect[];
+}
+
+/**
+ * Checks how one incarnation of a node handles its events. These rules involve no other node, so they catch a bug at the first incorrect step,
+ * long before it becomes visible to clients.
+ */
+export class StepMonitor {
+  readonly #node: NodeId;
+  readonly #check: (violation: RuleViolation | null) => void;
+  readonly #storedLog: () => LogView | null;
+  /** The time at which the node last promised a leader not to vote, on its own clock. A start counts, because the node has forgotten its promises. */
+  #leaseGrantedMs: number;
+  /** The last log index after each write that is not durable yet, oldest first. */
+  readonly #unsynced: { readonly write: number; lastIndex: number }[] = [];
+  /** The last log index that is durable, derived from the node's writes rather than from its own bookkeeping. Null before the first step. */
+  #durableIndex: number | null = null;
+  #isDiskCheckDue = true;
+  /** The number of further snapshots after which the disk is checked, because they may delete the files of a truncated log. */
+  #snapshotsToCheck = 0;
+  /** The sender of the first chunk of the snapshot that the node receives. */
+  #snapshotSender: NodeId | null = null;
+  /** The last term in which the node sent TimeoutNow. */
+  #transferTerm = 0;
+
+  /** `startMs` is the time of the start on the node's clock. `storedLog` reads the log on its disk, and returns null if that is not possible. */
+  constructor(
+    node: NodeId,
+    startMs: number,
+    check: (violation: RuleViolation | null) => void,
+    storedLog: () => LogView | null,
+  ) {
+    this.#node = node;
+    this.#leaseGrantedMs = startMs;
+    this.#check = check;
+    this.#storedLog = storedLog;
+  }
+
+  stepped(step: ObservedStep): void {
+    const { before, after, events } = step;
+    this.#trackEffects(step);
+    this.#checkDurableIndex(step);
+    this.#checkDisk(step);
+    for (const event of events) {
+      if (event.type === 'receive' && event.message.term > after.term && mustAdoptTerm(event.message))
+        this.#check(staleTermViolation(this.#node, after.term, event.from, event.message));
+    }
+    // With several events in one step, effects cannot be attributed to a single event.
+    const [firstEvent] = events;
+    if (firstEvent !== undefined && events.length === 1) this.#checkReaction(firstEvent, step);
+    if (after.role.name !== 'leader') return;
+    if (after.term === this.#transferTerm)
+      this.#check(checkNoLeaseAfterTransfer(this.#node, after.term, (after.role.leaseUntilMs ?? 0) > 0));
+    if (before.role.name === 'leader' && before.term === after.term && latestIndex(after) > latestIndex(before))
+      this.#check(checkSingleConfigChange(this.#node, after.term, after.configurations.length - 1));
+  }
+
+  #trackEffects({ before, after, events, effects }: ObservedStep): void {
+    this.#durableIndex ??= before.log.last;
+    for (const effect of effects) {
+      if (effect.type === 'persist') this.#trackWrite(effect.write);
+      else if (effect.type === 'store-snapshot') this.#checkChunk(effect, events);
+      else if (effect.type === 'send' && effect.message.kind === 'timeout-now')
+        this.#transferTerm = effect.message.term;
+    }
+    if (after.logStart.index > before.commitIndex) this.#isDiskCheckDue = true;
+    if (after.snapshot !== before.snapshot && this.#snapshotsToCheck-- > 0) this.#isDiskCheckDue = true;
+  }
+
+  #trackWrite({ write, restartAfter, truncateFrom, entries }: (Effect & { type: 'persist' })['write']): void {
+    const last = this.#unsynced.at(-1)?.lastIndex ?? this.#durableIndex ?? 0;
+    const retainedIndex = truncateFrom === null ? (restartAfter?.index ?? last) : truncateFrom - 1;
+    if (truncateFrom !== null) {
+      this.#isDiskCheckDue = true;
+      this.#snapshotsToCheck = 2;
+    }
+    if (retainedIndex < last) {
+      this.#durableIndex = Math.min(this.#durableIndex ?? 0, retainedIndex);
+      for (const earlier of this.#unsynced) earlier.lastIndex = Math.min(earlier.lastIndex, retainedIndex);
+    }
+    this.#unsynced.push({ write, lastIndex: retainedIndex + entries.length });
+  }
+
+  #checkDurableIndex({ before, after }: ObservedStep): void {
+    for (let [next] = this.#unsynced; next !== undefined && next.write <= after.durableWrite; [next] = this.#unsynced) {
+      this.#durableIndex = next.lastIndex;
+      this.#unsynced.shift();
+    }
+    if (after.durableIndex <= before.durableIndex) return;
+    const stored = Math.max(this.#durableIndex ?? 0, after.snapshot?.index ?? 0);
+    this.#check(checkDurableIndex(this.#node, after.durableIndex, stored));
+  }
+
+  /** Compares the log with the disk. Reading the disk is slow, so this is done only after a start, a truncation or a snapshot from the leader. */
+  #checkDisk({ after }: ObservedStep): void {
+    if (!this.#isDiskCheckDue || after.unsynced.length > 0) return;
+    this.#isDiskCheckDue = false;
+    const onDisk = this.#storedLog();
+    if (onDisk !== null) this.#check(checkLogOnDisk(this.#node, new StateLog(after), onDisk));
+  }
+
+  #checkChunk({ snapshot, offset, data }: Effect & { type: 'store-snapshot' }, events: readonly Event[]): void {
+    for (const event of events) {
+      if (event.type !== 'receive' || event.message.kind !== 'install-snapshot' || event.message.data !== data)
+        continue;
+      if (offset === 0) this.#snapshotSender = event.from;
+      this.#check(
+        checkSingleSnapshotSender(this.#node, snapshot.index, this.#snapshotSender ?? event.from, event.from),
+      );
+      return;
+    }
+  }
+
+  #checkReaction(event: Event, { before, after, effects }: ObservedStep): void {
+    const restartsTimer = () => effects.some((effect) => effect.type === 'set-timer' && effect.timer === 'election');
+    const reportTimer = (problem: string) => this.#check(electionTimerViolation(this.#node, after.term, problem));
+    if (event.type === 'timeout' && event.timer === 'election' && before.role.name !== 'leader') {
+      if (!restartsTimer()) reportTimer('has no election timer after its timeout');
+      if (after.role.name === 'follower' && isVoter(before))
+        reportTimer('is a voter, but does not start an election after its timeout');
+    }
+    if (event.type !== 'receive') return;
+    const { from, message } = event;
+    if (message.kind === 'request-prevote' || (message.term < before.term && termBoundKinds.has(message.kind))) {
+      const hasEffect = significantFields.some((part) => before[part] !== after[part]) || restartsTimer();
+      this.#check(checkMessageIgnored(this.#node, before.term, from, message, hasEffect));
+    } else if (message.kind === 'append-entries') {
+      this.#leaseGrantedMs = event.nowMs;
+      if (!restartsTimer())
+        reportTimer(`receives AppendEntries from leader ${from}, but does not reset its election timer`);
+    } else if (message.kind === 'request-vote' && before.role.name !== 'leader') {
+      const rejectsVote = effects.some(
+        (effect) => effect.type === 'send' && effect.message.kind === 'vote' && !effect.message.granted,
+      );
+      if (after.votedFor === from && (before.votedFor !== from || after.term > before.term) && !message.transfer)
+        this.#check(
+          checkLeaseExpired(this.#node, after.term, event.nowMs - this.#leaseGrantedMs, after.config.leaseMs),
+        );
+      if (rejectsVote && restartsTimer()) reportTimer(`denies ${from} its vote, but resets its election timer`);
+    }
+  }
+}
+
+/** The parts of a node's state that a message without effect leaves alone. */
+const significantFields = ['term', 'role', 'log', 'commitIndex', 'votedFor', 'lastContactMs'] as const;
+
+/**
+ * The kinds of messages that are valid only in their own term. The others are exempt: prevotes name a term that has not begun, answers to forwarded
+ * requests stay true, and a former leader may finish sending its snapshot.
+ */
+const termBoundKinds: ReadonlySet<Message['kind']> = new Set([
+  'request-vote',
+  'vote',
+  'append-entries',
+  'commit',
+  'append-accepted',
+  'append-rejected',
+  'snapshot-ack',
+  'timeout-now',
+]);
+
+/** Whether the receiver must adopt the message's term. It need not if that term has not begun, or if it may ignore the candidate. */
+function mustAdoptTerm(message: Message): boolean {
+  if (message.kind === 'prevote') return !message.granted;
+  return message.kind === 'request-vote' ? message.transfer : message.kind !== 'request-prevote';
+}
+
+/** Whether the node votes in the last committed configuration or in a later one. */
+function isVoter({ configurations, config }: State): boolean {
+  return configurations.some(({ configuration }) =>
+    configuration.some(({ id, role }) => id === config.id && role !== 'learner'),
+  );
+}
+
+function latestIndex({ configurations }: State): number {
+  return configurations.at(-1)?.index ?? 0;
+}

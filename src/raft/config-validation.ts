@@ -1,0 +1,313 @@
+import { closestMatch } from '../base/errors.ts';
+import { type Address, addressRemedy, parseAddress, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
+import { isNumber } from '../base/value-checks.ts';
+import {
+  type AnyStateMachine,
+  type Compaction,
+  defaultCompaction,
+  type Membership,
+  type RaftConfig,
+  type StopOptions,
+} from './config.ts';
+import { defaultTiming, type Timing } from './driver/timers.ts';
+import { RaftError } from './errors.ts';
+import type { NodeId, SessionStamp } from './protocol/messages.ts';
+
+const configKeys = [
+  'peers',
+  'self',
+  'path',
+  'params',
+  'clusterId',
+  'listen',
+  'clientAddress',
+  'join',
+  'stateMachine',
+  'thread',
+  'compaction',
+  'requestTimeoutMs',
+  'tls',
+  'leaseClockDrift',
+  'seed',
+  'onNotice',
+  'onFailure',
+  'onLeaderChange',
+] as const satisfies readonly (keyof RaftConfig)[];
+
+/** A validated configuration with defaults filled in and function-valued options omitted. */
+export interface ResolvedRaftConfig {
+  readonly addresses: Readonly<Record<NodeId, string>>;
+  readonly self: NodeId;
+  readonly address: string;
+  readonly listen: Address;
+  readonly clientAddress: string | null;
+  readonly path: string;
+  readonly timing: Timing;
+  readonly clusterId: string;
+  readonly join: boolean;
+  readonly compaction: Compaction | null;
+  readonly requestTimeoutMs: number;
+  readonly tls: TlsOptions | null;
+  readonly leaseClockDrift: number | null;
+  readonly seed: number | null;
+}
+
+/** Validates a node's configuration and fills in the defaults. Throws `bad-config` if anything is invalid. */
+export function resolveConfig(config: RaftConfig): ResolvedRaftConfig {
+  checkKeys('the configuration', config, configKeys);
+  const { path, clusterId = 'raft', join = false, requestTimeoutMs = 10_000 } = config;
+  const addresses = resolveAddresses(config);
+  const address = addresses[config.self] as string;
+  const timing = resolveTiming(config.params);
+  checkName('clusterId', clusterId);
+  checkPath(path, 'Pass the path of a data directory that only this node uses.');
+  check(typeof join === 'boolean', 'join', join, 'Pass true if this node joins an existing cluster, or omit it.');
+  checkTimeout('requestTimeoutMs', requestTimeoutMs);
+  const { thread = false } = config;
+  check(typeof thread === 'boolean', 'thread', thread, 'Pass a boolean, or omit it.');
+  if (config.clientAddress !== undefined) checkName('clientAddress', config.clientAddress);
+  checkStateMachine(config.stateMachine);
+  for (const name of ['onNotice', 'onFailure', 'onLeaderChange'] as const) {
+    check(['function', 'undefined'].includes(typeof config[name]), name, config[name], 'Pass a function.');
+  }
+  return {
+    addresses,
+    self: config.self,
+    address,
+    path,
+    timing,
+    clusterId,
+    join,
+    requestTimeoutMs,
+    listen: parseAddressOption('listen', config.listen ?? address),
+    clientAddress: config.clientAddress ?? null,
+    compaction: resolveCompaction(config.compaction),
+    tls: config.tls === undefined ? null : loadTls(config.tls),
+    leaseClockDrift: validateDrift(config.leaseClockDrift ?? null, timing),
+    seed: validateSeed(config.seed ?? null),
+  };
+}
+
+/** Throws `bad-config` unless the constructor's second argument suits the `thread` option. */
+export function checkPorts({ thread = false }: RaftConfig, ports: object | null): void {
+  if (ports === null || 'module' in ports === thread) return;
+  throw thread
+    ? badConfig('thread', 'true, but custom ports cannot be passed to a thread', 'Omit either `thread` or the ports.')
+    : badConfig('thread', 'not true, but thread hooks are given', 'Set `thread: true`, or pass ports instead.');
+}
+
+/** Validates member names and addresses. `where` names the option they came from. */
+function checkMembers(...groups: readonly (readonly [where: string, Readonly<Record<NodeId, string>>])[]): void {
+  const names = new Set<NodeId>();
+  const idByAddress = new Map<string, NodeId>();
+  for (const [option, addresses] of groups) {
+    const isObject = typeof addresses === 'object' && addresses !== null;
+    check(isObject, option, addresses, 'Pass an object that maps member names to addresses.');
+    for (const [id, address] of Object.entries(addresses)) {
+      checkName(`a name in ${option}`, id);
+      parseAddressOption(`the address of ${id} in ${option}`, address);
+      const other = idByAddress.get(address);
+      if (names.has(id)) throw badConfig(option, `invalid: duplicate member ${id}`, 'List each member only once.');
+      if (other !== undefined) {
+        throw badConfig(
+          option,
+          `invalid: ${other} and ${id} share ${address}`,
+          'Use a unique address for each member.',
+        );
+      }
+      names.add(id);
+      idByAddress.set(address, id);
+    }
+  }
+}
+
+export function checkMembership<T extends Membership>(members: T): T {
+  checkKeys('the membership', members, ['voters', 'learners']);
+  const { voters, learners = {} } = members;
+  checkMembers(['voters', voters], ['learners', learners]);
+  return members;
+}
+
+export function checkStopOptions(options: StopOptions): StopOptions {
+  checkKeys('the options argument of stop', options, ['graceful']);
+  const { graceful = true } = options;
+  check(typeof graceful === 'boolean', 'graceful', graceful, 'Pass a boolean, or omit it.');
+  return options;
+}
+
+export function checkPath(path: string, remedy: string): void {
+  check(typeof path === 'string' && path !== '', 'path', path, remedy);
+}
+
+export function checkPosition(option: string, position: number): void {
+  check(isIntegerAtLeast(position, 1), option, position, 'Pass a positive integer.');
+}
+
+export function checkStamp(stamp: SessionStamp): void {
+  checkKeys('the stamp', stamp, ['session', 'sequence', 'acknowledged']);
+  const { session, sequence, acknowledged } = stamp;
+  checkPosition('stamp.session', session);
+  checkPosition('stamp.sequence', sequence);
+  if (isIntegerAtLeast(acknowledged, 0) && acknowledged < sequence) return;
+  throw badConfig(
+    'stamp.acknowledged',
+    `${formatValue(acknowledged)} with the sequence ${sequence}`,
+    'Pass the sequence number up to which the client has all responses, from 0 to sequence - 1.',
+  );
+}
+
+export function checkTimeout(option: string, timeoutMs: number): void {
+  check(isNumber(timeoutMs) && timeoutMs > 0, option, timeoutMs, 'Pass a positive number of milliseconds.');
+}
+
+/** Throws if `name` is invalid. An empty name is invalid because the log stores an empty string to mean that the node has not voted. */
+export function checkName(option: string, name: string): void {
+  const isName = typeof name === 'string' && /^[^\p{C}]{1,255}$/u.test(name);
+  check(isName, option, name, 'Use 1 to 255 characters, without control characters.');
+}
+
+function resolveAddresses({ peers, self, join }: RaftConfig): Readonly<Record<NodeId, string>> {
+  const list: readonly string[] = Array.isArray(peers) ? peers : [];
+  const duplicate = list.find((peer, index) => list.indexOf(peer) !== index);
+  if (duplicate !== undefined)
+    throw badConfig('peers', `invalid: duplicate ${formatValue(duplicate)}`, 'List each node only once.');
+  const addresses = Array.isArray(peers)
+    ? Object.fromEntries(list.map((peer) => [peer, peer]))
+    : { ...(peers as Readonly<Record<NodeId, string>>) };
+  if (typeof peers !== 'object' || Object.keys(addresses).length === 0) {
+    throw badConfig('peers', 'empty', 'List the initial members. A joining node lists at least itself.');
+  }
+  checkMembers(['peers', addresses]);
+  if (typeof self !== 'string' || !Object.hasOwn(addresses, self)) {
+    throw badConfig(
+      'self',
+      `${formatValue(self)}, which is not one of peers: ${Object.keys(addresses).join(', ')}`,
+      join ? 'A joining node must list itself in `peers`.' : 'Use one of the names in `peers`.',
+    );
+  }
+  return addresses;
+}
+
+export function parseAddressOption(option: string, address: string): Address {
+  check(typeof address === 'string', option, address, addressRemedy);
+  try {
+    return parseAddress(address);
+  } catch {
+    const isBareV6 = address.split(':').length > 2 && !address.includes('[');
+    const problem = isBareV6 ? 'an IPv6 address without brackets' : 'not host:port';
+    throw badConfig(option, `${formatValue(address)}, which is ${problem}`, addressRemedy);
+  }
+}
+
+function resolveTiming(params: Partial<Timing> = {}): Timing {
+  checkKeys('params', params, ['electionTimeoutMs', 'heartbeatIntervalMs']);
+  const range = params.electionTimeoutMs ?? defaultTiming.electionTimeoutMs;
+  const [minMs, maxMs] = Array.isArray(range) ? range : [];
+  const remedy = 'Pass [min, max] as integer milliseconds, such as [300, 600].';
+  check(isIntegerAtLeast(minMs, 1) && isIntegerAtLeast(maxMs, minMs), 'params.electionTimeoutMs', range, remedy);
+  check(range.length === 2 && maxMs <= maxTimerMs, 'params.electionTimeoutMs', range, remedy);
+  const heartbeatMs = params.heartbeatIntervalMs ?? Math.min(defaultTiming.heartbeatIntervalMs, minMs / 4);
+  if (!isNumber(heartbeatMs) || heartbeatMs <= 0 || heartbeatMs > minMs / 2) {
+    throw badConfig(
+      'params.heartbeatIntervalMs',
+      `${formatValue(heartbeatMs)}, but the minimum election timeout is ${minMs} ms`,
+      'Use at most half the minimum election timeout, preferably a quarter.',
+    );
+  }
+  return { electionTimeoutMs: [minMs, maxMs], heartbeatIntervalMs: heartbeatMs };
+}
+
+/** The maximum election timeout in milliseconds. This is the longest delay that a timer supports, about 25 days. */
+const maxTimerMs = 0x7fff_ffff;
+
+function validateDrift(
+  drift: number | null,
+  { electionTimeoutMs: [minMs], heartbeatIntervalMs }: Timing,
+): number | null {
+  if (drift === null) return null;
+  const isFraction = isNumber(drift) && drift >= 0 && drift < 1;
+  check(isFraction, 'leaseClockDrift', drift, 'Pass a number >= 0 and < 1, such as 0.1, or null.');
+  const leaseMs = minMs * (1 - drift);
+  if (leaseMs > heartbeatIntervalMs) return drift;
+  throw badConfig(
+    'leaseClockDrift',
+    `${drift}, so a lease (${leaseMs} ms) expires within the heartbeat interval (${heartbeatIntervalMs} ms)`,
+    'Reduce the drift, increase the election timeout, or pass null.',
+  );
+}
+
+function validateSeed(seed: number | null): number | null {
+  const isSeed = seed === null || (isIntegerAtLeast(seed, 0) && seed <= 0xffff_ffff);
+  check(isSeed, 'seed', seed, 'Pass an integer from 0 to 4294967295, or omit it.');
+  return seed;
+}
+
+function resolveCompaction(compaction: Compaction | null = defaultCompaction): Compaction | null {
+  if (compaction === null) return null;
+  checkKeys('compaction', compaction, ['snapshotEvery', 'snapshotBytes', 'keptEntries', 'keptBytes']);
+  const { snapshotEvery, keptEntries, snapshotBytes = 1, keptBytes = 0 } = compaction;
+  for (const [name, value] of Object.entries({ snapshotEvery, snapshotBytes, keptEntries, keptBytes })) {
+    const min = name.startsWith('snapshot') ? 1 : 0;
+    check(isIntegerAtLeast(value, min), `compaction.${name}`, value, `Pass an integer >= ${min}.`);
+  }
+  return compaction;
+}
+
+function checkStateMachine(machine: AnyStateMachine | undefined): void {
+  if (machine === undefined) return;
+  const restoreMethod =
+    typeof machine === 'object' && machine !== null && 'restoreFrom' in machine ? 'restoreFrom' : 'restore';
+  for (const name of ['apply', 'snapshot', restoreMethod]) {
+    const method = (machine as unknown as Record<string, unknown> | null)?.[name];
+    const remedy = 'A state machine must implement apply, snapshot and restore.';
+    check(typeof method === 'function', `stateMachine.${name}`, method, remedy);
+  }
+}
+
+/** Returns the certificates, or throws if they are invalid. If `tls` is a function, it is called to load them. */
+export function loadTls(tls: NonNullable<RaftConfig['tls']>): TlsOptions {
+  const options = typeof tls === 'function' ? tls() : tls;
+  for (const name of tlsKeys) {
+    const pem = options?.[name];
+    check(
+      typeof pem === 'string',
+      `tls.${name}`,
+      pem,
+      'Pass the contents of the PEM file as a string, not a path or a Buffer.',
+    );
+  }
+  return options;
+}
+
+/** Rejects unknown keys. Otherwise a misspelled option would be silently ignored. */
+export function checkKeys(option: string, value: object, allowedKeys: readonly string[]): void {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
+    throw badConfig(option, formatValue(value), `Pass an object with ${allowedKeys.join(', ')}.`);
+  }
+  const unknown = Object.keys(value).find((key) => !allowedKeys.includes(key));
+  if (unknown === undefined) return;
+  const suggestion = closestMatch(unknown, allowedKeys);
+  throw badConfig(
+    option,
+    `invalid: unknown key ${formatValue(unknown)}`,
+    suggestion === null ? `Allowed keys: ${allowedKeys.join(', ')}.` : `Did you mean ${suggestion}?`,
+  );
+}
+
+function check(isValid: boolean, option: string, value: unknown, remedy: string): asserts isValid {
+  if (!isValid) throw badConfig(option, formatValue(value), remedy);
+}
+
+function badConfig(option: string, problem: string, remedy: string): RaftError {
+  return new RaftError('bad-config', `${option} is ${problem}`, true, { remedy });
+}
+
+function isIntegerAtLeast(value: unknown, min: number): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= min;
+}
+
+function formatValue(value: unknown): string {
+  if (typeof value === 'string') return JSON.stringify(value.slice(0, 300));
+  if (Array.isArray(value)) return `[${value.map(formatValue).join(', ')}]`;
+  return typeof value === 'object' && value !== null ? 'an object' : String(value);
+}

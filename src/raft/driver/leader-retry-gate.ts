@@ -1,0 +1,92 @@
+import type { Clock, Timer } from '../../base/ports/clock.ts';
+import { leaderOf, type State } from '../protocol/state.ts';
+import type { RetryGate } from '../requests/retry.ts';
+import { Waiters } from '../requests/waiters.ts';
+
+/**
+ * The number of held-back requests that are retried every 50 ms to probe whether the known leader is ready to serve. If one of them succeeds, all the
+ * others are retried.
+ */
+const probeBatchSize = 10;
+const probeIntervalMs = 50;
+
+/**
+ * Holds back requests that found no leader to serve them. All of them are retried when this node learns of a new leader, or becomes ready to serve as
+ * leader itself.
+ *
+ * A leader on another node may be known but not ready yet, for example during a leadership transfer. Nothing tells this node when it becomes ready,
+ * so a few requests are retried at short intervals to find out.
+ */
+export class LeaderRetryGate implements RetryGate {
+  readonly #clock: Clock;
+  readonly #waiters: Waiters;
+  /**
+   * Counts the events that justify a retry: a new leader, a new term, or this node becoming ready to serve as leader. If the count changed during a
+   * request's failed attempt, the request is retried without waiting.
+   */
+  #generation = 0;
+  #hasLeader = false;
+  #mayRetry = false;
+  #nextProbe: Timer | null = null;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#waiters = new Waiters(clock);
+  }
+
+  onStep(before: State, after: State): void {
+    this.#hasLeader = leaderOf(after) !== null;
+    if (!hasLeaderStatusChanged(before, after)) return;
+    this.#generation++;
+    this.#wakeWaiters();
+  }
+
+  generation(): number {
+    return this.#generation;
+  }
+
+  async waitForChange(generation: number, timeoutMs: number): Promise<void> {
+    const poll = () => this.#mayRetry || generation !== this.#generation || null;
+    const waiting = this.#waiters.until(poll, { timeoutMs, onTimeout: () => true });
+    if (this.#waiters.count > 0) this.#scheduleProbe();
+    await waiting;
+  }
+
+  onSuccess(): void {
+    this.#wakeWaiters();
+  }
+
+  /** Wakes all waiting requests because the node is stopping. Their next attempt will fail for that reason. */
+  end(): void {
+    this.#generation++;
+    this.#nextProbe?.cancel();
+    this.#wakeWaiters();
+  }
+
+  #wakeWaiters(maxCount?: number): void {
+    this.#mayRetry = true;
+    this.#waiters.check(maxCount);
+    this.#mayRetry = false;
+  }
+
+  #scheduleProbe(): void {
+    this.#nextProbe ??= this.#clock.setTimer(probeIntervalMs, () => {
+      this.#nextProbe = null;
+      if (this.#hasLeader) this.#wakeWaiters(probeBatchSize);
+      if (this.#waiters.count > 0) this.#scheduleProbe();
+    });
+  }
+}
+
+/**
+ * Whether a protocol step changed the leader status: there is a new leader or a new term, or this node has become ready to serve requests as leader.
+ */
+function hasLeaderStatusChanged(before: State, after: State): boolean {
+  const leader = leaderOf(after);
+  if (leader === null) return false;
+  return leader !== leaderOf(before) || after.term !== before.term || (isReady(after) && !isReady(before));
+}
+
+function isReady({ role, commitIndex }: State): boolean {
+  return role.name !== 'leader' || (role.transfer === null && commitIndex >= role.termStart);
+}

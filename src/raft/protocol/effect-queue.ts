@@ -1,0 +1,44 @@
+import { assert } from '../../base/assert.ts';
+import type { Effect } from './events.ts';
+
+export type DeferredEffect = Extract<Effect, { readonly afterWrite: number }>;
+
+/** Performs each effect immediately, or holds it until the write it depends on is durable. Used by both the driver and the model checker. */
+export class EffectQueue {
+  readonly #perform: (effect: Effect) => void;
+  readonly #deferred: DeferredEffect[];
+
+  /** `deferred` lists the effects that are already waiting for a write. */
+  constructor(perform: (effect: Effect) => void, deferred: readonly DeferredEffect[] = []) {
+    this.#perform = perform;
+    this.#deferred = [...deferred];
+  }
+
+  /** The held effects, in write order. */
+  get deferred(): readonly DeferredEffect[] {
+    return this.#deferred;
+  }
+
+  submit(effects: readonly Effect[]): void {
+    for (const effect of effects) {
+      if ('afterWrite' in effect && effect.afterWrite > 0) {
+        const last = this.#deferred.at(-1);
+        assert(last === undefined || last.afterWrite <= effect.afterWrite, 'effects wait in the order of their writes');
+        this.#deferred.push(effect);
+      } else {
+        this.#perform(effect);
+      }
+    }
+  }
+
+  /**
+   * Performs the effects that were waiting for writes up to and including `write`, which are now durable. Call this before passing the `persisted`
+   * event to the protocol.
+   */
+  onDurable(write: number): void {
+    for (let next = this.#deferred[0]; next !== undefined && next.afterWrite <= write; next = this.#deferred[0]) {
+      this.#deferred.shift();
+      this.#perform(next);
+    }
+  }
+}

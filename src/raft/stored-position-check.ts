@@ -1,0 +1,107 @@
+import { type Clock, sleep } from '../base/ports/clock.ts';
+import type { StoredPosition } from './config.ts';
+import type { Application } from './driver/application-queue.ts';
+import type { LogPosition } from './driver/pending-calls.ts';
+import { databaseMismatchError, RaftError } from './errors.ts';
+import type { Effect, Event } from './protocol/events.ts';
+import { leaderOf, type State } from './protocol/state.ts';
+import { Waiters } from './requests/waiters.ts';
+
+/**
+ * Checks the application's stored position against the cluster before its database is used:
+ * - The `logId` is compared as soon as this node knows the cluster's, which is before the first message is delivered.
+ * - The position is confirmed once this node has committed that many messages, and refuted by a read that finds fewer. Messages up to it are skipped
+ *   anyway, so deliveries need not wait for this.
+ */
+export class StoredPositionCheck {
+  readonly #stored: StoredPosition;
+  readonly #waiters: Waiters;
+  /** The request ids of the reads made before the check has passed. */
+  readonly #reads = new Set<number>();
+  #isLogChecked: boolean;
+  #committedPosition = 0;
+
+  constructor(clock: Clock, stored: StoredPosition) {
+    this.#stored = stored;
+    this.#waiters = new Waiters(clock);
+    this.#isLogChecked = stored.logId === null;
+  }
+
+  get hasPassed(): boolean {
+    return this.#isLogChecked && this.#committedPosition >= this.#stored.position;
+  }
+
+  /** Resolves when the check passes, in the order of the calls. Rejects if `read`, which drives the check, fails before that. */
+  waitUntilPassed(read: Promise<unknown>): Promise<unknown> {
+    let failure: { readonly error: unknown } | null = null;
+    read.catch((error: unknown) => {
+      failure = { error };
+      this.#waiters.check();
+    });
+    return this.#waiters.until(() => {
+      if (failure !== null) throw failure.error;
+      return this.hasPassed || null;
+    });
+  }
+
+  /** Call before the effects of each step are performed. Throws `cluster-mismatch` if the step shows that the database does not match. */
+  onStep(state: State, events: readonly Event[], effects: readonly Effect[], logId: number | null): void {
+    const { logId: storedLogId, position } = this.#stored;
+    if (storedLogId !== null && logId !== null && storedLogId !== logId)
+      throw databaseMismatchError('its `logId` differs from that of the cluster');
+    if (this.hasPassed) return;
+    for (const event of events) if (event.type === 'read') this.#reads.add(event.requestId);
+    for (const effect of effects) {
+      const isRead = effect.type === 'reply' && this.#reads.delete(effect.requestId);
+      const error = isRead && effect.reply.ok ? aheadError(position, effect.reply) : null;
+      if (error !== null) throw error;
+    }
+    this.#committedPosition = state.applied.position;
+    // A leader may be unable to report the id, because its log is older than such ids. Waiting for it would block the node forever.
+    this.#isLogChecked ||= logId !== null || (leaderOf(state) !== null && state.commitIndex > 0);
+    this.#waiters.check();
+  }
+
+  /** Returns the application with its snapshots and restores held back until they are safe. */
+  guard(application: Application): Application {
+    const { restoreFrom } = application;
+    // Only a state machine with `restoreFrom` has a stored position.
+    if (this.hasPassed || restoreFrom === undefined) return application;
+    return {
+      deliver: (deliveries, shouldYield) => application.deliver(deliveries, shouldYield),
+      // Until the node has caught up with the database, a snapshot would hold a later state than its position claims.
+      snapshot: () => (this.hasPassed ? application.snapshot() : null),
+      restore: (data, position) => application.restore(data, position),
+      restoreFrom: async (chunks, position) => {
+        // The node's own snapshot is restored at startup, before the first step.
+        if (!this.#isLogChecked) await this.#waiters.until(() => this.#isLogChecked || null);
+        await restoreFrom(chunks, position);
+      },
+    };
+  }
+}
+
+/**
+ * Returns `cluster-mismatch` if `position` is ahead of the result of a linearizable read. With a database at 100 and the cluster at 90, the next 10
+ * messages would silently never reach the database.
+ */
+export function aheadError(position: number, read: LogPosition): RaftError | null {
+  return read.position >= position
+    ? null
+    : databaseMismatchError(`it has ${position} messages, but the cluster has only ${read.position}`);
+}
+
+/** The delay after a failed read, in milliseconds. A read waits for a leader by itself, but fails at once on a removed node. */
+const retryMs = 1000;
+
+/** Retries `read` until it succeeds. Resolves to null if the node stops first. */
+export async function readEventually(clock: Clock, read: () => Promise<LogPosition>): Promise<LogPosition | null> {
+  for (;;) {
+    try {
+      return await read();
+    } catch (error) {
+      if (!(error instanceof RaftError) || error.code === 'stopped') return null;
+      await sleep(clock, retryMs);
+    }
+  }
+}

@@ -1,0 +1,199 @@
+import type { Callback } from '../../base/errors.ts';
+import type { Incarnation, KnownCluster, KnownPeer } from '../codec/directories.ts';
+import type { ConnectionRejection } from '../notices.ts';
+import type { NodeId } from '../protocol/messages.ts';
+import { maxUnverifiedIds } from './limits.ts';
+import { formatName, type Hello, type NodeInfo } from './roster.ts';
+
+/** Durable storage for directory ids. Each directory is assigned a random id when it is created. */
+export interface IdentityStore extends Partial<KnownCluster> {
+  readonly directoryId: number;
+  /**
+   * The random ids of this node's most recent incarnations, ending with the current one. Without them, other nodes cannot distinguish this node's directory
+   * from a copy.
+   */
+  readonly incarnationIds?: readonly number[];
+  /** Durably replaces the stored information about the cluster. */
+  saveCluster(cluster: KnownCluster, done: Callback<void>): void;
+}
+
+/** The ids in a hello that identify the sender's directory and log to the receiver. */
+type Identity = Omit<Hello, keyof NodeInfo>;
+
+/**
+ * Checks that a peer is the same node as before, with its data intact. It uses three kinds of random id:
+ * - The directory id is created with a node's data directory. If it changes, the node has lost its votes and log entries, or belongs to another
+ *   cluster.
+ * - A incarnation id is created each time a node starts. A directory that lacks the node's latest incarnation id is a copy or an old backup. It is missing the
+ *   votes and entries stored since.
+ * - The log id is created with a cluster's log. It distinguishes two clusters that use the same names and addresses.
+ *
+ * A node that fails a check is refused permanently, because a majority that included it could lose acknowledged messages.
+ *
+ * A directory id also serves as a shared secret. A node sends its own only to members' addresses, and members pass it on only to each other. A
+ * hello that contains the receiver's directory id must therefore come from a member, or from someone eavesdropping on member traffic.
+ */
+export class PeerIdentities {
+  readonly #store: IdentityStore;
+  /** The number of times this node has started, including the current start. */
+  readonly #boot: number;
+  readonly #incarnationIds: readonly number[];
+  #cluster: KnownCluster;
+  /**
+   * The directory ids that unfamiliar nodes have claimed for themselves, which are not verified yet. This node only echoes each id back in its
+   * hello frames to the claimant. That proves to the claimant that this node is a member.
+   */
+  readonly #claimed = new Map<NodeId, number>();
+
+  constructor(store: IdentityStore, boot: number) {
+    const { incarnationIds = [], logId = null, peers: peer = new Map() } = store;
+    this.#store = store;
+    this.#boot = boot;
+    this.#incarnationIds = incarnationIds;
+    this.#cluster = { logId, peers: peer };
+  }
+
+  get directoryId(): number {
+    return this.#store.directoryId;
+  }
+
+  /** The cluster's log id; null until this node has committed an entry. */
+  get logId(): number | null {
+    return this.#cluster.logId;
+  }
+
+  /** Returns the directory, start and log ids to include in a hello to node `id`. */
+  identityFor(id: NodeId): Identity {
+    return {
+      directoryId: this.directoryId,
+      toDirectoryId: this.idOf(id),
+      incarnationIds: this.#incarnationIds,
+      toIncarnation: this.#cluster.peers.get(id)?.start ?? null,
+      logId: this.logId,
+    };
+  }
+
+  /** Returns a rejection if the other node's directory id differs from the one that this node remembers. */
+  checkDirectoryId(id: NodeId, directoryId: number): ConnectionRejection | null {
+    const peer = this.#cluster.peers.get(id);
+    if (peer === undefined || peer.directoryId === directoryId) return null;
+    const description = `${formatName(id)}, which has another directory than before: if it has lost its directory, let it join under a new name`;
+    return { code: 'directory-mismatch', description };
+  }
+
+  /** Returns a rejection if the hello's sender remembers a different directory id for this node. */
+  checkLocalDirectoryId({ from, to, toDirectoryId }: Hello): ConnectionRejection | null {
+    if (toDirectoryId === null || toDirectoryId === this.directoryId) return null;
+    const description = `${formatName(from)}, which knows ${formatName(to)} with another directory: if that is lost, let ${formatName(to)} join under a new name`;
+    return { code: 'directory-mismatch', description };
+  }
+
+  /** Returns a rejection if either node's directory is a copy or an old backup. */
+  checkIncarnations({ from, to, boot, incarnationIds, toIncarnation }: Hello): ConnectionRejection | null {
+    const [sender, receiver] = [formatName(from), formatName(to)];
+    const rejoin = (name: string) => `let ${name} join under a new name, on an empty directory`;
+    if (!includesIncarnation(boot, incarnationIds, this.#cluster.peers.get(from)?.start ?? null)) {
+      const description = `${sender}, whose directory is a copy or an old backup, since it lacks the last start of ${sender}: ${rejoin(sender)}`;
+      return { code: 'directory-mismatch', description };
+    }
+    if (!includesIncarnation(this.#boot, this.#incarnationIds, toIncarnation)) {
+      const description = `${sender}, which has met a later start of ${receiver}, so the directory of ${receiver} is a copy or an old backup: ${rejoin(receiver)}`;
+      return { code: 'stale-directory', description };
+    }
+    return null;
+  }
+
+  /**
+   * Returns a rejection if the other node's log id differs from this node's, which means that it belongs to another cluster. If either node does not
+   * know its log id yet, there is no rejection.
+   */
+  checkLogId({ from, logId }: Pick<Hello, 'from' | 'logId'>): ConnectionRejection | null {
+    if (logId === null || this.logId === null || logId === this.logId) return null;
+    const description = `${formatName(from)} of another cluster with the same names, whose log has another beginning: keep one of them, and let the nodes of the other join it under new names`;
+    return { code: 'cluster-mismatch', description };
+  }
+
+  isKnown(id: NodeId): boolean {
+    return this.#cluster.peers.has(id);
+  }
+
+  /**
+   * Whether the hello proves that its sender is a member. It does if it contains this node's directory id, or if this node has seen the sender
+   * before. Call `checkDirectoryId` first to check the sender's own directory id.
+   */
+  isAuthenticated({ from, toDirectoryId }: Hello): boolean {
+    return toDirectoryId === this.directoryId || this.isKnown(from);
+  }
+
+  /** Returns the directory id to use in hello frames to a node. The id may be an unverified claim by that node. */
+  idOf(id: NodeId): number | null {
+    return this.#cluster.peers.get(id)?.directoryId ?? this.#claimed.get(id) ?? null;
+  }
+
+  /** Records the directory id that a node claims to have. Returns whether the id is new. */
+  recordClaim(id: NodeId, directoryId: number): boolean {
+    if (this.idOf(id) === directoryId) return false;
+    this.#claimed.delete(id);
+    this.#claimed.set(id, directoryId);
+    for (const oldest of this.#claimed.keys()) {
+      if (this.#claimed.size <= maxUnverifiedIds) break;
+      this.#claimed.delete(oldest);
+    }
+    return true;
+  }
+
+  /** Returns the directory ids of the nodes in `ids` that this node has seen. */
+  knownDirectoryIds(ids: Iterable<NodeId>): ReadonlyMap<NodeId, number> {
+    const peers = new Map<NodeId, number>();
+    for (const id of ids) {
+      const directoryId = this.#cluster.peers.get(id)?.directoryId;
+      if (directoryId !== undefined) peers.set(id, directoryId);
+    }
+    return peers;
+  }
+
+  /** Records members permanently and calls `done` once they are durable. If the write fails, the newly added members are forgotten. */
+  addPeers(members: ReadonlyMap<NodeId, KnownPeer>, done: Callback<void>): void {
+    const known = this.#cluster.peers;
+    for (const id of members.keys()) this.#claimed.delete(id);
+    this.#cluster = { ...this.#cluster, peers: new Map([...known, ...members]) };
+    this.#store.saveCluster(this.#cluster, (outcome) => {
+      if (!outcome.ok) {
+        const peer = [...this.#cluster.peers].filter(([id]) => known.has(id) || !members.has(id));
+        this.#cluster = { ...this.#cluster, peers: new Map(peer) };
+      }
+      done(outcome);
+    });
+  }
+
+  /**
+   * Records the latest incarnation of a member that this node has seen, and calls `done` once the record is durable. `done` is not called if the start was
+   * already known.
+   */
+  recordIncarnation(id: NodeId, incarnation: Incarnation, done: Callback<void>): void {
+    const peer = this.#cluster.peers.get(id);
+    if (peer !== undefined && peer.start?.id !== incarnation.id)
+      this.addPeers(new Map([[id, { ...peer, start: incarnation }]]), done);
+  }
+
+  /** Permanently records the cluster's log id. */
+  joinLog(logId: number, done: Callback<void>): void {
+    this.#cluster = { ...this.#cluster, logId };
+    this.#store.saveCluster(this.#cluster, done);
+  }
+}
+
+/**
+ * Whether a node's directory includes the start that a peer remembers (`start`). If not, the directory is a copy or an old backup. `boot` is the
+ * directory's boot count, and `incarnationIds` holds the ids of its most recent incarnations. A start that is too old to be in `incarnationIds` cannot be checked and
+ * is accepted.
+ */
+function includesIncarnation(
+  boot: number,
+  incarnationIds: readonly number[],
+  incarnation: Incarnation | null,
+): boolean {
+  if (incarnation === null) return true;
+  const index = incarnationIds.length - 1 - (boot - incarnation.count);
+  return index < 0 || incarnationIds[index] === incarnation.id;
+}

@@ -1,0 +1,42 @@
+/** Plain-language explanations of the anomaly kinds, for readers unfamiliar with the terminology. */
+const kindDescriptions: Readonly<Record<string, string>> = {
+  'stale-read': 'a read returned a value that had already been overwritten',
+  'thin-air-read': 'a read returned a value that was never written',
+  nonlinearizable: 'no order of the operations explains what they returned',
+  G0: 'dirty write: transactions overwrote each other’s writes in different orders',
+  G1a: 'aborted read: a transaction saw the write of one that failed',
+  G1b: 'intermediate read: a transaction saw a write that the writing transaction later overwrote',
+  G1c: 'circular information flow: transactions saw each other’s writes, so none can have come first',
+  'G-single': 'read skew, or a stale read: a transaction missed a write, though it saw or followed what came after it',
+  'G-nonadjacent': 'several transactions missed writes that others had already built on',
+  'G2-item': 'write skew: transactions missed each other’s writes, so none can have come first',
+  'lost-update': 'several transactions read the same version and overwrote it, so all but one update is lost',
+  'future-read': 'a transaction read one of its own writes before making it',
+  internal: 'a transaction did not see what it had itself read or written before',
+};
+
+const scopeDescriptions: Readonly<Record<string, string>> = {
+  realtime: 'taking real-time order into account',
+  process: 'taking per-process order into account',
+};
+
+/** Explains why one transaction in a cycle comes before the next. */
+const edgeDescriptions: Readonly<Record<string, string>> = {
+  ww: 'the next transaction overwrote this one’s write',
+  wr: 'the next transaction read this one’s write',
+  rw: 'the next transaction overwrote a value that this one read',
+  realtime: 'this transaction completed before the next one began',
+  process: 'the same process ran this transaction first',
+};
+
+/** Returns the explanation for an anomaly kind, or null if anomalies of that kind are self-explanatory. */
+export function describeAnomalyKind(kind: string): string | null {
+  const [, base = kind, scope = ''] = /^(.*?)(?:-(process|realtime))?$/.exec(kind) ?? [];
+  const description = kindDescriptions[base];
+  if (description === undefined) return null;
+  return scopeDescriptions[scope] === undefined ? description : `${description}; ${scopeDescriptions[scope]}`;
+}
+
+export function describeEdgeKind(kind: string): string | null {
+  return edgeDescriptions[kind] ?? null;
+}

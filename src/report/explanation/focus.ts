@@ -1,0 +1,91 @@
+import { isRecord } from '../../base/value-checks.ts';
+import { isProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
+import type { Anomaly } from '../../checker/verdict.ts';
+import { type Operation, type Pair, pairOperations } from '../../history/operation.ts';
+import { type Focus, isRead } from '../../system/story.ts';
+import type { RunData } from '../input.ts';
+
+/** The maximum number of an anomaly's operations in the explanation. An anomaly may cite hundreds, but the first few prove it. */
+const maxOperations = 8;
+/** The number of earlier writes that are shown to explain a read. */
+const maxRelatedWrites = 6;
+
+/**
+ * Chooses the subject of the report's explanation, which is the step-by-step account of how an anomaly came about. Returns the run's first anomaly with its
+ * operations and time range, or null if the run has no anomaly.
+ */
+export function chooseFocus({ results, operations }: RunData): Focus | null {
+  const [anomaly] = results.anomalies;
+  if (results.valid !== false || anomaly === undefined) return null;
+  const cited = new Set(anomaly.operations);
+  const allPairs = pairOperations(operations);
+  const pairs = allPairs.filter(
+    ({ invocation, completion }) => cited.has(invocation.index) || (completion !== null && cited.has(completion.index)),
+  );
+  const clientPairs = pairs.filter(({ invocation }) => invocation.process !== 'nemesis').slice(0, maxOperations);
+  const rule = parseRuleViolation(anomaly, pairs);
+  const times =
+    rule?.timeNs === undefined ? anomaly.operations.flatMap((index) => operations[index]?.time ?? []) : [rule.timeNs];
+  const starts = clientPairs.flatMap(({ invocation }) => invocation.time ?? []);
+  const ends = clientPairs.flatMap(({ completion }) => completion?.time ?? []);
+  const lastNs = operations.at(-1)?.time ?? 0;
+  const timestamps = [...times, ...starts, ...ends];
+  return {
+    anomaly,
+    fromNs: timestamps.length === 0 ? lastNs : Math.min(...timestamps),
+    untilNs: timestamps.length === 0 ? lastNs : Math.max(...timestamps),
+    rule,
+    operations: [...relatedWrites(anomaly, allPairs, clientPairs), ...clientPairs],
+    cited: new Set(clientPairs.map(({ invocation }) => invocation.index)),
+  };
+}
+
+/**
+ * Returns the most recent writes to an anomaly's key that the anomaly does not cite itself. They show where the values in its reads came from. If the
+ * anomaly already cites writes, another write is added only if a cited read returned its value.
+ */
+function relatedWrites({ details }: Anomaly, allPairs: readonly Pair[], cited: readonly Pair[]): Pair[] {
+  const key = details?.['key'] ?? cited.find(({ invocation }) => invocation.key !== undefined)?.invocation.key;
+  const writes = cited.filter(({ invocation }) => !isRead(invocation));
+  if (key === undefined) return [];
+  const citesWrites = writes.length > 1 || writes[0]?.invocation.key !== undefined;
+  const valuesRead = new Set(
+    cited.filter(({ invocation }) => isRead(invocation)).map(({ completion }) => completion?.value),
+  );
+  const untilNs = Math.max(...cited.map(({ invocation, completion }) => (completion ?? invocation).time ?? 0));
+  const related = allPairs.filter(
+    (pair) =>
+      !cited.includes(pair) &&
+      keysWritten(pair.invocation).includes(key) &&
+      (!citesWrites || valuesRead.has(valueWritten(pair.invocation))) &&
+      pair.completion?.type !== 'fail' &&
+      (pair.invocation.time ?? 0) <= untilNs,
+  );
+  return related.slice(-maxRelatedWrites);
+}
+
+/** Returns the value written to a register. For a compare-and-set, this is the second element of `[from, to]`. */
+function valueWritten({ f, value }: Operation): unknown {
+  return f === 'cas' && Array.isArray(value) ? value[1] : value;
+}
+
+function keysWritten(operation: Operation): readonly unknown[] {
+  const { key, value } = operation;
+  if (isRead(operation)) return [];
+  if (key !== undefined || !Array.isArray(value)) return [key];
+  return value.flatMap((part: unknown) => (Array.isArray(part) && part[0] !== 'r' ? [part[1]] : []));
+}
+
+function parseRuleViolation({ kind }: Anomaly, pairs: readonly Pair[]): RuleViolation | null {
+  const value = pairs[0]?.completion?.value;
+  if (!isProtocolRule(kind) || !isRecord(value) || typeof value['sentence'] !== 'string') return null;
+  const { entry, term, nodes, timeNs } = value;
+  return {
+    rule: kind,
+    sentence: value['sentence'],
+    nodes: Array.isArray(nodes) ? nodes.filter((node) => typeof node === 'string') : [],
+    ...(typeof entry === 'number' ? { entry } : {}),
+    ...(typeof term === 'number' ? { term } : {}),
+    ...(typeof timeNs === 'number' ? { timeNs } : {}),
+  };
+}

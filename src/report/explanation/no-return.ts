@@ -1,0 +1,50 @@
+import type { Continuations, NoReturn } from '../../controller/shrink/no-return.ts';
+import type { StoryStep } from '../../system/story.ts';
+import { formatTime } from '../format.ts';
+
+/**
+ * The failure rate is measured by rerunning the simulation with different randomness from a given moment on. A millisecond counts as decisive if the
+ * rate just after it is higher than the rate just before it by at least this much. A smaller increase could be due to chance.
+ */
+const minDecisiveIncrease = 0.3;
+
+/** Whether a single event made the failure inevitable. If not, the failure became more likely gradually. */
+function isDecisive({ after, before }: NoReturn): boolean {
+  return before === null || after.failed / after.count - before.failed / before.count >= minDecisiveIncrease;
+}
+
+/** Describes the point at which the failure became inevitable. */
+export function describeNoReturn(noReturn: NoReturn): string {
+  const { after, before } = noReturn;
+  if (before === null) return `Point of no return: the beginning. From there on, ${formatFailedCount(after)} fail.`;
+  const time = formatTime(after.fromMs * 1e6);
+  if (!isDecisive(noReturn))
+    return `No single event made the failure inevitable: from ${time} on, ${formatFailedCount(after)} fail.`;
+  return `Point of no return: from ${time} on, ${formatFailedCount(after)} fail; from a millisecond earlier, ${before.failed} of ${before.count}.`;
+}
+
+function formatFailedCount({ failed, count }: Continuations): string {
+  return `${failed} of ${count} continuations`;
+}
+
+/**
+ * Returns the explanation step that made the failure inevitable. This is the most important step in the millisecond before the point of no return. Returns
+ * null if that millisecond contains only minor steps (weight above 3), or if the failure became likely gradually rather than at one moment.
+ */
+export function decisiveStep(steps: readonly StoryStep[], noReturn: NoReturn): StoryStep | null {
+  const { after, before } = noReturn;
+  if (before === null || !isDecisive(noReturn)) return null;
+  const candidates = steps.filter(({ timeNs }) => timeNs >= before.fromMs * 1e6 && timeNs < after.fromMs * 1e6);
+  const [mostImportant = null] = candidates.toSorted((a, b) => a.weight - b.weight);
+  return mostImportant !== null && mostImportant.weight <= 3 ? mostImportant : null;
+}
+
+/**
+ * Returns the index of the first step after the point of no return, which is where the explanation draws a dividing line. Returns -1 if there is no line to
+ * draw, because the failure was inevitable from the start or became likely only gradually.
+ */
+export function firstStepAfter(steps: readonly StoryStep[], noReturn: NoReturn): number {
+  const { after, before } = noReturn;
+  const isShown = before !== null && isDecisive(noReturn);
+  return isShown ? steps.findIndex(({ timeNs }) => timeNs >= after.fromMs * 1e6) : -1;
+}

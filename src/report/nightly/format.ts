@@ -1,0 +1,48 @@
+import { formatCount, plural } from '../../base/format.ts';
+import type { FailureRate, NightMark, RunCounts } from '../../controller/night/record.ts';
+
+/** Formats how often a failure occurred, such as `7 of 20 runs`. */
+export function formatRate({ failed, runs }: FailureRate): string {
+  return `${formatCount(failed)} of ${plural(runs, 'run')}`;
+}
+
+/** The confidence interval, such as `95 % confidence interval 18 to 57 %`. */
+export function formatInterval({ interval: [low, high] }: FailureRate): string {
+  return `95 % confidence interval ${percent(low)} to ${percent(high)} %`;
+}
+
+/** Formats a percentage with two significant digits, so that 0.1 % does not become 0 %. */
+function percent(fraction: number): string {
+  return String(Number((fraction * 100).toPrecision(2)));
+}
+
+export function dateOf({ startedAt }: NightMark): string {
+  return startedAt.slice(0, 10);
+}
+
+/** The date and commit of a nightly run, such as `2026-12-18 at commit 3f2a9c01be`. */
+export function formatNightlyRun(nightly: NightMark): string {
+  return dateOf(nightly) + commitSuffix(nightly);
+}
+
+/** Returns a suffix such as ` at commit 3f2a9c01be`, or an empty string if the nightly run did not run in a repository. */
+export function commitSuffix({ commit }: NightMark): string {
+  return commit === null ? '' : ` at commit ${shortCommit(commit)}`;
+}
+
+export function shortCommit(commit: string): string {
+  return commit.slice(0, 10);
+}
+
+/**
+ * Formats run counts, omitting any that are zero. For example: `412 valid, 7 INVALID, 3 unknown`.
+ */
+export function formatRunCounts({ valid, invalid, disturbed }: RunCounts): string {
+  const parts = [
+    { count: valid, word: 'valid' },
+    { count: invalid, word: 'INVALID' },
+    { count: disturbed, word: 'unknown' },
+  ];
+  const labels = parts.filter(({ count }) => count > 0).map(({ count, word }) => `${formatCount(count)} ${word}`);
+  return labels.length === 0 ? 'none' : labels.join(', ');
+}

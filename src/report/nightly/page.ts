@@ -1,0 +1,267 @@
+import { shellQuote } from '../../base/escape.ts';
+import { formatCount, formatDuration, plural } from '../../base/format.ts';
+import { readBrowserAsset } from '../../base/real/browser-asset.ts';
+import type {
+  FailureGroup,
+  Night,
+  NightTest,
+  PastNight,
+  ReportLink,
+  RunCounts,
+} from '../../controller/night/record.ts';
+import { remembered, sumOfCounts } from '../../controller/night/triage.ts';
+import { runFiles } from '../../controller/run-folder.ts';
+import { describeAnomalyKind } from '../anomaly-descriptions.ts';
+import { copyableCommand } from '../command.ts';
+import { renderDocument } from '../document.ts';
+import { formatTimestamp, verdictLabel } from '../format.ts';
+import { type Content, type Html, html, linkTo } from '../html.ts';
+import { dataElement } from '../page-data.ts';
+import { fact, verdictBadge, verdictClass, verdictSymbol } from '../sections/header-section.ts';
+import {
+  commitSuffix,
+  dateOf,
+  formatInterval,
+  formatNightlyRun,
+  formatRate,
+  formatRunCounts,
+  shortCommit,
+} from './format.ts';
+import { trendsData, trendsSection } from './trends-section.ts';
+
+/** The maximum number of nightly runs in the trend charts. One month still fits on a phone screen. */
+const maxTrendRuns = 31;
+
+/** Renders a nightly report. `past` lists earlier nightly runs, oldest first. `folder` is its folder, which appears in the commands on the page. */
+export function renderNightlyReport(nightly: Night, past: readonly PastNight[], folder: string): string {
+  const nightlyRuns = [...past, remembered(nightly)];
+  const recentRuns = nightlyRuns.slice(-maxTrendRuns);
+  const hasTrends = recentRuns.length > 1;
+  return renderDocument({
+    title: `${verdictLabel(nightly.valid)} · nightly run of ${dateOf(nightly)}`,
+    style: readBrowserAsset('night.css'),
+    body: html`${header(nightly)}
+${failuresSection(nightly, nightlyRuns, folder)}
+${inconclusiveSection(nightly)}
+${matrixSection(nightly)}
+${hasTrends && trendsSection(recentRuns)}
+${aboutSection(nightly)}
+${hasTrends && dataElement(trendsData(recentRuns))}`,
+    footer: 'Written by raft-chaos. Times are in UTC.',
+    script: hasTrends ? 'night' : 'plain',
+  });
+}
+
+function header(nightly: Night): Html {
+  const { valid, summary, startedAt, endedAt, commit, tests } = nightly;
+  const durationMs = Date.parse(endedAt) - Date.parse(startedAt);
+  return html`<header class="top ${verdictClass(valid)}">
+<p class="brand">raft-chaos · nightly run of ${dateOf(nightly)}</p>
+<h1>${verdictBadge(valid)} <span>${summary}</span></h1>
+<dl class="facts">
+${fact('Started', formatTimestamp(startedAt))}
+${commit !== null && fact('Commit', html`<code>${shortCommit(commit)}</code>`)}
+${fact('Runs', formatRunCounts(sumOfCounts(tests)))}
+${Number.isFinite(durationMs) && fact('Duration', formatDuration(durationMs * 1e6))}
+</dl>
+</header>`;
+}
+
+function aboutSection({ machines, versions, command }: Night): Html {
+  const facts = [...machines.map((machine) => ['machine', machine]), ...Object.entries(versions), ['command', command]];
+  return html`<section aria-labelledby="about-title"><h2 id="about-title">About this nightly run</h2>
+<dl class="environment">${facts.map(([name = '', value = '']) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl></section>`;
+}
+
+/** The maximum number of reports linked from one table cell. The worst verdicts come first. */
+const maxReportLinks = 10;
+
+/**
+ * Renders the test matrix, with one table per backend. A row is a system, workload and cluster size, and a column is a nemesis. A table is collapsed
+ * if all of its runs were valid.
+ */
+function matrixSection({ tests, untried }: Night): Content {
+  if (tests.length + untried.length === 0) return null;
+  const backends = [
+    { backend: 'docker', title: 'In containers' },
+    { backend: 'sim', title: 'Simulated' },
+  ];
+  const tables = backends
+    .map(({ backend, title }) => ({ title, tests: tests.filter((test) => test.backend === backend) }))
+    .filter((table) => table.tests.length > 0);
+  return html`<section id="matrix" aria-labelledby="matrix-title"><h2 id="matrix-title">${matrixTitle(tests.length)}</h2>
+${!allValid(tests) && html`<p class="note">Each cell counts runs: ✓ 20 means that all 20 were valid, ✗ 7 of 20 that 7 failed, and ? 3 that 3 were inconclusive. It links to reports.</p>`}
+${tables.map((table) => matrix(table.title, table.tests))}
+${untried.length > 0 && skippedTests(untried)}</section>`;
+}
+
+function matrixTitle(count: number): string {
+  if (count === 0) return 'Tests';
+  return count === 1 ? 'The test' : `All ${formatCount(count)} tests`;
+}
+
+function skippedTests(names: readonly string[]): Html {
+  return html`<details><summary><b>Not run</b>: ${plural(names.length, 'planned test')}</summary>
+<p class="note">The time budget ended before they started, or they belong to another shard.</p>
+<ul class="tests">${names.map((name) => html`<li>${name}</li>`)}</ul></details>`;
+}
+
+function allValid(tests: readonly NightTest[]): boolean {
+  return tests.every(({ counts }) => counts.invalid + counts.disturbed === 0);
+}
+
+function matrix(title: string, tests: readonly NightTest[]): Html {
+  const nemeses = [...new Set(tests.map(({ nemesis }) => nemesis))];
+  const rowKey = ({ system, bug, workload, nodes }: NightTest): string =>
+    JSON.stringify([system, bug, workload, nodes]);
+  const rows = [...new Set(tests.map(rowKey))].map((key) => tests.filter((test) => rowKey(test) === key));
+  return html`<details class="backend"${!allValid(tests) && html` open`}><summary><b>${title}</b>: ${plural(tests.length, 'test')}, ${formatRunCounts(sumOfCounts(tests))}</summary>
+<div class="scroll" role="group" aria-label="${title}" tabindex="0"><table class="matrix">
+<thead><tr><th scope="col">test</th>${nemeses.map((nemesis) => html`<th scope="col">${nemesis ?? 'any fault'}</th>`)}</tr></thead>
+<tbody>${rows.map((rowTests) => row(rowTests, nemeses))}</tbody></table></div></details>
+`;
+}
+
+function row(tests: readonly NightTest[], nemeses: readonly (string | null)[]): Content {
+  const [first] = tests;
+  if (first === undefined) return null;
+  const { system, bug, workload, nodes } = first;
+  const cells = nemeses.map((nemesis) => {
+    const cellTests = tests.filter((test) => test.nemesis === nemesis);
+    return cell(
+      nemesis ?? 'any fault',
+      sumOfCounts(cellTests),
+      cellTests.flatMap(({ reports }) => reports),
+    );
+  });
+  return html`<tr><th scope="row"><b>${system}</b> ${workload ?? 'any workload'} <span class="note">${nodes === null ? 'any number of nodes' : plural(nodes, 'node')}${bug !== null && `, planted bug ${bug}`}</span></th>${cells}</tr>
+`;
+}
+
+function cell(nemesis: string, counts: RunCounts, reports: readonly ReportLink[]): Html {
+  const { valid, invalid, disturbed } = counts;
+  const checked = valid + invalid;
+  if (checked + disturbed === 0) return html`<td></td>`;
+  const [kind, text] =
+    invalid > 0
+      ? ['invalid', `✗ ${formatCount(invalid)} of ${formatCount(checked)}`]
+      : checked > 0
+        ? ['valid', `✓ ${formatCount(checked)}`]
+        : ['unknown', `? ${formatCount(disturbed)}`];
+  const [worst, ...others] = reports.toSorted((a, b) => verdictRank(a) - verdictRank(b)).slice(0, maxReportLinks);
+  return html`<td class="${kind}" data-label="${nemesis}">${worst === undefined ? html`<span>${text}</span>` : html`<a href="${linkTo(worst.path)}">${text}</a>`}${checked > 0 && disturbed > 0 && html` <span class="note">? ${disturbed}</span>`}
+${others.length > 0 && html`<details class="more"><summary aria-label="${plural(others.length, 'more report')}">+${others.length}</summary>${others.map(reportLink)}</details>`}</td>`;
+}
+
+function verdictRank({ valid }: ReportLink): number {
+  return [false, 'unknown', true].indexOf(valid);
+}
+
+function reportLink({ seed, valid, path }: ReportLink): Html {
+  return html`<a href="${linkTo(path)}">${verdictSymbol(valid)} seed ${seed}</a>`;
+}
+
+/** The number of failures shown expanded on the page. The rest are collapsed. */
+const maxExpandedFailures = 5;
+const maxListedTests = 10;
+
+/**
+ * Renders the failures section: how often each failure occurs, when it first appeared and how to reproduce it. `nightlyRuns` contains all known nightly runs,
+ * including this one.
+ */
+function failuresSection(nightly: Night, nightlyRuns: readonly PastNight[], folder: string): Content {
+  const { groups } = nightly;
+  if (groups.length === 0) return null;
+  return html`<section id="failures" aria-labelledby="failures-title"><h2 id="failures-title">${groups.length === 1 ? 'Failure' : `${formatCount(groups.length)} failures`}</h2>
+${groups.map((group, index) => failureEntry(group, index, nightly, nightlyRuns, folder))}</section>`;
+}
+
+function failureEntry(
+  group: FailureGroup,
+  index: number,
+  nightly: Night,
+  nightlyRuns: readonly PastNight[],
+  folder: string,
+): Html {
+  const { fingerprint, kind, kinds, sentence, rate, runs, tests, bug } = group;
+  const id = `failure-${index + 1}`;
+  const kindDescription = describeAnomalyKind(kind);
+  const others = kinds.filter((other) => other !== kind);
+  const isNew = group.first.id === nightly.id;
+  const [example] = runs;
+  const runFolder = runs.find(({ folder }) => folder !== null)?.folder ?? null;
+  const goodCommit = group.lastWithout?.commit ?? null;
+  return html`<details class="anomaly failure" id="${id}"${index < maxExpandedFailures && html` open`}>
+<summary><b>${fingerprint}</b> <span class="rate">${formatRate(rate)}</span>${isNew && html` <span class="new">new</span>`}</summary>
+<p class="sentence">${sentence}</p>
+${kindDescription !== null && html`<p class="note"><b>${kind}</b>: ${kindDescription}.</p>`}
+${bug !== null && html`<p class="note">The bug ${bug} was planted.</p>`}
+<dl class="facts">
+${fact('Failure rate', html`<b>${formatRate(rate)}</b>, ${formatInterval(rate)}${tests.length > 1 && html`<br>in the worst test`}`)}
+${fact('First seen', html`<b>${isNew ? `this nightly run${commitSuffix(group.first)}` : formatNightlyRun(group.first)}</b>${recurrence(group, nightlyRuns)}`)}
+${fact('Last nightly run without it', group.lastWithout === null ? 'none is known' : formatNightlyRun(group.lastWithout))}
+${fact('A fix is 99 % certain after', `${plural(rate.cleanRunsNeeded, 'clean run')} in a row`)}
+</dl>
+${example !== undefined && command(`${id}-again`, 'Run it again', example.command)}
+${runFolder !== null && command(`${id}-shrink`, 'Shrink it to a minimal reproduction', `raft-chaos shrink ${shellQuote(`${folder}/${runFolder}`)}`)}
+${runFolder !== null && goodCommit !== null && bug === null && command(`${id}-bisect`, 'Find the commit that broke it', bisectCommand(`${folder}/${runFolder}`, goodCommit))}
+${testsWithReports(group)}
+${others.length > 0 && html`<p class="note">Other anomalies in these runs: ${others.join(', ')}</p>`}</details>
+`;
+}
+
+/** Reports how many nightly runs have had this failure since it was first seen. */
+function recurrence({ first, fingerprint }: FailureGroup, nightlyRuns: readonly PastNight[]): Content {
+  const runs = nightlyRuns.filter(({ startedAt }) => startedAt >= first.startedAt);
+  const failed = runs.filter(({ groups }) => groups.some((group) => group.fingerprint === fingerprint));
+  return runs.length > 1 && html`<br>in ${failed.length} of ${plural(runs.length, 'nightly run')} since then`;
+}
+
+function command(id: string, title: string, text: string): Html {
+  return html`<h3 class="small" id="${id}">${title}</h3>
+${copyableCommand(`${id}-command`, id, text)}
+`;
+}
+
+function bisectCommand(run: string, goodCommit: string): string {
+  return `raft-chaos nightly bisect ${shellQuote(run)} --good ${shellQuote(goodCommit.slice(0, 10))}`;
+}
+
+/** Lists the tests that hit this failure, with links to their run reports. */
+function testsWithReports({ tests, runs }: FailureGroup): Html {
+  const items = tests.slice(0, maxListedTests).map((test) => {
+    const links = runs
+      .filter((run) => run.test === test && run.folder !== null)
+      .map(
+        ({ folder, seed }) =>
+          html` <a class="nowrap" href="${linkTo(`${folder}/${runFiles.report}`)}">seed ${seed}</a>`,
+      );
+    return html`<li>${test}${links.length > 0 && html`: reports of${links}`}</li>`;
+  });
+  const rest = tests.length - items.length;
+  return html`<h3 class="small">Seen in</h3>
+<ul class="tests">${items}${rest > 0 && html`<li>and ${plural(rest, 'more test')}</li>`}</ul>`;
+}
+
+const maxTestsPerReason = 5;
+
+/** Renders the section that lists the runs that were inconclusive, and why. These are not failures of the systems under test. */
+function inconclusiveSection({ disturbances }: Night): Content {
+  if (disturbances.length === 0) return null;
+  const runs = disturbances.reduce((sum, disturbance) => sum + disturbance.runs, 0);
+  const rows = disturbances.map(
+    ({
+      code,
+      sentence,
+      remedy,
+      runs: count,
+      tests,
+    }) => html`<tr><td class="num" data-label="runs">${formatCount(count)}</td>
+<td class="wide">${sentence} <span class="code note">${code}</span>${remedy !== null && html`<br><b>${remedy}</b>`}</td>
+<td class="wide note">${tests.slice(0, maxTestsPerReason).join('; ')}${tests.length > maxTestsPerReason && `; and ${plural(tests.length - maxTestsPerReason, 'more test')}`}</td></tr>
+`,
+  );
+  return html`<section id="disturbances" aria-labelledby="disturbances-title"><h2 id="disturbances-title">Runs without a verdict</h2>
+<p>${plural(runs, 'run')} could not be checked. ${runs === 1 ? 'It counts' : 'They count'} neither as valid nor as failed.</p>
+<table class="stack disturbances"><thead><tr><th class="num">runs</th><th>reason</th><th>tests</th></tr></thead><tbody>${rows}</tbody></table></section>`;
+}

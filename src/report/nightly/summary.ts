@@ -1,0 +1,54 @@
+import { plural, truncateText } from '../../base/format.ts';
+import type { Disturbance, FailureGroup, Night } from '../../controller/night/record.ts';
+import { sumOfCounts } from '../../controller/night/triage.ts';
+import { formatTimestamp } from '../format.ts';
+import { codeBlock, escapeMarkdown, verdictHeading } from '../markdown.ts';
+import { commitSuffix, formatInterval, formatNightlyRun, formatRate, formatRunCounts } from './format.ts';
+
+const maxFailureGroups = 10;
+const maxInconclusiveReasons = 10;
+
+/** Renders a nightly run's results as Markdown, short enough for a CI step summary. */
+export function renderNightlySummary(nightly: Night): string {
+  const { valid, summary, startedAt, tests, groups, disturbances } = nightly;
+  const facts = `${formatTimestamp(startedAt)}${commitSuffix(nightly)} · ${plural(tests.length, 'test')} · runs: ${formatRunCounts(sumOfCounts(tests))}`;
+  const parts = [
+    verdictHeading(valid, truncateText(summary, 600)),
+    escapeMarkdown(facts),
+    ...groups.slice(0, maxFailureGroups).map(failureSection),
+    ...(groups.length > maxFailureGroups ? [`And ${plural(groups.length - maxFailureGroups, 'more failure')}.`] : []),
+    ...(disturbances.length === 0 ? [] : [inconclusiveSection(disturbances)]),
+    'See `index.html` in the folder of this nightly run for all tests, run reports and trends.',
+  ];
+  return `${parts.join('\n\n')}\n`;
+}
+
+function failureSection(failure: FailureGroup): string {
+  return `### ${escapeMarkdown(failure.fingerprint)}\n\n${renderFailure(failure)}`;
+}
+
+/** Describes a failure: how often it occurs, when it first appeared and how to reproduce it. */
+export function renderFailure({ sentence, rate, first, lastWithout, runs }: FailureGroup): string {
+  const facts = [
+    `**${formatRate(rate)}**, ${formatInterval(rate)}`,
+    `First seen: ${escapeMarkdown(formatNightlyRun(first))}`,
+    ...(lastWithout === null ? [] : [`Last nightly run without it: ${escapeMarkdown(formatNightlyRun(lastWithout))}`]),
+    `${plural(rate.cleanRunsNeeded, 'clean run')} in a row make a fix 99 % certain`,
+  ];
+  const [example] = runs;
+  const parts = [
+    escapeMarkdown(truncateText(sentence, 400)),
+    facts.map((fact) => `- ${fact}`).join('\n'),
+    ...(example === undefined ? [] : [codeBlock(example.command)]),
+  ];
+  return parts.join('\n\n');
+}
+
+/** Lists the reasons why some runs were inconclusive. These are not failures of the systems under test. */
+function inconclusiveSection(disturbances: readonly Disturbance[]): string {
+  const lines = disturbances.slice(0, maxInconclusiveReasons).map(({ sentence, remedy, runs }) => {
+    const text = remedy === null ? sentence : `${sentence} ${remedy}`;
+    return `- ${plural(runs, 'run')}: ${escapeMarkdown(truncateText(text, 400))}`;
+  });
+  return `### Runs without a verdict\n\nThese could not be checked.\n\n${lines.join('\n')}`;
+}

@@ -1,0 +1,331 @@
+import { AsyncResource } from 'node:async_hooks';
+import { dirname } from 'node:path';
+import type { Clock } from '../../base/ports/clock.ts';
+import { type EventLoop, ProcessExitError } from '../../base/ports/event-loop.ts';
+import type { FileSystem } from '../../base/ports/file-system.ts';
+import type { Sockets } from '../../base/ports/sockets.ts';
+import type { Random } from '../../base/random.ts';
+import type { ClusterPlan } from '../../system/definition.ts';
+import { type ErrorOrigin, enterProcess, installPatches } from './current.ts';
+import { restoreTimeZone } from './locale.ts';
+import { HostAddresses } from './modules/host-addresses.ts';
+
+/** How long a thread pool task takes, in milliseconds of virtual time. */
+const threadPoolTaskMs = 0.05;
+
+/** The phases of Node's event loop, in order. */
+const phases = ['timers', 'sockets', 'immediates', 'closing'] as const;
+type Phase = (typeof phases)[number];
+
+/**
+ * How long one event loop turn takes, in milliseconds of virtual time. The value must be:
+ *
+ * - Above zero, or virtual time would stall while a program polls with `setImmediate`.
+ * - Slightly above the time to connect over loopback, so that such a connection is open by the next turn, as on a real machine.
+ * - Below the time that data takes to travel between sockets.
+ */
+const turnMs = 0.0105;
+const phaseMs = 0.001;
+
+/** A Node-style, error-first callback supplied by a program. */
+export type NodeCallback = (error: unknown, ...results: readonly unknown[]) => void;
+
+/** Node's original `setImmediate`. The global cannot be used, because it is patched to act on behalf of the running simulated program. */
+const realSetImmediate = globalThis.setImmediate;
+
+/** The simulated machine that a program runs on. */
+export interface ProgramMachine {
+  /** The name of the node. */
+  readonly node: string;
+  /** The nodes and their current addresses. */
+  readonly cluster: Pick<ClusterPlan, 'nodes' | 'dependencies'>;
+  readonly clock: Clock;
+  readonly sockets: Sockets;
+  readonly files: FileSystem;
+  readonly random: Random;
+  readonly eventLoop: EventLoop;
+  /** Called with the file name and line of each executed block in the program's own code. Null if coverage is not needed. */
+  readonly reached?: ((state: string) => void) | null;
+  /** Writes lines to the node's trace. Null if the run is not traced. */
+  readonly trace?: { nowNs(): number; append(lines: string): void } | null;
+  /** Prints a line. */
+  readonly log: (line: string) => void;
+  /** Terminates the node's process with an error. */
+  readonly exit: (error: Error) => void;
+}
+
+/**
+ * The state of one simulated process, which runs an unmodified Node.js program. The program's simulated versions of `node:fs`, `node:net` and other
+ * built-in modules all share this object.
+ */
+export class SimProcess {
+  readonly name: string;
+  readonly machine: ProgramMachine;
+  readonly random: Random;
+  readonly addresses: HostAddresses;
+  /** The `AsyncLocalStorage` context for events that the program did not initiate, such as an incoming connection. */
+  readonly asyncResource = new AsyncResource('PROCESS');
+  isDead = false;
+  /** A program's environment variables. They decide its time zone and locale. */
+  readonly env: NodeJS.ProcessEnv = {};
+  /** The working directory. File operations read it here, because programs may replace `process.cwd`, as graceful-fs does. */
+  cwd = '/';
+  /** The open connections, including TLS connections. */
+  readonly streams = new Set<object>();
+  /** The program's globals. Set before the program runs. */
+  globals: Readonly<Record<string, unknown>> | null = null;
+  /** Called when the program starts listening on a port. */
+  onListening: (port: number) => void = () => undefined;
+  /** Whether the program is serving clients. */
+  isServing = false;
+  /** Called with the reason when the program exits on its own. */
+  onExit: (reason: Error) => void = () => undefined;
+  /** Emits an event on the program's `process` object. Returns whether the event had listeners. */
+  emit: (event: string, ...values: readonly unknown[]) => boolean = () => false;
+  /** The program's `process.exitCode`. */
+  exitCode: number | undefined = undefined;
+  #isExiting = false;
+  /** The most recently queued thread pool task. Tasks run one at a time so that their order is deterministic. */
+  #lastTask: Promise<unknown> = Promise.resolve();
+  readonly #exitsWhenIdle: boolean;
+  /** Everything that keeps the process alive, such as timers, open sockets and thread pool tasks. */
+  readonly #activeHandles = new Set<object>();
+  /** Whether the process has nothing left to wait for and has emitted `beforeExit`. */
+  #emittedBeforeExit = false;
+  #partialLine = '';
+  /**
+   * The most recently set event loop phase. It is valid only at the virtual time when it was set, `#phaseNs`. Once time advances, the phase defaults
+   * to `sockets`.
+   */
+  #phase: Phase = 'sockets';
+  #phaseNs = -1;
+  #needsExtraTurns = false;
+
+  /** If `exitsWhenIdle` is true, the process exits once it has nothing left to wait for, like a normal Node.js process. */
+  constructor(machine: ProgramMachine, start: number, exitsWhenIdle: boolean) {
+    this.name = machine.node;
+    this.machine = machine;
+    this.#exitsWhenIdle = exitsWhenIdle;
+    this.random = machine.random.fork(`program of ${machine.node}, start ${start}`);
+    this.addresses = new HostAddresses(machine);
+    installPatches();
+    machine.eventLoop.wrapEvents((event) => enterProcess(this, event));
+    machine.eventLoop.onEnd(() => {
+      this.isDead = true;
+      restoreTimeZone();
+      // Close the HTTP parsers in a later turn of the real event loop, because the current event may still be using them.
+      realSetImmediate(() => closeParsers(this.streams));
+    });
+  }
+
+  /** Schedules `action` to run in this process after `delayMs` of virtual time. Keeps the process alive until then. */
+  schedule(delayMs: number, action: () => void): void {
+    const event = {};
+    this.refHandle(event);
+    this.machine.clock.setTimer(delayMs, () => {
+      this.unrefHandle(event);
+      action();
+    });
+  }
+
+  /** Keeps the process alive until `unrefHandle` is called with the same object. */
+  refHandle(handle: object): void {
+    this.#activeHandles.add(handle);
+  }
+
+  unrefHandle(handle: object): void {
+    this.#activeHandles.delete(handle);
+  }
+
+  /**
+   * Exits the process if it has nothing left to wait for, emitting `beforeExit` first as Node does. Called after each event, once its
+   * `process.nextTick` and promise callbacks have all run.
+   */
+  endTurn(): void {
+    if (!this.#exitsWhenIdle || this.isDead) return;
+    const isIdle = this.#activeHandles.size === 0;
+    const emittedBeforeExit = this.#emittedBeforeExit;
+    this.#emittedBeforeExit = isIdle;
+    if (isIdle && emittedBeforeExit) this.exit('the event loop is empty');
+    else if (isIdle) this.machine.clock.setTimer(0, () => void this.emit('beforeExit', this.exitCode ?? 0));
+  }
+
+  /** The event loop phase of the current event. */
+  get phase(): Phase {
+    return this.#phaseNs === this.machine.clock.nowNs() ? this.#phase : 'sockets';
+  }
+
+  set phase(phase: Phase) {
+    this.#phase = phase;
+    this.#phaseNs = this.machine.clock.nowNs();
+  }
+
+  /** Calls `action` when the event loop next reaches the given phase. */
+  scheduleInPhase(phase: Phase, action: () => void): void {
+    const currentIndex = phases.indexOf(this.phase);
+    const isAfterSockets = currentIndex >= phases.indexOf('sockets') && phases.indexOf(phase) > currentIndex;
+    this.schedule(isAfterSockets ? phaseMs : turnMs, () => {
+      this.phase = phase;
+      action();
+    });
+  }
+
+  /** Calls `action` almost immediately, as a separate event in the current event loop phase. It runs before the next turn's socket events. */
+  scheduleSoon(action: () => void): void {
+    const { phase } = this;
+    this.schedule(phaseMs, () => {
+      this.phase = phase;
+      action();
+    });
+  }
+
+  /**
+   * Emulates a function that Node runs on its thread pool. Calls `compute`, then invokes the program's callback in a separate event. The callback
+   * receives either an error, or null and the result.
+   */
+  runWithCallback(compute: () => unknown, done: NodeCallback, delayMs = threadPoolTaskMs): void {
+    const callback = AsyncResource.bind(done);
+    let outcome: Parameters<NodeCallback>;
+    try {
+      outcome = [null, compute()];
+    } catch (error) {
+      outcome = [error];
+    }
+    this.schedule(delayMs, () => callback(...outcome));
+  }
+
+  /** Runs work that takes real time, such as a task on Node's thread pool. Virtual time is paused until the work completes. */
+  runInThreadPool<Value>(start: () => Promise<Value>): Promise<Value> {
+    return new Promise((resolve, reject) => {
+      const releaseClock = this.machine.eventLoop.hold();
+      const settle = (outcome: () => void): void => {
+        this.schedule(threadPoolTaskMs, outcome);
+        releaseClock();
+      };
+      this.#lastTask = this.#lastTask.then(start).then(
+        (value) => settle(() => resolve(value as Value)),
+        (error: unknown) => settle(() => reject(error)),
+      );
+    });
+  }
+
+  /**
+   * Makes the simulator wait three turns of the real event loop after each of this process's events before advancing virtual time. Call this when the
+   * program starts using TLS or HTTP/2, because Node's code for those may take three turns to finish handling one event.
+   */
+  enableExtraTurns(): void {
+    if (this.#needsExtraTurns) return;
+    this.#needsExtraTurns = true;
+    this.#holdForExtraTurns();
+    this.machine.eventLoop.wrapEvents((event) => {
+      this.#holdForExtraTurns();
+      return enterProcess(this, event);
+    });
+  }
+
+  #holdForExtraTurns(): void {
+    const releaseClock = this.machine.eventLoop.hold();
+    realSetImmediate(() => void realSetImmediate(() => void realSetImmediate(releaseClock)));
+  }
+
+  /** The equivalent of `AbortSignal.timeout` in virtual time. */
+  timeoutSignal(delayMs: number): AbortSignal {
+    const controller = new AbortController();
+    const reason = (): Error => new DOMException('The operation was aborted due to timeout', 'TimeoutError');
+    this.machine.clock.setTimer(delayMs, () => controller.abort(reason()));
+    return controller.signal;
+  }
+
+  /** Appends text to the node's output, which is line-buffered. */
+  print(text: string): void {
+    if (this.isDead) return;
+    const lines = (this.#partialLine + text).split('\n');
+    this.#partialLine = lines.pop() ?? '';
+    for (const line of lines) this.machine.log(line);
+  }
+
+  /** Handles an error that the program did not catch. For an unhandled rejection, `promise` is the rejected promise. */
+  handleUncaught(error: unknown, origin: ErrorOrigin = 'uncaughtException', promise?: unknown): void {
+    if (this.isDead || error instanceof ProcessExitError) return;
+    try {
+      if (origin === 'unhandledRejection' && this.emit(origin, error, promise)) return;
+      this.emit('uncaughtExceptionMonitor', error, origin);
+      if (this.emit('uncaughtException', error, origin)) return;
+      this.exitCode = 1;
+      this.#emitExit();
+    } catch (handlerError) {
+      if (handlerError instanceof ProcessExitError) return;
+      this.exitCode = 7;
+      this.#fail(handlerError, 'uncaughtException');
+      return;
+    }
+    this.#fail(error, origin);
+  }
+
+  /** Handles a warning emitted by Node or by the program. */
+  warn(warning: NodeJS.ErrnoException): void {
+    // Drop deprecation and experimental warnings. Node prints each only once per real process, so only the first simulated process to trigger one
+    // would see it.
+    if (/^(Deprecation|Experimental)Warning$/.test(warning.name)) return;
+    this.print(`${warning.code === undefined ? '' : `[${warning.code}] `}${warning.name}: ${warning.message}\n`);
+    this.emit('warning', warning);
+  }
+
+  /** Exits the program like `process.exit`, calling its `exit` listeners first. */
+  exit(reason: string): void {
+    try {
+      this.#emitExit();
+    } catch (error) {
+      if (error instanceof ProcessExitError) return;
+      this.exitCode ??= 1;
+      this.#fail(error, 'uncaughtException');
+      return;
+    }
+    const { exitCode = 0 } = this;
+    this.terminate(Object.assign(new Error(`the program exited with status ${exitCode}: ${reason}`), { exitCode }));
+  }
+
+  /** Terminates the process immediately, without notifying the program. */
+  terminate(reason: Error): void {
+    if (this.isDead) return;
+    if (this.#partialLine !== '') this.print('\n');
+    this.isDead = true;
+    this.machine.exit(reason);
+    this.onExit(reason);
+  }
+
+  /**
+   * Handles a call to a function that is not simulated. During startup, the error is only printed, because many packages probe such functions to
+   * detect their environment and catch the error. Once the program is serving clients, the process is terminated. Otherwise the resulting failures
+   * would look like a bug in the program.
+   */
+  handleUnsupported(error: Error): void {
+    this.print(`${error.message}\n`);
+    if (this.isServing) this.terminate(error);
+  }
+
+  #emitExit(): void {
+    if (this.#isExiting) return;
+    this.#isExiting = true;
+    this.emit('exit', this.exitCode ?? 0);
+  }
+
+  #fail(error: unknown, origin: ErrorOrigin): void {
+    this.print(`${origin === 'uncaughtException' ? 'Uncaught' : 'Unhandled rejection:'} ${formatError(error)}\n`);
+    this.terminate(error instanceof Error ? error : new Error(String(error)));
+  }
+}
+
+/** Closes every connection's HTTP parser. Otherwise Node would retain each parser and everything it references. */
+function closeParsers(streams: Iterable<{ readonly parser?: { close(): void } | null }>): void {
+  for (const { parser } of streams) parser?.close();
+}
+
+/** Returns an error's stack trace without this package's frames, which are irrelevant to the program. */
+function formatError(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const lines = (error.stack ?? error.message).split('\n');
+  return lines.filter((line) => !/^ +at /.test(line) || !line.includes(harnessFolder)).join('\n');
+}
+
+const harnessFolder = dirname(dirname(import.meta.dirname));

@@ -1,0 +1,131 @@
+import { createHash } from 'node:crypto';
+import { lstatSync, mkdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createJiti, type Jiti } from 'jiti';
+import { replaceFile } from '../../base/real/folder-files.ts';
+
+/** A jiti instance, used to translate TypeScript and ES modules to CommonJS. The simulation's own module loader runs the result, not jiti. */
+export const transpiler: Jiti = createJiti(import.meta.url, { fsCache: false });
+
+interface SourceFile {
+  readonly source: string;
+  readonly filename: string;
+  /** Whether the source is TypeScript. */
+  readonly ts: boolean;
+  /** Whether the code may use top-level `await`. */
+  readonly async: boolean;
+  /** Whether the source is plain CommonJS, which must not be put into strict mode. */
+  readonly isScript: boolean;
+}
+
+/**
+ * Translates a file to CommonJS. If `isInstrumented` is set, the code is instrumented to report the line number of each block it executes. Throws a SyntaxError if the file cannot be parsed.
+ *
+ * Translation can take seconds, and every thread of every search needs the same output, so results are cached in a directory shared by all of the
+ * user's processes.
+ */
+export function transpile(file: SourceFile, isInstrumented: boolean): string {
+  // TypeScript may import types, which no module exports at run time.
+  const plugins = isInstrumented ? [instrumentBlocks, ...(file.async && !file.ts ? [checkImports] : [])] : [];
+  const babel = { plugins, ...(file.isScript && { sourceType: 'script' }) };
+  const transform = (): string => throwOnSyntaxError(transpiler.transform({ ...file, babel }), file.filename);
+  const folder = transpileCacheFolder();
+  if (folder === null) return transform();
+  const name = createHash('sha256').update(JSON.stringify([transpilerVersion(), file, isInstrumented]));
+  const path = join(folder, `${name.digest('hex')}.js`);
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    const code = transform();
+    try {
+      replaceFile(path, [code]);
+    } catch {
+      // Ignore a failure to cache the result, for example on a full disk. The file is simply translated again next time.
+    }
+    return code;
+  }
+}
+
+/** jiti does not throw for a syntax error. It returns a module that exports the error. */
+function throwOnSyntaxError(code: string, filename: string): string {
+  const [, json] = /^exports\.__JITI_ERROR__ = (\{.*)$/s.exec(code) ?? [];
+  if (json === undefined) return code;
+  const { message, line, column } = JSON.parse(json) as { message: string; line: number; column: number };
+  throw new SyntaxError(`${message.trim()} (${filename}:${line}:${column + 1})`);
+}
+
+let version: string | null = null;
+
+/** Identifies everything a translation depends on apart from the source file: the Node version, the jiti version, and this module's source. */
+function transpilerVersion(): string {
+  const { version: jitiVersion } = createRequire(import.meta.url)('jiti/package.json') as { readonly version: string };
+  version ??= `${process.version} ${jitiVersion} ${readFileSync(import.meta.filename, 'utf8')}`;
+  return version;
+}
+
+/**
+ * Returns the translation cache directory, or null if it is unusable. The cached files are executed, so the directory must not be writable by other
+ * users.
+ */
+export function transpileCacheFolder(): string | null {
+  const user = process.getuid?.();
+  if (user === undefined) return null;
+  const folder = join(tmpdir(), `raft-chaos-translations-${user}`);
+  try {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const stats = lstatSync(folder);
+    return stats.isDirectory() && stats.uid === user && (stats.mode & 0o077) === 0 ? folder : null;
+  } catch {
+    return null;
+  }
+}
+
+/** The parts of Babel that `instrumentBlocks` uses. */
+interface Babel {
+  readonly template: { readonly statement: { ast(code: string): object } };
+}
+
+interface BlockPath {
+  readonly node: { readonly loc?: { readonly start: { readonly line: number } }; readonly body: object[] };
+}
+
+/** A Babel plugin that instruments each block to report its line number on entry. */
+function instrumentBlocks({ template }: Babel): object {
+  // A program may evaluate a function's source elsewhere, where the name is not defined.
+  const report = (line: number) =>
+    template.statement.ast(`typeof raftChaosReached === "function" && raftChaosReached(${line});`);
+  return {
+    visitor: {
+      BlockStatement: ({ node: { loc, body } }: BlockPath) => {
+        const first = loc && report(loc.start.line);
+        if (first !== undefined) body.unshift(first);
+      },
+    },
+  };
+}
+
+interface ImportPath {
+  readonly node: {
+    readonly source: { readonly value: string };
+    readonly specifiers: readonly { readonly type: string; readonly imported?: { name?: string; value?: string } }[];
+  };
+  insertAfter(statement: object): void;
+}
+
+/** A Babel plugin that passes the names of each import to the loader, which fails like Node.js if one is not exported. */
+function checkImports({ template }: Babel): object {
+  return {
+    visitor: {
+      ImportDeclaration: (path: ImportPath) => {
+        const named = path.node.specifiers.filter(({ type }) => type !== 'ImportNamespaceSpecifier');
+        const names = named.map(({ imported }) => imported?.name ?? imported?.value ?? 'default');
+        if (names.length === 0 || !path.node.source.value.startsWith('.')) return;
+        path.insertAfter(
+          template.statement.ast(`await jitiImport(...${JSON.stringify([path.node.source.value, names])});`),
+        );
+      },
+    },
+  };
+}

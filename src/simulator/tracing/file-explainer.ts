@@ -1,0 +1,97 @@
+import { plural } from '../../base/format.ts';
+import type { FileSyscalls } from '../../base/ports/file-system.ts';
+import type { StoryStep } from '../../system/story.ts';
+
+/** A trace entry for a system call on a node's disk. Times are in nanoseconds. */
+export interface TracedFileCall {
+  readonly time: number;
+  readonly what: 'file';
+  readonly node: string;
+  /** The name of the system call. `empty` is an `open` that discards the file's contents, and `write-sync` is a write that is durable at once. */
+  readonly call: keyof FileSyscalls | 'empty' | 'write-sync';
+  readonly path: string;
+  /** The new path of a `rename` or `link`. */
+  readonly to?: string;
+  /** The number of bytes that were read or written, or the new length of a truncated file. */
+  readonly bytes?: number;
+  /** The end of the data that was read or written, if it is text. */
+  readonly text?: string;
+  /** The error code of a failed call, or `interrupted` if the process ended during the call. */
+  readonly error?: string;
+}
+
+/** The state of a file that a node has changed, according to the trace. */
+interface ChangedFile {
+  /** Whether the file has changes that no sync has followed. */
+  isUnsynced: boolean;
+  /** Whether data that the anomaly is about was written since the file was last synced. */
+  isRelevant: boolean;
+  /** Whether the file was opened or emptied, and not read since. */
+  isUnread: boolean;
+}
+
+/** Describes the nodes' file operations for the explanation in the report. Files that a node only reads, such as those of its program, are omitted. */
+export class FileCallExplainer {
+  /** The changed files, keyed by node and path. */
+  readonly #files = new Map<string, ChangedFile>();
+  readonly #isRelevant: (text: string) => boolean;
+  readonly #suspectNodes: readonly string[];
+
+  /** `isRelevant` tells whether a text mentions the subject of the anomaly. `suspectNodes` are the nodes whose file operations all matter to it. */
+  constructor(isRelevant: (text: string) => boolean, suspectNodes: readonly string[]) {
+    this.#isRelevant = isRelevant;
+    this.#suspectNodes = suspectNodes;
+  }
+
+  /** Returns the step for a call, or null if the call is not worth showing. Calls must be passed in chronological order. */
+  explain(timeNs: number, traced: TracedFileCall): StoryStep | null {
+    const { node, call, path, to, text = '', error } = traced;
+    const tracked = this.#files.get(`${node} ${path}`);
+    const file = tracked ?? { isUnsynced: false, isRelevant: false, isUnread: false };
+    const isRelevant = file.isRelevant || this.#isRelevant(text);
+    const description = describeCall(traced, file);
+    if (call === 'open' || call === 'read') {
+      // Programs read until they get nothing, so an empty read matters only if it is the first.
+      const isRoutine = error === undefined && (call === 'open' || (traced.bytes === 0 && !file.isUnread));
+      file.isUnread = call === 'open';
+      if (tracked === undefined || isRoutine) return null;
+    } else if (error === undefined || error === 'interrupted') {
+      if (call === 'empty' || call === 'write' || call === 'truncate') file.isUnsynced = true;
+      if (call === 'sync' && error === undefined) file.isUnsynced = false;
+      file.isRelevant = isRelevant && file.isUnsynced;
+      if (call === 'rename') this.#files.set(`${node} ${path}`, { ...file, isUnsynced: false, isRelevant: false });
+      this.#files.set(`${node} ${to ?? path}`, file);
+    }
+    const weight = isRelevant || error === 'interrupted' ? 2 : this.#suspectNodes.includes(node) ? 3 : 5;
+    return { timeNs, kind: 'event', nodes: [node], words: description, weight, alike: `${node} ${call} ${path}` };
+  }
+}
+
+function describeCall(
+  { node, call, path, to, bytes = 0, text = '', error }: TracedFileCall,
+  file: ChangedFile,
+): string {
+  const size = plural(bytes, 'byte');
+  const actions: Readonly<Partial<Record<TracedFileCall['call'], string>>> = {
+    open: `opens ${path}`,
+    empty: `opens ${path} as an empty file`,
+    read: error === undefined ? `reads ${size} from ${path}` : `reads ${path}`,
+    write: `writes ${size} to ${path}`,
+    'write-sync': `writes and syncs ${size} to ${path}`,
+    truncate: `truncates ${path} to ${size}`,
+    sync: `syncs ${path}`,
+    rename: `renames ${path} to ${to}`,
+    link: `links ${path} to ${to}`,
+    remove: `removes ${path}`,
+    makeDirectory: `creates the directory ${path}`,
+    removeDirectory: `removes the directory ${path}`,
+  };
+  const action = `${node} ${actions[call] ?? `${call} ${path}`}`;
+  if (error === 'interrupted') return `${action} (interrupted by process exit)`;
+  if (error !== undefined) return `${action}, which fails: ${error}`;
+  const warnings: typeof actions = {
+    rename: ' without having synced its contents',
+    read: ', whose last changes were never synced',
+  };
+  return `${action}${file.isUnsynced ? (warnings[call] ?? '') : ''}${text === '' ? '' : `: ${text}`}`;
+}

@@ -1,0 +1,137 @@
+import { describe, expect, it } from 'vitest';
+import { judgeHistory } from '../../src/controller/judge-history.ts';
+import { JsonlParser } from '../../src/history/formats/jsonl.ts';
+
+type Line = Readonly<Record<string, unknown>>;
+
+function parserOf(lines: readonly Line[], renaming: Readonly<Record<string, string>> = {}) {
+  const parser = new JsonlParser('history.jsonl');
+  parser.history.aliasDetector.renaming = new Map(Object.entries(renaming));
+  for (const line of lines) parser.line(JSON.stringify(line));
+  return parser;
+}
+
+/** The aliases that the error suggests, in `--rename` format. Null if the file is accepted. */
+function suggestedRenaming(...lines: readonly Line[]): string | null {
+  try {
+    parserOf(lines).end();
+    return null;
+  } catch (thrown) {
+    return / --rename (\S+) /.exec((thrown as { remedy: string }).remedy)?.[1] ?? `${thrown}`;
+  }
+}
+
+const put = { process: 'a', f: 'put', key: 'x', value: 'v1', start: 1, end: 2 };
+const get = { process: 'b', f: 'get', key: 'x', start: 3, end: 4 };
+
+describe('field aliases', () => {
+  it.each<[string, Line]>([
+    ['output=result', { ...get, output: 'v1' }],
+    ['response=result', { ...get, response: 'v1' }],
+    ['Result=result', { ...get, Result: 'v1' }],
+    ['return_value=result', { ...get, value: null, return_value: 'v1' }],
+    ['ergebnis=result', { ...get, ergebnis: 'v1' }],
+    ['ret=result', { process: 'b', f: 'txn', value: [['r', 'x', null]], ret: [['r', 'x', 1]], start: 3, end: 4 }],
+    ['output=result', { process: 'b', f: 'cas', key: 'x', value: [1, 2], output: false, start: 3, end: 4 }],
+    ['client=process', { client: 'b', f: 'get', key: 'x', result: 'v1', start: 3, end: 4 }],
+    ['thread_id=process', { thread_id: 4, f: 'get', key: 'x', result: 'v1', start: 3, end: 4 }],
+    ['register=key', { process: 'b', f: 'get', register: 'x', result: 'v1', start: 3, end: 4 }],
+    ['lock=key', { process: 'b', f: 'acquire', lock: 'x', result: true, start: 3, end: 4 }],
+    ['amount=value', { process: 'b', f: 'increment', amount: 5, result: 5, start: 3, end: 4 }],
+    ['status=type,timeout=info', { ...get, result: null, status: 'timeout' }],
+    ['err=error', { ...get, result: null, err: 'connection reset' }],
+    ['op=f', { process: 'b', op: 'enqueue', value: [1, 2], start: 3, end: 4 }],
+    ['type=f', { process: 'b', type: 'get', key: 'x', result: 'v1', start: 3, end: 4 }],
+    ['timestamp=time', { process: 'b', type: 'invoke', f: 'read', value: null, timestamp: 5 }],
+    ['started=start,finished=end', { process: 'b', type: 'ok', f: 'read', value: 5, started: 5, finished: 6 }],
+    ['value.key=key,value.value=value', { process: 'b', f: 'put', value: { key: 'x', value: 1 }, start: 3, end: 4 }],
+    [
+      'value.input=key,value.output=result',
+      { process: 'b', f: 'get', value: { input: 'x', output: 1 }, start: 3, end: 4 },
+    ],
+  ])('are rejected with a suggested renaming: %s', (renaming, line) => {
+    expect(suggestedRenaming(line)).toBe(renaming);
+    const words = Object.fromEntries(renaming.split(',').map((pair) => pair.split('=')));
+    expect(() => parserOf([line], words).end()).not.toThrow();
+  });
+
+  it.each<[string, readonly Line[]]>([
+    ['an answer that is there', [{ ...get, result: 'v1', output: 'HTTP 200', latency: 5 }]],
+    [
+      'no answer where others have one',
+      [
+        { ...get, result: 'v1' },
+        { ...get, start: 5, end: 6, latency: 3 },
+      ],
+    ],
+    ['an acknowledgement', [{ ...put, response: 'OK' }]],
+    [
+      'notes of Jepsen',
+      [{ type: 'invoke', process: 0, f: 'read', value: null, 'final?': true, debug: { a: 1 }, position: 3 }],
+    ],
+    ['reads that found nothing', [{ type: 'ok', process: 0, f: 'read', value: null, debug: { node: 'n1' } }]],
+    ['the nemesis', [{ type: 'info', process: 'nemesis', f: 'kill', value: null, output: 'killed' }]],
+    ['documents as values', [{ ...put, value: { key: 'x', value: 1 } }]],
+    [
+      'a completion that repeats nothing',
+      [
+        { type: 'invoke', process: 0, f: 'write', key: 'x', value: 1 },
+        { type: 'ok', process: 0, path: '/x', value: 1 },
+      ],
+    ],
+  ])('are not detected in %s', (_, lines) => expect(suggestedRenaming(...lines)).toBeNull());
+
+  it('are listed once if they are ignored', () => {
+    const lines = [1, 2, 3].map((at) => ({ ...put, start: 2 * at, end: 2 * at + 1, latency: 5, region: 'eu' }));
+    expect(parserOf(lines).end().warnings).toEqual(['history.jsonl: ignored unknown fields: latency, region']);
+  });
+});
+
+describe('--rename entries', () => {
+  it('rename fields, nested fields, operations and outcomes', () => {
+    const { operations, warnings } = parserOf(
+      [
+        { Client: 1, Input: { Op: 1, Args: ['x', 5] }, Call: 10, Return: 20, Output: { Value: '' }, state: 'success' },
+        { Client: 2, Input: { Op: 0, Args: ['x'] }, Call: 30, Return: 40, Output: { Value: 5 }, state: 'success' },
+      ],
+      {
+        ...{ Client: 'process', 'Input.Op': 'f', 'Input.Args.0': 'key', 'Input.Args.1': 'value', Call: 'start' },
+        ...{ Return: 'end', 'Output.Value': 'result', state: 'type', success: 'ok', 0: 'get', 1: 'put' },
+      },
+    ).end();
+    expect(warnings).toEqual([]);
+    expect(operations).toMatchObject([
+      { type: 'invoke', process: 1, f: 'put', key: 'x', value: 5 },
+      { type: 'ok', process: 1, f: 'put', key: 'x' },
+      { type: 'invoke', process: 2, f: 'get', key: 'x' },
+      { type: 'ok', process: 2, f: 'get', key: 'x', value: 5 },
+    ]);
+    expect(judgeHistory(operations, { format: 'jsonl' }).valid).toBe(true);
+  });
+
+  it('can drop a field, and warn if they match nothing', () => {
+    const { warnings } = parserOf([{ ...get, result: 1, kind: 'x' }], { kind: '', outptu: 'result' }).end();
+    expect(warnings).toEqual([expect.stringContaining('matched nothing for outptu')]);
+  });
+});
+
+it('a result need not repeat the key that is in the value', () => {
+  const { operations } = parserOf([
+    { process: 0, f: 'add', value: ['x', 1], result: 'OK', start: 1, end: 2 },
+    { process: 0, f: 'read', value: ['x', null], result: [1, 2], start: 3, end: 4 },
+  ]).end();
+  expect(operations.map(({ key, value }) => [key, value])).toEqual([
+    ['x', 1],
+    ['x', 'OK'],
+    ['x', null],
+    ['x', [1, 2]],
+  ]);
+});
+
+it('a completion may have its output in "result"', () => {
+  const [, completion] = parserOf([
+    { type: 'invoke', process: 0, f: 'cas', value: [1, 2] },
+    { type: 'ok', process: 0, f: 'cas', value: [1, 2], result: false },
+  ]).end().operations;
+  expect(completion).toMatchObject({ type: 'ok', value: false });
+});

@@ -1,0 +1,223 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { type Random, seededRandom } from '../../src/base/random.ts';
+import type { ProtocolRule, RuleViolation } from '../../src/checker/protocol.ts';
+import { parseTraceLine } from '../../src/node/parse-trace.ts';
+import { Tracer } from '../../src/node/program/tracer.ts';
+import { TraceMonitor } from '../../src/node/rules/trace-monitor.ts';
+import type { TraceEvent } from '../../src/node/trace.ts';
+import type { Step } from '../../src/raft/protocol/events.ts';
+import type { NodeId } from '../../src/raft/protocol/messages.ts';
+import { mutants } from '../raft/protocol/mutants.ts';
+import { Player, type Schedule, schedules } from '../raft/protocol/schedules.ts';
+import { isLong } from '../support/long.ts';
+
+interface Found {
+  /** The violations found by the simulation's monitor, which sees the nodes' states. */
+  readonly seen: readonly RuleViolation[];
+  /** The violations found in complete, correctly ordered traces, and in traces like those of real nodes. */
+  readonly whole: readonly RuleViolation[];
+  readonly real: readonly RuleViolation[];
+}
+
+/** Collects the traces of all nodes during a schedule. */
+class Traces {
+  readonly #boots: { readonly node: NodeId; readonly events: TraceEvent[] }[] = [];
+  #now = 0;
+
+  traceOf(node: NodeId): Tracer {
+    const events: TraceEvent[] = [];
+    this.#boots.push({ node, events });
+    const boot = this.#boots.filter((other) => other.node === node).length;
+    const append = (line: string): void => {
+      const event = parseTraceLine(line);
+      if (event === null) throw new Error(`no line of a trace: ${line}`);
+      events.push(event);
+    };
+    return new Tracer({ nowNs: () => ++this.#now, append }, node, boot, (payload) => new TextDecoder().decode(payload));
+  }
+
+  whole(): TraceEvent[] {
+    return this.#boots.flatMap(({ events }) => events).sort((a, b) => a.time - b.time);
+  }
+
+  /** Traces as real nodes write them: the clocks differ, and lines are missing at the end of each incarnation except the last. */
+  real(random: Random): TraceEvent[] {
+    const offsets = new Map<NodeId, number>();
+    const kept = this.#boots.flatMap(({ node, events }) => {
+      const offset = offsets.get(node) ?? random.integer(0, 300);
+      offsets.set(node, offset);
+      return events
+        .slice(0, events.length - random.integer(0, 12))
+        .map((event) => ({ ...event, time: event.time + offset }));
+    });
+    return kept.sort((a, b) => a.time - b.time);
+  }
+}
+
+function violationsIn(events: readonly TraceEvent[]): RuleViolation[] {
+  const reported: RuleViolation[] = [];
+  const monitor = new TraceMonitor((violations) => reported.push(violations));
+  for (const event of events) monitor.take(event);
+  return reported;
+}
+
+function played({ config, events: faults }: Schedule, random: Random, step?: Step): Found {
+  const traces = new Traces();
+  const player = new Player(config, { ...(step && { step }), traceOf: (node) => traces.traceOf(node), goesOn: true });
+  try {
+    for (const fault of faults) player.play(fault);
+  } catch {
+    // A violated client guarantee is thrown as an exception.
+  }
+  return {
+    seen: player.cluster.violations,
+    whole: violationsIn(traces.whole()),
+    real: violationsIn(traces.real(random)),
+  };
+}
+
+it('accepts the traces of correct nodes, despite faults, wrong clocks and missing last lines', () => {
+  const random = seededRandom(7);
+  for (const schedule of fc.sample(schedules, { numRuns: isLong ? 3000 : 40, seed: 7 }))
+    expect(played(schedule, random)).toEqual({ seen: [], whole: [], real: [] });
+});
+
+/** Rules about stable facts, which can be checked in traces. The others need the states of several nodes at the same time. */
+const traceableRules: readonly ProtocolRule[] = [
+  ...(['election-safety', 'leader-completeness', 'state-machine-safety', 'snapshot', 'same-delivery'] as const),
+];
+
+const mutations: readonly (readonly [string, number])[] = [
+  ['a node votes for any log', isLong ? 300 : 40],
+  ['a node forgets whom it has voted for', 300],
+  ['members are changed at once, without a joint configuration', 1000],
+];
+
+it.each(mutations.slice(0, isLong ? 3 : 1))(
+  'finds the same violations in complete traces as in node states if %s',
+  (name, numRuns) => {
+    const random = seededRandom(7);
+    const step = mutants.find((mutant) => mutant.name === name)?.step;
+    const ofFacts = (rules: readonly RuleViolation[]) => rules.filter(({ rule }) => traceableRules.includes(rule));
+    let count = 0;
+    for (const schedule of fc.sample(schedules, { numRuns, seed: 7 })) {
+      const { seen, whole } = played(schedule, random, step);
+      expect(ofFacts(whole)).toEqual(ofFacts(seen));
+      count += ofFacts(seen).length;
+    }
+    expect(count).toBeGreaterThan(0);
+  },
+);
+
+it.each<[string, ProtocolRule, RegExp]>([
+  [
+    'a leader counts what it has not written',
+    'durable-log',
+    /^\w had persisted entry \d+, but restarted without it: its log ends at \d+$/,
+  ],
+  [
+    'a node forgets whom it has voted for',
+    'durable-vote',
+    /^\w had persisted its vote for \w in term \d+, but restarted without it$/,
+  ],
+])('reports the rule violated across a restart if %s', (name, rule, sentence) => {
+  const random = seededRandom(7);
+  const step = mutants.find((mutant) => mutant.name === name)?.step;
+  let violations: RuleViolation | undefined;
+  for (const schedule of fc.sample(schedules, { numRuns: 300, seed: 7 })) {
+    violations = played(schedule, random, step).real.find((found) => found.rule === rule);
+    if (violations !== undefined) break;
+  }
+  expect(violations?.sentence).toMatch(sentence);
+});
+
+const line = { time: 0, node: 'n1', boot: 1 };
+const noop = { term: 1, what: 'no-op' };
+const members = ['n1', 'n2', 'n3'].map((id) => ({ id, role: 'voter' }));
+const log = { index: 0, lastTerm: 0, snapshot: 0, terms: [[0, 0]], configurations: [{ index: 0, members }] } as const;
+const recovered: TraceEvent = { ...line, event: 'recovered', term: 1, votedFor: null, ...log };
+const accepted = { id: 'm1', kind: 'append-accepted', term: 1 } as const;
+
+it('reports a leader that commits an entry without a majority', () => {
+  const started: readonly TraceEvent[] = [
+    recovered,
+    { ...line, event: 'role', role: 'leader', term: 1, leader: 'n1' },
+    { ...line, event: 'append', index: 1, entries: [noop] },
+    { ...line, event: 'durable', index: 1 },
+  ];
+  const answer: TraceEvent = { ...line, event: 'receive', from: 'n2', to: 'n1', ...accepted, index: 1 };
+  const commit: TraceEvent = { ...line, event: 'commit', term: 1, commitIndex: 1, position: 0 };
+  expect(violationsIn([...started, answer, commit])).toEqual([]);
+  const sentence = 'n1 commits entry 1, which only n1 has stored: no majority of n1, n2 and n3';
+  expect(violationsIn([...started, commit])).toMatchObject([{ rule: 'commit-majority', sentence }]);
+});
+
+it('reports nodes that deliver different numbers of messages up to the same entry', () => {
+  const commit = { ...line, event: 'commit', term: 1, commitIndex: 5 } as const;
+  const first: readonly TraceEvent[] = [recovered, { ...commit, position: 3 }];
+  const second = (position: number): readonly TraceEvent[] =>
+    [recovered, { ...commit, position }].map((event) => ({ ...event, node: 'n2' }));
+  expect(violationsIn([...first, ...second(3)])).toEqual([]);
+  const sentence = 'n2 has delivered 4 messages up to entry 5, but n1 has delivered 3';
+  expect(violationsIn([...first, ...second(4)])).toMatchObject([{ rule: 'same-delivery', sentence }]);
+});
+
+it('reports a node that votes for two candidates', () => {
+  const vote = {
+    ...line,
+    event: 'send',
+    from: 'n1',
+    id: 'm1',
+    kind: 'vote',
+    term: 2,
+    index: null,
+    granted: true,
+  } as const;
+  const first: TraceEvent = { ...vote, to: 'n2' };
+  expect(violationsIn([recovered, first, first, { ...vote, to: 'n3', term: 3 }])).toEqual([]);
+  const sentence = 'n1 votes for n3 in term 2, but already voted for n2';
+  expect(violationsIn([recovered, first, { ...vote, to: 'n3' }])).toMatchObject([{ rule: 'one-vote', sentence }]);
+});
+
+it('reports gaps in traces, but not incomplete last lines of killed nodes', () => {
+  const monitor = new TraceMonitor(() => {});
+  const step: TraceEvent = { ...line, event: 'durable', index: 0 };
+  monitor.take(recovered);
+  monitor.missed('n1', false);
+  monitor.take({ ...recovered, boot: 2 });
+  expect([...monitor.incomplete]).toEqual([]);
+  monitor.missed('n1', false);
+  monitor.take({ ...step, boot: 2 });
+  expect([...monitor.incomplete]).toEqual(['n1']);
+  // The trace was cut off here because it is too long.
+  monitor.missed('n2', true);
+  expect([...monitor.incomplete]).toEqual(['n1', 'n2']);
+});
+
+it('reports a follower that acknowledges missing entries, or removes acknowledged ones', () => {
+  const append: TraceEvent = { ...line, event: 'append', index: 1, entries: [noop, noop] };
+  const answer = { ...line, event: 'send', from: 'n1', to: 'n2', ...accepted } as const;
+  const started = [recovered, append, { ...answer, index: 2 }];
+  expect(violationsIn(started)).toEqual([]);
+  expect(violationsIn([...started, { ...answer, index: 3 }])).toMatchObject([
+    { rule: 'follower-progress', sentence: 'n1 acknowledges entry 3 to n2, but its log ends at 2' },
+  ]);
+  const truncate: TraceEvent = { ...line, event: 'truncate', index: 1 };
+  expect(violationsIn([...started, truncate])).toMatchObject([{ rule: 'log-matching' }]);
+  const laterTerm: TraceEvent = { ...line, event: 'role', role: 'follower', term: 2, leader: 'n3' };
+  expect(violationsIn([...started, laterTerm, truncate])).toEqual([]);
+});
+
+it('ignores a node after missing lines until it restarts', () => {
+  const events: RuleViolation[] = [];
+  const monitor = new TraceMonitor((violations) => events.push(violations));
+  const answer: TraceEvent = { ...line, event: 'send', from: 'n1', to: 'n2', ...accepted, index: 1 };
+  monitor.take(recovered);
+  monitor.missed('n1', false);
+  monitor.take(answer);
+  expect(events).toEqual([]);
+  monitor.take({ ...recovered, boot: 2 });
+  monitor.take({ ...answer, boot: 2 });
+  expect(events).toMatchObject([{ rule: 'follower-progress' }]);
+});

@@ -1,0 +1,509 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Anomaly } from '../../src/checker/verdict.ts';
+import type { NoReturn } from '../../src/controller/shrink/no-return.ts';
+import { clientPairs, type Pair } from '../../src/history/operation.ts';
+import { ClusterView } from '../../src/node/explanation/cluster-view.ts';
+import { RaftExplainer } from '../../src/node/explanation/raft-explainer.ts';
+import type { RecoveredTrace, TraceEvent, TraceLine } from '../../src/node/trace.ts';
+import { ExplanationBuilder } from '../../src/report/explanation/explanation-builder.ts';
+import { explanationSection } from '../../src/report/explanation/explanation-section.ts';
+import { chooseSteps, maxSteps, readExplanation, readSteps } from '../../src/report/explanation/read-explanation.ts';
+import { html } from '../../src/report/html.ts';
+import type { Focus, StoryStep } from '../../src/system/story.ts';
+import { isLong } from '../support/long.ts';
+import { simulate } from '../support/simulate.ts';
+import { drawnSpecOf, specOf } from '../support/spec.ts';
+
+type Untimed<T extends TraceLine> = T extends TraceLine ? Omit<T, keyof TraceLine> : never;
+type TimedEvent = readonly [ms: number, node: string, event: Untimed<TraceEvent>];
+
+const nodes = ['n1', 'n2', 'n3'];
+const anomaly: Anomaly = { kind: 'lost', sentence: 'A message was lost.', operations: [0, 1] };
+
+const emptyFocus: Focus = { anomaly, fromNs: 0, untilNs: 0, rule: null, operations: [], cited: new Set() };
+
+function builderFor(focus: Focus): ExplanationBuilder {
+  return new ExplanationBuilder(focus, (tell) => new RaftExplainer(new ClusterView(nodes, true), 300, focus, tell));
+}
+
+/** Client 4 writes through n1 between these times, in milliseconds. */
+function writing(fromMs: number, toMs: number): Pair {
+  const same = { process: 4, f: 'write', key: 'x', value: 5, node: 'n1' };
+  return {
+    invocation: { index: 0, time: fromMs * 1e6, type: 'invoke', ...same },
+    completion: { index: 1, time: toMs * 1e6, type: 'ok', ...same },
+  };
+}
+
+/** The explanation steps for these events and the end of the operation. */
+function told(events: readonly TimedEvent[], operation: Pair, more: Partial<Focus> = {}): readonly StoryStep[] {
+  const untilNs = operation.completion?.time ?? 0;
+  const focus: Focus = {
+    anomaly,
+    fromNs: 0,
+    untilNs,
+    rule: null,
+    operations: [operation],
+    cited: new Set([0]),
+    ...more,
+  };
+  const builder = builderFor(focus);
+  builder.addInvocation(operation);
+  for (const [ms, node, event] of events)
+    builder.addTraceEvent(ms * 1e6, { ...event, time: ms * 1e6, node, boot: 1 } as TraceEvent);
+  builder.addCompletion(operation);
+  builder.addRuleViolation();
+  return builder.finish();
+}
+
+/** The events of an election, with votes from the nodes in `by`. */
+function elected(ms: number, node: string, term: number, by: readonly string[] = ['n3']): TimedEvent[] {
+  const votes = by.map(
+    (from): TimedEvent => [ms, node, message('receive', 'vote', { from, to: node, granted: true, term })],
+  );
+  return [...votes, [ms, node, { event: 'role', role: 'leader', term, leader: node }]];
+}
+
+function message(event: 'send' | 'receive', kind: string, more: object): Untimed<TraceEvent> {
+  const same = { event, id: JSON.stringify(more), kind, term: 2, index: null, from: 'n1', to: 'n2' };
+  return { ...same, ...more } as Untimed<TraceEvent>;
+}
+
+/** The restart of a node, whose disk is empty except for the given values. */
+function recovered(ms: number, node: string, more: Partial<Untimed<RecoveredTrace>>): TimedEvent {
+  const empty = { votedFor: null, term: 0, index: 0, lastTerm: 0, snapshot: 0, terms: [], configurations: [] };
+  return [ms, node, { event: 'recovered', ...empty, ...more }];
+}
+
+function wrongSteps(steps: readonly StoryStep[]): string[] {
+  return steps.filter(({ isWrong }) => isWrong).map(({ words }) => words);
+}
+
+const write: TimedEvent = [10, 'n1', { event: 'append', index: 7, entries: [{ term: 2, what: 'write "x" 5' }] }];
+
+describe('an explanation', () => {
+  it('finds the log entry of an operation, and reports which nodes had it when it was acknowledged', () => {
+    const stored: TimedEvent = [11, 'n1', { event: 'durable', index: 7 }];
+    const steps = told([...elected(1, 'n1', 2), write, stored], writing(9, 12));
+    expect(steps.map(({ words }) => words)).toEqual([
+      'n1 becomes the leader of term 2 with 2 of 3 votes',
+      'Client 4 sends to n1: write x 5',
+      'n1 appends entry 7 of term 2 (write "x" 5)',
+      'n1 syncs entry 7 to disk',
+      'n1 responds to client 4: ok, although only n1 has entry 7 on disk',
+    ]);
+    expect(steps.map(({ isWrong = false }) => isWrong)).toEqual([false, false, false, false, true]);
+  });
+
+  it('does not flag an entry that a majority has', () => {
+    const onBoth = ['n1', 'n2'].flatMap((node): TimedEvent[] => [
+      [10, node, write[2]],
+      [11, node, { event: 'durable', index: 7 }],
+    ]);
+    const committed: TimedEvent = [12, 'n1', { event: 'commit', term: 2, commitIndex: 7, position: 0 }];
+    const steps = told([...elected(1, 'n1', 2), ...onBoth, committed], writing(9, 13));
+    expect(steps.filter(({ isWrong }) => isWrong)).toEqual([]);
+    expect(steps.map(({ words }) => words)).toContain('n1 commits entry 7 of term 2 (write "x" 5)');
+  });
+
+  it('flags a double vote, two leaders in a term, and the loss of acknowledged entries', () => {
+    const voteFor = (to: string) => message('send', 'vote', { from: 'n3', to, granted: true, term: 2 });
+    const steps = told(
+      [[1, 'n3', voteFor('n1')], ...elected(2, 'n1', 2), write, [11, 'n3', voteFor('n2')], ...elected(13, 'n2', 2)],
+      writing(9, 14),
+    );
+    const wrong = steps.filter(({ isWrong }) => isWrong).map(({ words }) => words);
+    expect(wrong).toEqual([
+      'n3 votes for n2 in term 2, although it already voted for n1 in that term',
+      'n2 becomes the leader of term 2 with 2 of 3 votes, although n1 is also leader of that term',
+      'n1 responds to client 4: ok, although no node has entry 7 on disk',
+    ]);
+  });
+
+  it('flags a leader without a majority', () => {
+    const steps = told(elected(1, 'n1', 2, []), writing(9, 12));
+    expect(steps[0]).toMatchObject({
+      isWrong: true,
+      words: 'n1 becomes the leader of term 2 with 1 of 3 votes, although that is not a majority',
+    });
+  });
+
+  it('flags a node that does not start an election although a majority would vote for it', () => {
+    const willing = (ms: number): TimedEvent[] => [
+      [ms, 'n1', { event: 'role', role: 'pre-candidate', term: 1, leader: null }],
+      [ms, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n2' })],
+      [ms + 1, 'n1', message('receive', 'prevote', { from: 'n2', to: 'n1', granted: true })],
+    ];
+    const stands: TimedEvent = [3, 'n1', { event: 'role', role: 'candidate', term: 2, leader: null }];
+    const later: TimedEvent = [900, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n3' })];
+    const wrong = (events: readonly TimedEvent[]) => told(events, writing(9, 1000)).filter(({ isWrong }) => isWrong);
+    expect(wrong([...willing(1), stands, later])).toEqual([]);
+    expect(wrong([...willing(1), later])).toMatchObject([
+      { words: expect.stringContaining('n1 does not start an election in term 2, although n2 granted it a pre-vote') },
+    ]);
+  });
+
+  it('ignores stale pre-votes, and does not flag a node killed before it could campaign', () => {
+    const asks: TimedEvent = [2, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n2', term: 3 })];
+    const answer = (term: number): TimedEvent => [
+      3,
+      'n1',
+      message('receive', 'prevote', { from: 'n2', to: 'n1', granted: true, term }),
+    ];
+    const considers: TimedEvent = [1, 'n1', { event: 'role', role: 'pre-candidate', term: 2, leader: null }];
+    const laterEvent: TimedEvent = [900, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n3', term: 3 })];
+    const starts: TimedEvent = [900, 'n1', { event: 'start', members: nodes, wallMs: 0 }];
+    const wrong = (...events: readonly TimedEvent[]) =>
+      wrongSteps(told([considers, asks, ...events], writing(9, 1000)));
+    expect(wrong(answer(2), laterEvent)).toEqual([]);
+    expect(wrong(answer(3), starts, recovered(901, 'n1', { term: 2 }))).toEqual([]);
+    expect(wrong(answer(3), laterEvent)).toHaveLength(1);
+  });
+
+  it('resets a restarted node to its persisted state', () => {
+    const ofTerm = (term: number) => ({ event: 'append', index: 4, entries: [{ term, what: 'no-op' }] }) as const;
+    const steps = told(
+      [
+        // Neither its vote for itself nor the second entry 4 is stored on disk.
+        [1, 'n3', ofTerm(2)],
+        [2, 'n3', { event: 'truncate', index: 3 }],
+        [2, 'n3', ofTerm(3)],
+        [3, 'n3', { event: 'commit', term: 3, commitIndex: 4, position: 0 }],
+        [4, 'n3', { event: 'role', role: 'candidate', term: 6, leader: null }],
+        recovered(10, 'n3', {
+          ...{ term: 5, index: 4, lastTerm: 2 },
+          terms: [
+            [0, 0],
+            [1, 1],
+            [4, 2],
+          ],
+        }),
+        [11, 'n3', { event: 'role', role: 'follower', term: 6, leader: null }],
+        [11, 'n3', message('send', 'vote', { from: 'n3', to: 'n1', granted: true, term: 6 })],
+        [12, 'n1', ofTerm(3)],
+        ...elected(12, 'n1', 6),
+        [13, 'n3', { event: 'truncate', index: 3 }],
+      ],
+      writing(9, 14),
+    );
+    expect(wrongSteps(steps.filter(({ nodes }) => nodes[0] === 'n3'))).toEqual([]);
+    expect(steps.map(({ words }) => words)).toContain('n3 truncates entry 4, due to a conflict with the leader');
+  });
+
+  it('flags a double vote across a restart', () => {
+    const voteFor = (to: string) => message('send', 'vote', { from: 'n3', to, granted: true, term: 2 });
+    const votes: TimedEvent[] = [[1, 'n3', voteFor('n1')], recovered(10, 'n3', { term: 1 }), [11, 'n3', voteFor('n2')]];
+    expect(wrongSteps(told([...votes, ...elected(12, 'n2', 2)], writing(9, 14)))).toContain(
+      'n3 votes for n2 in term 2, although it already voted for n1 in that term',
+    );
+  });
+
+  describe('a follower that acknowledges', () => {
+    const acknowledged = (index: number, ...events: readonly TimedEvent[]) => {
+      const answer = { index, from: 'n2', to: 'n1' };
+      const steps = told(
+        [
+          ...elected(1, 'n1', 2),
+          [2, 'n2', { event: 'role', role: 'follower', term: 2, leader: 'n1' }],
+          write,
+          ...events,
+          [12, 'n2', message('send', 'append-accepted', answer)],
+          // A `durable` line may come after the message that relies on it.
+          ...events.flatMap(([ms, ...rest]): TimedEvent[] => (rest[1].event === 'durable' ? [[ms, ...rest]] : [])),
+          [13, 'n1', message('receive', 'append-accepted', answer)],
+        ],
+        writing(9, 14),
+      );
+      return steps.filter(({ from, isWrong }) => from === 'n2' && isWrong);
+    };
+    const stored: TimedEvent = [12, 'n2', { event: 'durable', index: 7 }];
+
+    it('only entries that it has is not flagged', () => {
+      expect(acknowledged(7, [10, 'n2', write[2]], stored)).toEqual([]);
+    });
+
+    it.each<[string, number, TimedEvent[]]>([
+      ['its log ends at 7', 8, [[10, 'n2', write[2]], stored]],
+      [
+        'it has entry 7 of term 1 instead of term 2',
+        7,
+        [[10, 'n2', { event: 'append', index: 7, entries: [{ term: 1, what: 'no-op' }] }], stored],
+      ],
+      ['its log is durable only up to entry 0', 7, [[10, 'n2', write[2]]]],
+    ])('more than it has is flagged: %s', (why, index, events) => {
+      const words = `n2 acknowledges entries up to ${index} to n1, although ${why}`;
+      expect(acknowledged(index, ...events)).toMatchObject([{ weight: 1, words }]);
+    });
+  });
+
+  it('reports the acknowledged snapshot index each time that a snapshot is sent', () => {
+    const exchange = (ms: number): TimedEvent[] => {
+      const sent = { id: `s${ms}`, index: 12 };
+      const answer = { id: `a${ms}`, index: 11, from: 'n2', to: 'n1' };
+      return [
+        [ms, 'n1', message('send', 'install-snapshot', sent)],
+        [ms + 1, 'n2', message('receive', 'install-snapshot', sent)],
+        [ms + 2, 'n2', message('send', 'append-accepted', answer)],
+        [ms + 3, 'n1', message('receive', 'append-accepted', answer)],
+      ];
+    };
+    const all = Array.from({ length: 40 }, (_, at) => exchange(10 * at + 10)).flat();
+    const taken: TimedEvent = [
+      5,
+      'n2',
+      { event: 'snapshot', index: 12, position: 0, installed: true, term: 2, members: [] },
+    ];
+    const steps = told([taken, ...all], writing(1, 500));
+    const answer = 'n2 acknowledges entries up to 11 to n1, in response to the snapshot up to 12';
+    expect(
+      chooseSteps(steps, emptyFocus).steps.flatMap(({ from, words }) => (from === undefined ? [] : [words])),
+    ).toEqual([
+      'n1 sends n2 a snapshot up to entry 12',
+      answer,
+      'n1 sends n2 a snapshot up to entry 12 (the last of 40 times)',
+      `${answer} (the last of 40 times)`,
+    ]);
+  });
+
+  it('reports each membership change by a leader, even back to an earlier configuration', () => {
+    const change = (ms: number, ids: readonly string[]): TimedEvent => [
+      ms,
+      'n1',
+      { event: 'members', members: ids.map((id) => ({ id, role: 'voter' })) },
+    ];
+    const changes = [change(2, nodes), change(3, ['n1', 'n2']), change(4, nodes)];
+    const steps = told([...elected(1, 'n1', 2), ...changes], writing(9, 14));
+    expect(steps.flatMap(({ words, weight }) => (words.includes('new configuration') ? [weight] : []))).toEqual([
+      2, 2, 2,
+    ]);
+  });
+
+  it('ends with the crash of a node, after the last messages that it received', () => {
+    const heartbeats = Array.from({ length: 5 }, (_, at): TimedEvent[] => {
+      const heartbeat = { id: `h${at}`, index: 6, entries: 0 };
+      return [
+        [2 * at + 1, 'n1', message('send', 'append-entries', heartbeat)],
+        [2 * at + 2, 'n2', message('receive', 'append-entries', heartbeat)],
+      ];
+    });
+    const crash = { node: 'n2', exitCode: 1, output: 'ready\nstopped: a broken invariant.\n' };
+    const builder = builderFor({ ...emptyFocus, untilNs: 11e6 });
+    for (const [ms, node, event] of heartbeats.flat())
+      builder.addTraceEvent(ms * 1e6, { ...event, time: ms * 1e6, node, boot: 1 } as TraceEvent);
+    builder.addCrash(crash, 11e6);
+    const steps = builder.finish();
+    expect(steps.map(({ weight }) => weight)).toEqual([6, 6, 1, 1, 1, 1]);
+    expect(steps.at(-1)).toMatchObject({
+      kind: 'crash',
+      words: 'n2 crashes: stopped: a broken invariant',
+      isWrong: true,
+    });
+  });
+
+  it('flags a follower that truncates entries that its leader has, and shows the message that caused it', () => {
+    const follows: TimedEvent = [2, 'n2', { event: 'role', role: 'follower', term: 2, leader: 'n1' }];
+    const heartbeat = { index: 6, entries: 0 };
+    const steps = told(
+      [
+        ...elected(1, 'n1', 2),
+        follows,
+        write,
+        [10, 'n2', write[2]],
+        [11, 'n1', message('send', 'append-entries', heartbeat)],
+        [12, 'n2', message('receive', 'append-entries', heartbeat)],
+        [12, 'n2', { event: 'truncate', index: 6 }],
+      ],
+      writing(9, 13),
+    );
+    const at = steps.findIndex(({ words }) => words === 'n2 truncates entry 7, despite no conflict with leader n1');
+    expect(steps[at]).toMatchObject({ isWrong: true });
+    expect(steps[at - 1]).toMatchObject({ words: 'n1 sends n2 a heartbeat', weight: 1 });
+  });
+
+  it('explains why a follower rejects entries', () => {
+    const other: TimedEvent = [10, 'n2', { event: 'append', index: 7, entries: [{ term: 1, what: 'no-op' }] }];
+    const refusal = (ms: number, index: number, term: number): TimedEvent[] => {
+      const refused = { index, term, from: 'n2', to: 'n1' };
+      return [
+        [ms, 'n2', message('send', 'append-rejected', refused)],
+        [ms, 'n1', message('receive', 'append-rejected', refused)],
+      ];
+    };
+    const refusals = [...refusal(11, 7, 2), ...refusal(12, 9, 2), ...refusal(13, 7, 3)];
+    const steps = told([...elected(1, 'n1', 2), write, other, ...refusals], writing(9, 20));
+    expect(steps.flatMap(({ words }) => (words.startsWith('n2 rejects') ? [words] : []))).toEqual([
+      'n2 rejects entries from n1: it has entry 7 of term 1 instead of term 2',
+      'n2 rejects entries from n1: it does not have entry 9, because its log ends at 7',
+      'n2 rejects entries from n1: it is already in term 3',
+    ]);
+  });
+
+  it('distinguishes lost from delivered messages, and shows when they were sent', () => {
+    const entry = { index: 7, entries: 1 };
+    const steps = told(
+      [
+        write,
+        [11, 'n1', message('send', 'append-entries', entry)],
+        [12, 'n1', message('send', 'append-entries', { ...entry, to: 'n3' })],
+        [500, 'n2', message('receive', 'append-entries', entry)],
+      ],
+      writing(9, 3000),
+    );
+    expect(steps.filter(({ from }) => from === 'n1')).toMatchObject([
+      { kind: 'lost', nodes: ['n3'], words: 'n1 sends n3 entry 7: message lost' },
+      { kind: 'message', nodes: ['n2'], sentNs: 11e6, words: 'n1 sends n2 entry 7: delayed by 489 ms' },
+    ]);
+  });
+
+  it('ends with the violated invariant', () => {
+    const rule = { rule: 'commit-majority', nodes: ['n1'], sentence: 'n1 commits entry 7 alone', entry: 7 } as const;
+    const steps = told([write], writing(9, 12), { rule });
+    expect(steps.at(-1)).toMatchObject({ nodes: ['n1'], isWrong: true, words: expect.stringContaining(rule.sentence) });
+  });
+});
+
+it('tracks the highest entry that a follower has acknowledged in a term, although heartbeats follow', () => {
+  const view = new ClusterView(nodes, false);
+  const accepted = (term: number, index: number): void => {
+    const event = message('receive', 'append-accepted', { from: 'n2', to: 'n1', term, index });
+    view.apply({ ...event, time: 0, node: 'n1', boot: 1 } as TraceEvent);
+  };
+  accepted(1, 9);
+  accepted(1, 4);
+  expect(view.replicasOf(9, 1)).toEqual(['n2']);
+  accepted(2, 4);
+  expect(view.replicasOf(9, 1)).toEqual([]);
+});
+
+describe('the steps that are shown', () => {
+  const focus: Focus = { ...emptyFocus, fromNs: 900, untilNs: 1000 };
+  const step = (timeNs: number, more: Partial<StoryStep> = {}): StoryStep => {
+    return { timeNs, kind: 'event', nodes: ['n1'], words: `at ${timeNs}`, weight: 2, ...more };
+  };
+
+  it('are all steps of a short explanation', () => {
+    const few = [step(1), step(2, { weight: 6 })];
+    expect(chooseSteps(few, focus)).toEqual({ steps: few, leftOut: { messages: 0, others: 0 } });
+  });
+
+  it('are the most important and recent of a long one, with a count of the omitted ones', () => {
+    const all = Array.from({ length: 1001 }, (_, at) => step(at, at % 2 === 0 ? {} : { weight: 6, kind: 'message' }));
+    const first = step(0, { weight: 1 });
+    const { steps, leftOut } = chooseSteps([first, ...all], focus);
+    expect(steps).toHaveLength(maxSteps);
+    expect(steps[0]).toBe(first);
+    expect(steps[1]?.timeNs).toBeGreaterThan(850);
+    expect(leftOut).toEqual({ messages: 500, others: 1002 - 500 - maxSteps });
+  });
+
+  it('begin with the election before the anomaly, and with the faults that were active', () => {
+    const all = [
+      step(1, { fault: 0 }),
+      step(2, { fault: 1 }),
+      step(3, { fault: 1 }),
+      step(4, { isCited: true }),
+      step(100, { election: 'begun' }),
+      step(101, { election: 'won' }),
+      step(950),
+    ];
+    expect(chooseSteps(all, focus).steps.map(({ timeNs }) => timeNs)).toEqual([1, 4, 100, 101, 950]);
+  });
+
+  it('exclude pre-votes before an election, but count them as omitted', () => {
+    const asked = step(950, { kind: 'message', election: 'considered' });
+    const stands = step(951, { election: 'begun' });
+    expect(chooseSteps([asked, stands], focus)).toEqual({ steps: [stands], leftOut: { messages: 1, others: 0 } });
+  });
+
+  it('collapse repetitions', () => {
+    const again = Array.from({ length: 99 }, (_, at) => step(at + 800, { alike: 'election of n1' }));
+    const { steps, leftOut } = chooseSteps(again, focus);
+    expect(steps.map(({ words }) => words)).toEqual(['at 800', 'at 898 (the last of 99 times)']);
+    expect(leftOut).toEqual({ messages: 0, others: 97 });
+  });
+});
+
+describe('the point of no return', () => {
+  const steps = [
+    { timeNs: 5e6, kind: 'event', nodes: ['n1'], words: 'a heartbeat', weight: 6 },
+    { timeNs: 7.5e6, kind: 'event', nodes: ['n1'], words: 'a heartbeat', weight: 6 },
+    { timeNs: 7.6e6, kind: 'event', nodes: ['n1'], words: 'n1 is cut off', weight: 2 },
+    { timeNs: 9e6, kind: 'event', nodes: ['n1'], words: 'a write is lost', weight: 1 },
+  ] as const;
+  const after = { fromMs: 8, count: 20, failed: 19 };
+  const pageOf = (noReturn: NoReturn | null): string =>
+    html`${explanationSection({ steps, leftOut: { messages: 0, others: 0 } }, ['n1'], 'A1', noReturn)}`.text;
+
+  it('is described with its decisive step, and drawn as a line in the diagram', () => {
+    const page = pageOf({ after, before: { fromMs: 7, count: 20, failed: 3 } });
+    expect(page).toContain(
+      'from 0.008 s on, 19 of 20 continuations fail; from a millisecond earlier, 3 of 20.</b> At that moment: n1 is cut off.',
+    );
+    expect(page).toContain('<line class="no-return"');
+    expect(page.indexOf('class="no-return">')).toBeLessThan(page.lastIndexOf('a write is lost'));
+  });
+
+  it('does not exist if the failure rate rose only slightly', () => {
+    const page = pageOf({ after, before: { fromMs: 7, count: 20, failed: 16 } });
+    expect(page).toContain(
+      'No single event made the failure inevitable: from 0.008 s on, 19 of 20 continuations fail.</b></p>',
+    );
+    expect(page).not.toContain('no-return');
+  });
+
+  it('has no line if it is the beginning, and is absent if it was not computed', () => {
+    expect(pageOf({ after, before: null })).toContain('the beginning. From there on, 19 of 20 continuations fail.');
+    expect(pageOf({ after, before: null })).not.toContain('"no-return"');
+    expect(pageOf(null)).not.toContain('no return');
+  });
+});
+
+/** Runs whose explanation must name the cause. */
+const causes = [
+  ['lost-ack', 1, /responds to client .* although only n\d has entry \d+ on disk/],
+  ['stale-read', 1, /although its commit index is \d+ and entry \d+ was committed before the read began/],
+  ['hasty-membership', 1, /applies a new configuration.* without joint consensus with n1, n2, n3/],
+  ['unanimous-quorum', 1, /steps down, although n\d has just responded/],
+] as const;
+
+describe('of a simulated run', () => {
+  let runsDirectory = '';
+  beforeAll(() => {
+    runsDirectory = mkdtempSync(join(tmpdir(), 'story-'));
+  });
+  afterAll(() => rmSync(runsDirectory, { recursive: true }));
+
+  it.runIf(isLong).each(causes)(
+    'with the bug %s, seed %i, the explanation names the cause',
+    async (bug, seed, cause) => {
+      const run = await simulate(
+        specOf({ backend: 'sim', bug, nodeCount: 3, timeLimitMs: 20_000 }, seed),
+        runsDirectory,
+      );
+      const explanation = await readExplanation(run.folder, run);
+      expect(explanation?.steps.length).toBeLessThanOrEqual(maxSteps);
+      const wrong = explanation?.steps.filter(({ isWrong }) => isWrong).map(({ words }) => words);
+      expect(wrong?.join('\n')).toMatch(cause);
+    },
+  );
+
+  // Fast seeds, whose runs include power cuts, kills, membership changes and snapshots.
+  const quick = [14, 17, 21, 23, 26, 33, 34, 38, 54, 58].map((seed) => [seed, 2000] as const);
+  const slow = [1, 5, 10, 13, 24].map((seed) => [seed, 15_000] as const);
+  it.each(isLong ? [...quick, ...slow] : quick)(
+    'without a bug (seed %i, %i ms) no step is flagged',
+    async (seed, timeLimitMs) => {
+      const run = await simulate(drawnSpecOf({ backend: 'sim', timeLimitMs }, seed), runsDirectory);
+      const pairs = clientPairs(run.operations);
+      const operations = pairs.filter((_, at) => at % Math.ceil(pairs.length / 300) === 0);
+      const cited = new Set(operations.map(({ invocation }) => invocation.index));
+      const untilNs = run.operations.at(-1)?.time ?? 0;
+      const steps = await readSteps(run.folder, run, { anomaly, fromNs: 0, untilNs, rule: null, operations, cited });
+      expect(steps?.length).toBeGreaterThan(operations.length);
+      expect(steps?.filter(({ isWrong }) => isWrong)).toEqual([]);
+    },
+  );
+});

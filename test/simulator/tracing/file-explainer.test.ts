@@ -1,0 +1,50 @@
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { FileCallExplainer } from '../../../src/simulator/tracing/file-explainer.ts';
+import { runSimulated, type SimRunOptions, withProgramFiles } from '../../support/sim-programs.ts';
+
+/** Returns the explanation of a program's file operations. Each step begins with its weight, and the anomaly is about `k7`. */
+async function explainFileCalls(code: string, run: SimRunOptions = {}): Promise<readonly string[]> {
+  const explainer = new FileCallExplainer((text) => text.includes('k7'), []);
+  const steps: string[] = [];
+  const traced = (line: string): void => {
+    const step = explainer.explain(0, JSON.parse(line));
+    if (step !== null) steps.push(`${step.weight} ${step.words}`);
+  };
+  const files = { 'package.json': '{}', 'main.js': `const fs = require('fs'); setInterval(() => {}, 1000); ${code}` };
+  await withProgramFiles(files, (folder) => runSimulated({ n1: join(folder, 'main.js') }, { ...run, traced }));
+  return steps;
+}
+
+it('reports a rename without fsync, and what is read after the restart', async () => {
+  const code = `
+    fs.readFileSync('package.json');
+    if (fs.existsSync('/data/db')) fs.readFileSync('/data/db');
+    else fs.promises.writeFile('/data/new', '["k7"]').then(() => fs.promises.rename('/data/new', '/data/db'));`;
+  expect(await explainFileCalls(code, { endsMs: { n1: [100, 'crash'] } })).toEqual([
+    '5 n1 opens /data/new as an empty file',
+    '2 n1 writes 6 bytes to /data/new: ["k7"]',
+    '2 n1 renames /data/new to /data/db without having synced its contents',
+    '2 n1 reads 6 bytes from /data/db, whose last changes were never synced: ["k7"]',
+  ]);
+});
+
+it('reports syncs and errors, and omits binary data', async () => {
+  const code = `
+    fs.writeFileSync('/data/new', Buffer.alloc(3), { flush: true });
+    fs.renameSync('/data/new', '/data/db');
+    fs.readFile('/data/new', () => {});`;
+  expect(await explainFileCalls(code)).toEqual([
+    '5 n1 opens /data/new as an empty file',
+    '5 n1 writes 3 bytes to /data/new',
+    '5 n1 syncs /data/new',
+    '5 n1 renames /data/new to /data/db',
+    '5 n1 opens /data/new, which fails: ENOENT',
+  ]);
+});
+
+it('reports a call that a power loss interrupted', async () => {
+  const code = "fs.fsync(fs.openSync('/data/db', 'w'), () => {});";
+  const steps = await explainFileCalls(code, { endsMs: { n1: [0.15, 'powerLoss'] } });
+  expect(steps[1]).toBe('2 n1 syncs /data/db (interrupted by process exit)');
+});

@@ -1,0 +1,97 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { DiskFault } from '../../src/base/ports/conditions.ts';
+import { seededRandom } from '../../src/base/random.ts';
+import { Program } from '../../src/simulator/nodejs/program.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
+
+export interface SimRunOptions {
+  readonly seed?: number;
+  /** The virtual time after which the run ends. */
+  readonly timeMs?: number;
+  /** When each program starts. By default at 0. */
+  readonly startMs?: Readonly<Record<string, number>>;
+  readonly environment?: Readonly<Record<string, string>>;
+  /** Whether a program ends when nothing is left that it waits for. */
+  readonly exitsWhenIdle?: boolean;
+  /** The state of a machine's disk. */
+  readonly impairments?: Readonly<Record<string, DiskFault>>;
+  /** When the process of a machine is killed, or its power is cut. The program is started again at once. */
+  readonly endsMs?: Readonly<Record<string, readonly [atMs: number, how: 'crash' | 'powerLoss']>>;
+  /** Receives the lines of the machines' traces. */
+  readonly traced?: (line: string) => void;
+}
+
+/** A program that does not run yet, on a machine of its own. */
+export function createSimProgram({ file }: { readonly file: string }): Program {
+  const ports = memoryWorld(7).host('n1').start();
+  const cluster = { nodes: [{ name: 'n1', host: 'n1' }], dependencies: [] };
+  const rest = { log: () => undefined, exit: () => undefined, random: seededRandom(7) };
+  return new Program({ node: 'n1', cluster, ...ports, ...rest }, { file, environment: {}, arguments: [], start: 1 });
+}
+
+/**
+ * Runs unmodified programs, each on a simulated machine of its own. `programs` has the path of each by the name of its machine. Resolves to all
+ * that they print, each line with its virtual time in milliseconds.
+ */
+export async function runSimulated(
+  programs: Readonly<Record<string, string>>,
+  run: SimRunOptions = {},
+): Promise<string[]> {
+  const {
+    seed = 7,
+    timeMs = 10_000,
+    startMs = {},
+    environment = {},
+    endsMs = {},
+    impairments = {},
+    exitsWhenIdle = false,
+    traced,
+  } = run;
+  const world = memoryWorld(seed);
+  const random = seededRandom(seed);
+  const cluster = { nodes: Object.keys(programs).map((name) => ({ name, host: name })), dependencies: [] };
+  const lines: string[] = [];
+  const trace = traced === undefined ? null : { nowNs: () => world.clock.nowNs(), append: traced };
+  for (const [node, file] of Object.entries(programs)) {
+    const host = world.host(node);
+    const begin = (start: number): void => {
+      const log = (line: string): void => void lines.push(`${(world.clock.nowNs() / 1e6).toFixed(3)} ${node}: ${line}`);
+      const exit = (error: Error): void => {
+        log(`ended: ${error.message}`);
+        host.crash();
+      };
+      const program = new Program(
+        { node, cluster, ...host.start(), random, log, exit, trace },
+        { file, environment, arguments: [], start, exitsWhenIdle },
+      );
+      void program.run();
+    };
+    world.clock.schedule((startMs[node] ?? 0) * 1e6, () => begin(1));
+    const impairment = impairments[node];
+    if (impairment !== undefined) host.disk.impair('test', impairment);
+    const end = endsMs[node];
+    if (end === undefined) continue;
+    world.clock.schedule(end[0] * 1e6, () => {
+      host[end[1]]();
+      begin(2);
+    });
+  }
+  await world.clock.run(timeMs * 1e6);
+  return lines;
+}
+
+/** Writes the files of a program into a new folder, calls `use` with its path, and removes it. */
+export async function withProgramFiles<Result>(
+  files: Readonly<Record<string, string>>,
+  use: (folder: string) => Promise<Result>,
+): Promise<Result> {
+  const folder = mkdtempSync(join(tmpdir(), 'sim-program-'));
+  try {
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+    return await use(folder);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
