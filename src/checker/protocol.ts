@@ -32,7 +32,6 @@ import { type Anomaly, type CheckerResult, formatList, pluralize } from './verdi
  * - `spurious-election`: no leader is deposed, and no follower times out, while a majority is healthy and connected.
  * - `spurious-error`: a call fails or ends with an unknown outcome only if a fault or the request itself explains it.
  * - `stalled`: a node takes the steps that it can take, and healthy nodes make progress promptly.
- * - `backup`: a new cluster restored from a backup has everything that was acknowledged before the backup.
  */
 export type ProtocolRule = (typeof protocolRules)[number];
 
@@ -73,7 +72,6 @@ export const protocolRules = [
   'spurious-election',
   'spurious-error',
   'stalled',
-  'backup',
 ] as const;
 
 /** Whether an anomaly of this kind is a violation of a Raft invariant. */

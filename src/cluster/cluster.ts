@@ -156,40 +156,6 @@ export interface AddressFaults {
   move(node: string): Promise<void>;
 }
 
-/** A replacement for a node's data: an earlier copy, or no data at all. */
-export type ReplacementData = 'old-copy' | 'empty';
-/** How a second cluster is seeded from this one: from a copy of every disk, or from one node's backup. */
-export type SecondClusterSource = 'copy' | 'backup';
-
-/** Mimics operators who restore, copy or lose node data. */
-export interface DataDirectoryFaults {
-  /**
-   * Replaces a node's data and restarts the node, to test that its peers notice and reject it. For `old-copy`, first copies the disk and lets the
-   * node run for a while, so that the copy is out of date.
-   *
-   * The peers can only notice if they have all recorded the node's data directory and its latest start from it. Otherwise, no system could survive
-   * the fault, so the data is left alone. Resolves to a description of what was done and whether the data was replaced.
-   */
-  replace(
-    fault: string,
-    node: string,
-    replacement: ReplacementData,
-  ): Promise<{ readonly isDone: boolean; readonly sentence: string }>;
-  /** Returns the message in a node's output that explains why its peers rejected its replaced data, or null if there is none. */
-  rejectionReason(node: string): string | null;
-  /**
-   * Starts a second cluster from a copy or backup of this cluster's data. It runs on separate machines that can reach this cluster. Resolves to a
-   * sentence summarizing what each of the new nodes reports.
-   */
-  startSecondCluster(
-    fault: string,
-    kind: SecondClusterSource,
-    viaNode: string,
-  ): Promise<{ readonly isDone: boolean; readonly sentence: string }>;
-  /** Restores a node's original data and restarts it, or shuts down the second cluster. */
-  undo(fault: string): Promise<void>;
-}
-
 /** Skews node clocks. */
 export interface ClockFaults {
   /** Makes the node's clocks run at `rate` times their normal speed, and shifts its wall clock by `jumpMs`. The monotonic clock never jumps. */
@@ -259,8 +225,8 @@ export interface Cluster {
    */
   drive<T>(scenario: Promise<T>): Promise<T>;
 
-  /** Creates the nodes and waits until each one responds to clients. Nodes listed in `deferredNodes` (simulation only) are not started. */
-  start(deferredNodes?: readonly string[]): Promise<ClusterMetadata>;
+  /** Creates the nodes and waits until each one responds to clients. */
+  start(): Promise<ClusterMetadata>;
   /** The node's current client-facing address. */
   clientAddress(node: string): Address;
   /** Resolves to the address at which clients can reach any given port on the node, not just its client port. */
@@ -299,13 +265,12 @@ export interface Cluster {
    * that matches `pattern` since its last start, returns the last such line instead, because databases print much after an error.
    */
   lastOutput(node: string, pattern?: RegExp): Promise<string>;
-  /** Fault injectors for links, power, disks, clocks, addresses and node data. Each is null if the backend does not support it. */
+  /** Fault injectors for links, power, disks, clocks and addresses. Each is null if the backend does not support it. */
   readonly network: NetworkFaults | null;
   readonly power: PowerFaults | null;
   readonly disks: DiskFaults | null;
   readonly clocks: ClockFaults | null;
   readonly addresses: AddressFaults | null;
-  readonly directories: DataDirectoryFaults | null;
   /** Measures machine load. Null in simulations, where load does not affect timing. */
   readonly machine: MachineMeter | null;
 

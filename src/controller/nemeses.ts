@@ -11,8 +11,7 @@ import {
   type WriteWatch,
   workingTimes,
 } from '../nemesis/rounds.ts';
-import { createNemesis, formatNemesis, isInjectable, nemesisSpec, targetFromStart } from '../nemesis/spec.ts';
-import { nodesOf } from '../nemesis/targets.ts';
+import { createNemesis, formatNemesis, isInjectable, nemesisSpec } from '../nemesis/spec.ts';
 import { orBackend } from '../system/definition.ts';
 import type { RecordOperation } from './clients.ts';
 import type { Definitions } from './spec/definitions.ts';
@@ -41,19 +40,6 @@ export function requireInjectable({
   throw new ChaosError('cannot-inject', `the backend ${cluster.backend} cannot inject: ${missing.join(', ')}`, {
     remedy: `Leave these nemeses out.${orBackend('sim', cluster.system)}`,
   });
-}
-
-/** The nodes that must not start with the rest of the cluster, because a `late` fault starts them later in the run. */
-export function lateNodes({
-  options,
-  plan = options.script?.faults,
-  cluster,
-  definitions,
-}: FaultContext): readonly string[] {
-  const targets =
-    plan?.map(({ target }) => target) ??
-    options.nemeses.map((spec) => targetFromStart(spec, cluster.nodes, definitions.userNemeses));
-  return targets.flatMap((target) => (target?.['fault'] === 'late' ? nodesOf(target, cluster) : []));
 }
 
 /** Starts the nemeses that inject a run's faults. `originNs` is the time at which the history begins. */

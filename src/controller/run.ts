@@ -27,7 +27,7 @@ import { failoverTrial } from './failover-trial.ts';
 import { type ClockReadings, hasNoLeader, noLeader, synchronize } from './first-contact.ts';
 import { stopped } from './harness-failure.ts';
 import { MachineWatch, toleranceOf } from './machine-watch.ts';
-import { type FaultContext, lateNodes, requireInjectable, startedNemeses } from './nemeses.ts';
+import { type FaultContext, requireInjectable, startedNemeses } from './nemeses.ts';
 import { awaitRecovery, requireWorkingClients } from './recovery.ts';
 import { watchRoles } from './role-watch.ts';
 import { damagedBy } from './run-tally.ts';
@@ -140,7 +140,7 @@ export async function executeRun(given: RunContext): Promise<void> {
   cluster.onRuleViolation?.((broken) => observed('broken-rule', { rule: broken.rule }, broken));
 
   enter('starting the cluster');
-  const facts = await startUnlessStopped(context, lateNodes(context)).catch((error: unknown) => {
+  const facts = await startUnlessStopped(context).catch((error: unknown) => {
     if (error instanceof ChaosError && error.code === crashedAtStart) return null;
     throw error;
   });
@@ -206,10 +206,10 @@ function failingOutput(cluster: Cluster, damagedNodes: ReadonlySet<string>): Nod
 }
 
 /** Starts the cluster. Rejects immediately if interrupted, since there is nothing to heal or judge yet. */
-function startUnlessStopped({ cluster, interrupt }: RunContext, late: readonly string[]): Promise<ClusterMetadata> {
+function startUnlessStopped({ cluster, interrupt }: RunContext): Promise<ClusterMetadata> {
   return cluster.clock.promise((resolve, reject) => {
     const forget = interrupt.onRequest(() => reject(stopped('before the cluster was up')));
-    cluster.start(late).then(resolve, reject).finally(forget);
+    cluster.start().then(resolve, reject).finally(forget);
   });
 }
 

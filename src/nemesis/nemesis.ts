@@ -90,8 +90,6 @@ export interface NemesisKind {
   readonly needsSeveralNodes?: true;
   /** Parses the options and returns a function that chooses targets. Throws a UsageError for an invalid value. */
   create(options: NemesisOptions, context: NemesisContext): ChooseTarget;
-  /** Returns the target of a single fault that is active from the start of the run, or null if the options do not request such a fault. */
-  fromStart?(options: NemesisOptions, nodes: readonly string[]): FaultTarget | null;
   /** The `administration` function that this nemesis calls on the system under test, such as `changeMembers`. */
   readonly takes?: keyof Administration;
   /**

@@ -2,7 +2,6 @@ import { didYouMean, UsageError, unknownNameError } from '../base/errors.ts';
 import { formatPairs } from '../base/options.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { clock } from './faults/clock.ts';
-import { directory } from './faults/directory.ts';
 import { disk } from './faults/disk.ts';
 import { kill } from './faults/kill.ts';
 import { membership } from './faults/membership.ts';
@@ -13,7 +12,7 @@ import { power } from './faults/power.ts';
 import { restart } from './faults/restart.ts';
 import { transfer } from './faults/transfer.ts';
 import { upgrade } from './faults/upgrade.ts';
-import type { ChosenFault, FaultTarget, Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
+import type { ChosenFault, Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
 import { defaultEvery, requireTime, scheduleOf, scheduleOptions } from './schedule.ts';
 
 export const nemesisKinds: readonly NemesisKind[] = [
@@ -24,7 +23,6 @@ export const nemesisKinds: readonly NemesisKind[] = [
   network,
   disk,
   clock,
-  directory,
   membership,
   transfer,
   upgrade,
@@ -92,8 +90,7 @@ export function createNemesis(
   }
   if (!hasSchedule(spec)) options.set('every', defaultEvery(timeLimitMs));
   const chooseTarget = kind.create(options, context);
-  const given = scheduleOf(options);
-  const schedule = kind.fromStart?.(options, context.nodes) ? { atMs: 0, forMs: given.forMs } : given;
+  const schedule = scheduleOf(options);
   requireTime(formatNemesis(spec), schedule, timeLimitMs);
   const choose = async (cluster: Cluster, first?: string, round?: number): Promise<ChosenFault> => {
     const target = await chooseTarget(cluster, first, round);
@@ -105,12 +102,6 @@ export function createNemesis(
 /** Whether a spec says when its faults occur, or for how long. */
 export function hasSchedule({ options }: NemesisSpec): boolean {
   return ['every', 'for', 'at'].some((name) => name in options);
-}
-
-/** Returns the target of a fault that is active from the start of the run, or null if the nemesis has no such fault. */
-export function targetFromStart(spec: NemesisSpec, nodes: readonly string[], user?: UserNemeses): FaultTarget | null {
-  const { kind, options } = resolveNemesis(spec, user);
-  return kind.fromStart?.(options, nodes) ?? null;
 }
 
 /** Whether the cluster supports this nemesis. */

@@ -1,8 +1,8 @@
 import { nowMs } from '../base/ports/clock.ts';
 import type { SystemObserver } from '../system/observer.ts';
-import { raftDirectories } from './directories.ts';
 import { ClusterView } from './explanation/cluster-view.ts';
 import { RaftExplainer } from './explanation/raft-explainer.ts';
+import { isKnownToPeers } from './identities.ts';
 import { raftSettings } from './options.ts';
 import { parseTraceLine } from './parse-trace.ts';
 import { allRareStates } from './rare-states.ts';
@@ -36,7 +36,7 @@ export function raftObserver(): SystemObserver {
     },
     rareStates: allRareStates,
     damage: logDamage,
-    directories: raftDirectories(),
+    isKnownToPeers,
     traces: {
       parse: parseTraceLine,
       check: (onViolation) => new TraceMonitor(onViolation),

@@ -125,7 +125,7 @@ const observerFields: Readonly<Record<keyof SystemObserver, Shape>> = {
   watch: aFunction,
   rareStates: texts,
   damage: anObject,
-  directories: anObject,
+  isKnownToPeers: aFunction,
   traces: anObject,
 };
 

@@ -1,10 +1,8 @@
 import type { Clock } from '../base/ports/clock.ts';
-import type { Disk } from '../base/ports/disk.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
 import type { Pair } from '../history/operation.ts';
 import type { NodeTrace } from './node-trace.ts';
 import type { Focus, StoryStep } from './story.ts';
-import type { TestedNode } from './tested-node.ts';
 import type { SystemOptions } from './tuning.ts';
 
 /**
@@ -28,8 +26,11 @@ export interface SystemObserver {
   readonly rareStates?: readonly string[];
   /** Flips bits in a simulated node's data, for the `disk:fault=flip` nemesis. */
   readonly damage?: DamageObserver;
-  /** Judges how simulated nodes handle copies and backups of their data, for the `directory` nemesis. */
-  readonly directories?: DirectoryObserver;
+  /**
+   * Whether every other node has recorded this node's identity, and so recognizes it at a new address. Until then, `restart:addresses=new` keeps its
+   * address. `disks` maps each node's name to its disk.
+   */
+  readonly isKnownToPeers?: (node: string, disks: ReadonlyMap<string, StoredFiles>) => boolean;
   /** Reads the nodes' `trace.jsonl` files after a run. */
   readonly traces?: TraceObserver;
 }
@@ -88,39 +89,6 @@ export interface DamageObserver {
   explains(error: Error, met: readonly FlippedBit[], now: readonly FlippedBit[], files: StoredFiles): boolean;
   /** Whether the error only says that a shutdown has stopped waiting for the disk. That is no bug while a fault slows the disk. */
   isDiskTimeout?(error: Error): boolean;
-}
-
-export interface DirectoryObserver {
-  /**
-   * Whether every other node has recorded the ids of this node's data directory and of its latest start. Only then can they be expected to refuse the
-   * node if it comes back with a different directory or an older copy. `disks` maps each node's name to its disk.
-   */
-  isKnown(node: string, disks: ReadonlyMap<string, StoredFiles>): boolean;
-  /** Matches the part of a node's output that explains why the other nodes refuse its directory. */
-  readonly refusal: RegExp;
-  /**
-   * The backup and restore operations to test. Absent if the node program keeps state that a backup does not include, because such a node cannot be
-   * restored from one.
-   */
-  backups(options: SystemOptions): BackupObserver | undefined;
-}
-
-/** Takes backups of a running cluster and starts new clusters from them. */
-export interface BackupObserver {
-  /** The directory on a node's disk that is replaced when a backup is restored. */
-  readonly replaced: string;
-  /** Writes a backup to the directory `path` on a running node's disk. */
-  take(through: TestedNode, path: string): Promise<unknown>;
-  /** Writes the data for a new single-node cluster, starting from the backup on this disk. `host` is the node's address. */
-  restore(
-    world: { readonly clock: Clock; readonly disk: Disk },
-    path: string,
-    node: { readonly name: string; readonly host: string },
-  ): Promise<unknown>;
-  /** Resolves to the number of messages that the node has applied, all of which are committed. */
-  position(node: TestedNode): Promise<number>;
-  /** Compares the first `count` messages on two nodes, as far as `one` has them. Resolves to the position of the first difference, or null if there is none. */
-  firstDifference(one: TestedNode, other: TestedNode, count: number): Promise<number | null>;
 }
 
 /** The files on a node's disk, as seen by its process. */

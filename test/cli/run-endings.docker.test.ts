@@ -76,7 +76,7 @@ describe.skipIf(!(await needsDocker()))('the end of a run on Docker', () => {
   it('says that an address range is taken', async () => {
     await withDirectory(async (runs) => {
       const { status, stderr } = await run(['run', '--runs-dir', runs], { RAFT_CHAOS_SUBNET: '172.17.0.0/28' });
-      expect(stderr).toContain('172.17.0.0/28 is taken');
+      expect(stderr).toContain('172.17.0.0/28 is in use');
       expect(status).toBe(255);
     });
   });

@@ -97,7 +97,7 @@ it('names what is missing in the description of a dependency', async () => {
 
 it('recommends a simulation only for a system that can be simulated', async () => {
   const remedyFor = async (system: LoadedSystem) => {
-    const options = specOf({ backend: 'docker', system, nemeses: ['directory'] }, 1);
+    const options = specOf({ backend: 'docker', system, nemeses: ['restart:addresses=new'] }, 1);
     const definitions = { system: system.definition };
     const cluster = await createCluster(options, definitions, 'run', () => {});
     try {

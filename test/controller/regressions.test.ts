@@ -69,17 +69,6 @@ const found: readonly (readonly [what: string, seed: number, given: TestRequest]
       rate: 10,
     },
   ],
-  [
-    'the only voter was given an old copy of its disk, and the healing destroyed what that copy had acknowledged',
-    1,
-    {
-      backend: 'sim',
-      nodeCount: 3,
-      workload: 'set',
-      nemeses: ['membership:shape=remove:nodes=n1+n3:at=1:for=6', 'directory:fault=old-copy:nodes=n2:at=3:for=2'],
-      timeLimitMs: 8000,
-    },
-  ],
 ];
 
 it.runIf(isLong).each(found)('%s (seed %i)', async (_what, seed, given) => {

@@ -52,7 +52,7 @@ async function attempt(files: Files, use: (ports: ReturnType<Host['start']>) => 
     return null;
   };
   const error = await world.clock.drive(work().catch((thrown: ChaosError) => thrown));
-  return { error, names: [...host.disk.copy().keys()] };
+  return { error, names: host.disk.names('/') };
 }
 
 type Host = ReturnType<ReturnType<typeof memoryWorld>['host']>;

@@ -89,7 +89,6 @@ export class DockerCluster implements Cluster {
   readonly disks: AgentDiskFaults | null;
   readonly clocks: AgentClockFaults | null;
   readonly addresses = null;
-  readonly directories = null;
   readonly machine: AgentMeter;
   readonly onRuleViolation = null;
   readonly inspectLeader = null;

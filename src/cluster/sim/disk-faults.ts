@@ -26,9 +26,6 @@ export function createDiskFaults(getNode: (name: string) => SimNode): DiskFaults
       const node = getNode(name);
       const { flippedBits, host } = node;
       const location = node.damage?.placeIn(host.disk, fraction) ?? null;
-      // Skip a node whose disk contents another fault has temporarily replaced. If the original contents returned first, flipping the bit back would
-      // corrupt them.
-      if (node.originalContent !== null) return null;
       if (location === null || !host.disk.flipBit(location.path, location.byte, bit)) return null;
       const flipped = { ...location, bit };
       flippedBits.add(flipped);

@@ -40,7 +40,6 @@ import { terminationGraceMs } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import { awaitStarts, StartupExitError } from '../startup.ts';
 import { collectSimNode } from './collect.ts';
-import { simDirectories } from './directory-faults.ts';
 import { createDiskFaults } from './disk-faults.ts';
 import { LinkFaults } from './link-faults.ts';
 import { probe, probePort, sendEchoProbes, tryConnect } from './prober.ts';
@@ -95,7 +94,6 @@ export class SimCluster implements Cluster {
   readonly disks;
   readonly clocks: ClockFaults;
   readonly addresses: AddressFaults;
-  readonly directories;
   readonly machine = null;
   readonly detach = null;
   readonly pauseMethods = ['freezer', 'signal'] as const;
@@ -106,8 +104,6 @@ export class SimCluster implements Cluster {
   readonly #world: MemoryWorld;
   readonly #links: LinkFaults;
   readonly #nodes = new Map<string, SimNode>();
-  /** Machines belonging to other clusters that were started from copies of this cluster's data. */
-  readonly #copies: SimNode[] = [];
   readonly #addresses: Map<string, string>;
   readonly #freeAddresses = [...spareAddresses];
   readonly #crashListeners: ((crash: NodeCrash) => void)[] = [];
@@ -157,17 +153,6 @@ export class SimCluster implements Cluster {
       read: async (name) => this.#node(name).host.readClock(),
     };
     this.addresses = { move: (name) => this.#move(name) };
-    const directoryObserver = system.observer?.directories;
-    this.directories =
-      directoryObserver === undefined
-        ? null
-        : simDirectories(directoryObserver, {
-            cluster: this,
-            nodes: this.#nodes,
-            client: () => present(this.#statusClient, 'the cluster has not been started'),
-            makeCopy: (machine, node, copySystem, plan) => this.#createCopy(machine, node, copySystem, plan),
-            broken: (rule) => this.#notify(this.#ruleListeners, rule),
-          });
     const watchCluster = options.watched ? system.observer?.watch : undefined;
     const stepListeners = new Set<(step: TakenStep) => void>();
     const onStep = (step: TakenStep): void => {
@@ -186,13 +171,7 @@ export class SimCluster implements Cluster {
     this.onStep = watch && listen;
     this.#watch = watch;
     this.inspectLeader =
-      watch &&
-      (() =>
-        watch.leaderAmong(
-          this.nodes.filter(
-            (name) => this.#node(name).state === 'running' && this.#node(name).originalContent === null,
-          ),
-        ));
+      watch && (() => watch.leaderAmong(this.nodes.filter((name) => this.#node(name).state === 'running')));
   }
 
   get hosts(): readonly (readonly string[])[] {
@@ -214,7 +193,7 @@ export class SimCluster implements Cluster {
     return this.#world.clock.drive(scenario, this.clock.nowNs() + this.#options.timeoutMs * 1e6);
   }
 
-  async start(deferredNodes: readonly string[] = []): Promise<ClusterMetadata> {
+  async start(): Promise<ClusterMetadata> {
     const clients = this.#world.host(clientHost).start();
     this.#client = clients.requestClient;
     this.#statusClient = this.#world.host(observerHost).start().requestClient;
@@ -222,7 +201,7 @@ export class SimCluster implements Cluster {
     for (const name of this.nodes) this.#nodes.set(name, this.#createNode(name));
     const serverNodes = this.#options.nodes;
     await this.#startNodes(this.nodes.slice(serverNodes.length));
-    await this.#startNodes(serverNodes.filter((name) => !deferredNodes.includes(name)));
+    await this.#startNodes(serverNodes);
     this.#isStarted = true;
     this.#onFaultsChanged();
     const { cluster: isReady, clusterTimeoutMs = defaultReadyTimeoutMs } = this.system.ready ?? {};
@@ -257,7 +236,6 @@ export class SimCluster implements Cluster {
     this.#assertRunning();
     this.#links.healAll();
     this.disks.healAll();
-    await this.directories?.undoAll();
     for (const node of this.#nodes.values()) {
       node.setClock({ rate: 1, jumpMs: -node.host.wallSkewMs() });
       await this.resume(node.name);
@@ -358,7 +336,7 @@ export class SimCluster implements Cluster {
 
   async stop(): Promise<void> {
     if (this.#stopped) return;
-    for (const node of [...this.#nodes.values(), ...this.#copies]) node.discard();
+    for (const node of this.#nodes.values()) node.discard();
     this.#stopped = true;
     for (const client of [this.#client, this.#statusClient]) client?.close();
     if (this.#client !== null) this.#world.host(clientHost).crash();
@@ -510,7 +488,7 @@ export class SimCluster implements Cluster {
   async #move(name: string): Promise<void> {
     // Peers can only authenticate a member that has never connected by its configured address, so a new member keeps it.
     const disks = new Map([...this.#nodes].map(([other, { host }]) => [other, host.disk]));
-    const isNew = this.#node(name).startCount <= 1 && this.system.observer?.directories?.isKnown(name, disks) === false;
+    const isNew = this.#node(name).startCount <= 1 && this.system.observer?.isKnownToPeers?.(name, disks) === false;
     await this.kill(name);
     if (isNew) return await this.restart(name);
     this.#freeAddresses.push(this.#addressOf(name));
@@ -522,35 +500,13 @@ export class SimCluster implements Cluster {
 
   #createNode(name: string): SimNode {
     const { system, traced, nodes } = this.#options;
-    return this.#createMachine(
-      name,
-      {
-        node: name,
-        system: programOf(system, name),
-        plan: () => this.plan,
-        random: this.#random,
-        ...(system.restart !== undefined && { supervisorClock: this.clock }),
-      },
-      {
-        traceTime: traced ? () => this.clock.nowNs() : null,
-        watch: nodes.includes(name) ? this.#watch : null,
-        reached: traced ? null : (state: string) => void this.#reachedStates.add(state),
-      },
-    );
-  }
-
-  #createCopy(machine: string, node: string, system: SystemDefinition, plan: ClusterPlan): SimNode {
-    const program = { node, system, plan: () => plan, random: this.#random };
-    const copy = this.#createMachine(machine, program, { traceTime: null, watch: null, reached: null });
-    this.#copies.push(copy);
-    return copy;
-  }
-
-  #createMachine(
-    name: string,
-    program: SimulatedProgram,
-    observers: Pick<Observers, 'traceTime' | 'watch' | 'reached'>,
-  ): SimNode {
+    const program: SimulatedProgram = {
+      node: name,
+      system: programOf(system, name),
+      plan: () => this.plan,
+      random: this.#random,
+      ...(system.restart !== undefined && { supervisorClock: this.clock }),
+    };
     const onUnsupported = (error: Error): void =>
       this.#fail(
         error instanceof UsageError || error instanceof AbortedError
@@ -559,17 +515,16 @@ export class SimCluster implements Cluster {
               remedy: `See docs/services.md for what can be simulated.${orBackend('docker', this.system)}`,
             }),
       );
-    const notTried = (gap: string): void => void this.#notTried.add(gap);
+    const observers: Observers = {
+      traceTime: traced ? () => this.clock.nowNs() : null,
+      watch: nodes.includes(name) ? this.#watch : null,
+      reached: traced ? null : (state) => void this.#reachedStates.add(state),
+      notTried: (gap) => void this.#notTried.add(gap),
+      onUnsupported,
+      onFaultsChanged: () => this.#onFaultsChanged(),
+    };
     const onCrash = (crash: NodeCrash): void => this.#notify(this.#crashListeners, crash);
-    const { host, network } = this.#world;
-    const onFaultsChanged = (): void => this.#onFaultsChanged();
-    return new SimNode(
-      program,
-      host(name),
-      network.host(name),
-      { ...observers, onUnsupported, notTried, onFaultsChanged },
-      onCrash,
-    );
+    return new SimNode(program, this.#world.host(name), this.#world.network.host(name), observers, onCrash);
   }
 
   #onFaultsChanged(): void {

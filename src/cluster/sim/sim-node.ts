@@ -3,7 +3,6 @@ import { AbortedError, UsageError } from '../../base/errors.ts';
 import { type Clock, sleep } from '../../base/ports/clock.ts';
 import type { Network } from '../../base/ports/network.ts';
 import type { Random } from '../../base/random.ts';
-import type { DirectoryContent } from '../../simulator/world/file-tree.ts';
 import type { MemoryHost } from '../../simulator/world/world.ts';
 import type { ClusterPlan, SimulatedMachine, SystemDefinition } from '../../system/definition.ts';
 import type { ClusterWatch, DamageObserver, FlippedBit } from '../../system/observer.ts';
@@ -35,8 +34,6 @@ export interface Observers {
   readonly onUnsupported: (error: Error) => void;
 }
 
-const noObservers = { traceTime: null, watch: null, reached: null };
-
 /** A simulated machine, along with the node program it runs and that program's output. */
 export class SimNode {
   readonly name: string;
@@ -52,11 +49,6 @@ export class SimNode {
   /** The active disk faults, and the bits on the disk that are currently flipped. */
   readonly impairments = new Set<string>();
   readonly flippedBits = new Set<FlippedBit>();
-  /**
-   * The disk's original content while a fault has swapped it for an empty disk or an old copy. Null otherwise. A process started on the swapped disk
-   * is not really a cluster member, so it is neither traced nor checked against the protocol rules.
-   */
-  originalContent: DirectoryContent | null = null;
   readonly onFaultsChanged: () => void;
   #clockRate = 1;
   #flippedAtStart: readonly FlippedBit[] = [];
@@ -94,7 +86,7 @@ export class SimNode {
 
   /** Whether a fault affects the node now. A jump of the wall clock does not count, because it changes no timer. */
   get isFaulty(): boolean {
-    const hasDiskFault = this.impairments.size + this.flippedBits.size > 0 || this.originalContent !== null;
+    const hasDiskFault = this.impairments.size + this.flippedBits.size > 0;
     return this.state !== 'running' || this.#exitListeners.length > 0 || hasDiskFault || this.#clockRate !== 1;
   }
 
@@ -130,7 +122,7 @@ export class SimNode {
     const onError = (error: Error): void => {
       if (this.startCount === start) this.exitWithError(error);
     };
-    const { traceTime, watch, reached } = this.originalContent === null ? this.#observers : noObservers;
+    const { traceTime, watch, reached } = this.#observers;
     const { node, system, plan, random } = this.#program;
     const append = (lines: string): void => {
       this.trace += lines;

@@ -50,7 +50,7 @@ export function faultsOfSwarm({ system, options }: FaultSubject): readonly Nemes
   const supported = nemesisKinds
     .filter(({ takes }) => takes === undefined || administration?.[takes] !== undefined)
     .map(({ name }) => name)
-    .filter((name) => !unsafe.includes(name) && (name !== 'directory' || observer?.directories !== undefined));
+    .filter((name) => !unsafe.includes(name));
   if (system.survives !== undefined)
     return system.survives.map(parseNemesis).filter(({ name }) => supported.includes(name));
   return supported.filter((name) => name !== 'disk' || observer?.damage !== undefined).map((name) => nemesisSpec(name));

@@ -1,6 +1,5 @@
 import { UsageError } from '../../base/errors.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
-import { directory } from '../../nemesis/faults/directory.ts';
 import { kill } from '../../nemesis/faults/kill.ts';
 import { membership } from '../../nemesis/faults/membership.ts';
 import { network } from '../../nemesis/faults/network.ts';
@@ -213,9 +212,7 @@ function drawNemeses(
       Object.keys(options).length > 0 ? options : kind.draw(random.fork(kind.name), machineCount),
     );
   });
-  // Include each nemesis with probability 1/3. The directory nemesis gets only 1/6, because it starts extra clusters from copies of the nodes' data,
-  // which is CPU-intensive.
-  const chosen = feasible.filter(({ name }) => !isAlone && random.integer(1, name === directory.name ? 6 : 3) === 1);
+  const chosen = feasible.filter(() => !isAlone && random.integer(1, 3) === 1);
   if (chosen.length === 0 && feasible.length > 0) chosen.push(random.pick(feasible));
   const specs = (isFragile ? random.shuffle(chosen).slice(0, 2) : chosen).map((spec) => {
     if (hasSchedule(spec)) return spec;

@@ -124,18 +124,6 @@ const transfer: Route = async ({ raft }, { body }) => {
   return okResponse({ to });
 };
 
-/** `POST /backup` writes a cluster backup to a directory on this node's disk. */
-const backUp: Route = async ({ raft }, { body }) => {
-  const path = (body as { path?: unknown } | null | undefined)?.path;
-  if (typeof path !== 'string') return rejection(400, 'bad-request', 'expected {"path":"backup"}');
-  try {
-    return okResponse(await raft.backup(path, adminTimeoutMs));
-  } catch (error) {
-    const { code, message } = asChaosError(error, 'backup');
-    return rejection(503, code, message);
-  }
-};
-
 const maxMessagesPerRead = 10_000;
 
 /** `POST /sessions` opens a session for a client. */
@@ -316,6 +304,5 @@ export const routes: Readonly<Record<string, Route>> = {
   'POST /call': call,
   'POST /members': changeMembers,
   'POST /transfer': transfer,
-  'POST /backup': backUp,
   'GET /status': status,
 };

@@ -22,14 +22,7 @@ import {
   splitPath,
 } from './file-calls.ts';
 import { FileStore, memoryFileSystem } from './file-system.ts';
-import {
-  type DirectoryContent,
-  find,
-  findDirectory,
-  losePower,
-  StoredDirectory,
-  type StoredFile,
-} from './file-tree.ts';
+import { find, findDirectory, losePower, StoredDirectory, type StoredFile } from './file-tree.ts';
 import type { VirtualProcess } from './process.ts';
 
 /** A virtual host's disk. It outlives the processes that use it. Power loss is simulated in file-tree.ts. */
@@ -66,10 +59,6 @@ export interface MemoryDisk {
   content(path: string): Uint8Array | null;
   /** The sorted names in a directory as a process sees them; empty if there is no such directory. */
   names(directory: string): readonly string[];
-  /** Returns a copy of the disk's contents as processes see them, like a volume snapshot. */
-  copy(): DirectoryContent;
-  /** Durably replaces the disk's contents and returns the previous contents. No process may be using the disk. */
-  swap(content: DirectoryContent): DirectoryContent;
   counters(): DiskCounters;
   /** Whether the error was caused by an impairment of this disk. */
   isInjectedError(error: Error): boolean;
@@ -239,8 +228,6 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       const inode = find(root, splitPath(path));
       return inode instanceof StoredDirectory ? inode.list() : [];
     },
-    copy: () => root.copy(),
-    swap: (content) => root.swap(content),
     counters: () => ({ ...counters, refused: { ...errorCounts } }),
     isWaitingForSlowCall: () => slowedCalls().length > 0,
     isInjectedError: (error) => {

@@ -41,14 +41,6 @@ export class StoredFile {
     return this.#image?.size() ?? this.#cached.size;
   }
 
-  /** Returns a durable copy of the file with its current contents. */
-  copy(): StoredFile {
-    const copy = new StoredFile();
-    copy.applyChange({ kind: 'write', position: 0, bytes: this.content() });
-    copy.markSynced(1);
-    return copy;
-  }
-
   /** Returns the bytes in [start, end) as a process would read them. */
   content(start = 0, end = this.size): Uint8Array {
     this.#loadImage();
@@ -209,7 +201,6 @@ class GrowableBytes {
 
 export type Inode = StoredFile | StoredDirectory;
 type Entries = Map<string, Inode>;
-export type DirectoryContent = ReadonlyMap<string, Inode>;
 
 interface DirectoryChange {
   readonly apply: (names: Entries) => void;
@@ -256,34 +247,6 @@ export class StoredDirectory {
   get(name: string): Inode | undefined {
     this.#loadImage();
     return this.#entries.get(name);
-  }
-
-  /** A copy of everything in the directory, as processes see it. */
-  copy(): DirectoryContent {
-    return new Map(
-      this.list().map((name) => {
-        const inode = this.get(name);
-        return [name, inode instanceof StoredFile ? inode.copy() : StoredDirectory.of(inode?.copy() ?? new Map())];
-      }),
-    );
-  }
-
-  static of(content: DirectoryContent): StoredDirectory {
-    const directory = new StoredDirectory();
-    directory.swap(content);
-    return directory;
-  }
-
-  /** Durably replaces the directory's contents and returns the previous contents. */
-  swap(content: DirectoryContent): DirectoryContent {
-    this.#loadImage();
-    const previous = this.#entries;
-    this.#isUnmodified = false;
-    this.#entries = new Map(content);
-    this.#durable = new Map(content);
-    this.#flushedCount += this.#unsynced.length;
-    this.#unsynced = [];
-    return previous;
   }
 
   /** Adds an entry to the directory's initial contents. */

@@ -1,0 +1,21 @@
+import { decodeBoot } from '../raft/storage/boot-record.ts';
+import { decodeIdentity } from '../raft/storage/identity.ts';
+import type { StoredFiles } from '../system/observer.ts';
+import { simulatedDirectory } from './simulated-log.ts';
+
+/** Whether every other node has recorded the ids of this node's data directory and of its latest incarnation. */
+export function isKnownToPeers(node: string, disks: ReadonlyMap<string, StoredFiles>): boolean {
+  const identity = readIdentity(disks.get(node));
+  if (identity === null) return false;
+  const peers = [...disks].filter(([name]) => name !== node).map(([, disk]) => readIdentity(disk));
+  return peers.every(
+    (peer) =>
+      peer?.peerDirectoryIds.get(node) === identity.directoryId &&
+      peer.peerIncarnations.get(node)?.id === identity.incarnationIds.at(-1),
+  );
+}
+
+function readIdentity(disk: StoredFiles | undefined) {
+  const [boot, identity] = ['boot', 'identity'].map((name) => disk?.content(`${simulatedDirectory}/${name}`) ?? null);
+  return boot && identity ? { ...decodeBoot('boot', boot), ...decodeIdentity('identity', identity) } : null;
+}
