@@ -1,15 +1,15 @@
 /** The `raft-chaos` package: functions for defining your own systems, workloads and nemeses, and for running tests with them. */
 export type { ChaosResult } from './api/chaos-result.ts';
-export type { CheckResult } from './api/check.ts';
-export type { CheckOptions } from './api/check-options.ts';
+export type { CheckResult } from './api/check/check.ts';
+export type { CheckOptions } from './api/check/options.ts';
 export { type Config, defineConfig } from './api/config.ts';
 export { type CallOptions, check, nightly, replay, runChaos, shrink } from './api/index.ts';
-export type { NightlyResult } from './api/nightly-result.ts';
+export type { NightlyResult } from './api/nightly/result.ts';
 export type { ChaosOptions, Matrix, NightlyOptions, ReplayOptions, ShrinkOptions } from './api/options.ts';
 export type { ProgressEvent } from './api/progress.ts';
 export type { ReplayResult } from './api/replay.ts';
 export type { CheckedRun, RunResult } from './api/run-result.ts';
-export type { ShrinkResult } from './api/shrink.ts';
+export type { ShrinkResult } from './api/shrink/shrink.ts';
 export type { SwarmResult } from './api/swarm.ts';
 export { defineNemesis, type NemesisDefinition, type OwnFault } from './nemesis/define-nemesis.ts';
 export { defineSchedule, type ScheduledFault } from './nemesis/written-schedule.ts';

@@ -9,8 +9,8 @@ import { invariants } from '../src/checker/invariants/registry.ts';
 import { models } from '../src/checker/linearizability/check.ts';
 import { protocolRules } from '../src/checker/protocol.ts';
 import { addScopeOptions } from '../src/cli/model-scope.ts';
-import { nightFiles } from '../src/controller/night/night-folder.ts';
-import { runFiles } from '../src/controller/run-folder.ts';
+import { nightFiles } from '../src/controller/nightly/folder.ts';
+import { runFiles } from '../src/controller/store/run-folder.ts';
 import { raftProperties } from '../src/model/raft/properties.ts';
 import { defaultScope } from '../src/model/raft/scope.ts';
 import { shapes } from '../src/nemesis/faults/partition-shapes.ts';
@@ -139,7 +139,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
   'docs/verdicts.md': {
     'checkers of all runs': [
       (page) => captured(page, /^\*\*`(\w+)`\.\*\*/gm),
-      captured(sourceOf('controller/judge-run.ts'), /(\w+): (?:check|\(\) =>|\(operations)/g),
+      captured(sourceOf('controller/check/check-run.ts'), /(\w+): (?:check|\(\) =>|\(operations)/g),
     ],
     'rules of Raft': [between('The rules are', '('), protocolRules],
   },

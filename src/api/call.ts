@@ -1,4 +1,4 @@
-import type { CheckOptions } from './check-options.ts';
+import type { CheckOptions } from './check/options.ts';
 import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './options.ts';
 
 /** A call of the API as data, which can be sent to another process. */

@@ -3,14 +3,14 @@ import { escapeControlLines } from '../base/escape.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import type { ApiCall } from './call.ts';
 import type { ChaosResult } from './chaos-result.ts';
-import type { CheckResult } from './check.ts';
-import type { CheckOptions } from './check-options.ts';
-import type { NightlyResult } from './nightly-result.ts';
+import type { CheckResult } from './check/check.ts';
+import type { CheckOptions } from './check/options.ts';
+import type { NightlyResult } from './nightly/result.ts';
 import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './options.ts';
 import type { ProgressEvent } from './progress.ts';
 import type { ReplayResult } from './replay.ts';
 import type { RunsResult } from './run.ts';
-import type { ShrinkResult } from './shrink.ts';
+import type { ShrinkResult } from './shrink/shrink.ts';
 
 /* The public functions. They load the harness only when called, because files that merely define a system do not need it. */
 

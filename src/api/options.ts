@@ -10,9 +10,9 @@ import {
   stringType,
 } from '../base/options.ts';
 import { isRecord } from '../base/value-checks.ts';
-import type { Shard } from '../controller/night/plan.ts';
+import type { Shard } from '../controller/nightly/plan.ts';
 import { codeOptions, type RunOptions, runOptions } from '../controller/spec/run-options.ts';
-import { checkOptions, historyOptions } from './check-options.ts';
+import { checkOptions, historyOptions } from './check/options.ts';
 
 /* The options of the API's functions, and of the commands that call them. */
 

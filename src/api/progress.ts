@@ -1,7 +1,7 @@
 import type { TaskContext } from '../base/subprocess/subprocess.ts';
-import type { BatchRecord, ErrorDocument } from '../controller/night/outcome.ts';
+import type { BatchRecord, ErrorDocument } from '../controller/nightly/outcome.ts';
 import type { Size } from '../controller/shrink/trial.ts';
-import type { RunProgress } from '../controller/stored-run.ts';
+import type { RunProgress } from '../controller/store/stored-run.ts';
 import type { RunResult, SwarmRunResult } from './run-result.ts';
 import type { SwarmCounts } from './swarm-tally.ts';
 

@@ -1,6 +1,8 @@
 import { ChaosError } from '../base/errors.ts';
 import { parseOptions, withDefaults } from '../base/options.ts';
 import type { Results } from '../checker/verdict.ts';
+import type { Definitions } from '../controller/spec/definitions.ts';
+import { definitionsOf } from '../controller/spec/user-module.ts';
 import {
   firstDifference,
   isReproduced,
@@ -9,11 +11,9 @@ import {
   readSimulated,
   reproductionOf,
   type SimulatedOriginal,
-} from '../controller/replay.ts';
-import { readTestRecord, replayCommandOf, type TestRecord } from '../controller/run-folder.ts';
-import type { Definitions } from '../controller/spec/definitions.ts';
-import { definitionsOf } from '../controller/spec/user-module.ts';
-import type { StoredRun } from '../controller/stored-run.ts';
+} from '../controller/store/replay.ts';
+import { readTestRecord, replayCommandOf, type TestRecord } from '../controller/store/run-folder.ts';
+import type { StoredRun } from '../controller/store/stored-run.ts';
 import { isOfAnotherProgram, versions } from '../controller/versions.ts';
 import { type ReplayOptions, replayOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { asChaosError, type ChaosError } from '../base/errors.ts';
-import { runFiles } from '../controller/run-folder.ts';
 import { commandOf } from '../controller/spec/command.ts';
-import { failedSince, type StoredRun, type StoredRunRequest, storedRun } from '../controller/stored-run.ts';
+import { runFiles } from '../controller/store/run-folder.ts';
+import { failedSince, type StoredRun, type StoredRunRequest, storedRun } from '../controller/store/stored-run.ts';
 import { writeReport } from '../report/write-report.ts';
 import { type Context, loggerOf } from './progress.ts';
 import type { CheckedRun, RunResult } from './run-result.ts';

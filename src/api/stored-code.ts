@@ -1,12 +1,12 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { relative } from 'node:path';
 import type { ValuesOf } from '../base/options.ts';
-import type { TestRecord } from '../controller/run-folder.ts';
 import type { PoolCode } from '../controller/simulation-pool.ts';
 import { systemOf } from '../controller/spec/definitions.ts';
 import { validateSpec } from '../controller/spec/resolve.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
+import type { TestRecord } from '../controller/store/run-folder.ts';
 import { restoreEnvironment } from '../system/module-environment.ts';
 import type { storedCodeOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';

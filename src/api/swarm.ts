@@ -3,13 +3,13 @@ import { Interrupt } from '../base/interrupt.ts';
 import { commandOf } from '../controller/spec/command.ts';
 import type { RunRequest } from '../controller/spec/resolve.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
-import type { StoredRun } from '../controller/stored-run.ts';
+import type { StoredRun } from '../controller/store/stored-run.ts';
 import { isFailure, swarm } from '../controller/swarm/swarm.ts';
 import type { SwarmRun } from '../controller/swarm/worker.ts';
 import type { Context } from './progress.ts';
 import { type ReportedRun, reportedRun } from './reported-run.ts';
 import type { RunResult, SwarmRunResult } from './run-result.ts';
-import { type RunShrinkResult, shrinkRun } from './shrink-run.ts';
+import { type RunShrinkResult, shrinkRun } from './shrink/run.ts';
 import { errorDocument, exitStatus, mergeStatuses } from './status.ts';
 import { type SwarmCounts, SwarmTally, type SwarmWarning } from './swarm-tally.ts';
 

@@ -11,10 +11,10 @@ export default async function executeCall(call: ApiCall, context: Context): Prom
     case 'replay':
       return (await import('./replay.ts')).replayRun(call.path, call.options, context);
     case 'shrink':
-      return (await import('./shrink.ts')).shrinkPath(call.path, call.options, context);
+      return (await import('./shrink/shrink.ts')).shrinkPath(call.path, call.options, context);
     case 'check':
-      return (await import('./check.ts')).checkRunOrFile(call.path, call.options, context);
+      return (await import('./check/check.ts')).checkRunOrFile(call.path, call.options, context);
     case 'nightly':
-      return (await import('./nightly.ts')).runNightly(call.options, context);
+      return (await import('./nightly/nightly.ts')).runNightly(call.options, context);
   }
 }

@@ -1,7 +1,7 @@
 import { relative } from 'node:path';
 import type { ProgressEvent } from '../api/progress.ts';
 import type { CheckedRun, RunResult, SwarmRunResult } from '../api/run-result.ts';
-import { describeSize } from '../api/shrink-run.ts';
+import { describeSize } from '../api/shrink/run.ts';
 import { exitStatusOf } from '../api/status.ts';
 import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { shellQuote } from '../base/escape.ts';
@@ -9,7 +9,7 @@ import { validReasons } from '../checker/analyze.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { inconclusiveCheckers, pluralize } from '../checker/verdict.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
-import type { BatchRecord } from '../controller/night/outcome.ts';
+import type { BatchRecord } from '../controller/nightly/outcome.ts';
 import { describePlan } from '../controller/spec/plans.ts';
 import { servePort, type Terminal } from './terminal.ts';
 

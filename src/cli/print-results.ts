@@ -1,8 +1,8 @@
 import { relative } from 'node:path';
-import type { NightlyResult } from '../api/nightly-result.ts';
+import type { NightlyResult } from '../api/nightly/result.ts';
 import type { RunsResult } from '../api/run.ts';
-import type { HistoryShrinkResult } from '../api/shrink-history.ts';
-import { describeSize, type RunShrinkResult } from '../api/shrink-run.ts';
+import type { HistoryShrinkResult } from '../api/shrink/history.ts';
+import { describeSize, type RunShrinkResult } from '../api/shrink/run.ts';
 import { exitStatus } from '../api/status.ts';
 import type { SwarmResult } from '../api/swarm.ts';
 import { pluralize } from '../checker/verdict.ts';

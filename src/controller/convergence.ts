@@ -4,7 +4,7 @@ import type { ConvergenceOutcome } from '../checker/invariants/convergence.ts';
 import type { Operation } from '../history/operation.ts';
 import { readAll } from '../workload/final-reads.ts';
 import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
-import { checkersOf } from './named-checkers.ts';
+import { checkersOf } from './check/named-checkers.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
 /** A system that keeps catching up gets at most this many convergence timeouts. */

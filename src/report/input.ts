@@ -1,5 +1,5 @@
 import type { Results } from '../checker/verdict.ts';
-import type { TestRecord } from '../controller/run-folder.ts';
+import type { TestRecord } from '../controller/store/run-folder.ts';
 import type { Operation } from '../history/operation.ts';
 import type { NodeTrace } from '../system/node-trace.ts';
 import type { SystemObserver } from '../system/observer.ts';

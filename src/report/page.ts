@@ -2,10 +2,10 @@ import { formatBytes, formatCount, formatDuration, plural, truncateText } from '
 import { getOrCreate } from '../base/multimap.ts';
 import { quantile } from '../base/quantile.ts';
 import { isRecord } from '../base/value-checks.ts';
-import { runFiles } from '../controller/run-folder.ts';
 import { optionsOfSpec } from '../controller/spec/command.ts';
 import { traceObserverOf } from '../controller/spec/definitions.ts';
 import { machinesOf } from '../controller/spec/run-spec.ts';
+import { runFiles } from '../controller/store/run-folder.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
 import { diagramStyle } from '../model/sequence-diagram.ts';
 import { renderDocument } from './document.ts';

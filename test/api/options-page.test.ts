@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkOptions } from '../../src/api/check-options.ts';
+import { checkOptions } from '../../src/api/check/options.ts';
 import { nightlyOwnOptions, replayOptions, runCommandOptions, shrinkOptions } from '../../src/api/options.ts';
 import { describeDefault, flagOf, type OptionTable } from '../../src/base/options.ts';
 import { raftOptions } from '../../src/node/options.ts';

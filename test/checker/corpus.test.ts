@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { Validity } from '../../src/checker/verdict.ts';
-import { judgeHistory } from '../../src/controller/judge-history.ts';
-import { checkerNames, modelNames } from '../../src/controller/named-checkers.ts';
+import { judgeHistory } from '../../src/controller/check/check-history.ts';
+import { checkerNames, modelNames } from '../../src/controller/check/named-checkers.ts';
 import type { HistoryFormat } from '../../src/history/formats/format.ts';
 import { readHistory } from '../../src/history/read-file.ts';
 import { needsCorpus } from '../support/needs.ts';

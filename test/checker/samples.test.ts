@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { judgeHistory } from '../../src/controller/judge-history.ts';
+import { judgeHistory } from '../../src/controller/check/check-history.ts';
 import { readHistory } from '../../src/history/read-file.ts';
 
 // These small histories are in the formats of Porcupine and Jepsen. Unlike the corpus, they are part of the repository.

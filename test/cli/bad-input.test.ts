@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { TestRecord } from '../../src/controller/run-folder.ts';
+import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { specOf } from '../support/spec.ts';
 import { runHere, withDirectory } from './command-line.ts';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import type { Results } from '../../src/checker/verdict.ts';
-import type { TestRecord } from '../../src/controller/run-folder.ts';
+import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { needsDocker } from '../support/needs.ts';
 import { run, start, withDirectory } from './command-line.ts';
 import { leftoversOf } from './engine-leftovers.ts';

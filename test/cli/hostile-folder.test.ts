@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
-import type { TestRecord } from '../../src/controller/run-folder.ts';
+import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { runHere } from './command-line.ts';
 
 /** A run's folder that a stranger has sent: opening it must not harm whoever does. */

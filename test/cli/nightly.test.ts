@@ -3,8 +3,8 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { plannedTest, testsOf } from '../../src/api/nightly-tests.ts';
-import type { Night } from '../../src/controller/night/record.ts';
+import { plannedTest, testsOf } from '../../src/api/nightly/tests.ts';
+import type { Night } from '../../src/controller/nightly/record.ts';
 import type { RunOptions } from '../../src/controller/spec/run-options.ts';
 import { hardForRaft } from '../../src/node/tuning.ts';
 import { isLong } from '../support/long.ts';

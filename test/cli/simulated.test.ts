@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { Results } from '../../src/checker/verdict.ts';
 import { describeCounts } from '../../src/cli/print-progress.ts';
-import type { TestRecord } from '../../src/controller/run-folder.ts';
+import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { nemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';
 import { specOf } from '../support/spec.ts';

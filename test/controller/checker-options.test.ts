@@ -1,7 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
-import { judgeHistory } from '../../src/controller/judge-history.ts';
-import { checkerNames, type JudgeRequest, knownOptions, modelNames } from '../../src/controller/named-checkers.ts';
+import { judgeHistory } from '../../src/controller/check/check-history.ts';
+import {
+  checkerNames,
+  type JudgeRequest,
+  knownOptions,
+  modelNames,
+} from '../../src/controller/check/named-checkers.ts';
 import type { Operation } from '../../src/history/operation.ts';
 
 type Call = readonly [f: string, value: unknown, answer?: unknown, more?: Partial<Operation>];

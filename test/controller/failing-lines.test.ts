@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { searchNodeLogs } from '../../src/controller/failing-lines.ts';
+import { searchNodeLogs } from '../../src/controller/check/failing-lines.ts';
 import { RunTally } from '../../src/controller/run-tally.ts';
 
 it('does not blame a node for giving up on a disk that a fault has broken', () => {

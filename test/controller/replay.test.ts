@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
-import { isReproduced, rateInterval, reproductionOf } from '../../src/controller/replay.ts';
+import { isReproduced, rateInterval, reproductionOf } from '../../src/controller/store/replay.ts';
 
 function results(valid: Results['valid'], kinds: readonly string[] = []): Results {
   const anomalies = kinds.map((kind) => ({ kind, sentence: '', operations: [] }));

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, symlinkSync,
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createRunFolder, discardIfEmpty, pointLatest } from '../../src/controller/run-folder.ts';
+import { createRunFolder, discardIfEmpty, pointLatest } from '../../src/controller/store/run-folder.ts';
 
 let runs: string;
 beforeEach(() => {

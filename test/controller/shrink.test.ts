@@ -1,9 +1,7 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { judgeHistory } from '../../src/controller/judge-history.ts';
-import { judgeRun } from '../../src/controller/judge-run.ts';
-import { readOriginal } from '../../src/controller/replay.ts';
-import { readRunHistory } from '../../src/controller/run-folder.ts';
+import { judgeHistory } from '../../src/controller/check/check-history.ts';
+import { judgeRun } from '../../src/controller/check/check-run.ts';
 import { type ScriptedOperation, wholeEnding } from '../../src/controller/script.ts';
 import { shrinkScript } from '../../src/controller/shrink/shrink.ts';
 import {
@@ -17,6 +15,8 @@ import {
 import { smallerHistory } from '../../src/controller/shrink/smaller-history.ts';
 import { asScript } from '../../src/controller/shrink/trial.ts';
 import { type Happened, simulateRun, simulateUnjudged } from '../../src/controller/simulation.ts';
+import { readOriginal } from '../../src/controller/store/replay.ts';
+import { readRunHistory } from '../../src/controller/store/run-folder.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { formatOperation } from '../../src/history/writer.ts';
 import { planOf } from '../../src/nemesis/plan.ts';

@@ -1,8 +1,8 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { isReproduced, readOriginal } from '../../src/controller/replay.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
+import { isReproduced, readOriginal } from '../../src/controller/store/replay.ts';
 
 /** Stored simulated runs: `lost-ack`, `stale-read` and `half-applied` are invalid, the others valid. */
 const folder = join(import.meta.dirname, 'stored-runs');

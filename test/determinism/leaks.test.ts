@@ -12,7 +12,7 @@ const withoutPorts = ['raft/real-environment.ts', 'raft/thread/threaded-member.t
 const simulated = reachableFrom(
   ['controller/run.ts', 'cluster/sim/sim-cluster.ts', 'node/raft.ts', 'history/writer.ts'],
   // The checkers that decide whether final reads have converged are pure. That module only adds time and memory limits for the others.
-  [...withoutPorts, 'controller/named-checkers.ts'],
+  [...withoutPorts, 'controller/check/named-checkers.ts'],
 );
 
 /** The files that use real time, randomness or I/O on purpose, with the reason. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { judgeHistory } from '../../src/controller/judge-history.ts';
+import { judgeHistory } from '../../src/controller/check/check-history.ts';
 import { JsonlParser } from '../../src/history/formats/jsonl.ts';
 
 type Line = Readonly<Record<string, unknown>>;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { judgeHistory } from '../../src/controller/judge-history.ts';
+import { judgeHistory } from '../../src/controller/check/check-history.ts';
 import { EdnHistoryParser } from '../../src/history/formats/edn-history.ts';
 import { detectFormat } from '../../src/history/formats/format.ts';
 

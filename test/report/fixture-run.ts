@@ -1,7 +1,7 @@
 import { present } from '../../src/base/assert.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
 import type { FaultRecord, Results } from '../../src/checker/verdict.ts';
-import type { TestRecord } from '../../src/controller/run-folder.ts';
+import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
 import type { RunData } from '../../src/report/input.ts';
 import { specOf } from '../support/spec.ts';

@@ -17,7 +17,7 @@ import type { AxeResults } from 'axe-core';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LoopbackServer } from '../../src/base/real/loopback-server.ts';
-import { findRuns } from '../../src/controller/run-list.ts';
+import { findRuns } from '../../src/controller/store/run-list.ts';
 import { serveRuns } from '../../src/report/serve/server.ts';
 import { runHere } from '../cli/command-line.ts';
 import { OnePage } from '../support/browser.ts';

@@ -1,6 +1,6 @@
 import { Interrupt } from '../../src/base/interrupt.ts';
 import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
-import { type StoredRun, storedRun } from '../../src/controller/stored-run.ts';
+import { type StoredRun, storedRun } from '../../src/controller/store/stored-run.ts';
 
 /** Runs a simulation and writes its run folder, like `raft-chaos run`. */
 export function simulate(options: RunSpec, runsDirectory: string): Promise<StoredRun> {

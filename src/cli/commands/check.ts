@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { type CheckResult, checkRunOrFile } from '../../api/check.ts';
-import { type CheckOptions, checkOptions } from '../../api/check-options.ts';
+import { type CheckResult, checkRunOrFile } from '../../api/check/check.ts';
+import { type CheckOptions, checkOptions } from '../../api/check/options.ts';
 import type { ProgressEvent } from '../../api/progress.ts';
 import { exitStatus } from '../../api/status.ts';
 import { Interrupt } from '../../base/interrupt.ts';

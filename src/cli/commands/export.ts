@@ -1,12 +1,12 @@
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
-import { isFolder } from '../../api/check-options.ts';
+import { isFolder } from '../../api/check/options.ts';
 import { exitStatus } from '../../api/status.ts';
 import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
 import { escapeControlLines } from '../../base/escape.ts';
 import { writeOutput } from '../../base/real/folder-files.ts';
-import { readRunHistory } from '../../controller/run-folder.ts';
+import { readRunHistory } from '../../controller/store/run-folder.ts';
 import { ednLines, isIndependent } from '../../history/formats/edn-writer.ts';
 import { type HistoryFormat, historyFormats } from '../../history/formats/format.ts';
 import type { Operation } from '../../history/operation.ts';

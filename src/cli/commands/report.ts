@@ -1,10 +1,16 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { exitStatus } from '../../api/status.ts';
-import { judgeRun } from '../../controller/judge-run.ts';
-import { readResults, readRunHistory, readTestRecord, runFiles, writeRunJson } from '../../controller/run-folder.ts';
+import { judgeRun } from '../../controller/check/check-run.ts';
 import { systemOf } from '../../controller/spec/definitions.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
+import {
+  readResults,
+  readRunHistory,
+  readTestRecord,
+  runFiles,
+  writeRunJson,
+} from '../../controller/store/run-folder.ts';
 import { writeReport } from '../../report/write-report.ts';
 import { Terminal } from '../terminal.ts';
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { type ShrinkOptions, shrinkOptions } from '../../api/options.ts';
-import { shrinkPath } from '../../api/shrink.ts';
+import { shrinkPath } from '../../api/shrink/shrink.ts';
 import { callAndPrint } from '../call.ts';
 import { addOptions, type Exit, type WithJson } from '../options.ts';
 import { printShrunk } from '../print-results.ts';

@@ -1,8 +1,8 @@
 import { isRecord } from '../../base/value-checks.ts';
 import type { NodeCrashValue } from '../../checker/health/crashes.ts';
-import { MergedTraces } from '../../controller/merged-traces.ts';
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
+import { MergedTraces } from '../../controller/store/merged-traces.ts';
 import type { Focus, Story, StoryStep } from '../../system/story.ts';
 import type { RunData } from '../input.ts';
 import { ExplanationBuilder } from './explanation-builder.ts';

@@ -1,5 +1,5 @@
 import { formatCount, plural } from '../../base/format.ts';
-import type { FailureRate, NightMark, RunCounts } from '../../controller/night/record.ts';
+import type { FailureRate, NightMark, RunCounts } from '../../controller/nightly/record.ts';
 
 /** Formats how often a failure occurred, such as `7 of 20 runs`. */
 export function formatRate({ failed, runs }: FailureRate): string {

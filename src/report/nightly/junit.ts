@@ -1,5 +1,5 @@
-import type { Night, NightTest } from '../../controller/night/record.ts';
-import { isUnknownTest } from '../../controller/night/triage.ts';
+import type { Night, NightTest } from '../../controller/nightly/record.ts';
+import { isUnknownTest } from '../../controller/nightly/triage.ts';
 import { type JunitCase, junitDocument } from '../junit-document.ts';
 import { formatRunCounts } from './format.ts';
 

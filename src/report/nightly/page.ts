@@ -8,9 +8,9 @@ import type {
   PastNight,
   ReportLink,
   RunCounts,
-} from '../../controller/night/record.ts';
-import { remembered, sumOfCounts } from '../../controller/night/triage.ts';
-import { runFiles } from '../../controller/run-folder.ts';
+} from '../../controller/nightly/record.ts';
+import { remembered, sumOfCounts } from '../../controller/nightly/triage.ts';
+import { runFiles } from '../../controller/store/run-folder.ts';
 import { describeAnomalyKind } from '../anomaly-descriptions.ts';
 import { copyableCommand } from '../command.ts';
 import { renderDocument } from '../document.ts';

@@ -1,6 +1,6 @@
 import { plural, truncateText } from '../../base/format.ts';
-import type { Disturbance, FailureGroup, Night } from '../../controller/night/record.ts';
-import { sumOfCounts } from '../../controller/night/triage.ts';
+import type { Disturbance, FailureGroup, Night } from '../../controller/nightly/record.ts';
+import { sumOfCounts } from '../../controller/nightly/triage.ts';
 import { formatTimestamp } from '../format.ts';
 import { codeBlock, escapeMarkdown, verdictHeading } from '../markdown.ts';
 import { commitSuffix, formatInterval, formatNightlyRun, formatRate, formatRunCounts } from './format.ts';

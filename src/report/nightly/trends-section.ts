@@ -1,5 +1,5 @@
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
-import type { PastNight, SuccessTally } from '../../controller/night/record.ts';
+import type { PastNight, SuccessTally } from '../../controller/nightly/record.ts';
 import { verdictLabel } from '../format.ts';
 import { type Html, html } from '../html.ts';
 import type { TrendsData } from '../page-data.ts';

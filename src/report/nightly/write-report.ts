@@ -1,6 +1,6 @@
-import { nightFiles } from '../../controller/night/night-folder.ts';
-import type { Night, PastNight } from '../../controller/night/record.ts';
-import { writeRunFile } from '../../controller/run-folder.ts';
+import { nightFiles } from '../../controller/nightly/folder.ts';
+import type { Night, PastNight } from '../../controller/nightly/record.ts';
+import { writeRunFile } from '../../controller/store/run-folder.ts';
 import { renderNightlyJunit } from './junit.ts';
 import { renderNightlyReport } from './page.ts';
 import { renderNightlySummary } from './summary.ts';

@@ -1,8 +1,8 @@
 import { formatCount, formatDuration, truncateText } from '../../base/format.ts';
 import { formatPairs } from '../../base/options.ts';
 import { inconclusiveCheckers, type Results, type Validity } from '../../checker/verdict.ts';
-import type { TestRecord } from '../../controller/run-folder.ts';
 import { describePlan } from '../../controller/spec/plans.ts';
+import type { TestRecord } from '../../controller/store/run-folder.ts';
 import { formatNemesis } from '../../nemesis/spec.ts';
 import { copyableCommand } from '../command.ts';
 import { formatTimestamp, verdictLabel } from '../format.ts';

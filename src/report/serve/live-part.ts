@@ -1,10 +1,10 @@
 import { formatCount, formatDuration, plural, truncateText } from '../../base/format.ts';
 import { readBrowserAsset } from '../../base/real/browser-asset.ts';
 import type { Validity } from '../../checker/verdict.ts';
-import { recentSeconds } from '../../controller/live-run.ts';
-import { runFiles } from '../../controller/run-folder.ts';
-import type { ListedRun } from '../../controller/run-list.ts';
 import type { OperationCounts } from '../../controller/run-tally.ts';
+import { recentSeconds } from '../../controller/store/live-run.ts';
+import { runFiles } from '../../controller/store/run-folder.ts';
+import type { ListedRun } from '../../controller/store/run-list.ts';
 import { formatNemesis } from '../../nemesis/spec.ts';
 import { renderDocument } from '../document.ts';
 import { formatTimestamp, verdictLabel } from '../format.ts';

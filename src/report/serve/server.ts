@@ -11,11 +11,11 @@ import {
   type LoopbackServer,
   serveOnLoopback,
 } from '../../base/real/loopback-server.ts';
-import { readPast } from '../../controller/night/memory.ts';
-import { nightFiles } from '../../controller/night/night-folder.ts';
-import type { PastNight } from '../../controller/night/record.ts';
-import { readResults, runFiles } from '../../controller/run-folder.ts';
-import type { ListedRun } from '../../controller/run-list.ts';
+import { nightFiles } from '../../controller/nightly/folder.ts';
+import { readPast } from '../../controller/nightly/memory.ts';
+import type { PastNight } from '../../controller/nightly/record.ts';
+import { readResults, runFiles } from '../../controller/store/run-folder.ts';
+import type { ListedRun } from '../../controller/store/run-list.ts';
 import { formatNemesis } from '../../nemesis/spec.ts';
 import { renderDocument } from '../document.ts';
 import { type Content, type Html, html } from '../html.ts';

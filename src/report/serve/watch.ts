@@ -1,6 +1,6 @@
-import { LiveRun, type LiveState } from '../../controller/live-run.ts';
-import { runFiles } from '../../controller/run-folder.ts';
-import { changedMs, type ListedRun, RunList } from '../../controller/run-list.ts';
+import { LiveRun, type LiveState } from '../../controller/store/live-run.ts';
+import { runFiles } from '../../controller/store/run-folder.ts';
+import { changedMs, type ListedRun, RunList } from '../../controller/store/run-list.ts';
 
 /** A running test and its current state. */
 export interface RunUnderWay {

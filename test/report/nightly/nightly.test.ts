@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { Night, PastNight } from '../../../src/controller/night/record.ts';
+import type { Night, PastNight } from '../../../src/controller/nightly/record.ts';
 import { renderNightlyJunit } from '../../../src/report/nightly/junit.ts';
 import { renderNightlyReport } from '../../../src/report/nightly/page.ts';
 import { renderNightlySummary } from '../../../src/report/nightly/summary.ts';

@@ -1,0 +1,131 @@
+import { existsSync, realpathSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { asChaosError, UsageError } from '../../base/errors.ts';
+import { shellQuote } from '../../base/escape.ts';
+import { argsOf, parseOptions } from '../../base/options.ts';
+import { checkOutput, writeOutput } from '../../base/real/folder-files.ts';
+import type { Results } from '../../checker/verdict.ts';
+import { judgeHistory } from '../../controller/check/check-history.ts';
+import type { ErrorDocument } from '../../controller/nightly/outcome.ts';
+import type { Operation } from '../../history/operation.ts';
+import { type HistoryStream, streamHistory } from '../../history/read-file.ts';
+import { type Context, loggerOf } from '../progress.ts';
+import { exitStatus, exitStatusOf, mergeStatuses } from '../status.ts';
+import type { CheckedHistory } from './folder.ts';
+import {
+  type CheckOptions,
+  checkOptions,
+  checkRequestOf,
+  fileMeaningOf,
+  fileOptions,
+  type HistoryValues,
+  historyOptions,
+  isFolder,
+  refuseOptions,
+} from './options.ts';
+
+export interface CheckResult extends Results {
+  readonly status: number;
+  /** Warnings about the history file. */
+  readonly fileWarnings: readonly string[];
+  /** Why the report could not be written. */
+  readonly error?: ErrorDocument;
+}
+
+/** Checks a stored run or a history file. Throws a UsageError if an option is invalid or the input cannot be read. */
+export async function checkRunOrFile(path: string, options: CheckOptions, context: Context): Promise<CheckResult> {
+  const values = parseOptions(checkOptions, options);
+  const { report } = values;
+  const isRun = isFolder(path);
+  if (isRun) refuseOptions(fileOptions, values, 'a history file');
+  else refuseOptions({ workload: checkOptions.workload }, values, 'the folder of a run');
+  if (report !== undefined) requireReportPath(report, path);
+  const warn = loggerOf(context, 'warning');
+  const { results, fileWarnings, renderPage } = isRun
+    ? await (await import('./folder.ts')).checkFolder(path, values, warn)
+    : checkFile(path, values, report !== undefined, warn);
+  const result = { status: exitStatusOf(results.valid), ...results, fileWarnings };
+  if (report === undefined) return result;
+  try {
+    writeOutput(report, [await renderPage()]);
+    context.emit({ type: 'log', message: `report: ${report}` });
+    return result;
+  } catch (thrown) {
+    const { code, message } = asChaosError(thrown, report);
+    const remedy = 'The verdict stands. Free some disk space, or name another file with --report.';
+    const error = { code, message: `the report cannot be written: ${message}`, remedy };
+    return { ...result, status: mergeStatuses([exitStatus.failure, result.status]), error };
+  }
+}
+
+function checkFile(
+  path: string,
+  values: HistoryValues,
+  hasReport: boolean,
+  warn: (message: string) => void,
+): CheckedHistory {
+  const request = checkRequestOf(values);
+  const fileWarnings: string[] = [];
+  const onWarning = (warning: string): void => {
+    fileWarnings.push(warning);
+    warn(warning);
+  };
+  if (basename(path) === 'history.jsonl' && existsSync(join(dirname(path), 'test.json')))
+    warn(`this file does not state the guarantees of its run. To use them, check the folder: ${dirname(path)}`);
+  const check = ({ operations, format, lineOf }: HistoryStream): CheckedHistory => {
+    // Only a report needs the operations in memory. Otherwise each is checked as it is read, so the history can be arbitrarily long.
+    const retained: Operation[] = [];
+    const source = hasReport ? retaining(operations, retained) : operations;
+    const results = withLines(judgeHistory(source, { ...request, format }), lineOf);
+    const renderPage = async (): Promise<string> => {
+      const { renderHistoryReport } = await import('../../report/history-page.ts');
+      const command = checkCommandOf(path, values);
+      return renderHistoryReport({
+        name: basename(path),
+        format,
+        command,
+        warnings: fileWarnings,
+        results,
+        operations: retained,
+      });
+    };
+    return { results, fileWarnings, renderPage };
+  };
+  return streamHistory(path, values.format ?? 'auto', onWarning, check, fileMeaningOf(values));
+}
+
+/** The command that checks `path` with these options. */
+export function checkCommandOf(path: string, values: HistoryValues): string {
+  return ['raft-chaos check', ...[path, ...argsOf(historyOptions, values)].map(shellQuote)].join(' ');
+}
+
+function withLines(results: Results, lineOf: (index: number) => number): Results {
+  const anomalies = results.anomalies.map((anomaly) => {
+    const lines = new Set(anomaly.operations.map(lineOf));
+    return { ...anomaly, lines: [...lines].sort((a, b) => a - b) };
+  });
+  return { ...results, anomalies };
+}
+
+function* retaining(operations: Iterable<Operation>, retained: Operation[]): Generator<Operation> {
+  for (const operation of operations) {
+    retained.push(operation);
+    yield operation;
+  }
+}
+
+/** Throws a UsageError if the report file cannot be written. Called before the history is checked, because checking can take a long time. */
+function requireReportPath(report: string, history: string): void {
+  if (existsSync(report) && realpathSync(report) === realpathSync(history)) {
+    throw new UsageError('bad-option', `--report ${report} would replace the history itself`, {
+      remedy: 'Name another file for the report, such as report.html.',
+    });
+  }
+  try {
+    checkOutput(report);
+  } catch (thrown) {
+    throw new UsageError('bad-option', `the report cannot be written: ${asChaosError(thrown, report).message}`, {
+      remedy: 'Name a file in a folder that exists and is writable.',
+    });
+  }
+}

@@ -1,0 +1,44 @@
+import { asChaosError } from '../../base/errors.ts';
+import type { ValuesOf } from '../../base/options.ts';
+import { resolveFile } from '../../base/real/folder-files.ts';
+import type { Results } from '../../checker/verdict.ts';
+import { judgeHistory } from '../../controller/check/check-history.ts';
+import { judgeRun } from '../../controller/check/check-run.ts';
+import { loadWorkload } from '../../controller/spec/user-module.ts';
+import { readRunHistory, readTestRecord, runFiles, writeRunJson } from '../../controller/store/run-folder.ts';
+import { readNodeLogs } from '../../controller/store/stored-logs.ts';
+import { renderRunReport } from '../../report/write-report.ts';
+import { checkerOptions, type checkOptions, checkRequestOf } from './options.ts';
+
+export interface CheckedHistory {
+  readonly results: Results;
+  readonly fileWarnings: readonly string[];
+  renderPage(): Promise<string>;
+}
+
+/** Checks a stored run with its workload's checkers, unless the options select others. */
+export async function checkFolder(
+  folder: string,
+  values: ValuesOf<typeof checkOptions>,
+  warn: (message: string) => void,
+): Promise<CheckedHistory> {
+  const loaded =
+    values.workload === undefined ? undefined : await loadWorkload({ workload: values.workload, options: {} });
+  const request = checkRequestOf(values);
+  const test = readTestRecord(folder);
+  const { operations, warnings: fileWarnings, format } = readRunHistory(folder);
+  for (const warning of fileWarnings) warn(warning);
+  const isOtherCheck = Object.keys(checkerOptions).some((key) => key in request);
+  const results = isOtherCheck
+    ? judgeHistory(operations, { ...request, format, logs: readNodeLogs(folder) })
+    : judgeRun(test.options, operations, { ...request, workload: loaded?.definition });
+  // A run has no stored verdict if the harness died before checking it.
+  if (!isOtherCheck && resolveFile(folder, runFiles.results) === null) {
+    try {
+      writeRunJson(folder, runFiles.results, results);
+    } catch (error) {
+      warn(`the verdict was not stored: ${asChaosError(error, folder).message}`);
+    }
+  }
+  return { results, fileWarnings, renderPage: () => renderRunReport(folder, { test, results, operations }, null) };
+}

@@ -1,0 +1,185 @@
+import { statSync } from 'node:fs';
+import * as v from 'valibot';
+import { UsageError } from '../../base/errors.ts';
+import {
+  booleanType,
+  bytesType,
+  choiceType,
+  durationType,
+  flagOf,
+  type InputOf,
+  integerType,
+  listType,
+  type OptionTable,
+  type OptionType,
+  parsePairs,
+  stringType,
+  type ValuesOf,
+  withDefaults,
+} from '../../base/options.ts';
+import type { JudgeRequest } from '../../controller/check/named-checkers.ts';
+import { parseEdn } from '../../history/formats/edn.ts';
+import { EdnError } from '../../history/formats/edn-values.ts';
+import { historyFormats } from '../../history/formats/format.ts';
+import type { ReadOptions } from '../../history/read-file.ts';
+import type { Workload } from '../../workload/workload.ts';
+import { readLogPatterns } from './log-pattern-file.ts';
+
+/** Any value. A string is read as EDN or JSON if it can be, so `0` is a number and `"0"` a string. */
+const valueType: OptionType<unknown, unknown> = {
+  placeholder: 'value',
+  expected: 'a value',
+  input: v.unknown(),
+  value: v.unknown(),
+  parse: (input) => {
+    if (typeof input !== 'string') return input;
+    try {
+      return input === 'null' ? null : parseEdn(input);
+    } catch (thrown) {
+      if (thrown instanceof EdnError) return input;
+      throw thrown;
+    }
+  },
+  format: JSON.stringify,
+};
+
+/** The options that select another check than that of a stored run. */
+export const checkerOptions = {
+  checker: { name: 'checker', type: stringType('name'), description: 'the checker; see `raft-chaos list checkers`' },
+  model: {
+    name: 'model',
+    type: stringType('name'),
+    description: 'the model to check against; see `raft-chaos list models`',
+  },
+  partial: { name: 'partial', type: booleanType, description: 'the file is an excerpt, so earlier writes are unknown' },
+  initial: {
+    name: 'initial',
+    type: valueType,
+    description: 'the initial value of each object; with keys, also {"x":1,"y":2}',
+  },
+  nilRead: {
+    name: 'nilRead',
+    type: choiceType(['absent', 'unknown']),
+    description: 'the meaning of a read that returns nil',
+  },
+  failedCas: {
+    name: 'failedCas',
+    type: choiceType(['value-differed', 'never-happened']),
+    description: 'the meaning of a failed cas or acquire',
+  },
+  groupSize: { name: 'groupSize', type: integerType(2), description: 'long-fork: the number of keys in each read' },
+  total: {
+    name: 'totalAmount',
+    type: integerType(0),
+    description: 'bank: the total of all accounts',
+    defaultDescription: 'that of the first read',
+  },
+  negativeBalances: { name: 'negativeBalances', type: booleanType, description: 'bank: balances may be negative' },
+  atLeastOnce: { name: 'atLeastOnce', type: booleanType, description: 'queue, total-queue: duplicates are allowed' },
+  logPatterns: {
+    name: 'logPatterns',
+    type: stringType('file'),
+    description: 'logs: a JSON list of patterns that no node may print, as {"kind","pattern","except"}',
+  },
+  consistencyModels: {
+    name: 'consistencyModels',
+    type: listType,
+    description: 'transactions: the consistency models to check against, such as serializable',
+  },
+  anomalies: {
+    name: 'anomalies',
+    type: listType,
+    description: 'transactions: the forbidden anomalies, such as G1,G-single',
+  },
+} as const satisfies OptionTable;
+
+export const limitOptions = {
+  memoryBytes: {
+    name: 'memory',
+    type: bytesType,
+    description: 'the memory limit of the search, such as 2G',
+    defaultDescription: 'three quarters of the free memory',
+  },
+  timeMs: {
+    name: 'time',
+    type: durationType(0),
+    description: 'the time limit of the search',
+    defaultDescription: 'none',
+  },
+} as const satisfies OptionTable;
+
+/** The options that apply to a history file, but not to a run's folder. */
+export const fileOptions = {
+  format: {
+    name: 'format',
+    type: choiceType(['auto', ...historyFormats]),
+    description: 'the format of the file',
+    default: 'auto',
+  },
+  rename: {
+    name: 'rename',
+    type: listType,
+    description: 'renames fields, functions and types of the file: output=result,client=process,debit=transfer',
+  },
+  clockErrorMs: {
+    name: 'clockError',
+    type: durationType(0),
+    description: 'the maximum clock skew between the machines that wrote the file, such as 10ms',
+  },
+} as const satisfies OptionTable;
+
+export const historyOptions = { ...checkerOptions, ...limitOptions, ...fileOptions };
+export type HistoryValues = ValuesOf<typeof historyOptions>;
+
+/** `check` does not use the type of `run`, whose module would load the whole harness. */
+const workloadType: OptionType<string | Workload, string | Workload> = {
+  ...stringType('file'),
+  input: v.custom(() => true),
+  value: v.custom(() => true),
+  parse: (input) => input,
+  format: String,
+};
+
+export const checkOptions = {
+  workload: { name: 'workload', type: workloadType, description: "the run's workload, if it is user-defined" },
+  ...historyOptions,
+  report: { name: 'report', type: stringType('file'), description: 'write an HTML report to this file' },
+} as const satisfies OptionTable;
+
+export type CheckOptions = InputOf<typeof checkOptions>;
+
+/** Converts options to a request for the checkers. The format is excluded, because it may depend on the file. */
+export function checkRequestOf(values: HistoryValues): Omit<JudgeRequest, 'format'> {
+  const { logPatterns, ...others } = withDefaults({ ...checkerOptions, ...limitOptions }, values);
+  const enabled = Object.entries(others).filter(([key, value]) => value !== false || key === 'initial');
+  return {
+    ...Object.fromEntries(enabled),
+    ...(logPatterns !== undefined && { logPatterns: readLogPatterns(logPatterns) }),
+  };
+}
+
+export function fileMeaningOf({ rename = [], partial = false, clockErrorMs = 0 }: HistoryValues): ReadOptions {
+  const pairs = parsePairs(
+    '--rename',
+    rename.map((pair) => pair.replace(/\s*=\s*/, '=')),
+  );
+  return { renaming: new Map(Object.entries(pairs)), isPartial: partial, clockErrorNs: 1e6 * clockErrorMs };
+}
+
+/** Throws a UsageError if one of the options in `table` is set, because they apply only to `subject`. */
+export function refuseOptions(table: OptionTable, values: Readonly<Record<string, unknown>>, subject: string): void {
+  for (const [key, option] of Object.entries(table)) {
+    if (values[key] === undefined || values[key] === (option.default ?? false)) continue;
+    const flag = flagOf(option.name);
+    throw new UsageError('bad-option', `${flag} applies only to ${subject}`, { remedy: `Omit ${flag}.` });
+  }
+}
+
+/** Whether the path is a folder, and therefore a stored run. Throws a UsageError if the path does not exist. */
+export function isFolder(path: string): boolean {
+  const found = statSync(path, { throwIfNoEntry: false });
+  if (found !== undefined) return found.isDirectory();
+  throw new UsageError('no-history', `there is no file or folder ${path}`, {
+    remedy: 'Name the folder of a run, such as runs/latest, or a history file.',
+  });
+}

@@ -1,0 +1,125 @@
+import { UsageError } from '../../base/errors.ts';
+import { flagOf, formatPairs, parseOption, parseOptions } from '../../base/options.ts';
+import { isRecord } from '../../base/value-checks.ts';
+import type { PlannedTest } from '../../controller/nightly/plan.ts';
+import { hasInlineCode } from '../../controller/spec/command.ts';
+import { faultsOfNightly } from '../../controller/spec/default-faults.ts';
+import { planCount } from '../../controller/spec/plans.ts';
+import { hasPlan, resolveSpec, resolveSystemOptions, systemOverrides } from '../../controller/spec/resolve.ts';
+import { type RunOptions, runOptions, systemOptionsType } from '../../controller/spec/run-options.ts';
+import { drawSpec } from '../../controller/swarm/draw.ts';
+import { formatNemeses, formatNemesis } from '../../nemesis/spec.ts';
+import { canBeSimulated } from '../../system/definition.ts';
+import { workloadsOf } from '../../workload/workloads.ts';
+import type { Matrix } from '../options.ts';
+import { loadRequest, possibleBackends } from '../run.ts';
+
+/** The run options of a nightly run. A matrix takes precedence over `defaults`, and `overrides` over both. */
+export interface SharedOptions {
+  readonly defaults: RunOptions;
+  readonly overrides: RunOptions;
+}
+
+/** Returns the tests of a nightly run. Throws a UsageError if any is invalid. */
+export async function testsOf(matrices: readonly Matrix[] | undefined, shared: SharedOptions, hasDocker: boolean) {
+  const tests = new Map<string, PlannedTest>();
+  for (const matrix of matrices ?? (await defaultTests({ ...shared.defaults, ...shared.overrides }, hasDocker))) {
+    for (const options of combinations(matrix, shared)) {
+      const test = await plannedTest(options, hasDocker);
+      // Overrides can make two tests identical.
+      tests.set(test.name, test);
+    }
+  }
+  return [...tests.values()];
+}
+
+/** In Docker, every workload under the default faults, and each fault on its own. In the simulator, a swarm. The system may add further tests. */
+async function defaultTests(shared: RunOptions, hasDocker: boolean): Promise<readonly Matrix[]> {
+  const request = await loadRequest(parseOptions(runOptions, shared));
+  const system = request.system.definition;
+  const options = resolveSystemOptions(request.system, systemOverrides({ ...request, backend: 'docker' }).overrides);
+  const faults = faultsOfNightly({ system, options, nodeCount: request.nodeCount ?? system.nodes ?? 5 });
+  const all: readonly Matrix[] = [
+    { backend: 'docker', workload: request.workload ? [shared.workload] : workloadsOf(system).map(({ name }) => name) },
+    ...(faults.length === 0 ? [] : [{ backend: 'docker', nemesis: faults.map(formatNemesis) } as const]),
+    { backend: 'sim' },
+    ...(system.tuning?.nightlyTests?.(options) ?? []),
+  ];
+  const hasSimulator = canBeSimulated(system) && shared.backend !== 'docker';
+  return all.filter(({ backend }) => (backend === 'docker' ? hasDocker : hasSimulator));
+}
+
+/** Expands a matrix into the options of each combination. For example, `{ nodes: [3, 5] }` yields two. */
+function combinations(matrix: Matrix, { defaults, overrides }: SharedOptions): readonly RunOptions[] {
+  let all: readonly RunOptions[] = [{}];
+  for (const [name, setting] of Object.entries(matrix)) {
+    const values: readonly unknown[] = Array.isArray(setting) ? setting : [setting];
+    if (values.length === 0) {
+      const remedy = `Give at least one value, or omit ${name}.`;
+      throw new UsageError('bad-test', `a nightly test has an empty list for ${name}`, { remedy });
+    }
+    all = all.flatMap((options) => values.map((value) => ({ ...options, [name]: value })));
+  }
+  return all.map((options) => {
+    const layers = [defaults, options, overrides];
+    const systemOptions = layers.map(({ option = {} }) => parseOption('--option', systemOptionsType, option));
+    const { option: _, ...others }: RunOptions = Object.assign({}, ...layers);
+    const option = Object.assign({}, ...systemOptions);
+    return Object.keys(option).length === 0 ? others : { ...others, option };
+  });
+}
+
+/** Validates the options of a test, and names it. Throws a UsageError if they are invalid. */
+export async function plannedTest(options: RunOptions, hasDocker: boolean): Promise<PlannedTest> {
+  const values = parseOptions(runOptions, options);
+  const loaded = await loadRequest(values);
+  const { seed } = values;
+  const specOf = (backend: 'docker' | 'sim', eachSeed = seed ?? 0) =>
+    (backend === 'sim' && seed === undefined ? drawSpec : resolveSpec)({ ...loaded, backend }, eachSeed);
+  const backends = possibleBackends(values.backend, specOf);
+  const backend = hasDocker && backends.includes('docker') ? 'docker' : backends[0];
+  const spec = specOf(backend);
+  if (hasInlineCode(spec)) {
+    const remedy = 'Put the definition into a module, and give its path.';
+    throw new UsageError('bad-test', 'a nightly run cannot send inline definitions to its processes', { remedy });
+  }
+  const isSwarm = backend === 'sim' && seed === undefined;
+  const hasPlans = hasPlan({ ...loaded, backend }) && seed === undefined;
+  const specs = hasPlans ? Array.from({ length: planCount }, (_, each) => specOf(backend, each)) : [spec];
+  const test = {
+    backend,
+    system: spec.system.name,
+    workload: isSwarm && loaded.workload === undefined && spec.bug === null ? null : spec.workload.name,
+    nemesis: (isSwarm && loaded.nemeses === undefined) || hasPlans ? null : formatNemeses(spec.nemeses),
+    nodes: isSwarm && loaded.nodeCount === undefined ? null : spec.nodes.length,
+    bug: spec.bug,
+  };
+  return {
+    ...test,
+    ...(seed !== undefined && { seed }),
+    name: nameOf(test, options),
+    options: { ...options, backend },
+    timeLimitMs: Math.max(...specs.map(({ timeLimitMs, quietTimeMs = 0 }) => timeLimitMs + quietTimeMs)),
+  };
+}
+
+type NamedPart = 'backend' | 'system' | 'workload' | 'nemesis' | 'nodes' | 'bug';
+
+/** Returns a unique name for a test, such as `redis register, 3 nodes, partition,kill, rate 500`. */
+function nameOf(test: Pick<PlannedTest, NamedPart>, options: RunOptions): string {
+  const { backend, system, workload, nemesis, nodes, bug } = test;
+  const others = Object.entries(options).flatMap(([name, value]) => {
+    if (name in test || value === undefined) return [];
+    const text = isRecord(value) ? formatPairs(value as Record<string, string>).join(' ') : value;
+    return `${flagOf(name).slice(2).replaceAll('-', ' ')} ${text}`;
+  });
+  const workloadOptions = /:\w+=.*/.exec(String(options.workload)) ?? '';
+  return [
+    workload === null ? system : `${system} ${workload}${workloadOptions}`,
+    ...(nodes === null ? [] : [`${nodes} ${nodes === 1 ? 'node' : 'nodes'}`]),
+    ...(nemesis === null ? [] : [nemesis === 'none' ? 'no faults' : nemesis]),
+    ...(bug === null ? [] : [`bug ${bug}`]),
+    ...others,
+    ...(backend === 'sim' ? ['simulated'] : []),
+  ].join(', ');
+}

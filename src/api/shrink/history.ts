@@ -1,0 +1,113 @@
+import { basename, join } from 'node:path';
+import { writeError } from '../../base/errors.ts';
+import { listDirectory, writeOutput } from '../../base/real/folder-files.ts';
+import { pluralize, type Results } from '../../checker/verdict.ts';
+import { type SmallerHistory, smallerHistory } from '../../controller/shrink/smaller-history.ts';
+import {
+  makeDirectories,
+  runFiles,
+  type TestRecord,
+  writeRunFile,
+  writeRunJson,
+} from '../../controller/store/run-folder.ts';
+import { clientPairs, type Operation } from '../../history/operation.ts';
+import { formatOperation } from '../../history/writer.ts';
+import { renderHistoryReport } from '../../report/history-page.ts';
+import type { Context } from '../progress.ts';
+import { exitStatus } from '../status.ts';
+
+interface HistoryShrinkRequest {
+  /** Path to a run folder or a history file. The shrunk history is written inside the folder or next to the file. */
+  readonly path: string;
+  /** The run's test record, or null for a history file. */
+  readonly test: TestRecord | null;
+  readonly operations: readonly Operation[];
+  readonly check: (history: readonly Operation[]) => Results;
+  /** Returns the command that checks the shrunk history at `path` in the same way as the original. */
+  readonly commandOf: (path: string, small: SmallerHistory) => string;
+  readonly budgetMs: number;
+}
+
+/** The result of shrinking a history. `from` and `to` count operations, and `history` and `report` are paths. */
+export type HistoryShrinkResult = { readonly status: number; readonly from: number; readonly isMinimal: boolean } & (
+  | { readonly to: null; readonly reason: string }
+  | ({ readonly to: number; readonly history: string; readonly report: string; readonly command: string } & Results)
+);
+
+/**
+ * Shrinks the history of a run that cannot be repeated. Removes operations that are not needed to demonstrate the anomaly, then writes the shrunk
+ * history and a report.
+ */
+export async function shrinkHistory(
+  request: HistoryShrinkRequest,
+  { interrupt, emit }: Context,
+): Promise<HistoryShrinkResult> {
+  const { path, test, operations, check } = request;
+  const endMs = performance.now() + request.budgetMs;
+  const from = clientPairs(operations).length;
+  emit({ type: 'log', message: `shrinking a history of ${pluralize(from, 'operation')}` });
+  let isMinimal = true;
+  const small = await smallerHistory(operations, check, () => {
+    isMinimal &&= !interrupt.requested && performance.now() <= endMs;
+    return !isMinimal;
+  });
+  if (small === null || small.count === from) {
+    const reason = isMinimal ? 'the anomaly needs every operation of the history' : 'no smaller history was found';
+    return { status: exitStatus.unknown, from, isMinimal, to: null, reason };
+  }
+  const { results } = small;
+  const { checked, history, report, write } = test === null ? besideFile(path) : insideRun(path, test, results);
+  const command = request.commandOf(checked, small);
+  write(history, small.operations.map(formatOperation));
+  const page = {
+    name: basename(history),
+    format: 'jsonl',
+    command,
+    warnings: [],
+    results,
+    operations: small.operations,
+  };
+  write(report, [renderHistoryReport(page)]);
+  return { status: exitStatus.invalid, from, isMinimal, to: small.count, history, report, command, ...results };
+}
+
+/** The output paths for a shrunk history and its report. */
+interface Output {
+  /** The path to pass to `raft-chaos check` to judge the shrunk history. */
+  readonly checked: string;
+  readonly history: string;
+  readonly report: string;
+  write(path: string, pieces: readonly string[]): void;
+}
+
+function besideFile(path: string): Output {
+  const stem = path.replace(/(\.\w+)?$/, '-smallest');
+  const history = `${stem}.jsonl`;
+  const write = (file: string, pieces: readonly string[]): void => {
+    try {
+      writeOutput(file, pieces);
+    } catch (thrown) {
+      throw writeError(thrown, file, null);
+    }
+  };
+  return { checked: history, history, report: `${stem}.html`, write };
+}
+
+/** Creates a run folder for the shrunk history inside the original run's folder, so that `raft-chaos check` uses the same checkers for both. */
+function insideRun(folder: string, test: TestRecord, results: Results): Output {
+  const smallest = join(folder, 'smallest');
+  // Called only as a safety check: `namesIn` throws if the `smallest` subfolder is a symlink. The run folder may be untrusted, and a symlink could
+  // redirect the writes below to any location.
+  listDirectory(folder, 'smallest');
+  makeDirectories(smallest);
+  const { name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs } = test;
+  const record = { name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs };
+  writeRunJson(smallest, runFiles.test, record);
+  writeRunJson(smallest, runFiles.results, results);
+  return {
+    checked: smallest,
+    history: join(smallest, runFiles.history),
+    report: join(smallest, runFiles.report),
+    write: (path, pieces) => writeRunFile(smallest, basename(path), pieces.join('')),
+  };
+}

@@ -1,0 +1,136 @@
+import { recordOf } from '../../base/value-checks.ts';
+import { analyzeHistory } from '../../checker/analyze.ts';
+import { checkCrashes, restartWarnings } from '../../checker/health/crashes.ts';
+import { checkDriverErrors } from '../../checker/health/driver-errors.ts';
+import { coverageWarnings, skippedFeatures } from '../../checker/health/fault-coverage.ts';
+import { extractFaults } from '../../checker/health/faults.ts';
+import { checkLogMatches, type NodeLogsValue } from '../../checker/health/log-patterns.ts';
+import { MachineLoad } from '../../checker/health/machine.ts';
+import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
+import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
+import { checkRecovery } from '../../checker/health/recovery.ts';
+import { checkedTraces, checkProtocol } from '../../checker/protocol.ts';
+import { type CheckerResult, pluralize, type Results } from '../../checker/verdict.ts';
+import type { Operation } from '../../history/operation.ts';
+import { faultsAsked, formatNemeses, isModule } from '../../nemesis/spec.ts';
+import { toleranceOf } from '../machine-watch.ts';
+import { type Definitions, workloadOf } from '../spec/definitions.ts';
+import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
+import { checkersOf } from './named-checkers.ts';
+import type { ResourceLimits } from './search-limits.ts';
+
+/** The name of the nemesis operation that records a stop by a signal, such as Ctrl-C. */
+export const stoppedEarly = 'stopped';
+
+/**
+ * Judges a run: whether the workload's history is correct, whether the cluster made progress and recovered, and whether the run tested enough to be
+ * meaningful. `limits` bounds the time and memory of a checker's search.
+ */
+export function judgeRun(
+  options: RunSpec,
+  history: readonly Operation[],
+  { workload, ...limits }: Pick<Definitions, 'workload'> & ResourceLimits = {},
+): Results {
+  const machine = new MachineLoad(history, toleranceOf(options));
+  const driverErrors = checkDriverErrors(history);
+  const stop = history.find(({ process, f }) => process === 'nemesis' && f === stoppedEarly);
+  const checkers = {
+    ...(stop === undefined ? {} : { run: () => stoppedResult(options, stop) }),
+    ...(options.watched || checkedTraces(history) !== undefined ? { protocol: checkProtocol } : {}),
+    ...checkersOf(workloadOf(options, { workload }), limits, options.system.guarantee),
+    // Check for crashes first, because a crash may explain a lack of progress or a failed recovery.
+    crashes: checkCrashes,
+    progress: (operations: readonly Operation[]) => {
+      // Simulated nodes start at once. A real process needs seconds on a busy machine, so its start gets the recovery timeout.
+      const startMs = options.backend === 'docker' ? options.recoveryTimeoutMs : 0;
+      const progress = checkProgress(operations, progressTimeoutMs(options), machine, startMs);
+      // A normal run must also complete enough operations to be meaningful. A scripted run is exempt, because a script is short by design.
+      return options.script === null ? requireMinSuccesses(progress, loadOf(options, operations, machine)) : progress;
+    },
+    recovery: (operations: readonly Operation[]) => checkRecovery(operations, machine),
+    ...logsOf(history),
+    ...(driverErrors === null ? {} : { drivers: () => driverErrors }),
+    ...(options.nemeses.length === 0 ? {} : { faults: () => checkFaultsHappened(options, history) }),
+  };
+  const results = analyzeHistory(history, checkers, machine);
+  const nemeses = [
+    ...options.nemeses.map(({ name }) => name).filter((name) => !isModule(name)),
+    ...results.faults.map(({ nemesis }) => nemesis),
+  ];
+  // List the nodes that no fault affected. Skip this for a scripted run, which has few faults by design.
+  const missed = options.script === null ? coverageWarnings(nemeses, machinesOf(options), results.faults, history) : [];
+  // If no fault of some kind took effect, a valid verdict says nothing about that kind. Warn about this in the summary, because it is easy to
+  // overlook in the details.
+  const hasEffect = (kind: string): boolean =>
+    results.faults.some(({ nemesis, effective }) => nemesis === kind && effective);
+  const idle = [...new Set(results.faults.map(({ nemesis }) => nemesis))].filter((kind) => !hasEffect(kind));
+  const warning =
+    results.valid === true && idle.length > 0 ? ` But no fault of the kind ${idle.join(' or ')} took effect.` : '';
+  return {
+    ...results,
+    summary: `${results.summary}${warning}`,
+    warnings: [...restartWarnings(history), ...missed, ...skippedFeatures(history)],
+  };
+}
+
+/** How long a healthy majority may go without making progress after a fault. Longer than any run if the system states no limit. */
+function progressTimeoutMs({ system: { failoverMs, timing } }: RunSpec): number {
+  return failoverMs ?? (timing === null ? 1e9 : Math.max(defaultMaxOutageMs, 5 * timing.electionTimeoutMs[1]));
+}
+
+/** A stopped run has not done what was asked, so it is never valid. */
+function stoppedResult({ timeLimitMs }: RunSpec, { time = 0 }: Operation): CheckerResult {
+  const reason = `it was stopped by a signal after ${(time / 1e9).toFixed(1)} s; its time limit was ${timeLimitMs / 1000} s`;
+  return { valid: 'unknown', reason, anomalies: [] };
+}
+
+/** Returns the requested load: its duration and its rate in operations per second. The duration is shorter if the run was interrupted. */
+function loadOf({ timeLimitMs, rate }: RunSpec, history: readonly Operation[], machine: MachineLoad): RequestedLoad {
+  const end = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery') ?? history.at(-1);
+  const endNs = end?.time ?? 0;
+  // If the run completed too few operations, blame the machine only if overload cost more than a quarter of the run's time.
+  return {
+    seconds: Math.min(timeLimitMs / 1e3, endNs / 1e9),
+    rate,
+    isMachineTooBusy: machine.lostNs(0, endNs) > endNs / 4,
+  };
+}
+
+/** Returns the checker for the nodes' logs, or no checker if logs were not recorded, as in a simulation without a failing line. */
+function logsOf(history: readonly Operation[]): Readonly<Record<string, () => CheckerResult>> {
+  const found = history.findLast(
+    ({ process, f, type }) => process === 'nemesis' && f === 'node-logs' && type === 'info',
+  );
+  return found === undefined ? {} : { logs: () => checkLogMatches(found.value as NodeLogsValue) };
+}
+
+/**
+ * Checks that the requested faults happened. A run without them proves nothing, even if it has no anomalies. If a number of faults was requested,
+ * each must have happened, and at the requested moment.
+ */
+function checkFaultsHappened(options: RunSpec, history: readonly Operation[]): CheckerResult {
+  const count = extractFaults(history).length;
+  const asked = options.script === null ? faultsAsked(options.nemeses) : null;
+  const points = history
+    .map(({ process, value }) =>
+      process === 'nemesis' ? recordOf(recordOf(value)['observed'])['stoppedAt'] : undefined,
+    )
+    .filter((stoppedAt) => stoppedAt !== undefined);
+  const missed = points.filter((stoppedAt) => stoppedAt === null).length;
+  if (asked !== null && count < asked) {
+    const reason = `only ${count} of ${pluralize(asked, 'fault')} came, because time ran out or the nodes took no writes`;
+    return { valid: 'unknown', reason, anomalies: [] };
+  }
+  if (options.script === null && missed > 0) {
+    const reason = `${missed} of ${pluralize(points.length, 'crash point')} did not come in time, because the node made too few calls to its disk`;
+    return { valid: 'unknown', reason, anomalies: [] };
+  }
+  if (count > 0)
+    return {
+      valid: true,
+      reason: `${pluralize(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`,
+      anomalies: [],
+    };
+  const reason = `${formatNemeses(options.nemeses)} was requested, but the run was stopped before the first fault`;
+  return { valid: 'unknown', reason, anomalies: [] };
+}

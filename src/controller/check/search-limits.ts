@@ -1,0 +1,34 @@
+import { freemem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
+import type { Budget } from '../../checker/budget.ts';
+
+/** Time and memory limits for a checker's search. The memory limit defaults to three quarters of free memory. */
+export interface ResourceLimits {
+  readonly memoryBytes?: number;
+  readonly timeMs?: number;
+}
+
+export function budgetOf({ memoryBytes, timeMs }: ResourceLimits): Budget {
+  // The clock starts at the first deadline check, so time spent reading the history does not count.
+  let deadlineMs: number | null = null;
+  return {
+    ...(timeMs === undefined
+      ? { deadlineReached: () => false }
+      : {
+          timeMs,
+          deadlineReached: () => {
+            deadlineMs ??= performance.now() + timeMs;
+            return performance.now() > deadlineMs;
+          },
+        }),
+    memoryBytes: memoryBytes ?? 0.75 * freeMemoryBytes(),
+    heapBytes: 0.5 * getHeapStatistics().heap_size_limit,
+  };
+}
+
+/** The free memory on the machine or in the current container, whichever is less. */
+function freeMemoryBytes(): number {
+  const limitBytes = process.constrainedMemory();
+  const free = freemem();
+  return limitBytes > 0 ? Math.min(free, Math.max(0, limitBytes - process.memoryUsage.rss())) : free;
+}

@@ -1,0 +1,246 @@
+import { randomUUID } from 'node:crypto';
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from 'node:fs';
+import { dirname, join, relative, resolve } from 'node:path';
+import { ChaosError, UsageError, writeError } from '../../base/errors.ts';
+import { shellQuote } from '../../base/escape.ts';
+import { listDirectory, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
+import type { Results } from '../../checker/verdict.ts';
+import { bigintReplacer, parseJson } from '../../history/formats/json.ts';
+import { type HistoryFile, readHistory } from '../../history/read-file.ts';
+import { isModule } from '../../nemesis/spec.ts';
+import type { StoredEnvironment } from '../../system/module-environment.ts';
+import type { NoReturn } from '../shrink/no-return.ts';
+import { commandOf, isInline } from '../spec/command.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
+import { invalidFields, resultsSchema, testRecordSchema } from './record-shapes.ts';
+
+/** The files in `runs/<test>/<time>/`. They are written as the run progresses, so the run can be judged even if the controller crashes. */
+export const runFiles = {
+  test: 'test.json',
+  history: 'history.jsonl',
+  results: 'results.json',
+  report: 'report.html',
+  junit: 'junit.xml',
+  summary: 'summary.md',
+  nodes: 'nodes',
+} as const;
+
+/** The contents of `test.json`: a run's options and environment. */
+export interface TestRecord {
+  readonly name: string;
+  readonly runId: string;
+  readonly startedAt: string;
+  /** The command that repeats the run, including the seed. */
+  readonly command: string;
+  readonly options: RunSpec;
+  readonly versions: Readonly<Record<string, string>>;
+  /** Facts that the backend reports, such as versions, image digests and addresses. */
+  readonly cluster: Readonly<Record<string, unknown>>;
+  /** Each node's trace offset, in nanoseconds. Adding it to a trace timestamp gives the corresponding time in the run's history. */
+  readonly traceOffsetsNs: Readonly<Record<string, number>>;
+  /** The time in the run after which its failure was all but inevitable. Only present for some runs that were produced by shrinking a failed run. */
+  readonly noReturn?: NoReturn;
+  /** The environment variables that the module of a simulated system has read. */
+  readonly environment?: StoredEnvironment;
+  /** How the run ended. Absent if the controller died before the run finished. */
+  readonly ending?: RunEnding;
+}
+
+interface RunEnding {
+  /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
+  readonly historySha256: string;
+  /** Whether the user stopped the run early. A replay runs to completion, so it may differ from an interrupted run. */
+  readonly interrupted: boolean;
+}
+
+/** Creates the folder for a new run. Throws a ChaosError on failure. */
+export function createRunFolder(runsDirectory: string, testName: string, startedAt: Date): string {
+  const time = startedAt.toISOString().replaceAll(/[-:]/g, '');
+  for (let attempt = 1; ; attempt++) {
+    const folder = resolve(runsDirectory, testName, attempt === 1 ? time : `${time}-${attempt}`);
+    makeDirectories(dirname(folder));
+    // This call is only a safety check: it throws if the test's folder is a symbolic link. The runs directory may come from an untrusted source, and
+    // a link could redirect our writes anywhere.
+    listDirectory(runsDirectory, testName);
+    try {
+      mkdirSync(folder);
+    } catch (error) {
+      // Retry with a different name. EEXIST means that another run started in the same millisecond. ENOENT means that another run has just removed
+      // the parent folder because it was empty.
+      if (['EEXIST', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '') && attempt < 100) continue;
+      throw writeError(error, folder);
+    }
+    return folder;
+  }
+}
+
+/**
+ * Creates a directory and any missing parents. Avoids Node's recursive `mkdir`, which hangs if the OS keeps returning ENOENT, as it does under /proc.
+ */
+export function makeDirectories(path: string, flag = '--runs-dir'): void {
+  const missing: string[] = [];
+  for (let at = path; !existsSync(at) && dirname(at) !== at; at = dirname(at)) missing.unshift(at);
+  for (const directory of missing) {
+    try {
+      mkdirSync(directory);
+    } catch (error) {
+      // Another run may have created the directory concurrently.
+      const isThere = (error as NodeJS.ErrnoException).code === 'EEXIST';
+      if (isThere && statSync(directory, { throwIfNoEntry: false })?.isDirectory()) continue;
+      throw writeError(error, directory, flag);
+    }
+  }
+}
+
+/** Points the `latest` symlink at this run. Throws `latest-taken` if `latest` exists and is not a symlink. */
+export function pointLatest(folder: string): void {
+  // `folder` is absolute. A relative path must not be resolved here, because a simulated program may have a working directory of its own.
+  const runsDirectory = dirname(dirname(folder));
+  const latest = join(runsDirectory, 'latest');
+  const fresh = `${latest}.${randomUUID()}`;
+  try {
+    if (lstatSync(latest, { throwIfNoEntry: false })?.isSymbolicLink() === false) throw latestTaken(latest);
+    symlinkSync(relative(runsDirectory, folder), fresh);
+    try {
+      renameSync(fresh, latest);
+    } catch (error) {
+      rmSync(fresh, { force: true });
+      throw error;
+    }
+  } catch (error) {
+    throw error instanceof ChaosError ? error : writeError(error, latest);
+  }
+}
+
+function latestTaken(latest: string): ChaosError {
+  return new ChaosError(
+    'latest-taken',
+    `${latest} should be a symbolic link to the newest run, but something else is there`,
+    {
+      remedy: `Move ${latest} away, or give another folder with --runs-dir.`,
+    },
+  );
+}
+
+/** Removes a run's folder if it contains only the options, which means that the run ended before its nodes started. */
+export function discardIfEmpty(folder: string): boolean {
+  // Another process may already have removed the run's folder.
+  if (!existsSync(folder)) return true;
+  if (readdirSync(folder).some((name) => name !== runFiles.test)) return false;
+  rmSync(folder, { recursive: true });
+  try {
+    // Remove the test's folder too. `rmdirSync` fails if the folder contains other runs.
+    rmdirSync(dirname(folder));
+  } catch {
+    // The test has other runs, so keep its folder.
+  }
+  return true;
+}
+
+/** Replaces a file atomically, so readers never see a partial write. */
+export function writeRunFile(folder: string, name: string, content: string): void {
+  const path = join(folder, name);
+  try {
+    replaceFile(path, [content]);
+  } catch (error) {
+    throw writeError(error, path);
+  }
+}
+
+export function writeRunJson(folder: string, name: string, document: TestRecord | Results): void {
+  writeRunFile(folder, name, `${JSON.stringify(document, bigintReplacer, 2)}\n`);
+}
+
+/**
+ * Reads `test.json`. The stored `command` is replaced with one rebuilt from the options, because users paste it into a shell and the file may be
+ * untrusted. Throws a UsageError if the folder does not contain a valid run.
+ */
+export function readTestRecord(folder: string): TestRecord {
+  const record = readRunJson(folder, runFiles.test);
+  const invalid = invalidFields(testRecordSchema, record);
+  if (invalid.length > 0) {
+    throw new UsageError('bad-run', `${join(folder, runFiles.test)} has no valid ${invalid.join(', ')}`, {
+      remedy:
+        'The file is damaged or from another version. Restore it, or check the history alone: `raft-chaos check`.',
+    });
+  }
+  const test = record as TestRecord;
+  // The faults of a replay or a script cannot be given as options.
+  const isReplay = test.options.script !== null || test.command.startsWith('raft-chaos replay ');
+  const command = isReplay ? replayCommandOf(folder, test.options) : commandOf(test.options);
+  // A call of the API is not quoted for a shell.
+  return { ...test, command: command.startsWith('raft-chaos ') ? command : `# ${command}` };
+}
+
+export function replayCommandOf(folder: string, { system, workload, nemeses }: RunSpec): string {
+  const modules = {
+    system: system.module,
+    workload: workload.module,
+    nemesis: nemeses.flatMap(({ name }) => (isModule(name) ? name : [])).join(',') || null,
+  };
+  if (Object.values(modules).some(isInline)) {
+    const names = Object.entries(modules).flatMap(([name, path]) => (path === null ? [] : name));
+    return `replay(${JSON.stringify(folder)}, { ${names.join(', ')} })`;
+  }
+  const flags = Object.entries(modules).flatMap(([name, path]) =>
+    path === null ? [] : `--${name} ${shellQuote(path)}`,
+  );
+  return ['raft-chaos replay', shellQuote(folder), ...flags].join(' ');
+}
+
+/** Reads a run's results. Returns null if the run has not been judged. Throws a UsageError if the file is corrupt. */
+export function readResults(folder: string): Results | null {
+  if (resolveFile(folder, runFiles.results) === null) return null;
+  const results = readRunJson(folder, runFiles.results);
+  const wrong = invalidFields(resultsSchema, results);
+  if (wrong.length === 0) return { ...(results as Results), stats: (results as Partial<Results>).stats ?? {} };
+  const path = join(folder, runFiles.results);
+  throw new UsageError('bad-run', `${path} has no valid ${wrong.join(', ')}`, {
+    remedy: `The file was damaged or is of another version: remove it, then judge the run again: \`raft-chaos check ${shellQuote(folder)}\`.`,
+  });
+}
+
+/**
+ * The maximum size of a JSON file that is read from a run's folder, in bytes. This is far more than any run produces. Parsing holds several copies of
+ * the text in memory, so a huge file could exhaust it.
+ */
+const mostJsonBytes = 1 << 28;
+
+function readRunJson(folder: string, name: string): unknown {
+  const path = join(folder, name);
+  let text: string;
+  try {
+    const found = resolveFile(folder, name, mostJsonBytes);
+    text = readFileSync(found ?? path, 'utf8');
+  } catch (error) {
+    if (error instanceof UsageError) throw error;
+    throw new UsageError('no-run', `${path} cannot be read: ${(error as Error).message}`, {
+      remedy: 'Name the folder of a run, such as runs/latest; `raft-chaos list runs` shows what there is.',
+    });
+  }
+  try {
+    return parseJson(text);
+  } catch (error) {
+    throw new UsageError('bad-run', `${path} is not JSON: ${(error as Error).message}`, {
+      remedy: 'The file was damaged; restore it, or run the test again.',
+    });
+  }
+}
+
+/** Reads a stored run's history. The history is empty if the run ended before recording began. */
+export function readRunHistory(folder: string): HistoryFile {
+  const path = join(folder, runFiles.history);
+  if (resolveFile(folder, runFiles.history) !== null) return readHistory(path, 'jsonl');
+  return { format: 'jsonl', operations: [], warnings: [`there is no ${path}: the run ended before anything was done`] };
+}

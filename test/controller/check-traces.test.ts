@@ -1,0 +1,68 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { checkProtocol, type ProtocolRule, type RuleViolation } from '../../src/checker/protocol.ts';
+import { pluralize } from '../../src/checker/verdict.ts';
+import { recordBrokenRules } from '../../src/controller/check/check-traces.ts';
+import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
+import type { NewOperation, Operation } from '../../src/history/operation.ts';
+import { isLong } from '../support/long.ts';
+import { simulate } from '../support/simulate.ts';
+import { drawnSpecOf, specOf } from '../support/spec.ts';
+
+let runsDirectory = '';
+beforeAll(() => {
+  runsDirectory = mkdtempSync(join(tmpdir(), 'checked-traces-'));
+});
+afterAll(() => rmSync(runsDirectory, { recursive: true }));
+
+interface Found {
+  /** The broken rules found by the watch of the simulation. */
+  readonly seen: readonly RuleViolation[];
+  readonly traced: readonly Operation[];
+}
+
+async function found(options: RunSpec): Promise<Found> {
+  const run = await simulate(options, runsDirectory);
+  const recorded: NewOperation[] = [];
+  await recordBrokenRules((operation) => recorded.push(operation), run.folder, run.test, undefined);
+  rmSync(run.folder, { recursive: true });
+  const traced = recorded.map((operation, index) => ({ index, ...operation }));
+  return { seen: brokenIn(run.operations), traced };
+}
+
+function brokenIn(operations: readonly Operation[]): RuleViolation[] {
+  return operations
+    .filter(({ f, type }) => f === 'broken-rule' && type === 'info')
+    .map(({ value }) => value as RuleViolation);
+}
+
+const light = specOf({ backend: 'sim', nodeCount: 3, nemeses: ['kill:at=1:for=1'], timeLimitMs: 3000, rate: 20 }, 1);
+const drawn = Array.from({ length: 30 }, (_, seed) => drawnSpecOf({ backend: 'sim', timeLimitMs: 15_000 }, seed));
+
+it.each(isLong ? [light, ...drawn] : [light])(
+  'traces of correct nodes show no broken rule (seed $seed)',
+  async (options) => {
+    const { seen, traced } = await found(options);
+    expect([...seen, ...brokenIn(traced)]).toEqual([]);
+    const { valid, reason } = checkProtocol(traced);
+    expect(valid).toBe(true);
+    expect(reason).toBe(
+      `the traces of ${pluralize(options.nodes.length, 'node')} show no violation of a Raft safety invariant`,
+    );
+  },
+);
+
+it.runIf(isLong).each<[string, ProtocolRule]>([
+  ['forgotten-vote', 'one-vote'],
+  ['hasty-membership', 'leader-completeness'],
+])('traces name the same broken rule as the simulation with the bug %s', async (bug, rule) => {
+  const { seen, traced } = await found(specOf({ backend: 'sim', bug, timeLimitMs: 20_000 }, 3));
+  const [broken] = brokenIn(traced);
+  // The simulation may have found an earlier violation for which the traces lack details.
+  const same = seen.find((each) => each.rule === rule);
+  expect(same).toBeDefined();
+  expect(broken).toMatchObject({ ...same, rule, timeNs: expect.any(Number) });
+  expect(checkProtocol(traced).anomalies[0]).toMatchObject({ kind: rule, sentence: `${broken?.sentence}.` });
+});
