@@ -1,11 +1,11 @@
 /**
- * Does each optimization still earn its place? Switches one off at a time in a copy of the build, and compares the processor time of a
- * benchmark with and without it, in turns. Fails if a benchmark takes less than 1.3 times as long without the optimization.
+ * Ablation study: disables one optimization at a time in a copy of the build, and compares the CPU time of a
+ * benchmark with and without it, in alternating runs. Fails if a benchmark takes less than 1.3 times as long without the optimization.
  *
  *   npm run build && node bench/ablate.mjs [--only WORD] [--rounds 3]
  *
  * To add one: a line in `optimizations`. `from` is text of the compiled `file`, and `to` replaces it. `benchmark` is a script in this
- * folder and its arguments. It gets the folder of the build as its last argument, and prints the processor time in milliseconds.
+ * folder and its arguments. It gets the folder of the build as its last argument, and prints the CPU time in milliseconds.
  */
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -80,7 +80,7 @@ const { values } = parseArgs({
 });
 const root = join(import.meta.dirname, '..');
 
-/** A copy of the build without one optimization. It lies in node_modules, so that imports of packages work. */
+/** A copy of the build without one optimization. It is placed in node_modules, so that imports of packages work. */
 function buildWithout({ name, file, from, to }) {
   const work = join(root, 'node_modules/.ablated');
   mkdirSync(work, { recursive: true });

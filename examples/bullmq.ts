@@ -1,15 +1,15 @@
 /**
- * Jobs of the package bullmq 6.9.0, which is unmodified, with a Redis server. A job that sends a mail sometimes sends it twice:
+ * A job queue on unmodified bullmq 6.9.0, with a Redis server. A job that sends a mail sometimes sends it twice:
  *
  *   npm install --prefix examples/bullmq --ignore-scripts
  *   npx raft-chaos run --system examples/bullmq.ts --backend sim --seeds 100 --shrink 2m
  *
- * The cause: a worker that is cut off from Redis cannot renew the lock of its job, and does not stop. So another worker gets the job, and both finish.
+ * The cause: a worker that is partitioned from Redis cannot renew the lock of its job, and does not stop. So another worker gets the job, and both finish.
  *
- * With `--nemesis kill`, jobs are started again, but each runs to its end once: a simulated kill cannot come between the end of a job and its report.
- * A real kill can, and a job that awaits its mail can be killed meanwhile. So bullmq promises only that a job runs at least once.
+ * With `--nemesis kill`, jobs are retried, but each completes once: a simulated kill cannot fall between a job's completion and its acknowledgement.
+ * A real kill can, and a job can also be killed while it awaits its mail. So bullmq guarantees only at-least-once execution.
  *
- * With `--option stalled=fail`, a job that has lost its lock is not started again, and no mail is sent twice.
+ * With `--option stalled=fail`, a job that has lost its lock is not retried, and no mail is sent twice.
  */
 import { defineSystem, redis } from 'raft-chaos';
 
@@ -20,7 +20,7 @@ export default defineSystem({
   nodes: 3,
   dependencies: { cache: redis({ 'maxmemory-policy': 'noeviction' }) },
   options: {
-    stalled: { summary: 'what becomes of a job without a lock', default: 'retry', values: ['retry', 'fail'] },
+    stalled: { summary: 'what happens to a stalled job', default: 'retry', values: ['retry', 'fail'] },
   },
   environment: (_, { options }) => ({ STALLED: options.stalled }),
   survives: ['partition'],

@@ -1,13 +1,13 @@
 /**
- * Services that elect a leader by the package safe-redis-leader 0.0.6, which is unmodified, with a Redis server. Sometimes two lead at once:
+ * Services that elect a leader with unmodified safe-redis-leader 0.0.6 and a Redis server. Sometimes there are two leaders at once:
  *
  *   npm install --prefix examples/leaders --ignore-scripts
  *   npx raft-chaos run --system examples/leaders.ts --workload examples/one-leader.ts --backend sim --seeds 100 --shrink 2m
  *
- * The cause: a leader that is cut off from Redis is told that it leads no more only when it reaches Redis again. By then its key has expired, and
- * another node leads.
+ * The cause: a leader that is partitioned from Redis is demoted only when it reconnects. By then its key has expired, and
+ * another node is the leader.
  *
- * With `--option election=lease`, a leader stops when its lease ends, and there is never a second one.
+ * With `--option election=lease`, a leader steps down when its lease expires, and there is never a second one.
  */
 import { defineSystem, redis } from 'raft-chaos';
 
@@ -19,16 +19,16 @@ export default defineSystem({
   dependencies: { cache: redis() },
   options: {
     election: {
-      summary: 'who elects the leader',
+      summary: 'the leader election mechanism',
       default: 'safe-redis-leader',
       values: ['safe-redis-leader', 'lease'],
     },
   },
   environment: (_, { options }) => ({ ELECTION: options.election }),
-  // Lets faults aim at the leader.
-  status: async (node) => ({ leads: await node.get<boolean>('/') }),
+  // Lets faults target the leader.
+  status: async (node) => ({ isLeader: await node.get<boolean>('/') }),
   survives: ['partition'],
   clients: {
-    'one-leader': (node) => ({ leads: () => node.get<boolean>('/') }),
+    'one-leader': (node) => ({ isLeader: () => node.get<boolean>('/') }),
   },
 });

@@ -1,27 +1,29 @@
 /**
- * A replicated set on the package @markwylde/liferaft 1.4.0, which is unmodified and used as its README says. Partitions make it lose elements
- * that it has acknowledged:
+ * A replicated set on unmodified @markwylde/liferaft 1.4.0, used as its README describes. It loses acknowledged elements
+ * during partitions:
  *
  *   npm install --prefix examples/liferaft --ignore-scripts
  *   npx raft-chaos run --system examples/liferaft.ts --seeds 100 --shrink 2m
  *
  * The cause: a follower compares the index of its last entry with that of the leader, but not the term. So it keeps an entry that was never
- * committed, and commits it in the place of another one.
+ * committed, and commits it in place of another one.
  *
- * With `--option log=raft-chaos` the same store has its log from this project's Raft library, and loses nothing.
+ * With `--option log=raft-chaos` the same store uses this project's Raft library, and loses nothing.
  */
 import { defineSystem } from 'raft-chaos';
 
 export default defineSystem({
   name: 'liferaft',
   program: './liferaft/server.js',
-  options: { log: { summary: 'whose log the store uses', default: 'liferaft', values: ['liferaft', 'raft-chaos'] } },
+  options: {
+    log: { summary: 'the replicated log implementation', default: 'liferaft', values: ['liferaft', 'raft-chaos'] },
+  },
   environment: (_, { options }) => ({ LOG: options.log }),
   port: 3000,
   // The log is in memory, so nodes may not be killed.
   survives: ['partition'],
-  // A leader that is cut off does not know of its successor yet.
-  promises: () => ({ set: 'eventual' }),
+  // A partitioned leader serves stale reads.
+  guarantees: () => ({ set: 'eventual' }),
   clients: {
     set: (node) => ({
       add: (set, element) => node.post('/add', { set, element }),

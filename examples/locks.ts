@@ -1,12 +1,12 @@
 /**
- * A service that changes lists under a lock of the package redlock 4.2.0, which is unmodified, with a Redis server. It loses elements:
+ * A service that updates lists under a lock from unmodified redlock 4.2.0, with a Redis server. It loses elements:
  *
  *   npm install --prefix examples/locks --ignore-scripts
  *   npx raft-chaos run --system examples/locks.ts --backend sim --seeds 100
  *
- * The cause: an instance that is paused or cut off for longer than its lock lasts still writes what it had read before.
+ * The cause: an instance that is paused or partitioned until its lock expires still writes back the stale list.
  *
- * With `--option fence=yes`, Redis refuses a write whose lock has expired, and nothing is lost.
+ * With `--option fence=yes`, Redis rejects a write whose lock has expired, and nothing is lost.
  */
 import { defineSystem, redis } from 'raft-chaos';
 

@@ -2,49 +2,49 @@ import { defineWorkload, readAt } from 'raft-chaos';
 import { type ClientCall, defineInvariant } from 'raft-chaos/checker';
 
 interface LeaderClient {
-  leads(): Promise<boolean>;
+  isLeader(): Promise<boolean>;
 }
 
-/** The calls to which a node answered that it leads, in rows without another answer of this node between them. */
-function leaderships(calls: readonly ClientCall[]): readonly (readonly ClientCall[])[] {
-  const rows = new Map<string | undefined, ClientCall[]>();
-  const found: ClientCall[][] = [];
+/** Groups the calls into periods: consecutive responses in which one node claimed to be the leader. */
+function leadershipPeriods(calls: readonly ClientCall[]): readonly (readonly ClientCall[])[] {
+  const current = new Map<string | undefined, ClientCall[]>();
+  const periods: ClientCall[][] = [];
   for (const call of calls) {
     if (call.outcome !== 'ok') continue;
-    if (call.output !== true) rows.delete(call.node);
-    else if (rows.get(call.node)?.push(call) === undefined) {
-      const row = [call];
-      rows.set(call.node, row);
-      found.push(row);
+    if (call.output !== true) current.delete(call.node);
+    else if (current.get(call.node)?.push(call) === undefined) {
+      const period = [call];
+      current.set(call.node, period);
+      periods.push(period);
     }
   }
-  return found;
+  return periods;
 }
 
-/** Finds nodes that said that they lead, while another one said so before and after. */
+/** Finds nodes that claimed leadership during another node's leadership period. */
 const oneLeader = defineInvariant((calls) => {
-  const rows = leaderships(calls);
-  return rows.flatMap((row) => {
-    const [first, last] = [row[0], row.at(-1)] as [ClientCall, ClientCall];
-    const during = ({ startMs, endMs }: ClientCall) => startMs > first.endMs && endMs < last.startMs;
-    const other = rows
-      .filter((each) => each[0]?.node !== first.node)
+  const periods = leadershipPeriods(calls);
+  return periods.flatMap((period) => {
+    const [first, last] = [period[0], period.at(-1)] as [ClientCall, ClientCall];
+    const isWithin = ({ startMs, endMs }: ClientCall) => startMs > first.endMs && endMs < last.startMs;
+    const other = periods
+      .filter((calls) => calls[0]?.node !== first.node)
       .flat()
-      .find(during);
+      .find(isWithin);
     if (other === undefined) return [];
     const sentence = `${other.node} led while ${first.node} led too.`;
     return [{ kind: 'two-leaders', sentence, calls: [first, other, last] }];
   });
 });
 
-/** Asks all nodes again and again whether they lead. */
+/** Polls all nodes for whether they are the leader. */
 export default defineWorkload<LeaderClient>({
   name: 'one-leader',
-  summary: 'asks nodes whether they lead; judged by whether two lead at once',
+  summary: 'polls nodes for leadership; checks that there are never two leaders at once',
   start: () => {
-    const ask = () => ({ f: 'leads' });
-    return { next: ask, probe: ask, finalReads: (nodes) => readAt(nodes, ask()) };
+    const query = () => ({ f: 'isLeader' });
+    return { next: query, probe: query, finalReads: (nodes) => readAt(nodes, query()) };
   },
-  operations: { leads: (client) => client.leads() },
+  operations: { isLeader: (client) => client.isLeader() },
   checkers: { 'one-leader': oneLeader },
 });

@@ -4,7 +4,7 @@
  *   npm install --prefix examples/parse --ignore-scripts --no-package-lock
  *   npx raft-chaos run --system examples/parse.ts
  *
- * `--option retry=yes` plants a bug: the service repeats a write that failed, and stores an order twice if only the answer was lost.
+ * `--option retry=yes` plants a bug: the service retries a failed write, and stores an order twice if only the response was lost.
  */
 import { defineSystem } from 'raft-chaos';
 
@@ -20,11 +20,11 @@ export default defineSystem({
       image: { conda: ['mongodb=6.0.16'] },
       command: () => ['mongod', '--bind_ip_all', '--dbpath=/data', '--wiredTigerCacheSizeGB=0.25'],
       port: 27017,
-      keep: /^$/,
+      keepFiles: /^$/,
       survives: ['kill'],
     },
   },
-  options: { retry: { summary: 'whether failed writes are repeated', default: 'no', values: ['no', 'yes'] } },
+  options: { retry: { summary: 'whether failed writes are retried', default: 'no', values: ['no', 'yes'] } },
   environment: (_, { options }) => ({ RETRY: options.retry }),
   clients: {
     requests: (node) => ({

@@ -1,6 +1,6 @@
 /**
- * Replicated registers on the Raft library, tested in a simulation. A hundred runs with partitions, kills, power cuts, slow networks and wrong
- * clocks:
+ * Replicated registers on the Raft library, tested in a simulation. A hundred runs with partitions, kills, power cuts, slow networks and clock
+ * skew:
  *
  *   npx raft-chaos run --system examples/register.ts --seeds 100
  *
@@ -28,8 +28,8 @@ export default defineSystem({
     const settings = { self: node, peers, listen: '0.0.0.0:7000', path: 'data', onNotice: log, onFailure: exit };
     const raft = new Raft({ ...settings, stateMachine }, { clock, disk, network, random });
     await raft.start();
-    const answer = async (path: string, change: unknown): Promise<unknown> => {
-      if (path === '/status') return { leads: raft.status().role === 'leader' };
+    const handle = async (path: string, change: unknown): Promise<unknown> => {
+      if (path === '/status') return { isLeader: raft.status().role === 'leader' };
       if (path === '/write') return (await raft.apply(encode(change))).position;
       await raft.read();
       return values[path.slice('/read/'.length)] ?? null;
@@ -38,8 +38,8 @@ export default defineSystem({
       server.serve(
         { host: '0.0.0.0', port: 8000 },
         ({ path, body }, respond) =>
-          answer(path, body).then(
-            (found) => respond({ status: 200, body: found }),
+          handle(path, body).then(
+            (result) => respond({ status: 200, body: result }),
             (error) => respond({ status: 500, body: String(error) }),
           ),
         ready,

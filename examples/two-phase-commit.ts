@@ -124,15 +124,15 @@ function next(state: TwoPhaseState, action: TwoPhaseAction): TwoPhaseState | nul
 /** The same state with the managers sorted, so that equivalent states become identical. */
 function representative(state: TwoPhaseState): TwoPhaseState {
   const { managers, prepared, sentPrepared } = state;
-  const described = managers.map((manager, index) => ({
+  const records = managers.map((manager, index) => ({
     manager,
     prepared: prepared[index],
     sent: sentPrepared[index],
   }));
-  const order = described
-    .map((description, index) => ({ at: index, text: JSON.stringify(description) }))
+  const order = records
+    .map((record, index) => ({ index, text: JSON.stringify(record) }))
     .sort((a, b) => (a.text < b.text ? -1 : 1))
-    .map(({ at: index }) => index);
+    .map(({ index }) => index);
   const permuted = <T>(items: readonly T[]): T[] => order.map((index) => items[index] as T);
   return { ...state, managers: permuted(managers), prepared: permuted(prepared), sentPrepared: permuted(sentPrepared) };
 }

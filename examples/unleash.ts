@@ -4,7 +4,7 @@
  *   npm install --prefix examples/unleash --ignore-scripts --no-package-lock
  *   npx raft-chaos run --system examples/unleash.ts --backend docker
  *
- * `--option tables=unlogged` plants a bug: the tags are kept out of PostgreSQL's log for speed, and are lost when it is killed.
+ * `--option tables=unlogged` plants a bug: the tags are kept out of PostgreSQL's WAL for speed, and are lost when it is killed.
  */
 import pg from 'pg';
 import { defineSystem, postgres } from 'raft-chaos';
@@ -14,7 +14,7 @@ export default defineSystem({
   program: './unleash/server.js',
   port: 4242,
   nodes: 2,
-  // Instances that start together race to migrate the database, and the loser exits. A reset connection to the database can end one too.
+  // Instances that start together race to migrate the database, and the loser exits. A reset connection to the database can also crash one.
   restart: 'on-failure',
   dependencies: { db: postgres({ database: 'unleash', server: true }) },
   options: { tables: { summary: 'how tags are stored', default: 'logged', values: ['logged', 'unlogged'] } },
@@ -28,7 +28,7 @@ export default defineSystem({
   ready: {
     cluster: async ([node], { options }) => {
       if (options.tables === 'logged') return;
-      const db = new pg.Client({ ...(await node?.reach(5432, 'db')), user: 'postgres', database: 'unleash' });
+      const db = new pg.Client({ ...(await node?.mappedAddress(5432, 'db')), user: 'postgres', database: 'unleash' });
       await db.connect();
       await db.query('ALTER TABLE feature_tag SET UNLOGGED; ALTER TABLE tags SET UNLOGGED').finally(() => db.end());
     },

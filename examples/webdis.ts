@@ -3,10 +3,10 @@
  *
  *   npx raft-chaos run --system examples/webdis.ts
  *
- * With a client that trusts every answer (`--option answers=trusted`), reads have been stale. The likely cause is that a late answer goes to another
- * client, so by default this module's client rejects answers that do not name its request.
+ * With a client that trusts every response (`--option responses=trusted`), reads have been stale. The likely cause is that a late response goes to another
+ * client, so by default this module's client rejects responses without its request id.
  *
- * `--option appendonly=no` plants a bug: Redis keeps no log, and loses acknowledged requests when it is killed.
+ * `--option appendonly=no` plants a bug: Redis keeps no append-only file, and loses acknowledged requests when it is killed.
  */
 import { randomUUID } from 'node:crypto';
 import { defineSystem, redis } from 'raft-chaos';
@@ -19,8 +19,8 @@ export default defineSystem({
   port: 7379,
   nodes: 2,
   options: {
-    appendonly: { summary: 'whether Redis keeps a log', default: 'yes', values: ['yes', 'no'] },
-    answers: { summary: 'whether an answer must name its request', default: 'checked', values: ['checked', 'trusted'] },
+    appendonly: { summary: 'whether Redis keeps an append-only file', default: 'yes', values: ['yes', 'no'] },
+    responses: { summary: 'whether request ids are verified', default: 'checked', values: ['checked', 'trusted'] },
   },
   dependencies: {
     db: {
@@ -33,19 +33,19 @@ export default defineSystem({
   },
   clients: {
     requests: (node, { options }) => {
-      const ask = async (command: string, words: string) => {
-        // With `jsonp`, the answer is `ID({ "COMMAND": result });`.
+      const send = async (command: string, args: string) => {
+        // With `jsonp`, the response is `ID({ "COMMAND": result });`.
         const id = randomUUID();
-        const response = await fetch(`http://${node.host}:${node.port}/${command}/${words}?jsonp=${id}`);
+        const response = await fetch(`http://${node.host}:${node.port}/${command}/${args}?jsonp=${id}`);
         const text = await response.text();
         if (!response.ok) throw new Error(`status ${response.status}`);
-        if (options.answers === 'checked' && !text.startsWith(id)) throw new Error('the answer to another request');
+        if (options.responses === 'checked' && !text.startsWith(id)) throw new Error('mismatched request id');
         const result = JSON.parse(text.slice(id.length + 1, text.lastIndexOf(')')))[command];
-        // An error of Redis has the status 200, and the result `[false, message]`.
+        // A Redis error has the status 200, and the result `[false, message]`.
         if (result === undefined || result[0] === false) throw new Error(text);
         return result;
       };
-      return { request: (key) => ask('RPUSH', `orders/${key}`), effects: () => ask('LRANGE', 'orders/0/-1') };
+      return { request: (key) => send('RPUSH', `orders/${key}`), effects: () => send('LRANGE', 'orders/0/-1') };
     },
   },
 });

@@ -6,21 +6,21 @@ interface NotesClient {
   read(): Promise<readonly string[]>;
 }
 
-/** Finds notes that nobody has saved. Notes may be lost: the workload `set` is for services that promise more. */
-const wholeNotes = defineInvariant((calls) => {
+/** Finds notes that were never saved. Notes may be lost: the workload `set` is for services with stronger guarantees. */
+const intactNotes = defineInvariant((calls) => {
   const saved = new Set(calls.filter(({ f }) => f === 'save').map(({ input }) => input));
   return calls.flatMap((call) => {
     if (call.f !== 'read' || call.outcome !== 'ok') return [];
-    const damaged = (call.output as readonly string[]).find((note) => !saved.has(note));
-    if (damaged === undefined) return [];
-    return [{ kind: 'damaged-note', sentence: `Nobody saved the note ${JSON.stringify(damaged)}.`, calls: [call] }];
+    const corrupted = (call.output as readonly string[]).find((note) => !saved.has(note));
+    if (corrupted === undefined) return [];
+    return [{ kind: 'damaged-note', sentence: `Nobody saved the note ${JSON.stringify(corrupted)}.`, calls: [call] }];
   });
 });
 
-/** Saves notes and reads them. As in every workload, the service must also start and answer again after each fault. */
+/** Saves notes and reads them. As in every workload, the service must also recover after each fault. */
 export default defineWorkload<NotesClient>({
   name: 'whole-notes',
-  summary: 'saves notes and reads them; judged by whether each note that is read is whole',
+  summary: 'saves and reads notes; checks that no note is corrupted',
   start: () => {
     let last = 0;
     const save = () => ({ f: 'save', value: `note ${++last}` });
@@ -28,5 +28,5 @@ export default defineWorkload<NotesClient>({
     return { next: mix([9, save], [1, read]), probe: save, finalReads: (nodes) => readAt(nodes, read()) };
   },
   operations: { save: (client, note: string) => client.save(note), read: (client) => client.read() },
-  checkers: { 'whole-notes': wholeNotes },
+  checkers: { 'whole-notes': intactNotes },
 });

@@ -11,21 +11,21 @@ export type { ReplayResult } from './api/replay.ts';
 export type { CheckedRun, RunResult } from './api/run-result.ts';
 export type { ShrinkResult } from './api/shrink/shrink.ts';
 export type { SwarmResult } from './api/swarm.ts';
-export { defineNemesis, type NemesisDefinition, type OwnFault } from './nemesis/define-nemesis.ts';
-export { defineSchedule, type ScheduledFault } from './nemesis/written-schedule.ts';
+export { defineNemesis, type InjectionContext, type NemesisDefinition } from './nemesis/define-nemesis.ts';
+export { defineSchedule, type ScheduledFault } from './nemesis/schedule-file.ts';
 export { type PostgresOptions, postgres } from './simulator/databases/postgres.ts';
 export { type RedisSettings, redis } from './simulator/databases/redis.ts';
 export { clientProgram } from './system/client-program.ts';
 export { defineSystem } from './system/define-system.ts';
 export type {
   Administration,
-  ClusterPlan,
+  ClientFactory,
+  ClusterInfo,
   Dependency,
-  ImageAdditions,
+  ImageSetup,
   ImageSource,
+  NodeDescriptor,
   NodeStatus,
-  OpenClient,
-  PlannedNode,
   Readiness,
   SystemClients,
   SystemDefinition,
@@ -50,18 +50,18 @@ export type {
   SessionClient,
   SetClient,
   TransactionClient,
-  TypedClients,
+  WorkloadClients,
 } from './system/typed-clients.ts';
 export { defineWorkload } from './workload/define-workload.ts';
 export { readAt } from './workload/final-reads.ts';
 export { limit, mix, phases, reserve, stagger, timeLimit } from './workload/generators.ts';
-export { type KeyOptions, type ObjectRun, perKey } from './workload/per-key.ts';
+export { type KeyOptions, type KeyRun, perKey } from './workload/per-key.ts';
 export type {
-  CallClient,
+  CheckerContext,
   FinalRead,
   IdleClient,
-  Judging,
   OperationGenerator,
+  OperationHandler,
   Perform,
   Workload,
   WorkloadChecker,

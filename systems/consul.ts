@@ -1,7 +1,7 @@
 import { defineSystem, type TestedNode } from 'raft-chaos';
 
 /** Sends a request to the key-value store. Resolves to the response's text, or to null if the key does not exist. */
-async function ask({ host, port }: TestedNode, path: string, request: RequestInit = {}): Promise<string | null> {
+async function kvRequest({ host, port }: TestedNode, path: string, request: RequestInit = {}): Promise<string | null> {
   const response = await fetch(`http://${host}:${port}/v1/kv/${path}`, request);
   const text = await response.text();
   if (response.status === 404) return null;
@@ -9,11 +9,11 @@ async function ask({ host, port }: TestedNode, path: string, request: RequestIni
   return text;
 }
 
-/** Consul's servers, from conda-forge. By default a leader answers reads without asking the others whether it still leads. */
+/** Consul's servers, from conda-forge. By default a leader serves reads without confirming its leadership. */
 export default defineSystem({
   name: 'consul',
   options: {
-    version: { summary: 'of the server', default: '1.7.3' },
+    version: { summary: 'the server version', default: '1.7.3' },
     reads: { summary: 'the consistency mode', default: 'default', values: ['default', 'consistent', 'stale'] },
   },
   image: ({ version }) => ({ conda: [`consul=${version}`] }),
@@ -26,17 +26,17 @@ export default defineSystem({
   ],
   port: 8500,
   nodes: 3,
-  keep: /^$/,
+  keepFiles: /^$/,
   status: async (node, { nodes }) => {
     const leader = await node.get<string>('/v1/status/leader');
-    return { leads: nodes.some(({ name, host }) => name === node.name && leader === `${host}:8300`) };
+    return { isLeader: nodes.some(({ name, host }) => name === node.name && leader === `${host}:8300`) };
   },
   version: async (node) => (await node.get<{ Config: { Version: string } }>('/v1/agent/self')).Config.Version,
   clients: {
     register: (node, { options: { reads } }) => ({
       read: async (key) =>
-        JSON.parse((await ask(node, `${key}?raw${reads === 'default' ? '' : `&${reads}`}`)) ?? 'null'),
-      write: (key, value) => ask(node, key, { method: 'PUT', body: String(value) }),
+        JSON.parse((await kvRequest(node, `${key}?raw${reads === 'default' ? '' : `&${reads}`}`)) ?? 'null'),
+      write: (key, value) => kvRequest(node, key, { method: 'PUT', body: String(value) }),
     }),
   },
 });

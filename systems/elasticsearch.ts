@@ -2,10 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { type ClusterPlan, defineSystem, type TestedNode } from 'raft-chaos';
+import { type ClusterInfo, defineSystem, type TestedNode } from 'raft-chaos';
 
-/** The fields of the answers to a refresh and a search that this module reads. */
-interface Answer {
+/** The fields of the refresh and search responses that this module reads. */
+interface SearchResponse {
   readonly _shards: { readonly total: number; readonly successful: number; readonly failed: number };
   readonly hits: { readonly hits: readonly { readonly _source: { readonly set: string; readonly element: number } }[] };
 }
@@ -13,21 +13,21 @@ interface Answer {
 /** Version 7 replaced Zen, the protocol that elects the master. */
 const hasZen = (version: string): boolean => version.startsWith('1.');
 
-/** Returns the path of the makers' archive, which Maven downloads once. For version 7, it is the server without optional modules. */
-function downloaded(version: string): string {
+/** Returns the path of the official archive, which Maven downloads once. For version 7, it is the server without optional modules. */
+function download(version: string): string {
   const folder = join(homedir(), '.cache', 'raft-chaos');
   const archive = join(folder, `elasticsearch-${version}.zip`);
   const group = hasZen(version) ? 'org.elasticsearch' : 'org.elasticsearch.distribution.integ-test-zip';
-  const what = [`-Dartifact=${group}:elasticsearch:${version}:zip`, `-DoutputDirectory=${folder}`];
-  if (!existsSync(archive)) execFileSync('mvn', ['--quiet', 'dependency:copy', ...what], { stdio: ['ignore', 2, 2] });
+  const args = [`-Dartifact=${group}:elasticsearch:${version}:zip`, `-DoutputDirectory=${folder}`];
+  if (!existsSync(archive)) execFileSync('mvn', ['--quiet', 'dependency:copy', ...args], { stdio: ['ignore', 2, 2] });
   return archive;
 }
 
 /**
- * A majority elects the master. A node counts as down after three silent seconds, and a master waits as long for nodes to accept a new state. The
+ * A majority elects the master. A node counts as down after three seconds without a response, and a master waits as long for nodes to accept a new state. The
  * defaults are 30 seconds or more, which outlasts the faults of a run.
  */
-function discovery({ nodes, options }: ClusterPlan): object {
+function discoverySettings({ nodes, options }: ClusterInfo): object {
   const hosts = nodes.map(({ host }) => host);
   if (hasZen(options['version'] ?? '')) {
     return {
@@ -46,7 +46,7 @@ function discovery({ nodes, options }: ClusterPlan): object {
     'cluster.fault_detection.leader_check.timeout': '1s',
     'cluster.fault_detection.follower_check.timeout': '1s',
     'cluster.publish.timeout': '3s',
-    // Without these, the server demands settings of the machine's kernel, and free space in proportion to its disk.
+    // Without these, the server requires specific kernel settings and a percentage of free disk space.
     'node.store.allow_mmap': false,
     'bootstrap.system_call_filter': false,
     'cluster.routing.allocation.disk.threshold_enabled': false,
@@ -56,11 +56,11 @@ function discovery({ nodes, options }: ClusterPlan): object {
 const add = (node: TestedNode, set: string, element: number) =>
   node.post(`/sets/element/${encodeURIComponent(set)}-${element}`, { set, element });
 
-/** A search sees only what was refreshed. If shards are missing, it answers with the documents of the others, which is no read of the set. */
+/** A search sees only what was refreshed. If shards are missing, it returns a partial result, which is not a valid read. */
 async function read(node: TestedNode, set: string): Promise<number[]> {
-  const refreshed = await node.get<Answer>('/sets/_refresh');
+  const refreshed = await node.get<SearchResponse>('/sets/_refresh');
   if (refreshed._shards.failed > 0) throw new Error('some shards were not refreshed');
-  const { _shards, hits } = await node.post<Answer>('/sets/_search', {
+  const { _shards, hits } = await node.post<SearchResponse>('/sets/_search', {
     size: 10_000,
     query: { match_phrase: { set } },
   });
@@ -68,19 +68,19 @@ async function read(node: TestedNode, set: string): Promise<number[]> {
   return hits.hits.filter(({ _source }) => _source.set === set).map(({ _source }) => _source.element);
 }
 
-/** An index of Elasticsearch with a copy on each node. Each element is a document. Version 1.1.0 loses acknowledged ones in partitions. */
+/** An Elasticsearch index with a replica on each node. Each element is a document. Version 1.1.0 loses acknowledged writes during partitions. */
 export default defineSystem({
   name: 'elasticsearch',
-  options: { version: { summary: 'of the server', default: '7.10.2', values: ['1.1.0', '7.10.2'] } },
+  options: { version: { summary: 'the server version', default: '7.10.2', values: ['1.1.0', '7.10.2'] } },
   image: ({ version }) => ({
     conda: [hasZen(version) ? 'openjdk=8' : 'openjdk=11'],
-    files: { '/opt/server.zip': downloaded(version) },
+    files: { '/opt/server.zip': download(version) },
     run: ['cd /opt && jar xf server.zip && mv elasticsearch-* server && chown -R nobody server'],
   }),
   command: (_, { options: { version } }) => [
     // Version 7 refuses to run as root.
     ...['sh', '-c', 'chown nobody /data && exec setpriv --reuid=nobody "$@"', 'sh'],
-    // A small heap and the quick compiler let several servers start on one machine.
+    // A small heap and the C1 compiler let several servers start on one machine.
     ...['java', '-Xms256m', '-Xmx256m', '-XX:TieredStopAtLevel=1', '-Xverify:none', '-cp', '/opt/server/lib/*'],
     ...['-Des.path.home=/opt/server', '-Des.path.conf=/opt/server/config', '-Dlog4j2.disable.jmx=true'],
     ...(hasZen(version) ? ['-Des.foreground=yes'] : ['-Des.distribution.flavor=oss', '-Des.distribution.type=zip']),
@@ -95,17 +95,17 @@ export default defineSystem({
       'network.bind_host': '0.0.0.0',
       'network.publish_host': host,
       'path.data': '/data',
-      ...discovery(cluster),
+      ...discoverySettings(cluster),
     })
       .map(([setting, value]) => `${setting}: ${JSON.stringify(value)}\n`)
       .join(''),
   }),
   port: 9200,
   nodes: 3,
-  keep: /^$/,
+  keepFiles: /^$/,
   failoverMs: 30_000,
   // Its documentation allows stale reads, and reads of documents that are never acknowledged.
-  promises: () => ({ set: 'acknowledged-only' }),
+  guarantees: () => ({ set: 'acknowledged-only' }),
   ready: {
     nodeTimeoutMs: 180_000,
     cluster: async (nodes) => {
@@ -120,7 +120,7 @@ export default defineSystem({
       const health = await node.get<{ status: string }>('/_cluster/health');
       if (health.status !== 'green') throw new Error(`the cluster is ${health.status}`);
       // A server's first search takes seconds.
-      for (const each of nodes) await read(each, 'first');
+      for (const member of nodes) await read(member, 'first');
     },
   },
   status: async (node) => {
@@ -128,7 +128,7 @@ export default defineSystem({
       master_node: string | null;
       nodes: Record<string, { name: string }>;
     }>('/_cluster/state/master_node,nodes?local=true');
-    return { leads: nodes[master ?? '']?.name === node.name };
+    return { isLeader: nodes[master ?? '']?.name === node.name };
   },
   version: async (node) => (await node.get<{ version: { number: string } }>('/')).version.number,
   clients: {

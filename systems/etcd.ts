@@ -1,4 +1,4 @@
-import { type ClusterPlan, defineSystem, Refused, type TestedNode } from 'raft-chaos';
+import { type ClusterInfo, defineSystem, Refused, type TestedNode } from 'raft-chaos';
 
 const readModes = ['linearizable', 'serializable'];
 
@@ -6,8 +6,8 @@ const readModes = ['linearizable', 'serializable'];
 export default defineSystem({
   name: 'etcd',
   options: {
-    version: { summary: "one of conda-forge, or Debian's package", default: 'debian' },
-    reads: { summary: 'those of the node itself may be stale', default: 'linearizable', values: readModes },
+    version: { summary: 'a conda-forge version, or debian', default: 'debian' },
+    reads: { summary: 'the read mode; serializable reads may be stale', default: 'linearizable', values: readModes },
     renew: { summary: 'when a client renews the lease of a lock', default: 'always', values: ['always', 'as-owner'] },
     sets: {
       summary: 'a key for each element, or one key that is changed under a lock; a fenced write checks the lock',
@@ -31,10 +31,10 @@ export default defineSystem({
   survives: ['partition', 'kill', 'pause', 'power', 'disk:fault=slow', 'clock:fault=jump'],
   status: async (node) => {
     const { leader, header, raftTerm } = await node.post<Status>('/v3/maintenance/status', {});
-    return { leads: leader === header.member_id, term: Number(raftTerm) };
+    return { isLeader: leader === header.member_id, term: Number(raftTerm) };
   },
   version: async (node) => (await node.post<Status>('/v3/maintenance/status', {})).version,
-  keep: /\.snap$/,
+  keepFiles: /\.snap$/,
   clients: {
     register: registerClient,
     lock: lockClient,
@@ -49,7 +49,7 @@ interface Status {
   readonly version: string;
 }
 
-function registerClient(node: TestedNode, { options }: ClusterPlan) {
+function registerClient(node: TestedNode, { options }: ClusterInfo) {
   const serializable = options['reads'] === 'serializable';
   return {
     read: (key: string) => read<number>(node, key, serializable),
@@ -62,7 +62,7 @@ function registerClient(node: TestedNode, { options }: ClusterPlan) {
   };
 }
 
-/** Each element is a key of its own. `0` is the character after `/`, so the range has all keys of one set. */
+/** Each element is a separate key. `0` is the character after `/`, so the range has all keys of one set. */
 function setClient(node: TestedNode) {
   return {
     add: (set: string, element: number) => node.post('/v3/kv/put', { key: encode(`${set}/${element}`) }),
@@ -74,7 +74,7 @@ function setClient(node: TestedNode) {
   };
 }
 
-function lockClient(node: TestedNode, cluster: ClusterPlan) {
+function lockClient(node: TestedNode, cluster: ClusterInfo) {
   let lease: Lease | undefined;
   return {
     acquire: async (name: string) => {
@@ -88,7 +88,7 @@ function lockClient(node: TestedNode, cluster: ClusterPlan) {
 }
 
 /** Keeps each set in one key, which is read and written back under a lock. */
-function lockedSetClient(node: TestedNode, cluster: ClusterPlan) {
+function lockedSetClient(node: TestedNode, cluster: ClusterInfo) {
   return {
     read: (set: string) => read<number[]>(node, set),
     add: async (set: string, element: number) => {
@@ -119,7 +119,7 @@ class Lease {
   #timer: NodeJS.Timeout | undefined;
   #isAbandoned = false;
 
-  constructor(node: TestedNode, { options }: ClusterPlan) {
+  constructor(node: TestedNode, { options }: ClusterInfo) {
     this.#node = node;
     this.#renewsWhileWaiting = options['renew'] === 'always';
     this.#id = node.post<{ ID: string }>('/v3/lease/grant', { TTL: leaseSeconds }).then(({ ID }) => ID);

@@ -2,28 +2,28 @@ import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { type ClusterPlan, defineSystem } from 'raft-chaos';
+import { type ClusterInfo, defineSystem } from 'raft-chaos';
 
-/** Returns the path of the makers' library, which Maven downloads once. */
-function downloaded(version: string): string {
+/** Returns the path of the official JAR, which Maven downloads once. */
+function download(version: string): string {
   const folder = join(homedir(), '.cache', 'raft-chaos');
   const library = join(folder, `hazelcast-${version}.jar`);
-  const what = [`-Dartifact=com.hazelcast:hazelcast:${version}`, `-DoutputDirectory=${folder}`];
-  if (!existsSync(library)) execFileSync('mvn', ['--quiet', 'dependency:copy', ...what], { stdio: ['ignore', 2, 2] });
+  const args = [`-Dartifact=com.hazelcast:hazelcast:${version}`, `-DoutputDirectory=${folder}`];
+  if (!existsSync(library)) execFileSync('mvn', ['--quiet', 'dependency:copy', ...args], { stdio: ['ignore', 2, 2] });
   return library;
 }
 
-/** From version 3.12 on, the CP subsystem replicates atomic numbers by Raft. */
-const hasRaft = ({ options }: ClusterPlan): boolean => options['version'] !== '3.8.3';
+/** From version 3.12 on, the CP subsystem replicates atomic longs with Raft. */
+const hasRaft = ({ options }: ClusterInfo): boolean => options['version'] !== '3.8.3';
 
-/** Hazelcast is a library, and its atomic numbers have no HTTP interface. This script for Java's own JavaScript engine starts a member and adds one. */
-const member = (cluster: ClusterPlan): string => `
+/** Hazelcast is a library, and its atomic longs have no HTTP interface. This Nashorn script starts a member and serves them over HTTP. */
+const memberScript = (cluster: ClusterInfo): string => `
 var hazelcast = com.hazelcast.core.Hazelcast.newHazelcastInstance();
 var server = com.sun.net.httpserver.HttpServer.create(new java.net.InetSocketAddress(8080), 0);
-function serve(path, answer) {
+function serve(path, handler) {
   server.createContext(path, function (exchange) {
     var status = 200, text;
-    try { text = JSON.stringify(answer()); } catch (error) { status = 500; text = String(error); }
+    try { text = JSON.stringify(handler()); } catch (error) { status = 500; text = String(error); }
     exchange.sendResponseHeaders(status, 0);
     exchange.responseBody.write(text.getBytes());
     exchange.close();
@@ -41,7 +41,7 @@ server.start();
 java.lang.Thread.currentThread().join();
 `;
 
-/** A member counts as down after five silent seconds, and parts of a cluster look for each other as often. The defaults are minutes, which outlast a run. */
+/** A member counts as down after five seconds without a heartbeat, and split clusters try to merge just as often. The defaults are minutes, which outlast a run. */
 const properties = {
   'hazelcast.heartbeat.interval.seconds': 1,
   'hazelcast.max.no.heartbeat.seconds': 5,
@@ -51,7 +51,7 @@ const properties = {
   'hazelcast.config': '/etc/hazelcast.xml',
 };
 
-function configuration(cluster: ClusterPlan): string {
+function xmlConfig(cluster: ClusterInfo): string {
   const members = cluster.nodes.map(({ host }) => `<member>${host}:5701</member>`).join('');
   const raft = `<cp-subsystem>
     <cp-member-count>${cluster.nodes.length}</cp-member-count>
@@ -64,18 +64,18 @@ function configuration(cluster: ClusterPlan): string {
 `;
 }
 
-/** Ids from an atomic number of Hazelcast. In version 3.8.3, each side of a partition goes on counting by itself. */
+/** Ids from a Hazelcast IAtomicLong. In version 3.8.3, both sides of a partition keep counting (split brain). */
 export default defineSystem({
   name: 'hazelcast',
-  options: { version: { summary: 'of the library', default: '3.12.13', values: ['3.8.3', '3.12.13'] } },
-  image: ({ version }) => ({ conda: ['openjdk=8'], files: { '/opt/hazelcast.jar': downloaded(version) } }),
+  options: { version: { summary: 'the library version', default: '3.12.13', values: ['3.8.3', '3.12.13'] } },
+  image: ({ version }) => ({ conda: ['openjdk=8'], files: { '/opt/hazelcast.jar': download(version) } }),
   command: () => [
-    // A small heap and the quick compiler let several members start on one machine.
+    // A small heap and the C1 compiler let several members start on one machine.
     ...['java', '-Xmx256m', '-XX:TieredStopAtLevel=1', '-Xverify:none', '-cp', '/opt/hazelcast.jar'],
     ...Object.entries(properties).map(([name, value]) => `-D${name}=${value}`),
     ...['jdk.nashorn.tools.Shell', '/opt/member.js'],
   ],
-  files: (_, cluster) => ({ '/opt/member.js': member(cluster), '/etc/hazelcast.xml': configuration(cluster) }),
+  files: (_, cluster) => ({ '/opt/member.js': memberScript(cluster), '/etc/hazelcast.xml': xmlConfig(cluster) }),
   port: 8080,
   nodes: 3,
   // Members keep nothing on disk, and one that was killed must be replaced in the CP subsystem by hand.

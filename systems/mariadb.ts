@@ -1,37 +1,41 @@
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { defineSystem, type ListOperation, Refused, type TestedNode } from 'raft-chaos';
 
-const start = `[ -d /data/mysql ] || mariadb-install-db --user=mysql --datadir=/data/mysql --skip-test-db
+const startScript = `[ -d /data/mysql ] || mariadb-install-db --user=mysql --datadir=/data/mysql --skip-test-db
 exec mariadbd --user=mysql --datadir=/data/mysql --socket=/tmp/socket --pid-file=/tmp/pid --bind-address=0.0.0.0 --skip-name-resolve --init-file=/etc/tester.sql`;
-const tester = "CREATE USER IF NOT EXISTS tester@'%';\nGRANT ALL ON *.* TO tester@'%';\n";
-const table = 'CREATE TABLE IF NOT EXISTS test.lists (name VARCHAR(20) PRIMARY KEY, list TEXT)';
+const initSql = "CREATE USER IF NOT EXISTS tester@'%';\nGRANT ALL ON *.* TO tester@'%';\n";
+const createTable = 'CREATE TABLE IF NOT EXISTS test.lists (name VARCHAR(20) PRIMARY KEY, list TEXT)';
 const connect = ({ host, port }: TestedNode) =>
   createConnection({ host, port, user: 'tester', multipleStatements: true });
 
-async function ask(node: TestedNode, question: string) {
+async function query(node: TestedNode, sql: string) {
   const client = await connect(node);
-  return await client.query<RowDataPacket[]>(question).finally(() => client.end());
+  return await client.query<RowDataPacket[]>(sql).finally(() => client.end());
 }
 
 /** A single MariaDB server. With repeatable read it loses updates, unless the option `snapshot-isolation` is ON. */
 export default defineSystem({
   name: 'mariadb',
   image: { packages: ['mariadb-server'] },
-  command: (_, { options }) => ['sh', '-c', `${start} --innodb-snapshot-isolation=${options['snapshot-isolation']}`],
-  files: () => ({ '/etc/tester.sql': tester }),
+  command: (_, { options }) => [
+    'sh',
+    '-c',
+    `${startScript} --innodb-snapshot-isolation=${options['snapshot-isolation']}`,
+  ],
+  files: () => ({ '/etc/tester.sql': initSql }),
   nodes: 1,
   port: 3306,
   survives: ['kill', 'pause', 'power', 'disk:fault=slow', 'clock'],
-  keep: /^$/,
+  keepFiles: /^$/,
   options: {
     isolation: { summary: 'read-committed, repeatable-read or serializable', default: 'repeatable-read' },
     'snapshot-isolation': { summary: "the server's innodb_snapshot_isolation", default: 'OFF', values: ['ON', 'OFF'] },
   },
-  promises: ({ isolation }) => ({
+  guarantees: ({ isolation }) => ({
     append: isolation === 'repeatable-read' ? 'snapshot-isolation' : isolation,
   }),
-  ready: { node: (node) => ask(node, `CREATE DATABASE IF NOT EXISTS test; ${table}`) },
-  version: async (node) => (await ask(node, 'SELECT VERSION() AS version'))[0][0]?.['version'],
+  ready: { node: (node) => query(node, `CREATE DATABASE IF NOT EXISTS test; ${createTable}`) },
+  version: async (node) => (await query(node, 'SELECT VERSION() AS version'))[0][0]?.['version'],
   clients: {
     append: async (node, { options: { isolation } }) => {
       const client = await connect(node);
@@ -45,10 +49,10 @@ export default defineSystem({
         try {
           await client.query(`SET TRANSACTION ISOLATION LEVEL ${isolation.replace('-', ' ')}`);
           await client.query('START TRANSACTION');
-          const done = [];
-          for (const operation of operations) done.push(await perform(operation));
+          const results = [];
+          for (const operation of operations) results.push(await perform(operation));
           await client.query('COMMIT');
-          return done;
+          return results;
         } catch (error) {
           // Error 1020 means that the record has changed, 1205 a lock timeout, 1213 a deadlock. After any other error the transaction may
           // have been committed.

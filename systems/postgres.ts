@@ -1,10 +1,10 @@
 import pg from 'pg';
 import { defineSystem, type ListOperation, Refused, type TestedNode } from 'raft-chaos';
 
-const as = 'setpriv --reuid=postgres --regid=postgres --clear-groups';
-const start = `PATH=$PATH:/usr/lib/postgresql/15/bin
-[ -f /data/pg/PG_VERSION ] || { install -d -o postgres -m 700 /data/pg; ${as} initdb -D /data/pg -A trust
-  echo "host all all 0.0.0.0/0 trust" >> /data/pg/pg_hba.conf; }; exec ${as} postgres -D /data/pg -k /tmp -c listen_addresses=*`;
+const asPostgres = 'setpriv --reuid=postgres --regid=postgres --clear-groups';
+const startScript = `PATH=$PATH:/usr/lib/postgresql/15/bin
+[ -f /data/pg/PG_VERSION ] || { install -d -o postgres -m 700 /data/pg; ${asPostgres} initdb -D /data/pg -A trust
+  echo "host all all 0.0.0.0/0 trust" >> /data/pg/pg_hba.conf; }; exec ${asPostgres} postgres -D /data/pg -k /tmp -c listen_addresses=*`;
 const append = `INSERT INTO lists VALUES ($1, ARRAY[$2::int])
   ON CONFLICT (key) DO UPDATE SET list = lists.list || excluded.list`;
 
@@ -14,35 +14,35 @@ async function connect({ host, port }: TestedNode): Promise<pg.Client> {
   return client;
 }
 
-async function ask(node: TestedNode, question: string) {
+async function query(node: TestedNode, sql: string) {
   const client = await connect(node);
-  return await client.query(question).finally(() => client.end());
+  return await client.query(sql).finally(() => client.end());
 }
 
-/** A single PostgreSQL server. Each isolation level must keep the promises in PostgreSQL's documentation. */
+/** A single PostgreSQL server. Each isolation level must provide the guarantees in PostgreSQL's documentation. */
 export default defineSystem({
   name: 'postgres',
   options: {
-    version: { summary: "one of conda-forge, or Debian's package", default: 'debian' },
+    version: { summary: 'a conda-forge version, or debian', default: 'debian' },
     isolation: { summary: 'read-committed, repeatable-read or serializable', default: 'serializable' },
-    model: { summary: 'the consistency model to judge by, if not the documented one', default: 'documented' },
+    model: { summary: 'the consistency model to check, if not the documented one', default: 'documented' },
     synchronous_commit: { summary: 'whether commits wait for the disk', default: 'on', values: ['on', 'off'] },
   },
   image: ({ version }) =>
     version === 'debian'
       ? { packages: ['postgresql-15'] }
       : { conda: [`postgresql=${version}`], run: ['useradd --system postgres'] },
-  command: (_, { options }) => ['sh', '-c', `${start} -c synchronous_commit=${options.synchronous_commit}`],
+  command: (_, { options }) => ['sh', '-c', `${startScript} -c synchronous_commit=${options.synchronous_commit}`],
   nodes: 1,
   port: 5432,
   survives: ['kill', 'pause', 'power', 'disk:fault=slow', 'clock'],
-  keep: /^$/,
-  promises: ({ isolation, model }) => {
+  keepFiles: /^$/,
+  guarantees: ({ isolation, model }) => {
     const documented = isolation === 'repeatable-read' ? 'snapshot-isolation' : isolation;
     return { append: model === 'documented' ? documented : model };
   },
-  ready: { node: (node) => ask(node, 'CREATE TABLE IF NOT EXISTS lists (key text PRIMARY KEY, list int[])') },
-  version: async (node) => (await ask(node, 'SHOW server_version')).rows[0].server_version,
+  ready: { node: (node) => query(node, 'CREATE TABLE IF NOT EXISTS lists (key text PRIMARY KEY, list int[])') },
+  version: async (node) => (await query(node, 'SHOW server_version')).rows[0].server_version,
   clients: {
     append: async (node, { options: { isolation } }) => {
       const client = await connect(node);
@@ -54,10 +54,10 @@ export default defineSystem({
       const transact = async (operations: readonly ListOperation[]) => {
         try {
           await client.query(`BEGIN ISOLATION LEVEL ${isolation.replace('-', ' ')}`);
-          const done = [];
-          for (const operation of operations) done.push(await perform(operation));
+          const results = [];
+          for (const operation of operations) results.push(await perform(operation));
           await client.query('COMMIT');
-          return done;
+          return results;
         } catch (error) {
           // Errors of class 40 mean that PostgreSQL has rolled back the transaction. After any other error it may have been committed.
           if (!(error instanceof pg.DatabaseError && error.code?.startsWith('40'))) throw error;

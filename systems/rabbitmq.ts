@@ -2,7 +2,7 @@ import { connect } from 'amqplib';
 import { defineSystem, type TestedNode } from 'raft-chaos';
 
 /** A quorum queue has a `leader` and members that are `online`. A mirrored queue has a `node` and mirrors. */
-interface Answer {
+interface ApiResponse {
   readonly leader?: string;
   readonly online?: readonly string[];
   readonly node?: string;
@@ -13,18 +13,18 @@ interface Answer {
 /** Sends a request to the management plugin. With a `body`, it is a PUT. */
 async function send(node: TestedNode, path: string, body?: object): Promise<Response> {
   const headers = { authorization: `Basic ${btoa('guest:guest')}`, 'content-type': 'application/json' };
-  const { host, port } = await node.reach(15672);
+  const { host, port } = await node.mappedAddress(15672);
   const put = body && { method: 'PUT', body: JSON.stringify(body) };
   return fetch(`http://${host}:${port}/api/${path}`, { headers, signal: AbortSignal.timeout(4000), ...put });
 }
 
-async function ask(node: TestedNode, path = 'queues/%2F/jobs?disable_stats=true'): Promise<Answer> {
-  return (await (await send(node, path)).json()) as Answer;
+async function getJson(node: TestedNode, path = 'queues/%2F/jobs?disable_stats=true'): Promise<ApiResponse> {
+  return (await (await send(node, path)).json()) as ApiResponse;
 }
 
 const mirrorToAll = { pattern: '^jobs$', definition: { 'ha-mode': 'all', 'ha-sync-mode': 'automatic' } };
 
-/** A replicated queue of RabbitMQ. When a node is cut off, clients of all nodes wait until it counts as down, by default after 60 seconds. */
+/** A replicated RabbitMQ queue. When a node is partitioned, clients of all nodes wait until it counts as down, by default after 60 seconds. */
 export default defineSystem({
   name: 'rabbitmq',
   options: {
@@ -60,17 +60,17 @@ ${nodes.map(({ name }) => `cluster_formation.classic_config.nodes.${name} = rabb
       if (isMirrored) await send(node, 'policies/%2F/mirrors', mirrorToAll);
       const type = isMirrored ? 'classic' : 'quorum';
       await send(node, 'queues/%2F/jobs', { durable: true, arguments: { 'x-queue-type': type } });
-      const queue = await ask(node, 'queues/%2F/jobs');
+      const queue = await getJson(node, 'queues/%2F/jobs');
       const online = queue.online ?? [queue.node, ...(queue.synchronised_slave_nodes ?? [])];
       if (online.length < nodes.length) throw new Error(`the queue has only these members: ${online}`);
     },
   },
   status: async (node, { options }) => {
-    const queue = await ask(node);
-    return { leads: (options.queue === 'quorum' ? queue.leader : queue.node) === `rabbit@${node.name}` };
+    const queue = await getJson(node);
+    return { isLeader: (options.queue === 'quorum' ? queue.leader : queue.node) === `rabbit@${node.name}` };
   },
-  version: async (node) => (await ask(node, 'overview')).rabbitmq_version,
-  promises: () => ({ queue: 'at-least-once' }),
+  version: async (node) => (await getJson(node, 'overview')).rabbitmq_version,
+  guarantees: () => ({ queue: 'at-least-once' }),
   clients: {
     queue: async ({ host, port }) => {
       const connection = await connect(`amqp://${host}:${port}`);

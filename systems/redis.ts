@@ -3,9 +3,14 @@ import { defineSystem, type TestedNode } from 'raft-chaos';
 
 /**
  * Starts Redis and Sentinel on one node. The first node is the primary until Sentinel elects another one. Both programs rewrite their
- * configuration files, so these are only created at the first start. If Redis ends, Sentinel is ended too, so that the node can be started again.
+ * configuration files, so these are only created at the first start. If Redis exits, Sentinel is killed too, so that the node can be restarted.
  */
-const start = (self: string, primary: string, quorum: number, appendfsync = 'everysec') => `[ -f /data/redis.conf ] || {
+const startScript = (
+  self: string,
+  primary: string,
+  quorum: number,
+  appendfsync = 'everysec',
+) => `[ -f /data/redis.conf ] || {
   printf 'port 26379\\nprotected-mode no\\nsentinel monitor main ${primary} 6379 ${quorum}
 sentinel down-after-milliseconds main 1000\\nsentinel failover-timeout main 3000\\n' > /data/sentinel.conf
   printf 'protected-mode no\\ndir /data\\nappendonly yes\\nappendfsync ${appendfsync}\\n${self === primary ? '' : `replicaof ${primary} 6379\\n`}' > /data/redis.conf; }
@@ -14,7 +19,7 @@ sentinel down-after-milliseconds main 1000\\nsentinel failover-timeout main 3000
 /** Without a listener, ioredis would also print the errors that its methods already reject with. */
 const ignore = () => undefined;
 
-async function ask({ host, port }: Pick<TestedNode, 'host' | 'port'>, section: string): Promise<string> {
+async function info({ host, port }: Pick<TestedNode, 'host' | 'port'>, section: string): Promise<string> {
   const redis = new Redis({ host, port, lazyConnect: true, retryStrategy: () => null }).on('error', ignore);
   try {
     return await redis.info(section);
@@ -37,33 +42,33 @@ export default defineSystem({
   },
   command: ({ host }, { nodes, options }) => {
     const quorum = Math.floor(nodes.length / 2) + 1;
-    return ['sh', '-c', start(host, nodes[0]?.host ?? host, quorum, options.appendfsync)];
+    return ['sh', '-c', startScript(host, nodes[0]?.host ?? host, quorum, options.appendfsync)];
   },
   port: 6379,
   // While a write waits for replicas, reads already show it.
-  promises: ({ wait }) => ({ set: wait === '0' ? 'linearizable' : 'acknowledged-only' }),
+  guarantees: ({ wait }) => ({ set: wait === '0' ? 'linearizable' : 'acknowledged-only' }),
   ready: {
     cluster: async (nodes) => {
       for (const node of nodes) {
-        if (/master_link_status:down/.test(await ask(node, 'replication')))
+        if (/master_link_status:down/.test(await info(node, 'replication')))
           throw new Error(`${node.name} is not in sync yet`);
         // Sentinel looks for replicas every 10 seconds. Until it has found them, it cannot promote any.
-        const known = `slaves=${nodes.length - 1},sentinels=${nodes.length}`;
-        if (!(await ask(await node.reach(26379), 'sentinel')).includes(known))
-          throw new Error(`the Sentinel of ${node.name} does not know all others yet`);
+        const expectedCounts = `slaves=${nodes.length - 1},sentinels=${nodes.length}`;
+        if (!(await info(await node.mappedAddress(26379), 'sentinel')).includes(expectedCounts))
+          throw new Error(`the Sentinel of ${node.name} has not discovered all nodes yet`);
       }
     },
   },
-  status: async (node) => ({ leads: /role:master/.test(await ask(node, 'replication')) }),
-  version: async (node) => /redis_version:(\S+)/.exec(await ask(node, 'server'))?.[1] ?? 'unknown',
+  status: async (node) => ({ isLeader: /role:master/.test(await info(node, 'replication')) }),
+  version: async (node) => /redis_version:(\S+)/.exec(await info(node, 'server'))?.[1] ?? 'unknown',
   clients: {
     set: async (node, { nodes, options: { wait } }) => {
       // Sentinel returns the addresses of containers, which this machine may not be able to reach. `natMap` translates them.
-      const told = nodes.flatMap(({ name, host }) =>
-        [6379, 26379].map(async (port) => [`${host}:${port}`, await node.reach(port, name)] as const),
+      const mappings = nodes.flatMap(({ name, host }) =>
+        [6379, 26379].map(async (port) => [`${host}:${port}`, await node.mappedAddress(port, name)] as const),
       );
-      const natMap = Object.fromEntries(await Promise.all(told));
-      const sentinels = [await node.reach(26379)];
+      const natMap = Object.fromEntries(await Promise.all(mappings));
+      const sentinels = [await node.mappedAddress(26379)];
       const redis = new Redis({ sentinels, natMap, name: 'main', maxRetriesPerRequest: 0 });
       redis.on('error', ignore);
       return {

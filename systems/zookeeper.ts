@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { defineSystem, type TestedNode } from 'raft-chaos';
 
-const types = { create: 1, getData: 4, setData: 5, sync: 9 };
+const opCodes = { create: 1, getData: 4, setData: 5, sync: 9 };
 const [noNode, nodeExists, anyVersion] = [-101, -110, -1];
 /** Longer than a run, so that an idle client need not send pings. */
 const sessionTimeoutMs = 3_600_000;
@@ -19,7 +19,7 @@ function encode(field: Field): Buffer {
   return bytes;
 }
 
-/** Opens a session for one request at a time. It speaks the protocol itself, so that it stays with its node and nothing is retried unseen. */
+/** Opens a session for one request at a time. It implements the protocol directly, to stay on one node and avoid hidden retries. */
 async function open({ host, port }: TestedNode) {
   const socket = connect({ host, port, noDelay: true });
   await once(socket, 'connect');
@@ -27,38 +27,38 @@ async function open({ host, port }: TestedNode) {
   const exchange = async (...fields: Field[]): Promise<Buffer> => {
     const message = Buffer.concat(fields.map(encode));
     socket.write(Buffer.concat([encode(message.length), message]));
-    let answer = Buffer.alloc(0);
-    while (answer.length < 4 || answer.length < 4 + answer.readInt32BE()) {
+    let response = Buffer.alloc(0);
+    while (response.length < 4 || response.length < 4 + response.readInt32BE()) {
       const { done, value } = await chunks.next();
       if (done) throw new Error('the connection was closed');
-      answer = Buffer.concat([answer, value]);
+      response = Buffer.concat([response, value]);
     }
-    return answer.subarray(4);
+    return response.subarray(4);
   };
   // The protocol's version, the last transaction seen, the timeout, and the id and password of a session to resume.
   await exchange(0, Buffer.alloc(8), sessionTimeoutMs, Buffer.alloc(8), '');
   let requests = 0;
-  /** Resolves to the answer's body, or to null if the znode is missing, or exists although it was to be created. */
-  const request = async (type: keyof typeof types, ...fields: Field[]): Promise<Buffer | null> => {
-    const answer = await exchange(++requests, types[type], ...fields);
-    const error = answer.readInt32BE(12);
+  /** Resolves to the response body, or to null if the znode is missing, or exists although it was to be created. */
+  const request = async (type: keyof typeof opCodes, ...fields: Field[]): Promise<Buffer | null> => {
+    const response = await exchange(++requests, opCodes[type], ...fields);
+    const error = response.readInt32BE(12);
     if (error === noNode || error === nodeExists) return null;
     if (error !== 0) throw new Error(`${type} failed with error ${error}`);
-    return answer.subarray(16);
+    return response.subarray(16);
   };
   return { request, close: () => void socket.destroy() };
 }
 
-/** Resolves to what the server says about itself. */
-async function describe({ host, port }: TestedNode): Promise<string> {
+/** Resolves to the output of the `srvr` command. */
+async function serverStats({ host, port }: TestedNode): Promise<string> {
   const socket = connect({ host, port, signal: AbortSignal.timeout(2000) });
   socket.write('srvr');
-  const description = await text(socket);
-  if (!description.includes('Mode: ')) throw new Error(`the server does not serve: ${description}`);
-  return description;
+  const stats = await text(socket);
+  if (!stats.includes('Mode: ')) throw new Error(`the server is not serving requests: ${stats}`);
+  return stats;
 }
 
-/** ZooKeeper from Debian. Each server answers reads from its own copy. `sync` asks only the leader, so only a write before a read makes it linearizable. */
+/** ZooKeeper from Debian. Each server serves reads from its local state. `sync` contacts only the leader, so only a write before a read makes it linearizable. */
 export default defineSystem({
   name: 'zookeeper',
   options: { before: { summary: 'what precedes each read', default: 'nothing', values: ['nothing', 'sync', 'write'] } },
@@ -79,14 +79,14 @@ clientPort=2181
 maxClientCnxns=0
 maxSessionTimeout=${sessionTimeoutMs}
 admin.enableServer=false
-${nodes.map(({ host }, place) => `server.${place + 1}=${host}:2888:3888\n`).join('')}`,
+${nodes.map(({ host }, index) => `server.${index + 1}=${host}:2888:3888\n`).join('')}`,
   }),
   port: 2181,
   nodes: 3,
-  keep: /^$/,
+  keepFiles: /^$/,
   failoverMs: 30_000,
-  status: async (node) => ({ leads: /Mode: (leader|standalone)/.test(await describe(node)) }),
-  version: async (node) => /version: ([\d.]+)/.exec(await describe(node))?.[1] ?? 'unknown',
+  status: async (node) => ({ isLeader: /Mode: (leader|standalone)/.test(await serverStats(node)) }),
+  version: async (node) => /version: ([\d.]+)/.exec(await serverStats(node))?.[1] ?? 'unknown',
   clients: {
     register: async (node, { options: { before } }) => {
       const { request, close } = await open(node);

@@ -54,8 +54,8 @@ it('test helpers register no hooks', () => {
 
 describe('layers', () => {
   it('has files in known layers only', () => {
-    const strangers = files.filter((file) => file.includes('/') && !layers.includes(file.split('/')[0] ?? ''));
-    expect(strangers).toEqual([]);
+    const unknownFiles = files.filter((file) => file.includes('/') && !layers.includes(file.split('/')[0] ?? ''));
+    expect(unknownFiles).toEqual([]);
   });
 
   it('imports downwards only', () => {
@@ -79,7 +79,7 @@ describe('layers', () => {
     expect(importers).toContain('cluster/sim/sim-cluster.ts');
   });
 
-  it('knows the built-in node only as the definition of a system', () => {
+  it('imports the built-in node only through its system definition', () => {
     const harness = /^(system|simulator|cluster|nemesis|workload|controller|report|api|cli|browser)\//;
     // These commands are about the Raft library itself.
     const ofLibrary = /^cli\/(model-|commands\/raft\.ts)/;
@@ -115,22 +115,22 @@ describe('layers', () => {
 });
 
 describe('names', () => {
-  /** Each module of a command has its `configure`. */
-  const sharedByPurpose = ['configure'];
+  /** Every command module exports `configure`. */
+  const allowedDuplicates = ['configure'];
 
   it('exported type and function names are unique', () => {
-    const homes = new Map<string, string[]>();
+    const filesByName = new Map<string, string[]>();
     for (const file of files) {
       for (const [, name = ''] of sourceOf(file).matchAll(
         /^export (?:abstract |async )?(?:type|interface|class|function\*?) (\w+)/gm,
       )) {
-        const known = homes.get(name) ?? [];
-        if (!known.includes(file)) homes.set(name, [...known, file]);
+        const known = filesByName.get(name) ?? [];
+        if (!known.includes(file)) filesByName.set(name, [...known, file]);
       }
     }
-    expect(homes.size).toBeGreaterThan(1000);
-    const ambiguous = [...homes].filter(([name, among]) => among.length > 1 && !sharedByPurpose.includes(name));
-    expect(ambiguous.map(([name, among]) => `${name}: ${among.join(', ')}`)).toEqual([]);
+    expect(filesByName.size).toBeGreaterThan(1000);
+    const ambiguous = [...filesByName].filter(([name, paths]) => paths.length > 1 && !allowedDuplicates.includes(name));
+    expect(ambiguous.map(([name, paths]) => `${name}: ${paths.join(', ')}`)).toEqual([]);
   });
 });
 
@@ -141,8 +141,8 @@ describe('language', () => {
   });
 
   it('uses camelCase for constants', () => {
-    const loud = /^(?:export )?const [A-Z][A-Z\d_]+\b/m;
-    expect(files.filter((file) => loud.test(sourceOf(file)))).toEqual([]);
+    const upperCase = /^(?:export )?const [A-Z][A-Z\d_]+\b/m;
+    expect(files.filter((file) => upperCase.test(sourceOf(file)))).toEqual([]);
   });
 
   /** `Who asks for others has them`, `What is dropped stays`, `Where none is left`: a sentence begins with its subject, or with `If`. */
@@ -171,14 +171,14 @@ describe('purity', () => {
     ['a node: import', /from 'node:/],
     ['the clock', /\bDate\b|\bperformance\.|process\.hrtime/],
     ['a timer', /\bset(Timeout|Interval|Immediate)\b|queueMicrotask/],
-    ['randomness of its own', /Math\.random|crypto\./],
+    ['unseeded randomness', /Math\.random|crypto\./],
   ];
   const promises: [string, RegExp] = ['a promise', /\bPromise\b|\basync\b|\bawait\b/];
 
   it.each(files.filter(isPure))('%s', (file) => {
     const text = sourceOf(file);
     const banned = file.startsWith('base/') ? bans : [...bans, promises];
-    expect(banned.filter(([, pattern]) => pattern.test(text)).map(([what]) => what)).toEqual([]);
+    expect(banned.filter(([, pattern]) => pattern.test(text)).map(([name]) => name)).toEqual([]);
   });
 
   it('detects each kind of violation', () => {

@@ -9,7 +9,7 @@ import { invariants } from '../src/checker/invariants/registry.ts';
 import { models } from '../src/checker/linearizability/check.ts';
 import { protocolRules } from '../src/checker/protocol.ts';
 import { addScopeOptions } from '../src/cli/model-scope.ts';
-import { nightFiles } from '../src/controller/nightly/folder.ts';
+import { nightlyFiles } from '../src/controller/nightly/folder.ts';
 import { runFiles } from '../src/controller/store/run-folder.ts';
 import { raftProperties } from '../src/model/raft/properties.ts';
 import { defaultScope } from '../src/model/raft/scope.ts';
@@ -25,8 +25,8 @@ import { among, between, captured, type Listing, namesIn, pageAt, root, rowsOf, 
 
 const namesOf = (named: readonly { readonly name: string }[]) => named.map(({ name }) => name);
 
-/** All that the pattern captures in the sources of a folder. */
-function inSources(folder: string, pattern: RegExp): string[] {
+/** All captures of the pattern in the source files of a folder. */
+function matchSources(folder: string, pattern: RegExp): string[] {
   const files = readdirSync(join(root, 'src', folder), { recursive: true, encoding: 'utf8' });
   return files
     .filter((name) => name.endsWith('.ts'))
@@ -45,25 +45,25 @@ const properties = (expectation: string) =>
 const statusFields = fieldsOf('node/program/client-api.ts', 'StatusResponse');
 const settings = fieldsOf('raft/config.ts', 'RaftConfig');
 const traceFields = captured(sourceOf('node/trace.ts'), /readonly (\w+)\??:/g);
-const historyFields = inSources('history', /const \{ (.*) \} = fields;/g).flatMap((fields) => fields.split(', '));
+const historyFields = matchSources('history', /const \{ (.*) \} = fields;/g).flatMap((fields) => fields.split(', '));
 const plantedFile = join(root, 'bench/sim/planted.mjs');
-const variables = inSources('cluster', /environment\['(\w+)'\]/g);
+const variables = matchSources('cluster', /environment\['(\w+)'\]/g);
 const raftErrors = [
-  ...inSources('raft', /new RaftError\(\s*'([\w-]+)'/g),
+  ...matchSources('raft', /new RaftError\(\s*'([\w-]+)'/g),
   ...captured(sourceOf('raft/errors.ts'), /^ {2}'?([a-z-]+)'?:\s*'/gm),
 ];
 
 /** The lists that the docs and the code share: the names on the page, and those in the code. */
 const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, readonly string[]]>>>> = {
   'ARCHITECTURE.md': {
-    'folders of sources': [(page) => captured(page, /^src\/(\w+)\/ /gm), foldersIn('src')],
+    'source folders': [(page) => captured(page, /^src\/(\w+)\/ /gm), foldersIn('src')],
   },
   'docs/running.md': {
     delays: [table('| field |'), fieldsOf('checker/health/machine.ts', 'MachineLoadValue')],
   },
   'docs/checkers.md': {
-    models: [table('| model |'), models.flatMap(({ name, aliases }) => [name, ...aliases])],
-    promises: [without(/^check/, table('| name | invocation')), [...namesOf(invariants), 'logs']],
+    models: [table('| model |'), models.flatMap(({ name, aliases = [] }) => [name, ...aliases])],
+    invariants: [without(/^check/, table('| name | invocation')), [...namesOf(invariants), 'logs']],
   },
   'docs/command-line.md': {
     'exit statuses': [(page) => captured(page, /^\| (\d+) \| /gm), Object.values(exitStatus).map(String)],
@@ -82,7 +82,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
         ),
       nemesisKinds.flatMap(({ name, options }) => Object.keys(options).map((option) => `${name}:${option}=`)),
     ],
-    evidence: [table('| nemesis | what shows it |'), namesOf(nemesisKinds)],
+    evidence: [table('| nemesis | evidence |'), namesOf(nemesisKinds)],
     targets: [between('`target=` is', '.'), targets],
     shapes: [between('`shape=` is', '. '), shapes],
     times: [(page) => captured(page, /^\| `(\w+)=\d+` /gm), Object.keys(scheduleOptions)],
@@ -111,9 +111,9 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
     ],
   },
   'docs/nightly.md': {
-    'files of a night': [
+    'files of a nightly run': [
       table('| file |'),
-      Object.values(nightFiles).map((file) => (file === 'runs' ? 'runs/' : file)),
+      Object.values(nightlyFiles).map((file) => (file === 'runs' ? 'runs/' : file)),
     ],
   },
   'src/node/README.md': {
@@ -121,7 +121,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
     'fields of the status': [among(statusFields), statusFields],
     errors: [
       (page) => table('| code |')(page).filter((code) => !raftErrors.includes(code)),
-      inSources('node/program', /(?:rejection\(\d+,|code:) '([\w-]+)'/g),
+      matchSources('node/program', /(?:rejection\(\d+,|code:) '([\w-]+)'/g),
     ],
     'events of the trace': [
       table('| event |'),
@@ -141,7 +141,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
       (page) => captured(page, /^\*\*`(\w+)`\.\*\*/gm),
       captured(sourceOf('controller/check/check-run.ts'), /(\w+): (?:check|\(\) =>|\(operations)/g),
     ],
-    'rules of Raft': [between('The rules are', '('), protocolRules],
+    'Raft invariants': [between('The rules are', '('), protocolRules],
   },
   'docs/workloads.md': {
     workloads: [table('| workload |'), namesOf(workloads)],

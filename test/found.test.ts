@@ -13,9 +13,9 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-function found(words: readonly string[], env = process.env) {
-  const places = ['--results', folder, '--page', join(folder, 'found.md'), '--runs-dir', join(folder, 'runs')];
-  return spawnSync(process.execPath, ['bench/found/run.mjs', ...places, ...words], {
+function runFound(args: readonly string[], env = process.env) {
+  const paths = ['--results', folder, '--page', join(folder, 'found.md'), '--runs-dir', join(folder, 'runs')];
+  return spawnSync(process.execPath, ['bench/found/run.mjs', ...paths, ...args], {
     cwd: root,
     env,
     encoding: 'utf8',
@@ -25,64 +25,67 @@ function found(words: readonly string[], env = process.env) {
 const page = () => readFileSync(join(folder, 'found.md'), 'utf8');
 
 /** Changes the stored runs of one part of the row `lowdb`, and writes the page from them. */
-function withChanged(part: string, change: object) {
+function runWithEdit(part: string, change: object) {
   const stored = JSON.parse(readFileSync(join(root, 'bench/found/results/lowdb.json'), 'utf8'));
   stored[part] = stored[part].map((run: object) => ({ ...run, ...change }));
   writeFileSync(join(folder, 'lowdb.json'), JSON.stringify(stored));
-  return found(['--page-only', 'lowdb']);
+  return runFound(['--page-only', 'lowdb']);
 }
 
 describe('npm run found', () => {
   it('has written docs/found.md from the stored runs', () => {
     cpSync(join(root, 'bench/found/results'), folder, { recursive: true });
-    expect(found(['--page-only'])).toMatchObject({ status: 0, stderr: '' });
+    expect(runFound(['--page-only'])).toMatchObject({ status: 0, stderr: '' });
     expect(page()).toBe(readFileSync(join(root, 'docs/found.md'), 'utf8'));
   });
 
   it('fails if the runs are invalid for another reason than the bug', () => {
-    const { status, stderr } = withChanged('bug', { kinds: 'no-progress' });
+    const { status, stderr } = runWithEdit('bug', { kinds: 'no-progress' });
     expect([status, stderr]).toEqual([1, expect.stringContaining('lowdb: the bug was not found')]);
     expect(page()).toContain('| 0 of ');
   });
 
   it('fails if a control is unknown', () => {
-    const { status, stderr } = withChanged('control', { valid: 'unknown' });
+    const { status, stderr } = runWithEdit('control', { valid: 'unknown' });
     expect([status, stderr]).toEqual([1, expect.stringContaining('the control with seed 1 is not valid')]);
     expect(page()).toContain('unknown**');
   });
 
   it('fails if a control is missing', () => {
-    const { status, stderr } = withChanged('control', { command: 'raft-chaos run' });
+    const { status, stderr } = runWithEdit('control', { command: 'raft-chaos run' });
     expect([status, stderr]).toEqual([1, 'lowdb: the control has not run\n']);
   });
 
-  it('fails if the control of a default run raises an alarm', () => {
-    const { status, stderr } = withChanged('defaultControl', { valid: false });
+  it('fails if the control of a default run is invalid', () => {
+    const { status, stderr } = runWithEdit('defaultControl', { valid: false });
     expect([status, stderr]).toEqual([1, expect.stringContaining('the control with seed 1 is not valid')]);
   });
 
   it('fails if default runs find too few rows', () => {
     cpSync(join(root, 'bench/found/results/lowdb.json'), join(folder, 'lowdb.json'));
-    expect(found(['--page-only'])).toMatchObject({ status: 1, stderr: expect.stringContaining('find 1 of the rows') });
+    expect(runFound(['--page-only'])).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('find 1 of the rows'),
+    });
   });
 
   it('does not credit a default run whose control is not valid', () => {
-    withChanged('defaultControl', { valid: 'unknown' });
+    runWithEdit('defaultControl', { valid: 'unknown' });
     expect(page()).toContain('| no |');
   });
 
   it('does not show the runs of another command', () => {
-    withChanged('bug', { command: 'raft-chaos run' });
+    runWithEdit('bug', { command: 'raft-chaos run' });
     expect(page()).not.toContain('lowdb');
   });
 
   const chromium = isLong && needsChromium();
-  it.runIf(chromium)('measures a simulated row, and makes no run twice', { timeout: 300_000 }, () => {
+  it.runIf(chromium)('measures a simulated row, and does not repeat finished runs', { timeout: 300_000 }, () => {
     const env = { ...process.env, RAFT_CHAOS_CHROMIUM: String(chromium) };
-    const words = ['--runs', '1', '--controls', '1', 'lowdb'];
-    expect(found(['--part', 'bug', ...words], env).stdout).toMatch(/^lowdb, bug, seed 1, .*\n$/);
+    const args = ['--runs', '1', '--controls', '1', 'lowdb'];
+    expect(runFound(['--part', 'bug', ...args], env).stdout).toMatch(/^lowdb, bug, seed 1, .*\n$/);
     expect(existsSync(join(folder, 'found/lowdb.webp'))).toBe(true);
-    const resumed = found(['--part', 'bug', '--part', 'control', ...words], env);
+    const resumed = runFound(['--part', 'bug', '--part', 'control', ...args], env);
     expect(resumed).toMatchObject({ status: 0, stdout: expect.stringMatching(/^lowdb, control, seed 1, .*\n$/) });
     expect(page()).toMatch(/\| 1 of 1, \d+ s \| 1 of 1 valid \(10 simulations each\) \| not run \|/);
   });

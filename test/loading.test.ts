@@ -8,9 +8,9 @@ import { withDirectory } from './cli/command-line.ts';
 const built = resolve(import.meta.dirname, '../dist');
 
 /** The number of files that a Node process loads, those of packages included. The process writes its coverage into `directory`. */
-async function filesLoadedBy(words: readonly string[], directory: string): Promise<number> {
+async function filesLoadedBy(args: readonly string[], directory: string): Promise<number> {
   const coverage = join(directory, 'coverage');
-  await promisify(execFile)(process.execPath, words, { env: { ...process.env, NODE_V8_COVERAGE: coverage } });
+  await promisify(execFile)(process.execPath, args, { env: { ...process.env, NODE_V8_COVERAGE: coverage } });
   const scripts = readdirSync(coverage).flatMap((name) => {
     const { result } = JSON.parse(readFileSync(join(coverage, name), 'utf8')) as { result: { url: string }[] };
     return result.map(({ url }) => url).filter((url) => url.startsWith('file:'));
@@ -33,7 +33,7 @@ it('`check` of a small file loads at most 160 files', async () => {
   });
 });
 
-it('importing the package to describe a system loads no harness', async () => {
+it('importing the package to define a system loads no harness', async () => {
   await withDirectory(async (directory) => {
     expect(await filesLoadedBy([join(built, 'index.js')], directory)).toBeLessThanOrEqual(50);
   });

@@ -12,10 +12,10 @@ import { userProject } from './support/user-project.ts';
 const root = join(import.meta.dirname, '..');
 const tool = (path: string) => join(root, 'node_modules', path);
 
-/** The parts that are also packages of their own: a name that each exports, and the packages that its installation brings. */
+/** The standalone packages, each with one of its exports and the packages that it installs. */
 const parts = [
-  { part: 'raft', member: 'Raft', brings: ['@raft-chaos/raft', 'pure-rand'] },
-  { part: 'checker', member: 'checkCounter', brings: ['@raft-chaos/checker'] },
+  { part: 'raft', member: 'Raft', installs: ['@raft-chaos/raft', 'pure-rand'] },
+  { part: 'checker', member: 'checkCounter', installs: ['@raft-chaos/checker'] },
 ];
 
 const subpaths = [...parts, { part: 'model', member: 'raftModel' }, { part: 'simulator', member: 'memoryWorld' }];
@@ -26,7 +26,7 @@ const entries = {
 };
 
 it.each(Object.entries(entries))(
-  'a program of CommonJS can require %s, and has what others import',
+  'CommonJS can require %s, and gets the same exports as an import',
   async (name, member) => {
     const required = createRequire(join(root, 'main.cjs'))(name) as Record<string, unknown>;
     const imported = (await import(name)) as Record<string, unknown>;
@@ -35,8 +35,8 @@ it.each(Object.entries(entries))(
   },
 );
 
-it('so can a test of Jest, whose own `require` and `process` know no ES modules', () => {
-  /** As Jest does it: in a context of its own, with functions that stand in for those of Node. */
+it('Jest can require the package, although its `require` does not support ES modules', () => {
+  /** Loads a module as Jest does: in a separate VM context, with replacements for `require` and `process`. */
   const requireInJest = (path: string): unknown => {
     const wrapper = `(function (module, require, __filename) {${readFileSync(path, 'utf8')}\n})`;
     const module = { exports: {} };
@@ -51,24 +51,24 @@ it('so can a test of Jest, whose own `require` and `process` know no ES modules'
   expect(requireInJest(join(root, 'commonjs', 'index.cjs'))).toHaveProperty('runChaos');
 });
 
-describe.runIf(isLong)('as npm installs them', () => {
+describe.runIf(isLong)('the installed packages', () => {
   let folder: string;
   let tarballs: readonly string[];
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'raft-chaos-packages-'));
-    expect(print(root, 'packages/pack.mjs', folder).trim().split('\n')).toHaveLength(parts.length + 1);
+    expect(runNode(root, 'packages/pack.mjs', folder).trim().split('\n')).toHaveLength(parts.length + 1);
     tarballs = readdirSync(folder).map((name) => join(folder, name));
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  it('all packages have types and entries that every program can use', () => {
+  it('pass publint and arethetypeswrong', () => {
     for (const tarball of tarballs) {
-      expect(print(root, tool('publint/src/cli.js'), 'run', '--strict', tarball)).toContain('All good!');
-      expect(print(root, tool('@arethetypeswrong/cli/dist/index.js'), tarball)).toContain('No problems found');
+      expect(runNode(root, tool('publint/src/cli.js'), 'run', '--strict', tarball)).toContain('All good!');
+      expect(runNode(root, tool('@arethetypeswrong/cli/dist/index.js'), tarball)).toContain('No problems found');
     }
   });
 
-  it.each(parts)('the pages of $part say nothing that is true in the repository only', ({ part }) => {
+  it.each(parts)('the docs of $part do not refer to repository paths or scripts', ({ part }) => {
     const unpacked = mkdtempSync(join(folder, 'pages-'));
     execFileSync('tar', ['-xf', tarballOf(part), '-C', unpacked]);
     const pages = readdirSync(unpacked, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
@@ -86,13 +86,13 @@ describe.runIf(isLong)('as npm installs them', () => {
   });
 
   it.each(parts)(
-    '$part alone brings only what it needs, and the examples of its README work',
-    async ({ part, brings }) => {
+    '$part installs only its dependencies, and the examples of its README work',
+    async ({ part, installs }) => {
       const project = mkdtempSync(join(folder, `${part}-`));
       writeFileSync(join(project, 'package.json'), '{}');
       install(project, part);
       const { packages } = JSON.parse(readFileSync(join(project, 'package-lock.json'), 'utf8'));
-      expect(Object.keys(packages)).toEqual(['', ...brings.map((name) => `node_modules/${name}`)]);
+      expect(Object.keys(packages)).toEqual(['', ...installs.map((name) => `node_modules/${name}`)]);
 
       const readme = readFileSync(join(project, 'node_modules/@raft-chaos', part, 'README.md'), 'utf8');
       const examples = [...readme.matchAll(/```ts\n(.*?)```/gs)].map(([, code = '']) => code);
@@ -102,43 +102,43 @@ describe.runIf(isLong)('as npm installs them', () => {
           if (!existsSync(join(project, 'node_modules/@raft-chaos', other))) install(project, other);
         }
         const printed = [...example.matchAll(/^ *console\.log\(.*\/\/ (.*)$/gm)].map(([, output]) => output);
-        // The first is an ES module, the second one of CommonJS, which has no `await` outside of functions.
+        // Compile as an ES module, then as CommonJS, which has no top-level `await`.
         for (const type of ['m', 'c']) {
           rmSync(join(project, 'data'), { recursive: true, force: true });
-          writeFileSync(join(project, `example.${type}ts`), inFunction(await atFreePorts(example)));
-          expect(print(project, tool('typescript-native/bin/tsc'), ...withoutNode, `example.${type}ts`)).toBe('');
-          expect(print(project, `example.${type}js`).trimEnd().split('\n')).toEqual(printed);
+          writeFileSync(join(project, `example.${type}ts`), wrapInFunction(await withFreePorts(example)));
+          expect(runNode(project, tool('typescript-native/bin/tsc'), ...tscFlags, `example.${type}ts`)).toBe('');
+          expect(runNode(project, `example.${type}js`).trimEnd().split('\n')).toEqual(printed);
         }
       }
     },
   );
 
-  it('an error of one package is known to the others', () => {
+  it('`instanceof ChaosError` works across packages', () => {
     const project = mkdtempSync(join(folder, 'errors-'));
     writeFileSync(join(project, 'package.json'), '{}');
     install(project, 'raft');
     symlinkSync(root, join(project, 'node_modules/raft-chaos'));
     writeFileSync(join(project, 'full-disk.mjs'), fullDisk);
-    expect(print(project, 'full-disk.mjs')).toBe('true ENOSPC\n');
+    expect(runNode(project, 'full-disk.mjs')).toBe('true ENOSPC\n');
   });
 
-  it('the package of Raft has the module of its worker thread', async () => {
+  it('the Raft package includes its worker thread module', async () => {
     const project = mkdtempSync(join(folder, 'thread-'));
     writeFileSync(join(project, 'package.json'), '{}');
     install(project, 'raft');
-    writeFileSync(join(project, 'thread.mjs'), await atFreePorts(inWorkerThread));
-    expect(print(project, 'thread.mjs')).toBe('1\n');
+    writeFileSync(join(project, 'thread.mjs'), await withFreePorts(inWorkerThread));
+    expect(runNode(project, 'thread.mjs')).toBe('1\n');
   });
 
-  it('the examples of raft-chaos/simulator compile, and print what they say', () => {
+  it('the examples of raft-chaos/simulator compile, and print the documented output', () => {
     const project = userProject(mkdtempSync(join(folder, 'simulator-')), []);
     const page = readFileSync(join(root, 'docs/simulator-library.md'), 'utf8');
     const examples = [...page.matchAll(/```ts\n(.*?)```/gs)].map(([, code = '']) => code);
     expect(examples).not.toHaveLength(0);
     for (const example of examples) {
       writeFileSync(join(project, 'example.mts'), example);
-      expect(print(project, tool('typescript-native/bin/tsc'), ...withoutNode, 'example.mts')).toBe('');
-      expect(print(project, 'example.mjs').trimEnd()).toBe(/^console\.log\(.*\/\/ (.*)$/m.exec(example)?.[1]);
+      expect(runNode(project, tool('typescript-native/bin/tsc'), ...tscFlags, 'example.mts')).toBe('');
+      expect(runNode(project, 'example.mjs').trimEnd()).toBe(/^console\.log\(.*\/\/ (.*)$/m.exec(example)?.[1]);
     }
   });
 
@@ -159,7 +159,7 @@ describe.runIf(isLong)('as npm installs them', () => {
   }
 });
 
-/** The blocks of code of a page. A part has another name in its own package. */
+/** The code blocks of a page, with standalone package names normalized. */
 function codeIn(page: string): string[] {
   return [...page.matchAll(/```.*?```/gs)].map(([code]) => code.replaceAll('@raft-chaos/', 'raft-chaos/'));
 }
@@ -190,31 +190,21 @@ console.log(await raft.broadcast(new Uint8Array(1)));
 await raft.stop();
 `;
 
-/** Without the types of Node, and with a look at those of the package itself. */
-const withoutNode = [
-  '--strict',
-  '--module',
-  'nodenext',
-  '--target',
-  'es2023',
-  '--types',
-  '',
-  '--skipLibCheck',
-  'false',
-];
+/** Compiler flags that omit Node's types and check the package's own declarations. */
+const tscFlags = ['--strict', '--module', 'nodenext', '--target', 'es2023', '--types', '', '--skipLibCheck', 'false'];
 
-function inFunction(example: string): string {
+function wrapInFunction(example: string): string {
   const [, imports = '', code = ''] = /^((?:import [^\n]*\n)+)(.*)$/s.exec(example) ?? [];
   return `${imports}void (async () => {\n${code}})();\n`;
 }
 
-async function atFreePorts(example: string): Promise<string> {
+async function withFreePorts(example: string): Promise<string> {
   const addresses = [...example.matchAll(/127\.0\.0\.1:\d+/g)].map(([address]) => address);
   const free = await freeAddresses(addresses.length);
-  return addresses.reduce((text, address, place) => text.replace(address, free[place] ?? ''), example);
+  return addresses.reduce((text, address, index) => text.replace(address, free[index] ?? ''), example);
 }
 
-describe.runIf(isLong)('a test of node:test in TypeScript', () => {
+describe.runIf(isLong)('a node:test test in TypeScript', () => {
   let folder: string;
   let project: string;
   beforeAll(() => {
@@ -224,21 +214,21 @@ describe.runIf(isLong)('a test of node:test in TypeScript', () => {
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  /** `node10` is the resolution of many programs on servers. It does not know `exports`, and TypeScript 7 does not know it any more. */
-  const asInNestJs = ['--module', 'commonjs', '--moduleResolution', 'node10', '--ignoreDeprecations', '6.0'];
+  /** Many server projects use `node10` resolution. It ignores `exports`, and TypeScript 7 has removed it. */
+  const nestJsFlags = ['--module', 'commonjs', '--moduleResolution', 'node10', '--ignoreDeprecations', '6.0'];
 
   it.each([
     ['CommonJS', 'commonjs', 'typescript-native/bin/tsc', '--module', 'node16'],
-    ['CommonJS as in NestJS', 'commonjs', 'typescript/bin/tsc', '--skipLibCheck', ...asInNestJs],
+    ['CommonJS as in NestJS', 'commonjs', 'typescript/bin/tsc', '--skipLibCheck', ...nestJsFlags],
     ['ES modules', 'module', 'typescript-native/bin/tsc', '--module', 'node16'],
   ])('has the types of all parts if it is compiled to %s, and runs', (_, type, compiler, ...options) => {
     writeFileSync(join(project, 'package.json'), JSON.stringify({ type }));
-    expect(print(project, tool(compiler), '--strict', '--types', 'node', ...options, 'chaos.test.ts')).toBe('');
-    expect(print(project, '--test', 'chaos.test.js')).toMatch(/pass 1\n/);
+    expect(runNode(project, tool(compiler), '--strict', '--types', 'node', ...options, 'chaos.test.ts')).toBe('');
+    expect(runNode(project, '--test', 'chaos.test.js')).toMatch(/pass 1\n/);
   });
 });
 
-/** The test of docs/your-own-system.md, but of our own nodes in a simulation. It also uses the other parts of the package. */
+/** The test of docs/your-own-system.md, adapted to simulate the built-in node. It also uses the other parts of the package. */
 const page = readFileSync(join(root, 'docs/your-own-system.md'), 'utf8');
 const [, example = ''] = /```ts\n(import \{ test \} from 'node:test';.*?)```/s.exec(page) ?? [];
 const chaosTest = `
@@ -247,8 +237,8 @@ ${subpaths.map(({ part, member }) => `import { ${member} } from 'raft-chaos/${pa
 for (const part of [${subpaths.map(({ member }) => member)}]) if (typeof part !== 'function') throw new Error('a part is missing');
 `;
 
-/** The output of a program of Node, with its errors. */
-function print(cwd: string, ...words: string[]): string {
-  const { stdout, stderr } = spawnSync(process.execPath, words, { cwd, encoding: 'utf8' });
+/** Runs Node.js, and returns its standard output and standard error. */
+function runNode(cwd: string, ...args: string[]): string {
+  const { stdout, stderr } = spawnSync(process.execPath, args, { cwd, encoding: 'utf8' });
   return stdout + stderr;
 }

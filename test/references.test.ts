@@ -5,7 +5,7 @@ import { plantedBugs } from '../src/node/program/bugs.ts';
 import { sourceOf } from './support/modules.ts';
 import { captured, namesIn, pageAt, pagePaths, root, withoutBlocks } from './support/pages.ts';
 
-/** The sources that say what each part of the package exports. */
+/** The source file of each entry point. */
 const entries: Readonly<Record<string, string>> = {
   'raft-chaos': 'index.ts',
   checker: 'checker/index.ts',
@@ -30,7 +30,7 @@ it('a word in an import path is not an export', () => {
   expect(['workload', 'config', 'from'].filter((name) => isExported(name, 'raft-chaos'))).toEqual([]);
 });
 
-/** As GitHub makes it of a heading. */
+/** The anchor that GitHub generates for a heading. */
 function anchorOf(heading: string): string {
   return heading
     .toLowerCase()
@@ -38,7 +38,7 @@ function anchorOf(heading: string): string {
     .replaceAll(' ', '-');
 }
 
-function leads(link: string, page: string): boolean {
+function isValidLink(link: string, page: string): boolean {
   const [file = '', anchor] = link.split('#');
   const target = file === '' ? page : join(dirname(page), file);
   if (!existsSync(join(root, target))) return false;
@@ -48,7 +48,7 @@ function leads(link: string, page: string): boolean {
 }
 
 /** Files are named by their paths from the root, from `src`, or from the page. */
-function isThere(file: string, page: string): boolean {
+function fileExists(file: string, page: string): boolean {
   return ['', 'src', dirname(page)].some((folder) => existsSync(join(root, folder, file)));
 }
 
@@ -57,12 +57,12 @@ describe.each(pagePaths)('%s', (page) => {
 
   it('links to pages and headings that exist', () => {
     const links = captured(withoutBlocks(text), /\]\((?!\w+:)([^)\s]+)\)/g);
-    expect(links.filter((link) => !leads(link, page))).toEqual([]);
+    expect(links.filter((link) => !isValidLink(link, page))).toEqual([]);
   });
 
   it('names only files that exist', () => {
     const files = namesIn(text).filter((name) => /^[\w-]+\/[\w./-]*(\/|\.m?ts|\.md|\.json)$/.test(name));
-    expect(files.filter((file) => !isThere(file, page))).toEqual([]);
+    expect(files.filter((file) => !fileExists(file, page))).toEqual([]);
   });
 
   it('imports only what is exported', () => {

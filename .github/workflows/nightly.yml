@@ -5,7 +5,7 @@ on:
   workflow_dispatch:
     inputs:
       budget:
-        description: How long each part of the night may take
+        description: The time budget of each shard
         default: 30m
       system:
         description: The module of another system, such as systems/etcd.ts
@@ -45,7 +45,7 @@ jobs:
       - uses: ./
         with: { merge: true }
 
-  # A mistake in the Raft library that the swarm does not find fails the night.
+  # Fails if the swarm does not kill a mutant of the Raft library.
   mutants:
     runs-on: ubuntu-latest
     timeout-minutes: 350
@@ -55,7 +55,7 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with: { node-version: 24, package-manager-cache: false }
-      - name: Plant mistakes
+      - name: Run mutation tests
         run: npm ci && npm run build && npm run mutants
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ !cancelled() }}
@@ -63,7 +63,7 @@ jobs:
           name: mutants
           path: docs/mistakes.md
 
-  # A known bug that is no longer found, or a control that is not valid, fails the night.
+  # Fails if a known bug is no longer found, or a control is not valid.
   found:
     runs-on: ubuntu-latest
     timeout-minutes: 350
@@ -78,7 +78,7 @@ jobs:
           sudo apt-get update && sudo apt-get install -y clang lld wasi-libc libclang-rt-dev-wasm32
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
-      - name: Find the bugs again
+      - name: Reproduce known bugs
         run: npm ci && npm run build && npm run redis && npm run found -- --again
         env: { RAFT_CHAOS_CHROMIUM: /usr/bin/google-chrome }
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
@@ -90,7 +90,7 @@ jobs:
             bench/found/results
             runs/found
 
-  # A correct system that is not valid, or a broken one that is not invalid, fails the night.
+  # Fails if a correct system is not valid, or a broken one is not invalid.
   accuracy:
     runs-on: ubuntu-latest
     timeout-minutes: 60

@@ -36,7 +36,7 @@ const selected = cases.filter(
 );
 
 const startMs = Date.now();
-// A swarm uses all cores. Containers mostly wait, but a busy machine makes their verdicts unknown, so they do not run beside a swarm.
+// A swarm uses all cores. Containers mostly wait, but a busy machine makes their verdicts unknown, so they do not run concurrently with a swarm.
 const simulated = await runAll(selected, 'sim', 1);
 const inDocker = await runAll(values['no-docker'] ? [] : selected.filter(({ docker }) => docker), 'docker', 2);
 
@@ -118,7 +118,7 @@ function outcomeOf({ status, stdout, stderr }) {
   const outcome = outcomes[status];
   if (result.notValid === undefined) return { outcome, detail: result.summary };
   const example = result.notValid.find(({ valid }) => valid === false) ?? result.notValid[0];
-  const counts = `${result.valid} of ${result.made} runs valid`;
+  const counts = `${result.valid} of ${result.completed} runs valid`;
   return { outcome, detail: example === undefined ? counts : `${counts}; seed ${example.seed}: ${example.summary}` };
 }
 

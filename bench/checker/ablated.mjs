@@ -1,5 +1,5 @@
 /**
- * Benchmarks of the linearizability checker for `bench/ablate.mjs`. Prints the processor time of one check in milliseconds.
+ * Benchmarks of the linearizability checker for `bench/ablate.mjs`. Prints the CPU time of one check in milliseconds.
  *
  *   node bench/checker/ablated.mjs appends dist
  */

@@ -3,11 +3,10 @@
  *
  *   npm run build && node bench/checker/append.mjs [--large] [--rounds 5]
  *
- * The histories are made by generate-append.mjs,
- * and each is judged in a process of its own. Elle's figures (commit 0b49a46, Java 17, two cores, 2026-11-23, reading excluded) were
- * measured elsewhere, on the same histories. Reading is told apart. `--large` adds a million transactions, once from an
- * array of operations, and once by the command `raft-chaos check`, which judges them as it reads, its start-up included;
- * beside it stands what reading alone takes.
+ * The histories come from generate-append.mjs, and each is checked in a separate process. Elle's figures (commit 0b49a46, Java 17, two
+ * cores, 2026-11-23, parsing excluded) were measured elsewhere, on the same histories. Parsing is timed separately. `--large` adds a million
+ * transactions, once from an array of operations, and once through `raft-chaos check`, which streams them. That time includes startup, and
+ * is shown next to the time for parsing alone.
  */
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -103,10 +102,10 @@ function print(name, { readMs, checks, valid, reason, peakMb, largest }, referen
   const best = later[0] ?? first;
   log(`\n${name}: ${valid === true ? 'valid' : reason}; largest component ${largest}`);
   log(
-    `  reading ${seconds(readMs)} s; first check ${seconds(first.wallMs)} s (processors ${seconds(first.cpuMs)} s); peak memory ${peakMb} MB`,
+    `  reading ${seconds(readMs)} s; first check ${seconds(first.wallMs)} s (CPU ${seconds(first.cpuMs)} s); peak memory ${peakMb} MB`,
   );
   if (later.length > 0)
-    log(`  later checks, the best of ${later.length}: ${seconds(best.wallMs)} s (processors ${seconds(best.cpuMs)} s)`);
+    log(`  later checks, the best of ${later.length}: ${seconds(best.wallMs)} s (CPU ${seconds(best.cpuMs)} s)`);
   if (reference === undefined) return;
   const theirs = reference.later ?? reference.first;
   const runs =
@@ -134,15 +133,15 @@ async function main() {
     const snapshot = generated('snapshot.jsonl', '100000', '20', '--isolation', 'snapshot');
     print('100,000 transactions, serializable', await inOwnProcess({ path: serializable, rounds }), elle.serializable);
     print('100,000 transactions, snapshot isolation', await inOwnProcess({ path: snapshot, rounds }), elle.snapshot);
-    print('10,000 transactions in one circle', await inOwnProcess({ kind: 'ring', count: 10_000, rounds: 3 }));
+    print('10,000 transactions in one cycle', await inOwnProcess({ kind: 'ring', count: 10_000, rounds: 3 }));
     if (!values.large) return;
     const million = generated('million.jsonl', '1000000', '20');
     print('1,000,000 transactions, serializable', await inOwnProcess({ path: million, rounds: 2 }), elle.million);
     const reading = await inOwnProcess({ kind: 'reading', path: million });
     const command = await inOwnProcess({ kind: 'command', path: million });
     log(
-      `\nraft-chaos check of the same, in all: exit status ${command.status} after ${seconds(command.wallMs)} s ` +
-        `(processors ${seconds(command.cpuMs)} s, of which reading alone takes ${seconds(reading.cpuMs)} s); peak memory ${command.peakMb} MB`,
+      `\nraft-chaos check of the same history, end to end: exit status ${command.status} after ${seconds(command.wallMs)} s ` +
+        `(CPU ${seconds(command.cpuMs)} s, of which parsing takes ${seconds(reading.cpuMs)} s); peak memory ${command.peakMb} MB`,
     );
   } finally {
     rmSync(directory, { recursive: true });

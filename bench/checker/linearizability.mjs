@@ -68,8 +68,8 @@ async function check(path, modelName) {
 function compare() {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-bench-'));
   const porcupine = buildPorcupine(folder);
-  print(`load of the machine: ${loadavg()[0].toFixed(1)}; Node ${process.version}; milliseconds`);
-  if (porcupine === null) print('no Go toolchain: of Porcupine only what the corpus reports of another day (*)');
+  print(`load average: ${loadavg()[0].toFixed(1)}; Node ${process.version}; milliseconds`);
+  if (porcupine === null) print('no Go toolchain: showing the Porcupine figures published with the corpus (*)');
   print(row('history', 'verdict', 'read', 'first', 'best', 'Porcupine first', 'best', 'ours/its first', 'best/best'));
   for (const benchmark of generated.filter(({ words: args }) => args.includes(values.only))) {
     const path = join(folder, `${benchmark.words.replaceAll(' ', '_')}.jsonl`);

@@ -1,11 +1,11 @@
 /**
- * How fast histories are read, and in what memory.
+ * Benchmarks the speed and memory usage of history parsing.
  *
  *   npm run build && node bench/checker/reading.mjs [operations]
  *
- * Writes a history of so many operations (a million unless given; two lines each) to the temporary directory, as JSONL and as
- * Jepsen's EDN, and reads each in a process of its own. Beside it stands a bare loop over the same JSONL: the file in pieces
- * of a megabyte, JSON.parse a line, nothing kept or checked. Prints seconds, the ratio, and the most memory that was taken.
+ * Writes a history (by default a million operations, two lines each) to the temporary directory, as JSONL and as Jepsen's EDN, and parses
+ * each in a separate process. The baseline is a bare loop that reads the JSONL in 1 MB chunks and calls JSON.parse on each line. Prints
+ * seconds, the ratio to the baseline, and peak memory.
  */
 import { spawnSync } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, readSync, rmSync, statSync, writeSync } from 'node:fs';
@@ -62,7 +62,7 @@ function bareLoop(path) {
 
 const readers = { 'bare JSON.parse': bareLoop, readHistory: (path) => readHistory(path).operations.length };
 
-/** One measurement, in a process of its own. */
+/** One measurement, in a separate process. */
 function measure(reader, path) {
   const startedMs = performance.now();
   const count = readers[reader](path);

@@ -4,7 +4,7 @@
  *   npm run build && node bench/checker/registers.mjs [--transactions 100000] [--rounds 3] [--dist FOLDER]
  *
  * The strict store runs each transaction at one moment within its call. The causal store has five replicas, each with ten
- * sessions; they exchange transactions now and then, and the last writer wins. `--dist` names the build of another commit,
+ * sessions; they exchange transactions periodically, and the last writer wins. `--dist` names the build of another commit,
  * to compare the two on the same histories. Each history is checked in a separate process.
  */
 import { fork } from 'node:child_process';

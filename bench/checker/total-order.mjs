@@ -1,13 +1,11 @@
 /**
- * How fast total order broadcast is judged.
+ * Benchmarks the total order broadcast checker.
  *
  *   npm run build && node --max-old-space-size=8192 bench/checker/total-order.mjs [messages]
  *
- * Five nodes, so many messages (a million unless given), each broadcast and acknowledged by one of ten clients, and read from
- * every node in pieces of a hundred: five million deliveries. One node is restarted half-way and read from its beginning
- * again. Judged once as it is, and once with a node that lost two messages early on, so that all its later positions differ.
- * Beside it stands a bare pass over the same operations, which looks each delivered message up in one Map. Prints seconds
- * and the ratio.
+ * Ten clients broadcast the messages (by default a million), which are read from each of five nodes in batches of 100. One node restarts
+ * halfway and is read again from the start. Checks a valid history, and one in which a node lost two early messages, so that all its later
+ * positions differ. The baseline is a bare pass that looks up each delivered message in a Map. Prints seconds and the ratio.
  */
 import { checkTotalOrder } from '../../dist/checker/total-order.js';
 
@@ -39,7 +37,7 @@ function historyOf(messages, isSplit) {
   return history;
 }
 
-/** The least work of any checker: each operation is looked at, and each delivered message is found. */
+/** The baseline: visits each operation, and looks up each delivered message. */
 function barePass(history) {
   const positions = new Map();
   let agreeing = 0;
@@ -72,7 +70,7 @@ for (const isSplit of [false, true]) {
   const judged = bestOf(() => checkTotalOrder(history));
   const { valid, stats } = judged.result;
   process.stdout.write(
-    `${isSplit ? 'one node split' : 'as it should be'}: judged ${judged.seconds.toFixed(2)} s (${valid}; ${stats.deliveries} deliveries), ` +
+    `${isSplit ? 'one node diverges' : 'valid history'}: checked in ${judged.seconds.toFixed(2)} s (${valid}; ${stats.deliveries} deliveries), ` +
       `bare pass ${bare.seconds.toFixed(2)} s, ratio ${(judged.seconds / bare.seconds).toFixed(2)}\n`,
   );
 }

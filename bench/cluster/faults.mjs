@@ -1,5 +1,5 @@
-// Inflicts each fault of disks, power and clocks on one node of five systems in Docker, under load, and writes docs/fault-table.md: the evidence,
-// the time to apply and to undo each fault, and what the launcher costs. With names, only the rows of these systems are made anew.
+// Injects each disk, power and clock fault into one node of five systems in Docker, under load, and writes docs/fault-table.md: the evidence,
+// the time to inject and to heal each fault, and the launcher's overhead. With names, only the rows of these systems are regenerated.
 // Needs `npm run build`; takes about two minutes for each system; exits with 1 if a node does not serve again after a fault.
 //
 //   node bench/cluster/faults.mjs [--page FILE] [etcd|redis|postgres|mongodb|raft ...]
@@ -26,7 +26,7 @@ const systems = {
   mongodb: { workload: 'set', systemOptions: { write: 'majority' } },
   raft: { workload: 'set' },
 };
-/** The faults that share a cluster, by the calls that the launcher intercepts for them. A flipped bit comes last, because it may do lasting harm. */
+/** The faults that share a cluster, by the calls that the launcher intercepts for them. A flipped bit comes last, because it may cause permanent corruption. */
 const groups = {
   nothing: {},
   disks: {
@@ -34,7 +34,7 @@ const groups = {
     power: 'power',
     full: 'disk:fault=full',
     eio: 'disk:fault=eio',
-    flip: 'disk:fault=flip',
+    bitflip: 'disk:fault=bitflip',
   },
   clocks: { jump: 'clock:fault=jump:jump=1h', drift: 'clock:fault=drift' },
 };
@@ -95,7 +95,15 @@ async function underLoad(name, nemeses, work) {
     enter = (phase) => phase === 'running' && resolve();
   });
   const load = { ...options, nemeses: [], recoveryTimeoutMs: 10_000 };
-  const ended = executeRun({ options: load, definitions, cluster, record, interrupt, enter, begun: () => {} });
+  const ended = executeRun({
+    options: load,
+    definitions,
+    cluster,
+    record,
+    interrupt,
+    onPhase: enter,
+    onStart: () => {},
+  });
   try {
     await Promise.race([running, ended]);
     await sleep(warmUpMs);
@@ -106,7 +114,7 @@ async function underLoad(name, nemeses, work) {
   }
 }
 
-/** The processor time of the node and its agent for each write, and the median time that a write takes. */
+/** The CPU time of the node and its agent for each write, and the median time that a write takes. */
 async function costOf({ runId, successes }) {
   const containers = await docker.listContainers({ filters: { label: [`${labelNames.run}=${runId}`] } });
   const usedMs = async () => {
@@ -120,7 +128,7 @@ async function costOf({ runId, successes }) {
   return `${((afterMs - beforeMs) / writes.length).toFixed(1)} / ${tookMs[writes.length >> 1].toFixed(1)}`;
 }
 
-/** Inflicts a fault as a run does. Returns its evidence and its times, which leave out the search for evidence. */
+/** Injects a fault as a run does. Returns its evidence and its times, which leave out the search for evidence. */
 async function inflicted({ cluster, successes }, spec) {
   const context = { random: seededRandom(1), nodes: cluster.nodes };
   const { timed, takeMs } = timedCluster(cluster);
@@ -142,9 +150,9 @@ async function inflicted({ cluster, successes }, spec) {
   return [`${effect}${shortened(evidence)}`, applyMs, undoMs, servedAfter];
 }
 
-/** Wraps a cluster to add up the time of the calls that apply and undo faults. `takeMs` returns the sum since it was last called. */
+/** Wraps a cluster to add up the time of the calls that inject and heal faults. `takeMs` returns the sum since it was last called. */
 function timedCluster(cluster) {
-  const acting = ['impair', 'mend', 'flipBit', 'cut', 'set', 'kill', 'restart'];
+  const acting = ['impair', 'heal', 'flipBit', 'cut', 'set', 'kill', 'restart'];
   let sumMs = 0;
   const wrapped = (part) =>
     new Proxy(part, {
@@ -168,7 +176,7 @@ function timedCluster(cluster) {
   return { timed: wrapped(cluster), takeMs };
 }
 
-/** Picks the telling parts of the evidence: the harness's measurement, and the node's own words. */
+/** Extracts the key evidence: the harness's measurement, and the node's error message. */
 function shortened(evidence) {
   const measured =
     /[\d.]+ ms for each|refused \d+ of \d+|lost \d+ unsynced writes|byte \d+ of \S+|jumped by -?[1-9][\d.]* s|(?!1\.0|0\.9)\b\d\.\d+ times/;
@@ -195,20 +203,20 @@ function rowsOf(section) {
 function writePage() {
   writeFileSync(
     values.page,
-    `# Disks, power and clocks of five systems
+    `# Disk, power and clock faults on five systems
 
-\`node bench/cluster/faults.mjs\` wrote this page on ${availableParallelism()} cores. Each fault hit a single node in Docker for ${faultMs / 1000} s, under ${rate} operations a second.
-Times are milliseconds. **serves** counts from the undoing to the next acknowledged write. **none seen** means that the node did not notice the fault.
+\`node bench/cluster/faults.mjs\` generated this page on ${availableParallelism()} cores. Each fault hit a single node in Docker for ${faultMs / 1000} s, under ${rate} operations a second.
+Times are milliseconds. **recovery** is the time from healing to the next acknowledged write. **none seen** means that the node did not notice the fault.
 
-| system | fault | evidence | apply | undo | serves |
+| system | fault | evidence | inject | heal | recovery |
 | --- | --- | --- | --- | --- | --- |
 ${[...faultRows.values()].flat().join('\n')}
 
 ## Cost
 
-Milliseconds for a write while no fault is in force: processor time of node and agent / median latency. A load above the number of cores inflates all latencies.
+Milliseconds per write while no fault is active: CPU time of node and agent / median latency. A load above the number of cores inflates all latencies.
 
-| system | plain | with \`disk\` or \`power\` | with \`clock\` | machine's load |
+| system | plain | with \`disk\` or \`power\` | with \`clock\` | load average |
 | --- | --- | --- | --- | --- |
 ${[...costRows.values()].flat().join('\n')}
 `,

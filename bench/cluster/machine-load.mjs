@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 /**
- * Keeps the machine busy: `busy` processes that compute, and `writers` that write 64 MiB again and again and wait for the
- * disk each time. Returns how to end it. If this process dies without that, the load ends by itself within seconds.
+ * Generates load: `busy` CPU-bound processes, and `writers` that repeatedly write and sync 64 MiB. Returns a function that stops the
+ * load. If this process dies first, the load stops within seconds.
  *
- * Linux shares the processors among sessions and containers first, and only then among the processes of each. So
- * `sessions`, which the processes are spread over, decides how little is left for the cluster.
+ * Linux divides CPU time among sessions and containers first, and only then among their processes. So `sessions`, the number of sessions
+ * that the processes are spread over, determines how much is left for the cluster.
  */
 export function startLoad({ busy, writers, sessions }) {
   const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-load-'));
@@ -26,7 +26,7 @@ export function startLoad({ busy, writers, sessions }) {
     if (isOver) return;
     isOver = true;
     process.off('exit', stop);
-    // A session of its own is a process group of its own, which is killed as a whole.
+    // A new session is also a new process group, which is killed as a whole.
     for (const { pid } of leaders) process.kill(-pid, 'SIGKILL');
     rmSync(directory, { recursive: true, force: true, maxRetries: 50, retryDelay: 100 });
   };

@@ -1,13 +1,13 @@
 /**
- * Runs against Docker while the machine has far more to do than it can: no verdict may blame the cluster for that.
+ * Runs tests in Docker on an overloaded machine, which must not cause false positives.
  *
  *   npm run build
  *   node bench/cluster/starved.mjs [--runs 20] [--time-limit 30] [--busy 40] [--writers 2] [--sessions 40] [--pause 0]
  *   node bench/cluster/starved.mjs --runs 10 --bug lost-ack
  *
- * Without a bug, no run may be invalid, at least half must be valid, and each unknown one must name the machine. With a
- * bug, every run must be invalid. The load lasts only while a run does; `--pause` is the rest between two runs in
- * seconds. The words after `--` go to `raft-chaos run`. The status is 0 if all of this holds, else 1.
+ * Without a bug, no run may be invalid, at least half must be valid, and each unknown one must blame the machine. With a
+ * bug, every run must be invalid. The load lasts only while a run does; `--pause` is the delay between two runs in
+ * seconds. Arguments after `--` are passed to `raft-chaos run`. The exit status is 0 if all of this holds, else 1.
  */
 import { spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
@@ -37,7 +37,7 @@ let stopLoad = () => undefined;
 let running = null;
 let isStopping = false;
 
-// A run that is asked to end removes its containers before it does, and is judged like the others.
+// An interrupted run removes its containers before it exits, and is checked like the others.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.on(signal, () => {
     isStopping = true;
@@ -72,7 +72,7 @@ for (let run = 1; run <= Number(values.runs) && !isStopping; run++) {
 }
 
 const inWords = Object.entries(verdicts).map(([verdict, count]) => `${count} ${verdict}`);
-print(`${inWords.join(', ')}; ${unexplained} unknown that do not name the machine`);
+print(`${inWords.join(', ')}; ${unexplained} unknown that do not blame the machine`);
 const total = Number(values.runs);
 const isAsItShouldBe =
   values.bug === undefined
@@ -83,7 +83,7 @@ process.exitCode = isAsItShouldBe ? 0 : 1;
 async function raftChaos(...options) {
   const fixed = ['run', '--backend', 'docker', '--json', '--runs-dir', runsDirectory];
   const command = [join(project, 'dist/cli/main.js'), ...fixed, ...options];
-  // Of its own process group, so that a Ctrl-C reaches it once, by way of the handler above.
+  // Use a separate process group, so that Ctrl-C reaches it only once, through the handler above.
   running = spawn(process.execPath, command, { detached: true });
   let [output, errors] = ['', ''];
   running.stdout.on('data', (text) => (output += text));

@@ -25,17 +25,17 @@ export function optionWords(options) {
 }
 
 /**
- * The seed of a row's run at a zero-based place. A swarm takes one seed for each simulation, so swarms begin far enough apart to share none. A row
- * without settings takes only the seeds that choose its default plan.
+ * The seed of a row's run at a zero-based index. A swarm takes one seed for each simulation, so swarms begin far enough apart to share none. A row
+ * without settings takes only the seeds that choose its profile.
  */
 export function seedOf(row, place) {
-  return row.settings === undefined ? (row.plan ?? 1) + place * defaultRuns : 1 + place * (row.simulations ?? 1);
+  return row.settings === undefined ? (row.profile ?? 1) + place * defaultRuns : 1 + place * (row.simulations ?? 1);
 }
 
-/** The seeds of `--seed 1 --seeds 5`, the most promising first. A swarm stops at its first failure. Runs in Docker do not, so they are made one by one. */
-export function defaultSeeds({ simulations, plan = 1 }) {
+/** The seeds of `--seed 1 --seeds 5`, the most promising first. A swarm stops at its first failure. Runs in Docker do not, so they are started one by one. */
+export function defaultSeeds({ simulations, profile = 1 }) {
   if (simulations !== undefined) return [1];
-  return [...new Set([plan, ...Array.from({ length: defaultRuns }, (_, place) => place + 1)])];
+  return [...new Set([profile, ...Array.from({ length: defaultRuns }, (_, place) => place + 1)])];
 }
 
 /** Returns the stored runs of each part, without those of a command that the row no longer has. */

@@ -13,7 +13,7 @@ export async function takePicture(report, kinds) {
     await page.goto(pathToFileURL(report).href);
     const kind = page.locator('summary .kind', { hasText: new RegExp(`^(${kinds.join('|')})$`) });
     const anomaly = page.locator('details.anomaly[open]', { has: kind }).first();
-    // The story of a run that was not shrunk may fill pages. Then the picture shows the operations that prove the anomaly instead, or, for a
+    // The explanation of a run that was not shrunk may fill pages. Then the picture shows the operations that prove the anomaly instead, or, for a
     // crash, the last steps.
     await anomaly.evaluate((element, most) => {
       const story = element.querySelector('.story');
@@ -23,7 +23,7 @@ export async function takePicture(report, kinds) {
     }, viewport.height);
     const box = await anomaly.boundingBox();
     const clip = { ...box, height: Math.min(box.height, viewport.height), scale: 1 };
-    // Playwright itself only makes PNG and JPEG, which are three times as large.
+    // Playwright itself only produces PNG and JPEG, which are three times as large.
     const session = await page.context().newCDPSession(page);
     const wanted = { format: 'webp', quality: 40, clip, captureBeyondViewport: true };
     return Buffer.from((await session.send('Page.captureScreenshot', wanted)).data, 'base64');

@@ -1,7 +1,7 @@
 // The rows of docs/found.md.
 //
 //   name         names the row's results and its picture
-//   system       with its version; the first word tells systems apart
+//   system       with its version; the first word identifies the system
 //   anomaly      in one sentence
 //   kinds        the kinds of anomalies that count as a find
 //   report       a public report, if one is known, and `standing`: what the behaviour is by that report
@@ -9,9 +9,9 @@
 //                what default runs get too; they get the workload without its options
 //   correction   the options by which the control differs
 //   settings     the faults and the load, which default runs do not get
-//   plan         the seed of the default run that is tried first, 1 to 5; without settings, that run is the row's command
-//   isKeptApart  the row was added after the default plans were made, and neither they nor its module were tuned for default runs to find it
-//   simulations  makes each run a swarm of so many simulations, instead of a run in Docker
+//   profile         the seed of the default run that is tried first, 1 to 5; without settings, that run is the row's command
+//   isKeptApart  the row was added after the profiles were made, and neither they nor its module were tuned for default runs to find it
+//   simulations  makes each run a swarm of this many simulations, instead of a run in Docker
 
 const lost = ['lost'];
 const cycles = ['lost-update', 'G-single', 'internal'];
@@ -26,7 +26,7 @@ const notes = {
   workload: 'examples/whole-notes.ts',
   kinds: ['node-crash', 'no-recovery'],
   correction: { writer: 'write-file-atomic' },
-  // Drawn faults may keep the only node down for most of a run, which is then too little to judge.
+  // Random faults may keep the only node down for most of a run, which leaves too few operations to check.
   settings: `--nemesis power:every=4:for=1 ${shortLoad}`,
   simulations: 10,
 };
@@ -47,14 +47,14 @@ export const rows = [
   {
     ...mongodb,
     name: 'mongodb-reads',
-    anomaly: 'A deposed primary answers reads with old values, even if writes wait for a majority.',
+    anomaly: 'A deposed primary serves stale reads, even if writes wait for a majority.',
     kinds: ['stale-read'],
     report: 'https://aphyr.com/posts/322-jepsen-mongodb-stale-reads',
     standing: 'unsafe default',
     workload: 'register',
     options: { version: '4.2.6', write: 'majority' },
     correction: { read: 'linearizable' },
-    plan: 1,
+    profile: 1,
   },
   {
     ...mongodb,
@@ -65,7 +65,7 @@ export const rows = [
     standing: 'unsafe default',
     workload: 'append',
     correction: { read: 'snapshot', write: 'majority' },
-    plan: 1,
+    profile: 1,
   },
   {
     ...postgres,
@@ -79,7 +79,7 @@ export const rows = [
     options: { version: '12.3' },
     correction: { version: 'debian' },
     settings: '--nemesis none --rate 2000 --concurrency 20 --readers 0 --time-limit 90',
-    plan: 2,
+    profile: 2,
   },
   {
     ...postgres,
@@ -91,7 +91,7 @@ export const rows = [
     standing: 'documented',
     options: { isolation: 'repeatable-read', model: 'repeatable-read' },
     correction: { isolation: 'serializable' },
-    plan: 1,
+    profile: 1,
   },
   {
     ...postgres,
@@ -103,7 +103,7 @@ export const rows = [
     standing: 'documented',
     options: { synchronous_commit: 'off' },
     correction: { synchronous_commit: 'on' },
-    plan: 1,
+    profile: 1,
   },
   {
     name: 'mysql',
@@ -115,7 +115,7 @@ export const rows = [
     module: 'systems/mysql.ts',
     workload: 'append',
     correction: { isolation: 'serializable' },
-    plan: 1,
+    profile: 1,
   },
   {
     name: 'mariadb',
@@ -141,12 +141,12 @@ export const rows = [
     options: { version: '2.10.20' },
     correction: { version: '2.12.1' },
     settings: '--nemesis kill:target=all:at=3:for=1 --time-limit 20',
-    plan: 4,
+    profile: 4,
   },
   {
     name: 'nats-power',
     system: 'NATS 2.12.1',
-    anomaly: 'By default it syncs every two minutes, so a power cut loses messages that it called persisted.',
+    anomaly: 'By default it syncs every two minutes, so a power cut loses messages that it acknowledged as persisted.',
     kinds: lost,
     report: 'https://github.com/nats-io/nats-server/issues/7564',
     standing: 'unsafe default',
@@ -169,26 +169,26 @@ export const rows = [
     // Debian's 3.4.23 still has the bug, and conda-forge has no later version.
     correction: { renew: 'always' },
     settings: '--nemesis none --rate 2 --op-timeout 15 --time-limit 20',
-    plan: 2,
+    profile: 2,
   },
   {
     ...etcd,
     name: 'etcd-lease',
     system: 'etcd 3.4.23',
-    anomaly: 'Writes under a lock are lost, because its lease expires while the owner goes on.',
+    anomaly: 'Writes under a lock are lost, because its lease expires while the owner continues.',
     kinds: lost,
     report: 'https://jepsen.io/analyses/etcd-3.4.3',
     standing: 'by design',
     workload: 'set',
     options: { sets: 'locked' },
     correction: { sets: 'fenced' },
-    plan: 3,
+    profile: 3,
   },
   {
     ...etcd,
     name: 'etcd-reads',
     system: 'etcd 3.4.23',
-    anomaly: 'A member that is cut off answers serializable reads with old values.',
+    anomaly: 'A partitioned member serves stale serializable reads.',
     kinds: ['stale-read'],
     report: 'https://etcd.io/docs/v3.5/learning/api_guarantees/',
     standing: 'documented',
@@ -200,7 +200,7 @@ export const rows = [
   {
     name: 'consul',
     system: 'Consul 1.7.3',
-    anomaly: 'In its stale mode, servers answer reads with old values.',
+    anomaly: 'In its stale mode, servers serve stale reads.',
     kinds: ['stale-read'],
     report: 'https://developer.hashicorp.com/consul/api-docs/features/consistency',
     standing: 'documented',
@@ -209,12 +209,12 @@ export const rows = [
     // The default mode has stale reads too, just after a leader's pause, but too few runs show them for a nightly job.
     options: { reads: 'stale' },
     correction: { reads: 'consistent' },
-    plan: 1,
+    profile: 1,
   },
   {
     name: 'dqlite',
     system: 'dqlite 1.11.1',
-    anomaly: 'A deposed leader answers reads with old values.',
+    anomaly: 'A deposed leader serves stale reads.',
     kinds: ['stale-read'],
     report: 'https://github.com/canonical/go-dqlite/issues/207',
     standing: 'documented',
@@ -223,20 +223,20 @@ export const rows = [
     correction: { before: 'write' },
     // A leader that is cut off often steps down before its successor is elected, so it takes many partitions.
     settings: '--nemesis partition:shape=isolate-leader:every=8:for=6 --time-limit 80',
-    plan: 5,
+    profile: 5,
     isKeptApart: true,
   },
   {
     name: 'zookeeper',
     system: 'ZooKeeper 3.8.0',
-    anomaly: 'A server that lags or is cut off answers reads with old values.',
+    anomaly: 'A lagging or partitioned server serves stale reads.',
     kinds: ['stale-read'],
     report: 'https://zookeeper.apache.org/doc/current/zookeeperInternals.html#sc_consistency',
     standing: 'documented',
     module: 'systems/zookeeper.ts',
     workload: 'register',
     correction: { before: 'write' },
-    plan: 1,
+    profile: 1,
     isKeptApart: true,
   },
   {
@@ -250,7 +250,7 @@ export const rows = [
     workload: 'queue',
     options: { queue: 'mirrored', partitions: 'autoheal' },
     correction: { queue: 'quorum', partitions: 'pause_minority' },
-    plan: 1,
+    profile: 1,
   },
   {
     name: 'redis-sentinel',
@@ -290,7 +290,7 @@ export const rows = [
     options: { version: '1.1.0' },
     correction: { version: '7.10.2' },
     settings: '--nemesis partition:shape=isolate-leader:every=10:for=5 --time-limit 45',
-    plan: 1,
+    profile: 1,
     isKeptApart: true,
   },
   {
@@ -305,7 +305,7 @@ export const rows = [
     options: { version: '3.8.3' },
     correction: { version: '3.12.13' },
     settings: '--nemesis partition:shape=isolate-one:at=3:for=10 --time-limit 20',
-    plan: 1,
+    profile: 1,
     isKeptApart: true,
   },
   {
@@ -337,7 +337,7 @@ export const rows = [
   {
     name: 'bullmq',
     system: 'bullmq 6.9.0',
-    anomaly: 'A job runs to its end twice if its worker is cut off from Redis.',
+    anomaly: 'A job completes twice if its worker is partitioned from Redis.',
     kinds: ['duplicated'],
     report: 'https://github.com/taskforcesh/bullmq/issues/439',
     standing: 'by design',
@@ -350,7 +350,7 @@ export const rows = [
   {
     name: 'redlock',
     system: 'redlock 4.2.0',
-    anomaly: 'An owner that was held up overwrites what later owners of its lock wrote.',
+    anomaly: 'A paused owner overwrites what later owners of its lock wrote.',
     kinds: lost,
     report: 'https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html',
     standing: 'by design',
@@ -363,7 +363,7 @@ export const rows = [
   {
     name: 'safe-redis-leader',
     system: 'safe-redis-leader 0.0.6',
-    anomaly: 'A leader that is cut off from Redis goes on leading beside its successor.',
+    anomaly: 'A leader that is partitioned from Redis keeps leading alongside its successor.',
     kinds: ['two-leaders'],
     module: 'examples/leaders.ts',
     workload: 'examples/one-leader.ts',
@@ -374,7 +374,7 @@ export const rows = [
   {
     name: 'liferaft',
     system: '@markwylde/liferaft 1.4.0',
-    anomaly: 'After a partition, a node commits its own entry in the place of an acknowledged one.',
+    anomaly: 'After a partition, a node commits its own entry in place of an acknowledged one.',
     kinds: lost,
     module: 'examples/liferaft.ts',
     workload: 'set',

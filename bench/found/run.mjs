@@ -1,6 +1,6 @@
-// Finds the known bugs of rows.mjs again, runs their controls, and writes docs/found.md. Each run is stored as soon as it has ended, and is not made
-// again, so a call goes on where an earlier one stopped. Calls for different rows may run side by side. NAME chooses rows, `--part` some of
-// bug, control and defaults, and `--again` first forgets all stored runs of these rows.
+// Reproduces the known bugs in rows.mjs, runs their controls, and writes docs/found.md. Each run is stored as soon as it has ended, and is not
+// repeated, so an invocation resumes where an earlier one stopped. Invocations for different rows may run concurrently. NAME selects rows, `--part` some of
+// bug, control and defaults, and `--again` first deletes all stored runs of these rows.
 // Needs `npm run build`, `npm run redis`, Docker, micromamba, Go, Maven and Chromium. Exits with 1 if a bug is not found, if a control is missing or not valid,
 // or if default runs find too few of all rows.
 //
@@ -17,7 +17,7 @@ import { rows } from './rows.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const parts = { bug: measureBug, control: measureControl, defaults: measureDefaults };
-/** The least number of rows that default runs must find. It is a few less than they usually find, because a race may be missed by chance. */
+/** The minimum number of rows that default runs must find. It is a few less than they usually find, because a race may be missed by chance. */
 const leastByDefault = 20;
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -48,7 +48,7 @@ for (const row of rows.filter(({ name }) => positionals.length === 0 || position
   try {
     for (const part of values['page-only'] ? [] : values.part) await parts[part](row);
   } catch (error) {
-    // A failure of the harness says nothing about the row. It is not stored, so the next call makes that run again.
+    // A failure of the harness says nothing about the row. It is not stored, so the next invocation repeats that run.
     problems.push(`${row.name}: ${error.message}`);
   }
   problems.push(...problemsOf(row));
@@ -77,7 +77,7 @@ function measureControl(row) {
   for (let place = 0; place < Number(values.controls); place++) runOf(row, 'control', seedOf(row, place));
 }
 
-/** Makes default runs until one finds the bug. */
+/** Performs default runs until one finds the bug. */
 function measureDefaults(row) {
   for (const seed of defaultSeeds(row)) {
     if (isFind(row, runOf(row, 'default', seed))) runOf(row, 'defaultControl', seed);
@@ -93,7 +93,7 @@ function problemsOf(row) {
   const { bug, control, defaultControl } = measuredOf(row, storedOf(row));
   const isMissed = bug.length > 0 && !bug.some((run) => isFind(row, run));
   const lacksControl = bug.length > 0 && control.length === 0 && values.part.includes('control');
-  // A default plan may leave a slow control too few operations to be judged. The row then gets no credit for that plan.
+  // A profile may leave a slow control too few operations to check. The row then gets no credit for that profile.
   const alarms = defaultControl.filter(({ valid }) => valid === false);
   const notValid = [...control.filter(({ valid }) => valid !== true), ...alarms];
   return [
@@ -103,7 +103,7 @@ function problemsOf(row) {
   ];
 }
 
-/** Returns the stored run, or makes and stores it. Only a new run has a `folder`. */
+/** Returns the stored run, or performs and stores it. Only a new run has a `folder`. */
 function runOf(row, part, seed) {
   const command = commandOf(row, part);
   const measured = measuredOf(row, storedOf(row));
@@ -136,8 +136,8 @@ function execute(command, seed, runsDirectory) {
   return {
     ...{ command, seed, valid },
     kinds: [...new Set(runs.flatMap(({ anomalies }) => anomalies.map(({ kind }) => kind)))].join(' '),
-    summary: (runs[0]?.summary ?? `${answer.made} simulations are valid.`).slice(0, 300),
-    simulations: answer.made,
+    summary: (runs[0]?.summary ?? `${answer.completed} simulations are valid.`).slice(0, 300),
+    simulations: answer.completed,
     seconds: Math.round((Date.now() - (answer.folder === undefined ? startMs : clusterStartMs(answer))) / 1000),
     loadPerCore: Math.round(loadavg()[0] / availableParallelism()),
     day: new Date().toISOString().slice(0, 10),
@@ -171,7 +171,7 @@ function pictureOf({ name }) {
   return join(dirname(values.page), 'found', `${name}.webp`);
 }
 
-/** Writes a file so that a call that runs beside this one never reads half of it. */
+/** Writes a file atomically, so that a concurrent invocation never reads a partial file. */
 function writeWhole(file, content) {
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(`${file}.${process.pid}`, content);

@@ -1,5 +1,5 @@
-// Our model checker beside raft-lite's (Rust, stateright), in turns on the same machine: states a second, and time to the
-// same depth. Needs cargo, and `npm run build`. Both may use all cores.
+// Compares our model checker with raft-lite's (Rust, Stateright) in alternating runs on the same machine: states per second, and time to
+// reach the same depth. Needs cargo, and `npm run build`. Both may use all cores.
 //
 // States are those generated: the initial one, and one for each step, whether or not it was known already. Ours does not count
 // steps that change nothing, such as an old vote that is received. raft-lite's model does not recognize them, and counts a state
@@ -29,7 +29,7 @@ for (let round = 0; round < Number(values.rounds); round++) {
   for (const [at, { command }] of contenders.entries()) measured[at].push(measure(command));
 }
 
-print(`depth ${values.depth}, ${availableParallelism()} cores, the median of ${values.rounds} rounds in turns\n`);
+print(`depth ${values.depth}, ${availableParallelism()} cores, the median of ${values.rounds} alternating rounds\n`);
 print('| | states | unique | search, s | whole process, s | processor, s | states/s | states/processor s |');
 print('| --- | --- | --- | --- | --- | --- | --- | --- |');
 const medians = measured.map((runs) => ({
@@ -46,16 +46,14 @@ for (const [at, { states, unique, seconds, wall, processor }] of medians.entries
 }
 const [rust, plain, symmetric] = medians;
 const ratio = (a, b) => (a / b).toFixed(2);
-print(`\nstates a second, ours to raft-lite's: ${ratio(plain.states / plain.seconds, rust.states / rust.seconds)}`);
-print(`unique states a second: ${ratio(plain.unique / plain.seconds, rust.unique / rust.seconds)}`);
-print(
-  `generated states for each second of a processor: ${ratio(plain.states / plain.processor, rust.states / rust.processor)}`,
-);
+print(`\nstates per second, ours to raft-lite's: ${ratio(plain.states / plain.seconds, rust.states / rust.seconds)}`);
+print(`unique states per second: ${ratio(plain.unique / plain.seconds, rust.unique / rust.seconds)}`);
+print(`generated states per CPU second: ${ratio(plain.states / plain.processor, rust.states / rust.processor)}`);
 print(`time to the depth, ours with symmetry to raft-lite's: ${ratio(symmetric.seconds, rust.seconds)}`);
-print(`the same with starting and ending the process: ${ratio(symmetric.wall, rust.wall)}`);
+print(`the same including process startup and exit: ${ratio(symmetric.wall, rust.wall)}`);
 print(`the same without symmetry: ${ratio(plain.seconds, rust.seconds)}`);
 
-/** The output of a command, with its time and that of the processors, which the shell's `times` tells. */
+/** Returns a command's output, its wall-clock time, and its CPU time according to the shell's `times`. */
 function measure(command) {
   const started = process.hrtime.bigint();
   const output = execFileSync('sh', ['-c', '"$@"; echo; times', 'sh', ...command], {

@@ -6,7 +6,7 @@
  *   node bench/packages/run.mjs             all programs of this folder
  *   node bench/packages/run.mjs express pg  some of them
  *
- * The packages are installed in a temporary folder, or in FOLDER if that variable is set, which serves for other versions of Node.js again.
+ * The packages are installed in a temporary folder, or in FOLDER if that variable is set, which can be reused for other Node.js versions.
  */
 import { execFile, execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -70,9 +70,9 @@ async function runSimulated(file, server) {
     const stop = () => void (stops.delete(stop) && host.crash());
     stops.add(stop);
     return {
-      ...{ node, start: 1, cluster, ...host.start(), random: seededRandom(7), log, exit: stop },
+      ...{ node, incarnation: 1, cluster, ...host.start(), random: seededRandom(7), log, exit: stop },
       trace: { nowNs: () => world.clock.nowNs(), append: (text) => trace.push(text) },
-      ...{ onTerminate: () => undefined, notTried: () => undefined },
+      ...{ onTerminate: () => undefined, warn: () => undefined },
     };
   };
   const log = (line) => {
@@ -84,7 +84,7 @@ async function runSimulated(file, server) {
     file,
     environment,
     arguments: [],
-    start: 1,
+    incarnation: 1,
     exitsWhenIdle: true,
   });
   const serves = Promise.resolve(server?.simulated.simulate(machineOf('db', () => undefined)));

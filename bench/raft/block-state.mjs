@@ -1,9 +1,9 @@
 const pageBytes = 4096;
 
 /**
- * A state machine of so many megabytes, as StreamedStateMachine says, in pages as a database has them. Each message changes one page. A
- * snapshot holds the pages as they are: a page that changes before it was read is copied first. Pages are short, and those that are not
- * needed any more are used again, so that the copies do not keep the garbage collector busy.
+ * A `StreamedStateMachine` of a given size, divided into pages like a database. Each message changes one page. Snapshots are
+ * copy-on-write: a page that changes before the snapshot has read it is copied first. Pages are small and pooled, so that the copies
+ * do not load the garbage collector.
  */
 export function blockState(megabytes) {
   const pageCount = megabytes * 256;

@@ -64,7 +64,7 @@ export async function startRaft(directory) {
   );
 }
 
-/** Members of our library that this process can ask for their status, and start again with `restart`. */
+/** Starts nodes of our library. This process can query their status and `restart` them. */
 export async function startMembers(directory, ids, compaction, stateMegabytes = 0) {
   const ports = new Map();
   for (const id of ids) ports.set(id, { client: await freePort(), peer: await freePort() });
@@ -90,7 +90,7 @@ async function startMember(settings) {
     clientPort: settings.clientPort,
     process: child,
     startMs: ready.startMs,
-    /** `collected`: with its memory after a collection. `measures`: how long it was blocked is measured anew from now on. */
+    /** `collected`: also report memory usage after a garbage collection. `measures`: reset the event loop delay measurement. */
     status: async ({ collected = false, measures = false } = {}) => {
       child.send({ collected, measures });
       const [response] = await once(child, 'message');
@@ -109,7 +109,7 @@ export function leaderOf(members) {
   });
 }
 
-/** `spread`: clients in turn at each node, from a follower on, so that a single client is one of a follower. */
+/** `spread`: clients are assigned round-robin, starting at a follower, so that a single client connects to a follower. */
 function cluster(members, processes, leaderIndex, term) {
   const addresses = members.map(({ clientPort }) => ({ host, port: clientPort }));
   const followers = addresses.filter((_, at) => at !== leaderIndex);

@@ -1,16 +1,16 @@
 /**
- * Our Raft library beside etcd 3.4, in turns on the same machine and disk: three processes each, every message durable on
- * a majority (real fdatasync) before it is answered.
+ * Compares our Raft library with etcd 3.4 in alternating runs on the same machine and disk: three processes each, and every message is
+ * durable on a majority (real fdatasync) before it is acknowledged.
  *
  *   apt-get install --no-install-recommends etcd-server
  *   npm run build && node bench/raft/compare.mjs [--rounds 3] [--seconds 5] [--clients 1,64]
  *     [--bytes 100,10000,100000] [--placements leader,spread] [--warm-up 4]
  *
- * Both are reached over sockets, by a generator in a process of its own, whose share of the CPUs is told: etcd by gRPC
+ * Both are reached over sockets, by a load generator in a separate process, whose CPU usage is reported: etcd by gRPC
  * (Put of a value, etcd-client.mjs), ours by a length-prefixed protocol (broadcast of as many bytes, server.mjs). Each
  * client has one connection and one request in flight. All clients are at the leader, or they are spread over the nodes.
  * etcd also keeps its keys in a B+ tree on the disk, which it syncs ten times a second; our state machine counts and hashes.
- * On a busy machine the warm-up must be longer, for the compiler of ours is slowed down too.
+ * On a busy machine the warm-up must be longer, because JIT compilation is slower too.
  * Only one of the two runs at a time, on new data in each round; a figure is the median of the rounds. The bare disk is
  * measured in every round too: one small write with its fdatasync. Elections count from the first to the last message of a case.
  */
@@ -84,7 +84,7 @@ async function measureSystem({ name, start }, round) {
   }
 }
 
-/** One run of the generator, with the CPU time of it, of the servers and of all else on the machine meanwhile. */
+/** Runs the load generator once, and measures the CPU time of the generator, the servers and the rest of the machine. */
 async function measure(system, { pids, placements, term }, { bytes, clients, placement }, durationSeconds) {
   const settings = { system, addresses: placements[placement], clients, bytes, ...durationSeconds };
   const firstTerm = await term();
@@ -108,13 +108,15 @@ async function measure(system, { pids, placements, term }, { bytes, clients, pla
       const serversUs = (1e6 * serversS) / message.measured.operations;
       result = { ...message.measured, serversS, serversUs, generatorS, othersS };
     });
-    generator.on('exit', () => (result === null ? reject(new Error(`the load of ${system} broke`)) : resolve(result)));
+    generator.on('exit', () =>
+      result === null ? reject(new Error(`the load generator for ${system} failed`)) : resolve(result),
+    );
   });
   return { ...result, elections: (await term()) - firstTerm };
 }
 
 function report() {
-  print(`${availableParallelism()} processors, the median of ${rounds} rounds of ${seconds} s, in turns\n`);
+  print(`${availableParallelism()} cores, the median of ${rounds} rounds of ${seconds} s, alternating\n`);
   for (const [variant, timesMs] of [
     ['at the end of a growing file', disk.appendMs],
     ['inside a file', disk.overwriteMs],
@@ -151,7 +153,7 @@ function reportRatio(load) {
     return (ours / etcd).toFixed(2);
   };
   const metrics = `operations/s ${ratio('rate')}, p50 ${ratio('p50Ms')}, p99 ${ratio('p99Ms')}`;
-  print(`ours to etcd's, ${caseName(load)}: ${metrics}, processor time a message ${ratio('serversUs')}`);
+  print(`ours to etcd's, ${caseName(load)}: ${metrics}, CPU time per message ${ratio('serversUs')}`);
 }
 
 function medianOf(name, load, metric) {

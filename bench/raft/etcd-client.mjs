@@ -12,7 +12,7 @@ const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 const frameTypes = { data: 0, headers: 1, resetStream: 3, settings: 4, ping: 6, goAway: 7, windowUpdate: 8 };
 const flags = { ack: 1, endStream: 1, endHeaders: 4 };
 const frameHeaderBytes = 9;
-/** The window of a server that has not said otherwise (RFC 9113, section 6.5.2). */
+/** The default flow-control window (RFC 9113, section 6.5.2). */
 const firstWindowBytes = 65_535;
 const maxFrameBytes = 16_384;
 const initialWindowSetting = 4;
@@ -22,7 +22,7 @@ export function etcdClient({ host, port }, name, value, { opened, onResponse, br
   const put = putRequest(name, value);
   const shortHeaders = Buffer.from([0x83, 0x86, 0xc1, 0xc0, 0xbf, 0xbe]);
   let headers = firstHeaders(`${host}:${port}`);
-  /** How much the server takes now: of this connection, of each new stream, and of the present one. */
+  /** The server's flow-control windows: for the connection, for each new stream, and for the current stream. */
   let connectionWindow = firstWindowBytes;
   let streamWindow = firstWindowBytes;
   let window = 0;
@@ -31,7 +31,7 @@ export function etcdClient({ host, port }, name, value, { opened, onResponse, br
   let succeeded = false;
   let acknowledgement = null;
 
-  /** As much of the message as the server takes, in frames. */
+  /** Returns frames for as much of the message as flow control allows. */
   const nextFrames = () => {
     const frames = [];
     while (sent < put.length && Math.min(window, connectionWindow) > 0) {
@@ -57,7 +57,7 @@ export function etcdClient({ host, port }, name, value, { opened, onResponse, br
     frameReader((type, flag, onStream, body) => {
       switch (type) {
         case frameTypes.data:
-          // A server answers a unary call with a message only where it has succeeded (gRPC over HTTP/2, "Responses").
+          // A server responds to a unary call with a message only on success (gRPC over HTTP/2, "Responses").
           succeeded = true;
           return;
         case frameTypes.headers:

@@ -5,7 +5,7 @@
  *
  * Prints one JSON line with figures for each operation:
  * - `virtualMs`: simulated time. It is the same in each run, because only disk and network latencies count.
- * - `cpuUs`: CPU time of all nodes and of the simulated world. It needs several runs in turns.
+ * - `cpuUs`: CPU time of all nodes and of the simulated world. It needs several alternating runs.
  *
  * So two builds can be compared on a busy machine: give the directory of the other build as `dist`.
  */

@@ -1,10 +1,10 @@
 /**
- * Three nodes with a large state, under load while they take snapshots, and while one that was away catches up.
+ * Three nodes with a large state, under load while they take snapshots, and while one that was down catches up.
  *
  *   npm run build && node bench/raft/large-state.mjs [--megabytes 1000] [--seconds 30] [--clients 64] [--bytes 100]
  *
- * Latencies with snapshots stand beside those without. `blocked` is the longest time that a node's event loop did nothing else, by
- * whatever cause: on a busy machine also because the node had no processor. Without snapshots it says how much that is.
+ * Compares latencies with and without snapshots. `blocked` is a node's maximum event loop delay, which on a busy machine includes waiting
+ * for a CPU. The run without snapshots is the baseline for that.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -68,7 +68,7 @@ async function catchUp(members, leaderIndex, load, during) {
   await members[stoppedIndex].stop();
   await during(
     until(
-      'the log has gone on',
+      'the log has advanced',
       async () => ((await leader.status()).snapshotIndex > count + 1000 ? true : null),
       300_000,
     ),

@@ -1,5 +1,5 @@
 /**
- * Clients in a closed loop: each sends its next request when the last is answered. Operations between `begin` and `end`
+ * Clients in a closed loop: each sends its next request when the previous one completes. Operations between `begin` and `end`
  * are measured.
  */
 export async function startLoad(connect, addresses, clientCount, payload) {
@@ -57,7 +57,7 @@ export async function startLoad(connect, addresses, clientCount, payload) {
       measured.measuring = false;
       return { ...summary(measured.latenciesMs, seconds), failed: measured.failed };
     },
-    /** Each client ends its connection when its last request is answered. */
+    /** Each client closes its connection when its last request completes. */
     stop: async () => {
       stopped = true;
       await Promise.all(leaving);

@@ -1,5 +1,5 @@
 /**
- * Our Raft library in the long run: three processes on one machine, messages of 100 bytes, a state machine of constant
+ * A soak test of our Raft library: three processes on one machine, messages of 100 bytes, a state machine of constant
  * size.
  *
  *   npm run build && node bench/raft/long-run.mjs [--messages 1000000] [--behind 200000] [--seconds 10]
@@ -8,7 +8,7 @@
  *    after a collection.
  * 2. How long a node takes to start that holds all the messages, none of them compacted.
  * 3. How long a follower takes to catch up that was stopped for `--behind` messages, so that it needs a snapshot, and
- *    what that costs the clients meanwhile, beside the same clients before.
+ *    the effect on clients, compared with the time before.
  */
 import { mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -87,7 +87,7 @@ async function restartOfWholeLog() {
   );
   const same = after.count === before.count && after.hash === before.hash;
   print(
-    `${seconds(appliedMs)} from the start of its process until all are applied again; its state ${same ? 'is the same' : 'DIFFERS'}`,
+    `${seconds(appliedMs)} from the start of its process until all are replayed; its state ${same ? 'is the same' : 'DIFFERS'}`,
   );
   print(`its memory, MiB of RSS / heap / buffers, and of disk: ${await memoryOf(again)}\n`);
   await again.stop();

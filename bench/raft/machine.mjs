@@ -20,8 +20,8 @@ export function systemCpuSeconds() {
 }
 
 /**
- * Times of a small write and its fdatasync, with nothing else at work: at the end of a growing file, whose new size must
- * become durable too, and inside of one that has its blocks already.
+ * Measures a small write and its fdatasync on an idle disk: at the end of a growing file, whose new size must
+ * become durable too, and inside a preallocated one.
  */
 export function measureRawDisk(directory, times) {
   const path = join(directory, 'bare-disk');

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 /**
  * A client of server.mjs with one connection and one broadcast in flight.
  *
- *   request: its number (u32) | length (u32) | payload        answer: the request's number (u32) | ok (u8) | position (f64)
+ *   request: its number (u32) | length (u32) | payload        response: the request's number (u32) | ok (u8) | position (f64)
  */
 export const requestHeaderBytes = 8;
 export const responseBytes = 13;
@@ -18,7 +18,7 @@ export function raftClient({ host, port }, _name, payload, { opened, onResponse,
 
   socket.on('connect', opened);
   socket.on('error', broken);
-  socket.on('close', () => broken(new Error(`the server at ${port} has ended the connection`)));
+  socket.on('close', () => broken(new Error(`the server at ${port} closed the connection`)));
   socket.on('data', (chunk) => {
     const bytes = left.length === 0 ? chunk : Buffer.concat([left, chunk]);
     if (bytes.length < responseBytes) {
@@ -26,7 +26,7 @@ export function raftClient({ host, port }, _name, payload, { opened, onResponse,
       return;
     }
     left = bytes.subarray(responseBytes);
-    if (bytes.readUInt32BE(0) !== number) broken(new Error('an answer to another request'));
+    if (bytes.readUInt32BE(0) !== number) broken(new Error('response does not match the request'));
     else onResponse(bytes[4] === 1);
   });
   return {

@@ -1,7 +1,6 @@
 /**
- * A member of the log that compare.mjs and long-run.mjs measure: the library by its public interface, with the smallest
- * protocol for clients (raft-client.mjs). Forked with its settings; tells its parent
- * its status when asked, and ends with it.
+ * The node that compare.mjs and long-run.mjs measure: the library's public API behind a minimal client protocol (raft-client.mjs). It is
+ * forked with its settings, reports its status to its parent on request, and exits with the parent.
  */
 import { createServer } from 'node:net';
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
@@ -12,7 +11,7 @@ import { requestHeaderBytes, responseBytes } from './raft-client.mjs';
 
 const { id, peers, path, clientPort, compaction, stateMegabytes = 0 } = JSON.parse(process.argv[2]);
 
-/** Of constant size: what was delivered, as a count and the CRC-32 of all the bytes. */
+/** A constant-size state: the number of delivered messages and their CRC-32. */
 const counter = {
   count: 0,
   hash: 0,

@@ -1,11 +1,10 @@
 /**
- * How fast the storage is on this machine's disk.
+ * Benchmarks the storage on this machine's disk.
  *
  *   npm run build && node bench/raft/storage.mjs [directory]
  *
- * Prints how long a log of a million entries of 100 bytes takes to be read back, groups of one entry and of 512, and what
- * stays in memory; group commits a second, one after the other, beside bare writes of as many bytes with fdatasync; and
- * what the checksum does. The directory is made, in the temporary one unless it is given, and removed.
+ * Prints the time and memory to replay a log of a million 100-byte entries, in groups of 1 and of 512; sequential group commits per second,
+ * compared with bare writes and fdatasync; and checksum throughput. The directory, by default a temporary one, is created and removed.
  */
 import { closeSync, fdatasync, mkdtempSync, openSync, readdirSync, rmSync, statSync, write } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -46,7 +45,7 @@ const writeOf = (number, count) => {
   return { write: number, term: 1, votedFor: 'a', restartAfter: null, truncateFrom: null, entries };
 };
 
-/** A log of so many writes, given together: they are committed in groups of a megabyte. */
+/** Creates a log by appending all writes at once, so that they are committed in 1 MB groups. */
 async function fill(directory, writes, entriesPerWrite) {
   let resolve;
   const all = new Promise((done) => {
@@ -117,7 +116,7 @@ function checksumRate() {
 }
 
 try {
-  log(`checksum: ${checksumRate().toFixed(0)} MB/s, in pieces of 496 bytes`);
+  log(`checksum: ${checksumRate().toFixed(0)} MB/s, in chunks of 496 bytes`);
   for (let round = 0; round < 3; round++) {
     const [bare, logged] = [await bareSyncs(2000), await commits(2000)];
     log(`group commits: ${logged.toFixed(0)}/s; bare write and fdatasync: ${bare.toFixed(0)}/s`);

@@ -1,7 +1,7 @@
 // Plants realistic mistakes in copies of the compiled Raft library, one at a time, and writes docs/mistakes.md: in which run the default
 // swarm finds each, how the verdict begins, and how small the run gets. If the default swarm
-// does not find one, a swarm under harder faults looks for it. With names, only their rows are made anew. `--from NAME` goes on where an earlier
-// call has ended. `--keep-shrunk` does not shrink, which takes most of the time, and keeps that column of the page.
+// does not find one, a swarm with harsher faults looks for it. With names, only their rows are regenerated. `--from NAME` resumes where an earlier
+// invocation stopped. `--keep-shrunk` does not shrink, which takes most of the time, and keeps that column of the page.
 // Needs `npm run build`; exits with 1 if neither swarm finds one.
 //
 //   node bench/sim/mistakes.mjs [--runs 300] [--control 100] [--shrink 2m] [--keep-shrunk] [--seed 1] [--page FILE] [--from NAME] [NAME...]
@@ -10,7 +10,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { hardForRaft } from '../../dist/node/tuning.js';
+import { raftStressNemesis } from '../../dist/node/tuning.js';
 import { mistakes, plant, root } from './planted.mjs';
 
 const { values, positionals } = parseArgs({
@@ -32,10 +32,10 @@ const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-mistakes-'));
 const rows = new Map(rowsOf(values.page).filter(([name]) => mistakes.some((mistake) => mistake.name === name)));
 let missed = 0;
 try {
-  // Nothing is planted. An alarm here is a false one.
+  // Nothing is planted. Any failure here is a false positive.
   const unchanged = swarm(join(root, 'dist'), ['--seeds', values.control, '--shrink', '0']);
   const alarm = unchanged.notValid.find(isInvalid);
-  if (alarm !== undefined) throw new Error(`a false alarm with seed ${alarm.seed}: ${alarm.summary}`);
+  if (alarm !== undefined) throw new Error(`false positive with seed ${alarm.seed}: ${alarm.summary}`);
   print(`unchanged: ${values.control} runs, no alarm`);
   for (const mistake of mistakes.slice(mistakes.findIndex(({ name }) => name === values.from))) {
     if (positionals.length > 0 && !positionals.includes(mistake.name)) continue;
@@ -43,7 +43,7 @@ try {
     const options = ['--seeds', values.runs, '--shrink', values['keep-shrunk'] ? '0' : values.shrink];
     const usual = swarm(dist, options);
     const isHard = !usual.notValid.some(isInvalid);
-    const { made, notValid, shrunk } = isHard ? swarm(dist, [...options, '--nemesis', hardForRaft]) : usual;
+    const { completed, notValid, shrunk } = isHard ? swarm(dist, [...options, '--nemesis', raftStressNemesis]) : usual;
     const found = notValid.find(isInvalid) ?? null;
     if (found === null) missed++;
     rows.set(
@@ -51,7 +51,7 @@ try {
       rowOf({
         ...mistake,
         found,
-        made,
+        completed,
         isHard,
         smallest: shrunk?.to ?? shrunk?.from ?? null,
       }),
@@ -64,7 +64,7 @@ try {
 }
 process.exitCode = missed === 0 ? 0 : 1;
 
-/** Not of a run that came to no verdict. Throws if the harness failed. */
+/** Ignores runs with an unknown verdict. Throws if the harness failed. */
 function isInvalid({ valid, seed, summary }) {
   if (valid === null) throw new Error(`the run of seed ${seed} failed: ${summary}`);
   return valid === false;
@@ -91,9 +91,10 @@ function numbered(count, noun) {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
 
-function rowOf({ name, what, like, found, made, isHard, smallest }) {
+function rowOf({ name, what, like, found, completed, isHard, smallest }) {
   const report = like === undefined ? '' : ` ([report](https://github.com/${like.replace('#', '/issues/')}))`;
-  const runs = found === null ? 'not found' : isHard ? `more than ${values.runs}; ${made} under harder faults` : made;
+  const runs =
+    found === null ? 'not found' : isHard ? `more than ${values.runs}; ${completed} with harsher faults` : completed;
   const verdict = found === null ? '' : (found.anomalies[0]?.sentence ?? found.summary);
   const [sentence] = verdict
     .replaceAll('|', '\\|')
@@ -121,11 +122,11 @@ function writePage() {
     values.page,
     `# Mistakes that the swarm finds
 
-Realistic mistakes in the Raft library, most of them known from public reports of other implementations. Each is planted alone, and then the default swarm
-(\`raft-chaos run --backend sim --seeds ${values.runs}\`) looks for it. If it finds none, a second swarm has harder faults: \`--nemesis ${hardForRaft}\`.
+Realistic mistakes in the Raft library, most of them known from public reports of other implementations. Each is planted on its own, and then the default swarm
+(\`raft-chaos run --backend sim --seeds ${values.runs}\`) searches for it. If that finds nothing, a second swarm injects harsher faults: \`--nemesis ${raftStressNemesis}\`.
 \`npm run mutants\` writes this page, and fails if a mistake is not found.
 
-**runs**: how many the swarm had made when it was found. **shrunk**: the smallest run that still shows the failure, after a search of at most ${values.shrink}.
+**runs**: the number of runs until the first failure. **shrunk**: the smallest run that still reproduces the failure, after shrinking for at most ${values.shrink}.
 
 | mistake | | runs | verdict | shrunk |
 | --- | --- | --- | --- | --- |

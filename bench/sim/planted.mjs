@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 export const root = join(import.meta.dirname, '../..');
 
-/** A copy of the compiled program with the mistake, in a folder of its own within `folder`; its `dist`. */
+/** Copies the build to a subfolder of `folder`, plants the mistake there, and returns the copy's `dist`. */
 export function plant({ name, also, ...change }, folder) {
   const copy = join(folder, name);
   for (const part of ['dist', 'package.json']) cpSync(join(root, part), join(copy, part), { recursive: true });
@@ -15,7 +15,7 @@ export function plant({ name, also, ...change }, folder) {
   return dist;
 }
 
-/** Replaces a text of a file. It must be there once, or `occurrences` times. */
+/** Replaces a string in a file. It must occur once, or `occurrences` times. */
 export function edit(path, { from, to, occurrences = 1 }) {
   const parts = readFileSync(path, 'utf8').split(from);
   if (parts.length !== occurrences + 1) throw new Error(`${path} has its text ${parts.length - 1} times: ${from}`);
@@ -23,7 +23,7 @@ export function edit(path, { from, to, occurrences = 1 }) {
 }
 
 /**
- * A mistake replaces one text. The text must be there once, or `occurrences` times. `also` is a second replacement. `like` is a public report
+ * A mistake replaces one string, which must occur once, or `occurrences` times. `also` is a second replacement. `like` is a public report
  * of such a mistake.
  */
 export const mistakes = [
@@ -105,7 +105,7 @@ export const mistakes = [
   },
   {
     name: 'new-leader-stays-joint',
-    what: 'only the leader that began a joint configuration can end it',
+    what: 'only the leader that entered a joint configuration can leave it',
     like: 'etcd-io/etcd#12136',
     file: 'protocol/membership',
     from: 'if (isJoint(current)) {',
@@ -257,7 +257,7 @@ export const mistakes = [
   },
   {
     name: 'window-stays-full',
-    what: 'heartbeats do not show that messages were lost, so a window full of them is never emptied',
+    what: 'heartbeats do not detect lost messages, so a full in-flight window never drains',
     like: 'etcd-io/etcd#2544',
     file: 'protocol/replication',
     from: 'sendEntries(context, peer, []);\n        return;',
@@ -269,14 +269,14 @@ export const mistakes = [
   },
   {
     name: 'trim-not-awaited',
-    what: 'the log is dropped before the application has called `trim`',
+    what: 'the log is compacted before the application has called `trim`',
     file: 'local-application',
     from: '() => this.#trimmedPosition >= position || null',
     to: '() => position >= 0 || null',
   },
   {
     name: 'lease-kept-in-transfer',
-    what: 'a leader keeps its lease after it has told another node to take over',
+    what: 'a leader keeps its lease after it has sent TimeoutNow',
     file: 'protocol/requests',
     from: 'timeoutNowSent: true }, leaseUntilMs: null }',
     to: 'timeoutNowSent: true } }',
@@ -315,7 +315,7 @@ export const mistakes = [
   },
   {
     name: 'apply-error-swallowed',
-    what: 'an error of the state machine is ignored',
+    what: 'an exception from the state machine is ignored',
     file: 'driver/guarded-state-machine',
     from: 'guardSync(action, () => this.#machine.apply(message));',
     to: 'guardSync(action, () => { try { return this.#machine.apply(message); } catch {} });',
@@ -438,7 +438,7 @@ export const mistakes = [
   },
   {
     name: 'session-acknowledges-open-messages',
-    what: 'a session acknowledges all earlier numbers with each message, so messages that are reordered or retried are rejected with an unknown outcome',
+    what: 'a session acknowledges all earlier sequence numbers with each message, so messages that are reordered or retried are rejected with an unknown outcome',
     like: 'apache/ratis#942',
     file: 'requests/session',
     from: 'acknowledged: this.#oldestPending() - 1 }',

@@ -1,13 +1,13 @@
 /**
- * How fast three services with PostgreSQL (PGlite) are simulated: the repaired order service, for 10 simulated seconds a run.
+ * Benchmarks the simulation of three services with PostgreSQL (PGlite): the fixed order service, for 10 simulated seconds per run.
  *
  *   npm run build && npm install --prefix examples/orders --ignore-scripts
  *   node bench/sim/postgres.mjs first [REQUESTS_PER_SECOND]                    the first `runChaos` of a process in vitest; the goal is 3 s
  *   node bench/sim/postgres.mjs swarm [REQUESTS_PER_SECOND] [RUNS] [NEMESIS]   a swarm on all cores; the goal is 300 runs a minute on two
  *
- * Both print processor time beside real time, because it says more on a busy machine. The default is 10 requests a second, with drawn faults.
+ * Both print CPU time as well as wall-clock time, because it is more reliable on a busy machine. The default is 10 requests a second, with random faults.
  * The trial from which the goal comes had 120 queries a run and no faults, as `swarm 6 500 none` has, but neither HTTP nor Express.
- * Drawn faults stay below that goal, because each kill loads Express or recovers PostgreSQL again.
+ * Runs with random faults stay below that goal, because each kill loads Express or recovers PostgreSQL again.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -26,7 +26,7 @@ function first() {
     const { runChaos } = await import(${JSON.stringify(join(root, 'dist/index.js'))});
     (await runChaos(${JSON.stringify(options)})).assertValid();
     const { user, system } = process.cpuUsage(before);
-    console.log('first run:', Math.round(performance.now() - startMs), 'ms,', Math.round((user + system) / 1000), 'ms of processor time');
+    console.log('first run:', Math.round(performance.now() - startMs), 'ms,', Math.round((user + system) / 1000), 'ms of CPU time');
   }, 600_000);`;
   writeFileSync(join(folder, 'first.test.mjs'), test);
   // Vitest does not compile an installed package either.
@@ -48,7 +48,7 @@ async function swarm() {
   const { user, system: kernel } = process.cpuUsage();
   const runS = (user + kernel) / 1e6 / runs;
   const perMinute = Math.round((60_000 * runs) / performance.now());
-  process.stdout.write(`${perMinute} runs a minute, ${runS.toFixed(2)} s of processor time a run, start-up included\n`);
+  process.stdout.write(`${perMinute} runs per minute, ${runS.toFixed(2)} s of CPU time per run, start-up included\n`);
   return status;
 }
 

@@ -1,9 +1,9 @@
-// How much processor time the default swarm takes until it finds a planted mistake, with its steering and without: the median over the
-// repetitions, each with other seeds, and the median over the mistakes. Without steering, the search ends after four times the processor
+// Measures the CPU time that the default swarm needs to find a planted mistake, with and without steering: the median over the
+// repetitions, each with other seeds, and the median over the mistakes. Without steering, the search ends after four times the CPU
 // time, since some mistakes would take it hours. Needs `npm run build`.
 //
-// Without steering, a swarm is as it was before it had any: each run has options of its own and lasts 30 seconds, half of the runs have one
-// kind of fault alone, faults are seldom, and none waits for an election.
+// Without steering, each run has independent random options and lasts 30 seconds, half of the runs have one
+// kind of fault alone, faults are rare, and none waits for an election.
 //
 //   node bench/sim/steering.mjs [--repetitions 5] [--seconds 120] [NAME...]
 import { spawnSync } from 'node:child_process';
@@ -18,14 +18,14 @@ const { values, positionals } = parseArgs({
   options: { repetitions: { type: 'string', default: '5' }, seconds: { type: 'string', default: '120' } },
 });
 const longestRatio = 4;
-/** The changes that take the steering away. */
+/** The changes that disable steering. */
 const unsteered = [
   ['swarm.js', '.toSorted((a, b) => rankOf(a.options) - rankOf(b.options))', '.slice()'],
-  ['steering.js', 'this.#reaching.size === 0', 'true'],
+  ['coverage-guide.js', 'this.#seedsByState.size === 0', 'true'],
   ['draw.js', "fork('alone').integer(1, 6)", "fork('alone').integer(1, 2)"],
-  ['draw.js', '? mixedMs(drawnRate)', '? plainOptions.timeLimitMs.default'],
+  ['draw.js', '? mixedDurationMs(drawnRate)', '? plainOptions.timeLimitMs.default'],
   ['draw.js', '[600, 1200, 2000, 5000]', '[2000, 5000, 9000, 14_000]'],
-  ['draw.js', 'if (isAlone || !canAim', 'if (random !== null || !canAim'],
+  ['draw.js', 'if (isSingleFault || !canTargetLeader', 'if (random !== null || !canTargetLeader'],
 ];
 const unknown = positionals.filter((name) => !mistakes.some((mistake) => mistake.name === name));
 if (unknown.length > 0) throw new Error(`no such mistake: ${unknown.join(', ')}`);
@@ -40,14 +40,14 @@ try {
     const mostSeconds = after === Number.POSITIVE_INFINITY ? Number(values.seconds) : longestRatio * after;
     const before = medianSecondsToFind(plain, mostSeconds);
     print(`${mistake.name}: ${shown(before, mostSeconds)} without steering, ${shown(after, values.seconds)} with it`);
-    // Neither tells anything if most repetitions find nothing.
+    // Neither figure is meaningful if most repetitions find nothing.
     if (Math.min(after, before) < Number.POSITIVE_INFINITY) ratios.push(after / Math.min(before, mostSeconds));
   }
   const median = medianOf(ratios);
   print(
     ratios.length === 0
       ? 'neither swarm found any of the mistakes'
-      : `median over ${ratios.length} mistakes: ${median === 1 / longestRatio ? 'at most ' : ''}${median.toFixed(2)} times the processor time`,
+      : `median over ${ratios.length} mistakes: ${median === 1 / longestRatio ? 'at most ' : ''}${median.toFixed(2)} times the CPU time`,
   );
 } finally {
   rmSync(folder, { recursive: true });
@@ -66,20 +66,20 @@ function medianSecondsToFind(dist, mostSeconds) {
   return times.toSorted((a, b) => a - b)[Math.floor(count / 2)] ?? Number.POSITIVE_INFINITY;
 }
 
-/** Infinity if it takes more than `mostSeconds`. In a process of its own, since the first runs are slow until the engine has compiled the code. */
+/** Infinity if it takes more than `mostSeconds`. Runs in a separate process, since the first runs are slow until the engine has compiled the code. */
 function secondsToFind(dist, firstSeed, mostSeconds) {
   const script = `
     import { Interrupt } from ${JSON.stringify(join(dist, 'base/interrupt.js'))};
     import { swarm } from ${JSON.stringify(join(dist, 'controller/swarm/swarm.js'))};
     import { loadCode } from ${JSON.stringify(join(dist, 'controller/spec/user-module.js'))};
     const interrupt = new Interrupt();
-    const ended = ({ valid }) => {
+    const onRun = ({ valid }) => {
       const { user, system } = process.cpuUsage();
       const seconds = (user + system) / 1e6;
       if (valid === false && seconds <= ${mostSeconds}) console.log(seconds);
       if (valid === false || seconds > ${mostSeconds}) process.exit();
     };
-    await swarm({ given: { backend: 'sim', ...(await loadCode({})) }, firstSeed: ${firstSeed}, count: 100_000, keepGoing: true, interrupt, ended });`;
+    await swarm({ runRequest: { backend: 'sim', ...(await loadCode({})) }, firstSeed: ${firstSeed}, count: 100_000, keepGoing: true, interrupt, onRun });`;
   const program = join(dist, 'time-to-find.mjs');
   writeFileSync(program, script);
   const { stdout, stderr, status } = spawnSync(process.execPath, [program], { encoding: 'utf8' });

@@ -1,12 +1,11 @@
 /**
- * How fast the simulation is, and what it keeps in memory: five nodes, 200 operations a second, eleven kinds of faults.
+ * Benchmarks the simulator's speed and memory usage: five nodes, 200 operations a second, eleven kinds of faults.
  *
  *   npm run build && node bench/sim/throughput.mjs
  *
- * Prints simulated over real time for runs of a minute, the first of which also compiles the code; the processor time of an
- * event, which says more on a busy machine; their events a second beside what the event queue alone does with empty events
- * on this machine; and the memory of a run of ten minutes, in a process of its own. Histories are written as text and
- * dropped; no trace is kept.
+ * Prints the ratio of simulated to real time for one-minute runs, the first of which includes JIT compilation; the CPU time per event, which
+ * is more reliable on a busy machine; events per second, compared with the bare event queue; and the memory usage of a ten-minute run in a
+ * separate process. Histories are serialized and discarded, and tracing is off.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -42,8 +41,8 @@ async function simulate(seed, minutes) {
     cluster,
     interrupt: new Interrupt(),
     record: (operation) => run.writer?.append(operation),
-    enter: () => {},
-    begun: ({ originNs }) => {
+    onPhase: () => {},
+    onStart: ({ originNs }) => {
       run.writer = new HistoryWriter(sink, cluster.clock, originNs);
     },
   });
@@ -55,7 +54,7 @@ async function simulate(seed, minutes) {
   return { ...run, cluster, invocations, eventUs, realS, simulatedS: cluster.clock.nowNs() / 1e9 };
 }
 
-/** Events a second of the queue with as many events waiting as the simulation has, each of which does nothing. */
+/** Measures the queue's events per second, with as many pending no-op events as a simulation has. */
 function bareQueueRate() {
   const queue = new EventQueue();
   const random = seededRandom(1);
@@ -79,7 +78,7 @@ async function printSpeed() {
     const rate = cluster.clock.eventCount() / realS;
     print(
       `seed ${seed}: ${simulatedS.toFixed(0)} s in ${realS.toFixed(2)} s = ${(simulatedS / realS).toFixed(1)} times real time, ` +
-        `${invocations} operations, ${eventUs.toFixed(1)} µs of the processor an event, ` +
+        `${invocations} operations, ${eventUs.toFixed(1)} µs of CPU time per event, ` +
         `${Math.round(rate)} events/s = ${((100 * rate) / bare).toFixed(1)} % of the bare queue`,
     );
   }
@@ -96,7 +95,7 @@ async function printMemory() {
     `ten minutes: ${(simulatedS / realS).toFixed(1)} times real time, ${invocations} operations, ` +
       `peak RSS ${(process.resourceUsage().maxRSS / 1024).toFixed(0)} MiB; held at the end by the run of ${cluster.nodes.length} nodes: ` +
       `${Math.round((heapUsed - heapBefore) / invocations)} bytes of heap and ${Math.round(arrayBuffers / invocations)} of buffers ` +
-      `an operation, for ${Math.round(historyBytes / invocations)} bytes of history`,
+      `per operation, for ${Math.round(historyBytes / invocations)} bytes of history`,
   );
 }
 

@@ -21,9 +21,9 @@ const worker = new Worker('mails', sendMail, {
   stalledInterval: 3000,
   maxStalledCount: process.env.STALLED === 'fail' ? 0 : 1,
 });
-for (const each of [redis, queue, events, worker]) each.on('error', () => undefined);
+for (const emitter of [redis, queue, events, worker]) emitter.on('error', () => undefined);
 
-/** Sends a mail once, however often it is asked to. */
+/** Sends a mail once, however often it is requested. */
 async function send(key) {
   const job = await queue.add(key, null, { jobId: key });
   await job.waitUntilFinished(events);
@@ -32,8 +32,8 @@ async function send(key) {
 createServer(async (request, response) => {
   const key = request.url.slice(1);
   try {
-    const answer = key === '' ? await redis.lrange('mailbox', 0, -1) : await send(key);
-    response.setHeader('content-type', 'application/json').end(JSON.stringify(answer ?? null));
+    const result = key === '' ? await redis.lrange('mailbox', 0, -1) : await send(key);
+    response.setHeader('content-type', 'application/json').end(JSON.stringify(result ?? null));
   } catch (error) {
     response.writeHead(503).end(error.message);
   }

@@ -24,7 +24,7 @@ var client = http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{}}
 // Keys and values are bytes, which Go encodes in base64, as etcd expects.
 func bytesOf(value any) []byte { return []byte(fmt.Sprint(value)) }
 
-func post(path string, body object, answer any) error {
+func post(path string, body object, result any) error {
 	text, _ := json.Marshal(body)
 	response, err := client.Post("http://"+address+path, "application/json", bytes.NewReader(text))
 	if err != nil {
@@ -34,7 +34,7 @@ func post(path string, body object, answer any) error {
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s: %s", path, response.Status)
 	}
-	return json.NewDecoder(response.Body).Decode(answer)
+	return json.NewDecoder(response.Body).Decode(result)
 }
 
 func read(key any) (any, error) {
@@ -60,35 +60,35 @@ func cas(key, old, new any) (any, error) {
 }
 
 func main() {
-	answers := json.NewEncoder(os.Stdout)
-	answers.Encode(object{"operations": []string{"read", "write", "cas"}})
+	responses := json.NewEncoder(os.Stdout)
+	responses.Encode(object{"operations": []string{"read", "write", "cas"}})
 	lines := json.NewDecoder(os.Stdin)
 	lines.UseNumber() // A float64 would print a million as 1e+06.
 	for {
-		var asked struct {
+		var request struct {
 			Operation string
 			Arguments []any
 		}
-		if lines.Decode(&asked) != nil {
+		if lines.Decode(&request) != nil {
 			return
 		}
 		var value any
 		var err error
-		switch given := asked.Arguments; asked.Operation {
+		switch args := request.Arguments; request.Operation {
 		case "read":
-			value, err = read(given[0])
+			value, err = read(args[0])
 		case "write":
-			value, err = write(given[0], given[1])
+			value, err = write(args[0], args[1])
 		case "cas":
-			value, err = cas(given[0], given[1], given[2])
+			value, err = cas(args[0], args[1], args[2])
 		}
 		switch {
 		case err == nil:
-			answers.Encode(object{"value": value})
+			responses.Encode(object{"value": value})
 		case errors.Is(err, syscall.ECONNREFUSED): // Nothing was sent.
-			answers.Encode(object{"refused": err.Error()})
+			responses.Encode(object{"refused": err.Error()})
 		default: // The operation may have happened.
-			answers.Encode(object{"error": err.Error()})
+			responses.Encode(object{"error": err.Error()})
 		}
 	}
 }

@@ -30,11 +30,11 @@ def cas(key, old, new):
 operations = {"read": read, "write": write, "cas": cas}
 print(json.dumps({"operations": list(operations)}), flush=True)
 for line in sys.stdin:
-    asked = json.loads(line)
+    request = json.loads(line)
     try:
-        answer = {"value": operations[asked["operation"]](*asked["arguments"])}
+        response = {"value": operations[request["operation"]](*request["arguments"])}
     except ConnectionRefusedError as error:
-        answer = {"refused": str(error)}  # Nothing was sent.
+        response = {"refused": str(error)}  # Nothing was sent.
     except Exception as error:
-        answer = {"error": repr(error)}  # The operation may have happened.
-    print(json.dumps(answer), flush=True)
+        response = {"error": repr(error)}  # The operation may have happened.
+    print(json.dumps(response), flush=True)

@@ -45,9 +45,9 @@ for await (const untrimmed of createInterface({ input: process.stdin })) {
 }
 
 for (const { type, session, accesses } of transactions.values()) {
-  const value = accesses.map(([f, key, found]) => {
-    const isInitial = f === 'r' && found === '0' && !keysWithZeroWritten.has(key);
-    return [f, Number(key), isInitial ? null : Number(found)];
+  const value = accesses.map(([f, key, observed]) => {
+    const isInitial = f === 'r' && observed === '0' && !keysWithZeroWritten.has(key);
+    return [f, Number(key), isInitial ? null : Number(observed)];
   });
   console.log(JSON.stringify({ type, process: Number(session), f: 'txn', value }));
 }

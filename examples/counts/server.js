@@ -20,7 +20,7 @@ async function add(name, amount) {
   try {
     await client.query('INSERT INTO counts VALUES ($1, 0) ON CONFLICT DO NOTHING', [name]);
     await client.query('BEGIN');
-    // "It is in a transaction, so nobody gets in between": this is the mistake. FOR UPDATE is the correction.
+    // "It is in a transaction, so it is isolated": this is the bug. FOR UPDATE is the fix.
     const { rows } = await client.query(READ === 'for-update' ? `${select} FOR UPDATE` : select, [name]);
     await client.query('UPDATE counts SET value = $2 WHERE name = $1', [name, rows[0].value + amount]);
     await client.query('COMMIT');
@@ -32,7 +32,7 @@ async function add(name, amount) {
   }
 }
 
-async function answer(request) {
+async function handle(request) {
   const name = request.url.slice('/counts/'.length);
   if (request.method === 'GET') return (await pool.query(select, [name])).rows[0]?.value ?? 0;
   await add(name, (await json(request)).amount);
@@ -41,7 +41,7 @@ async function answer(request) {
 
 createServer((request, response) => {
   const send = (status, body) => response.writeHead(status).end(JSON.stringify(body));
-  answer(request).then(
+  handle(request).then(
     (body) => send(200, body),
     (error) => send(503, error.message),
   );

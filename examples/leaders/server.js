@@ -6,34 +6,34 @@ const { ELECTION, NODE_NAME, PORT } = process.env;
 const ttl = 3000;
 const redis = new Redis({ host: 'cache', maxRetriesPerRequest: null }).on('error', () => undefined);
 
-const leads = ELECTION === 'lease' ? await leadByLease() : await leadByPackage();
-createServer((_, response) => response.end(JSON.stringify(leads()))).listen(PORT);
+const isLeader = ELECTION === 'lease' ? await leadByLease() : await leadByPackage();
+createServer((_, response) => response.end(JSON.stringify(isLeader()))).listen(PORT);
 
-/** Leads from the event `elected` to the event `demoted`, as the page of safe-redis-leader says. */
+/** Acts as leader between the `elected` and `demoted` events, as safe-redis-leader's README describes. */
 async function leadByPackage() {
-  let isLeader = false;
+  let isElected = false;
   const leader = await createSafeRedisLeader({ asyncRedis: redis, ttl, wait: 500, key: 'job' });
   leader.on('elected', () => {
-    isLeader = true;
+    isElected = true;
   });
   leader.on('demoted', () => {
-    isLeader = false;
+    isElected = false;
   });
   leader.on('error', () => undefined);
   void leader.elect();
-  return () => isLeader;
+  return () => isElected;
 }
 
-/** Leads until the lease has ended by its own clock, which runs from before the request. */
+/** Acts as leader until the lease expires on the local clock, counted from before the request was sent. */
 async function leadByLease() {
-  let endsMs = 0;
+  let expiresMs = 0;
   const renew = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) end
     return redis.call('set', KEYS[1], ARGV[1], 'PX', ARGV[2], 'NX')`;
-  const ask = async () => {
-    const askedMs = performance.now();
-    if (await redis.eval(renew, 1, 'job', NODE_NAME, ttl).catch(() => null)) endsMs = askedMs + ttl;
-    setTimeout(ask, 500);
+  const tryRenew = async () => {
+    const sentMs = performance.now();
+    if (await redis.eval(renew, 1, 'job', NODE_NAME, ttl).catch(() => null)) expiresMs = sentMs + ttl;
+    setTimeout(tryRenew, 500);
   };
-  void ask();
-  return () => performance.now() < endsMs;
+  void tryRenew();
+  return () => performance.now() < expiresMs;
 }

@@ -2,8 +2,8 @@ import LifeRaft from '@markwylde/liferaft';
 import Log from '@markwylde/liferaft/log.js';
 import memdown from 'memdown';
 
-/** The log of the package @markwylde/liferaft, in memory. `committed` gets each entry once a majority has it. */
-export function startLog({ name, names, post, committed }) {
+/** The log of the package @markwylde/liferaft, in memory. `onCommit` gets each entry once a majority has it. */
+export function startLog({ name, names, post, onCommit }) {
   class HttpRaft extends LifeRaft {
     write(packet, done) {
       post(this.address, '/packet', packet).then(() => done(), done);
@@ -15,7 +15,7 @@ export function startLog({ name, names, post, committed }) {
   // The package does not handle all rejections of its log.
   process.on('unhandledRejection', () => {});
   for (const member of names) raft.join(member);
-  raft.on('commit', committed);
+  raft.on('commit', onCommit);
   let appended = Promise.resolve();
   return {
     leader: () => raft.leader,

@@ -17,13 +17,13 @@ const textOf = async (stream) => (await stream.setEncoding('utf8').toArray()).jo
 
 const sets = new Map();
 const waiting = new Map();
-const committed = ({ set, element }) => {
+const onCommit = ({ set, element }) => {
   sets.set(set, (sets.get(set) ?? new Set()).add(element));
   waiting.get(`${set} ${element}`)?.('committed');
 };
 
 const { startLog } = await import(`./log-${LOG}.js`);
-const log = await startLog({ name: NODE_NAME, names: NODES.split(','), post, committed });
+const log = await startLog({ name: NODE_NAME, names: NODES.split(','), post, onCommit });
 
 const handlers = {
   '/add': (entry) => post(log.leader(), '/leader/add', entry),
@@ -39,8 +39,8 @@ const handlers = {
 
 createServer(async (incoming, response) => {
   try {
-    const answer = await handlers[incoming.url](JSON.parse(await textOf(incoming)));
-    response.end(JSON.stringify(answer));
+    const result = await handlers[incoming.url](JSON.parse(await textOf(incoming)));
+    response.end(JSON.stringify(result));
   } catch (error) {
     response.writeHead(503).end(error.message);
   }

@@ -20,7 +20,7 @@ async function add(list, element) {
     // This stands for the work that the lock protects.
     await sleep(20);
     if (FENCE === 'no') return await redis.set(list, changed);
-    // The correction: Redis checks the lock and writes in one step.
+    // The fix: Redis checks the lock and writes in one step.
     const written = await redis.eval(setIfHeld, 2, lock.resource, list, lock.value, changed);
     if (written === null) throw new Error('the lock has expired');
     return written;
@@ -32,8 +32,8 @@ async function add(list, element) {
 createServer(async (request, response) => {
   const list = request.url.slice(1);
   try {
-    const answer = request.method === 'GET' ? await read(list) : await add(list, await json(request));
-    response.end(JSON.stringify(answer));
+    const result = request.method === 'GET' ? await read(list) : await add(list, await json(request));
+    response.end(JSON.stringify(result));
   } catch (error) {
     response.writeHead(503).end(error.message);
   }

@@ -20,7 +20,7 @@ const writers = {
     await storage.init({ dir: '/data/notes' });
     return { read: () => storage.getItem('all'), write: (data) => storage.setItem('all', data) };
   },
-  // The correction: this package syncs the new file before it renames it.
+  // The fix: this package syncs the new file before it renames it.
   'write-file-atomic': async () => {
     const { default: writeFileAtomic } = await import('write-file-atomic');
     return { read: () => new JSONFile(path).read(), write: (data) => writeFileAtomic(path, JSON.stringify(data)) };

@@ -11,8 +11,8 @@ const pool = new pg.Pool({
 });
 pool.on('error', (error) => console.error(`pool: ${error.message}`));
 
-// "The database is sometimes away for a moment, so try again": this is the mistake.
-async function retrying(work, attempts = 5) {
+// "The database is sometimes briefly unavailable, so retry": this is the bug.
+async function withRetries(work, attempts = 5) {
   for (let attempt = 1; ; attempt++) {
     try {
       return await work();
@@ -24,17 +24,17 @@ async function retrying(work, attempts = 5) {
   }
 }
 
-// The correction: the database itself keeps a second order with the same key away.
+// The fix: a unique index makes the insert idempotent.
 const isUnique = KEYS === 'unique';
-// An instance that starts while the database is away waits for it.
-if (isUnique) await retrying(() => pool.query('CREATE UNIQUE INDEX IF NOT EXISTS once ON orders (key)'), Infinity);
+// An instance that starts while the database is unavailable waits for it.
+if (isUnique) await withRetries(() => pool.query('CREATE UNIQUE INDEX IF NOT EXISTS once ON orders (key)'), Infinity);
 const insert = `INSERT INTO orders (key, item) VALUES ($1, $2) ${isUnique ? 'ON CONFLICT (key) DO NOTHING' : ''}`;
 
 const app = express().use(express.json());
 app.post('/orders', async (request, response) => {
   const { key, item } = request.body;
-  const known = await retrying(() => pool.query('SELECT FROM orders WHERE key = $1', [key]));
-  if (known.rowCount === 0) await retrying(() => pool.query(insert, [key, item]));
+  const existing = await withRetries(() => pool.query('SELECT FROM orders WHERE key = $1', [key]));
+  if (existing.rowCount === 0) await withRetries(() => pool.query(insert, [key, item]));
   response.status(201).json('placed');
 });
 app.get('/orders', async (_request, response) => {

@@ -4,7 +4,7 @@ import rest from 'parse-server/lib/rest.js';
 // The planted bug: a write that fails is tried again, although it may have taken effect.
 if (process.env.RETRY === 'yes') {
   const { create } = rest;
-  rest.create = (...given) => create(...given).catch(() => create(...given));
+  rest.create = (...args) => create(...args).catch(() => create(...args));
 }
 
 await ParseServer.startApp({

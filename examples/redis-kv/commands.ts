@@ -30,7 +30,7 @@ export type Expiry =
   | { readonly type: 'after'; readonly ms: number }
   | { readonly type: 'at'; readonly ms: number };
 
-/** Commands that read data. Any node can answer them once it is up to date. */
+/** Commands that read data. Any node can serve them once it is up to date. */
 export type Read =
   | { readonly type: 'get'; readonly key: string }
   | { readonly type: 'get-all'; readonly keys: readonly string[] }
@@ -40,7 +40,7 @@ export type Read =
 
 /** A parsed command. `text` has its original arguments, which are written to the log. */
 export type Command =
-  | { readonly kind: 'write'; readonly write: Write; readonly text: readonly string[] }
+  | { readonly kind: 'write'; readonly write: Write; readonly argv: readonly string[] }
   | { readonly kind: 'read'; readonly read: Read }
   /** A reply that does not depend on the data, such as an error. */
   | { readonly kind: 'reply'; readonly reply: string }
@@ -97,8 +97,8 @@ const definitions: Readonly<Record<string, Definition>> = {
 };
 
 /** Parses a command. Errors become replies with the same texts as in Redis. */
-export function parseCommand(text: readonly string[]): Command {
-  const [commandName = '', ...args] = text;
+export function parseCommand(argv: readonly string[]): Command {
+  const [commandName = '', ...args] = argv;
   const name = commandName.toLowerCase();
   const definition = Object.hasOwn(definitions, name) ? definitions[name] : undefined;
   if (definition === undefined) return reply(unknownCommand(commandName, args));
@@ -107,7 +107,7 @@ export function parseCommand(text: readonly string[]): Command {
   try {
     const parsed = definition.parse(args);
     if ('kind' in parsed) return parsed;
-    return isRead(parsed) ? { kind: 'read', read: parsed } : { kind: 'write', write: parsed, text };
+    return isRead(parsed) ? { kind: 'read', read: parsed } : { kind: 'write', write: parsed, argv };
   } catch (error) {
     if (error instanceof CommandError) return reply(failure(`ERR ${error.message}`));
     throw error;

@@ -10,17 +10,17 @@ export interface Service {
   readonly info: (section: string | null) => string;
 }
 
-/** The maximum size of the changes in one message of the log. */
+/** The maximum size of the changes in one log message. */
 const batchBytes = 256 * 1024;
 /**
- * Limits for a client that sends commands faster than they are answered, or does not read the replies. The node stops reading from it for
+ * Limits for a client that sends commands faster than they are executed, or does not read the replies. The node stops reading from it for
  * a while.
  */
 const maxQueuedCommands = 10_000;
 const maxUnsentBytes = 16 * 1024 * 1024;
 
 /**
- * Serves one client. Its commands are executed in order. Successive writes are combined into one message of the log, and successive reads
+ * Serves one client. Its commands are executed in order. Successive writes are combined into one log message, and successive reads
  * share one check that the node is up to date.
  */
 export function serveClient(socket: Socket, service: Service): void {
@@ -54,14 +54,14 @@ export function serveClient(socket: Socket, service: Service): void {
       queue.push({ kind: 'quit', reply: failure(error) });
     }
     if (queue.length > maxQueuedCommands) socket.pause();
-    // A rejection here would be a bug, and ends the process.
+    // A rejection here would be a bug, and crashes the process.
     if (!working) void work();
   });
-  // If the connection breaks, nobody is left to receive an error.
+  // Ignore socket errors: the client is gone.
   socket.on('error', () => {});
 }
 
-/** Removes the commands that can be answered together from the queue, and resolves to their replies. */
+/** Removes the commands that can be executed as one batch from the queue, and resolves to their replies. */
 async function replyToNext(queue: Command[], service: Service): Promise<string> {
   const [next] = queue;
   switch (next?.kind) {
@@ -86,9 +86,9 @@ function takeWrites(queue: Command[]): readonly (readonly string[])[] {
   let bytes = 0;
   for (const command of queue) {
     if (command.kind !== 'write') break;
-    bytes += command.text.reduce((sum, argument) => sum + argument.length, 0);
+    bytes += command.argv.reduce((sum, argument) => sum + argument.length, 0);
     if (batch.length > 0 && bytes > batchBytes) break;
-    batch.push(command.text);
+    batch.push(command.argv);
   }
   queue.splice(0, batch.length);
   return batch;

@@ -22,9 +22,9 @@ export class StoreMachine implements StateMachine<string> {
     readSnapshot(snapshot, this.store);
   }
 
-  #execute(text: readonly string[]): string {
-    const command = parseCommand(text);
-    if (command.kind !== 'write') throw new Error(`invalid log message: ${text[0]}`);
+  #execute(argv: readonly string[]): string {
+    const command = parseCommand(argv);
+    if (command.kind !== 'write') throw new Error(`invalid log message: ${argv[0]}`);
     return this.store.execute(command.write);
   }
 }

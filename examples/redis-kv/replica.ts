@@ -5,12 +5,12 @@ import { encodeMessage } from './message.ts';
 import { failure } from './resp.ts';
 
 /**
- * The store as seen by the clients of one node. A write is answered once this node has applied it. A read is answered once the node has
+ * The store as seen by the clients of one node. A write is acknowledged once this node has applied it. A read is served once the node has
  * everything that was committed before the request.
  *
  * All nodes share a clock, so that they agree on when a key expires. It shows the latest wall clock time in any message of the log.
  * Without messages it would stand still, so the leader sends the time every `tickMs` while there are keys that can expire. If a node's
- * own clock says that a requested key has expired, it sends the time before it answers, and the key expires on all nodes.
+ * own clock says that a requested key has expired, it sends the time before it replies, and the key expires on all nodes.
  */
 export class Replica {
   readonly #raft: Raft<string>;
@@ -39,7 +39,7 @@ export class Replica {
     }
   }
 
-  /** Answers reads, all from the same state. Resolves to the concatenated replies. */
+  /** Serves reads, all from the same state. Resolves to the concatenated replies. */
   async read(reads: readonly Read[]): Promise<string> {
     const { store } = this.#machine;
     try {

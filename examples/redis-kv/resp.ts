@@ -11,7 +11,7 @@ export const limits = {
   lineBytes: 64 * 1024,
 } as const;
 
-export interface Parsed {
+export interface ParseResult {
   /** Each command is a list with its name and arguments. */
   readonly commands: readonly (readonly string[])[];
   /** An error in the remaining bytes, after which nothing more can be parsed. Null if there is none. */
@@ -33,11 +33,11 @@ export class RequestParser {
   #neededBytes = 1;
   /** The command that is being parsed: its arguments so far, the number of missing ones, and the length of the next one if known. */
   #arguments: string[] = [];
-  #missing = 0;
+  #remainingArguments = 0;
   #nextLength: number | null = null;
   #commandBytes = 0;
 
-  parse(chunk: Buffer): Parsed {
+  parse(chunk: Buffer): ParseResult {
     this.#chunks.push(chunk);
     this.#unreadBytes += chunk.length;
     const commands: (readonly string[])[] = [];
@@ -62,21 +62,21 @@ export class RequestParser {
 
   /** Parses the next command. Empty for an empty line or array; null if it is not complete yet. */
   #command(): readonly string[] | null {
-    if (this.#missing === 0) {
+    if (this.#remainingArguments === 0) {
       const line = this.#line('too big inline request');
       if (line === null) return null;
       if (!line.startsWith('*')) return inlineArguments(line);
-      const count = lengthIn(line);
+      const count = parseLength(line);
       if (count === null || count > limits.arguments) throw new ProtocolError('invalid multibulk length');
       this.#arguments = [];
       this.#commandBytes = 0;
-      this.#missing = Math.max(0, count);
+      this.#remainingArguments = Math.max(0, count);
     }
-    while (this.#missing > 0) {
+    while (this.#remainingArguments > 0) {
       const argument = this.#argument();
       if (argument === null) return null;
       this.#arguments.push(argument);
-      this.#missing--;
+      this.#remainingArguments--;
     }
     const command = this.#arguments;
     this.#arguments = [];
@@ -98,17 +98,17 @@ export class RequestParser {
     const line = this.#line('too big bulk count string');
     if (line === null) return null;
     if (!line.startsWith('$')) throw new ProtocolError(`expected '$', got '${line.charAt(0)}'`);
-    const length = lengthIn(line);
+    const length = parseLength(line);
     if (length === null || length < 0 || length > limits.argumentBytes) throw new ProtocolError('invalid bulk length');
     this.#commandBytes += length;
     if (this.#commandBytes > limits.commandBytes) throw new ProtocolError('too big command');
     return length;
   }
 
-  #line(tooLong: string): string | null {
+  #line(tooLongMessage: string): string | null {
     const end = this.#input.indexOf(lineFeed, this.#offset);
     const length = (end < 0 ? this.#input.length : end) - this.#offset;
-    if (length > limits.lineBytes) throw new ProtocolError(tooLong);
+    if (length > limits.lineBytes) throw new ProtocolError(tooLongMessage);
     if (end < 0) return this.#wait(length + 1);
     const line = this.#input.toString('latin1', this.#offset, end);
     this.#skip(length + 1);
@@ -128,7 +128,7 @@ export class RequestParser {
 
 const lineFeed = 10;
 
-function lengthIn(line: string): number | null {
+function parseLength(line: string): number | null {
   return /^.-?\d{1,10}$/.test(line) ? Number(line.slice(1)) : null;
 }
 
@@ -143,14 +143,14 @@ function inlineArguments(line: string): readonly string[] {
     const match = inlineArgument.exec(line);
     if (match === null) throw new ProtocolError('unbalanced quotes in request');
     const [whole, quoted, literal, plain] = match;
-    args.push(plain ?? literal?.replaceAll("\\'", "'") ?? unescaped(quoted ?? ''));
+    args.push(plain ?? literal?.replaceAll("\\'", "'") ?? unescapeArgument(quoted ?? ''));
     offset += whole.length;
     while (/\s/.test(line.charAt(offset))) offset++;
   }
   return args;
 }
 
-function unescaped(text: string): string {
+function unescapeArgument(text: string): string {
   return text.replaceAll(/\\(?:x([0-9a-fA-F]{2})|(.))/g, (_, hex?: string, letter = '') =>
     hex === undefined ? (escapes[letter] ?? letter) : String.fromCharCode(Number.parseInt(hex, 16)),
   );

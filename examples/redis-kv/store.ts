@@ -12,7 +12,7 @@ interface Entry {
 const never = Number.POSITIVE_INFINITY;
 
 /**
- * Keys and values, which may expire. The store has a clock of its own that only advances when it is told the time. So all nodes that
+ * Keys and values, which may expire. The store has a logical clock that only `advance` moves. So all nodes that
  * execute the same commands have the same content.
  */
 export class Store {
@@ -83,10 +83,10 @@ export class Store {
     switch (read.type) {
       case 'get':
       case 'time-to-live':
-        return this.#isOverdue(read.key, timeMs);
+        return this.#isExpired(read.key, timeMs);
       case 'get-all':
       case 'exists':
-        return read.keys.some((key) => this.#isOverdue(key, timeMs));
+        return read.keys.some((key) => this.#isExpired(key, timeMs));
       case 'size':
         return this.#deadlines.isDue(timeMs);
     }
@@ -115,7 +115,7 @@ export class Store {
     return entry === undefined ? nil : bulk(entry.value);
   }
 
-  #isOverdue(key: string, timeMs: number): boolean {
+  #isExpired(key: string, timeMs: number): boolean {
     return (this.#entries.get(key)?.deadlineMs ?? never) <= timeMs;
   }
 

@@ -21,7 +21,7 @@ export default defineSystem({
     REDIS_KV_PEERS: nodes.map((node) => `${node.name}=${node.host}:7000`).join(','),
     REDIS_KV_LISTEN: '0.0.0.0:6379',
     REDIS_KV_DATA: '/data',
-    // Shorter than the harness's own time limit, so that clients receive the node's answer.
+    // Shorter than the harness's own time limit, so that clients receive the node's reply.
     REDIS_KV_COMMAND_TIMEOUT: '4000',
     REDIS_KV_SNAPSHOT_EVERY: '1000',
   }),
@@ -30,7 +30,7 @@ export default defineSystem({
     const redis = await connect(node);
     try {
       const info = await redis.info('raft');
-      return { leads: /^raft_role:leader/m.test(info), term: Number(/^raft_term:(\d+)/m.exec(info)?.[1]) };
+      return { isLeader: /^raft_role:leader/m.test(info), term: Number(/^raft_term:(\d+)/m.exec(info)?.[1]) };
     } finally {
       redis.disconnect();
     }

@@ -6,38 +6,38 @@ import { builtFolder } from '../base/real/package-folder.ts';
 import { Subprocess } from '../base/subprocess/subprocess.ts';
 import type { BatchOptions, BatchResult } from '../controller/nightly/outcome.ts';
 import type { ApiCall } from './call.ts';
-import { errorDocument } from './status.ts';
+import { errorToJson } from './status.ts';
 
 interface BatchProcess {
   readonly interrupt: Interrupt;
   /** The time after which the runs are interrupted. */
-  readonly limitMs?: number;
+  readonly timeoutMs?: number;
   readonly cwd?: string;
   /** The folder of the build of raft-chaos to use. Defaults to this one. */
-  readonly program?: string;
+  readonly distFolder?: string;
 }
 
 /** Executes runs in another process, without shrinking. Never rejects: a failure is part of the result. */
 export async function executeBatch(
   options: BatchOptions,
-  { interrupt: outer, limitMs, cwd, program = builtFolder }: BatchProcess,
+  { interrupt: outer, timeoutMs, cwd, distFolder = builtFolder }: BatchProcess,
 ): Promise<BatchResult> {
   // The process has its own group, so that Ctrl-C reaches only this one, which then forwards it.
   const subprocess = new Subprocess({ detached: true, silent: true, cwd });
   const interrupt = new Interrupt();
-  const timer = limitMs === undefined ? undefined : setTimeout(() => interrupt.request(), limitMs);
+  const timer = timeoutMs === undefined ? undefined : setTimeout(() => interrupt.request(), timeoutMs);
   const unsubscribe = [outer.onRequest(() => interrupt.request()), outer.onForce(() => interrupt.force())];
   const call: ApiCall = { name: 'batch', options: { ...options, keepGoing: true, shrink: 0 } };
   try {
-    return await subprocess.call(pathToFileURL(join(program, 'api/worker.js')), call, {
+    return await subprocess.call(pathToFileURL(join(distFolder, 'api/worker.js')), call, {
       interrupt,
       emit: () => undefined,
     });
   } catch (thrown) {
-    return { error: errorDocument(asChaosError(thrown, 'the runs')) };
+    return { error: errorToJson(asChaosError(thrown, 'the runs')) };
   } finally {
     clearTimeout(timer);
-    for (const each of unsubscribe) each();
+    for (const listener of unsubscribe) listener();
     await subprocess.end();
   }
 }

@@ -10,7 +10,7 @@ export interface ChaosResult {
   readonly valid: Validity;
   readonly summary: string;
   readonly anomalies: readonly Anomaly[];
-  /** The limits of the verdict, such as restarts after crashes and whatever was not tested. */
+  /** Caveats on the verdict, such as restarts after crashes and untested features. */
   readonly warnings: readonly string[];
   /** The path of the HTML report. Null for a swarm that stored no run. */
   readonly report: string | null;
@@ -41,12 +41,12 @@ export function summarize(details: RunsResult): Summary {
   const unstored = valid === true ? undefined : swarm?.notValid.find((run) => run.valid !== 'unknown');
   const counts =
     swarm &&
-    `${swarm.made} of ${swarm.asked} runs: ${swarm.valid} valid, ${swarm.invalid} invalid, ${swarm.unknown} unknown.`;
+    `${swarm.completed} of ${swarm.requested} runs: ${swarm.valid} valid, ${swarm.invalid} invalid, ${swarm.unknown} unknown.`;
   const summary = checked?.summary ?? worst?.error?.message ?? unstored?.summary ?? counts ?? '';
   const lines = [
     valid === false ? summary : `The verdict is unknown. ${summary}`,
     summary === counts ? null : counts,
-    swarm?.whyUnknown,
+    swarm?.unknownReason,
     ...(shrunk === null ? [] : [`Shrunk run: ${shrunk.summary}`]),
     ...describeRun(shrunk ?? checked),
   ];

@@ -5,7 +5,7 @@ import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from 
  * A project's default options. Those at the top apply to every command that has the option, and those under a command's name only to that command.
  * The command line and environment variables such as `RAFT_CHAOS_TIME_LIMIT` override both.
  */
-export interface Config extends Omit<ChaosOptions, 'shrink'>, Pick<NightlyOptions, 'ledger' | 'nightsDir'> {
+export interface Config extends Omit<ChaosOptions, 'shrink'>, Pick<NightlyOptions, 'knownFailures' | 'nightlyDir'> {
   readonly run?: ChaosOptions;
   readonly nightly?: NightlyOptions;
   readonly check?: CheckOptions;

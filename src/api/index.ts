@@ -34,15 +34,15 @@ export async function runChaos({
   onProgress,
   ...options
 }: ChaosOptions & CallOptions = {}): Promise<ChaosResult> {
-  const caller = callerOf(runChaos);
-  const details = await call<RunsResult>({ name: 'run', options }, { signal, onProgress }, caller);
+  const callerStack = captureCallerStack(runChaos);
+  const details = await call<RunsResult>({ name: 'run', options }, { signal, onProgress }, callerStack);
   const { summarize } = await import('./chaos-result.ts');
   const { error, explanation, ...summary } = summarize(details);
-  if (error !== null) throw forTestRunners(error, caller);
+  if (error !== null) throw adaptForTestRunner(error, callerStack);
   const assertValid = (): void => {
     if (summary.valid === true) return;
     const failure = new ChaosError(summary.valid === false ? 'invalid' : 'unknown', explanation);
-    throw forTestRunners(Object.assign(failure, { shrunk: summary.shrunk }), callerOf(assertValid));
+    throw adaptForTestRunner(Object.assign(failure, { shrunk: summary.shrunk }), captureCallerStack(assertValid));
   };
   return { ...summary, details, assertValid };
 }
@@ -52,7 +52,7 @@ export function replay(
   folder: string,
   { signal, onProgress, ...options }: ReplayOptions & CallOptions = {},
 ): Promise<ReplayResult> {
-  return call({ name: 'replay', path: folder, options }, { signal, onProgress }, callerOf(replay));
+  return call({ name: 'replay', path: folder, options }, { signal, onProgress }, captureCallerStack(replay));
 }
 
 /** Shrinks a stored run or a history file, like `raft-chaos shrink`. Rejects with a ChaosError unless it is invalid. */
@@ -60,7 +60,7 @@ export function shrink(
   path: string,
   { signal, onProgress, ...options }: ShrinkOptions & CallOptions = {},
 ): Promise<ShrinkResult> {
-  return call({ name: 'shrink', path, options }, { signal, onProgress }, callerOf(shrink));
+  return call({ name: 'shrink', path, options }, { signal, onProgress }, captureCallerStack(shrink));
 }
 
 /** Checks a stored run or a history file, like `raft-chaos check`. Rejects with a ChaosError if it cannot be read. */
@@ -68,15 +68,15 @@ export function check(
   path: string,
   { signal, onProgress, ...options }: CheckOptions & CallOptions = {},
 ): Promise<CheckResult> {
-  return call({ name: 'check', path, options }, { signal, onProgress }, callerOf(check));
+  return call({ name: 'check', path, options }, { signal, onProgress }, captureCallerStack(check));
 }
 
 /** Runs tests until the time budget ends and groups their failures, like `raft-chaos nightly`. Definitions must be given as paths of modules. */
 export function nightly({ signal, onProgress, ...options }: NightlyOptions & CallOptions = {}): Promise<NightlyResult> {
-  return call({ name: 'nightly', options }, { signal, onProgress }, callerOf(nightly));
+  return call({ name: 'nightly', options }, { signal, onProgress }, captureCallerStack(nightly));
 }
 
-async function call<Result>(task: ApiCall, { signal, onProgress }: CallOptions, caller: string): Promise<Result> {
+async function call<Result>(task: ApiCall, { signal, onProgress }: CallOptions, callerStack: string): Promise<Result> {
   signal?.throwIfAborted();
   const interrupt = new Interrupt();
   // A check cannot stop gracefully.
@@ -84,7 +84,7 @@ async function call<Result>(task: ApiCall, { signal, onProgress }: CallOptions, 
   signal?.addEventListener('abort', stop);
   const context = { interrupt, emit: onProgress ?? (() => undefined) };
   try {
-    if (!canBeSent(task)) return (await (await import('./worker.ts')).default(task, context)) as Result;
+    if (!isCloneable(task)) return (await (await import('./worker.ts')).default(task, context)) as Result;
     // In a subprocess, the tested code cannot block or end the test runner.
     const { Subprocess } = await import('../base/subprocess/subprocess.ts');
     const subprocess = new Subprocess({ execArgv: [] });
@@ -92,14 +92,14 @@ async function call<Result>(task: ApiCall, { signal, onProgress }: CallOptions, 
       .call<Result, ProgressEvent>(new URL('./worker.js', import.meta.url), task, context)
       .finally(() => subprocess.end());
   } catch (thrown) {
-    throw thrown instanceof ChaosError ? forTestRunners(thrown, caller) : thrown;
+    throw thrown instanceof ChaosError ? adaptForTestRunner(thrown, callerStack) : thrown;
   } finally {
     signal?.removeEventListener('abort', stop);
   }
 }
 
 /** Definitions have functions, which cannot be sent to another process. */
-function canBeSent(task: ApiCall): boolean {
+function isCloneable(task: ApiCall): boolean {
   try {
     structuredClone(task);
     return true;
@@ -109,15 +109,15 @@ function canBeSent(task: ApiCall): boolean {
 }
 
 /** Test runners show only an error's message and the first line of its stack. This appends the remedy, and makes the stack start in the test. */
-function forTestRunners(error: ChaosError, caller: string): ChaosError {
+function adaptForTestRunner(error: ChaosError, callerStack: string): ChaosError {
   const { message, remedy } = error;
   error.message = escapeControlLines(remedy === undefined ? message : `${message}\n${remedy}`);
-  error.stack = `${error.name}: ${error.message}\n${caller}`;
+  error.stack = `${error.name}: ${error.message}\n${callerStack}`;
   return error;
 }
 
 /** Returns the current stack trace, beginning with the function that called `callee`. */
-function callerOf(callee: (...values: never[]) => unknown): string {
+function captureCallerStack(callee: (...values: never[]) => unknown): string {
   const holder = { stack: '' };
   Error.captureStackTrace(holder, callee);
   return holder.stack.replace(/^.*\n/, '');

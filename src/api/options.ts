@@ -10,7 +10,7 @@ import {
   stringType,
 } from '../base/options.ts';
 import { isRecord } from '../base/value-checks.ts';
-import type { Shard } from '../controller/nightly/plan.ts';
+import type { Shard } from '../controller/nightly/scheduler.ts';
 import { codeOptions, type RunOptions, runOptions } from '../controller/spec/run-options.ts';
 import { checkOptions, historyOptions } from './check/options.ts';
 
@@ -49,7 +49,7 @@ export const runCommandOptions = { ...runOptions, ...seriesOptions };
 /** The options of `raft-chaos run`, in camel case, such as `timeLimit: '10s'`. Numeric durations are in seconds. */
 export type ChaosOptions = InputOf<typeof runCommandOptions>;
 
-/** The code of a stored run. It is loaded only if the user names it, because the run's folder may come from a stranger. */
+/** The code of a stored run. It is loaded only if the user names it, because the run's folder may be untrusted. */
 export const storedCodeOptions = {
   system: { name: 'system', type: codeOptions.system.type, description: "the run's system, if it is user-defined" },
   workload: {
@@ -97,7 +97,7 @@ const testsType: OptionType<string | readonly Matrix[], readonly Matrix[]> = {
 
 const shardType: OptionType<string, Shard> = {
   placeholder: 'number/count',
-  expected: 'a part such as 2/8, with one part for each machine',
+  expected: 'a shard such as 2/8',
   input: v.string(),
   value: v.pipe(
     v.object({ number: v.number(), count: v.number() }),
@@ -111,21 +111,21 @@ const shardType: OptionType<string, Shard> = {
 };
 
 export const nightlyOutputOptions = {
-  ledger: {
-    name: 'ledger',
+  knownFailures: {
+    name: 'knownFailures',
     type: stringType('file'),
-    description: 'the known failures, which a nightly run tries first',
+    description: 'the file of known failures, which a nightly run retests first',
     default: 'raft-chaos.failures.json',
   },
-  nightsDir: {
-    name: 'nightsDir',
+  nightlyDir: {
+    name: 'nightlyDir',
     type: stringType('directory'),
     description: 'where nightly runs are stored',
-    default: 'nights',
+    default: 'nightly-runs',
   },
 } as const satisfies OptionTable;
 
-export const nightlyOwnOptions = {
+export const nightlyOnlyOptions = {
   budgetMs: { name: 'budget', type: durationType(1), description: 'the total time', default: 1_800_000 },
   tests: {
     name: 'tests',
@@ -142,19 +142,19 @@ export const nightlyOwnOptions = {
     name: 'parallel',
     type: integerType(1, 1000),
     description: 'the number of clusters that run at the same time',
-    defaultDescription: 'as many as the machine can carry',
+    defaultDescription: 'adapts to the load on the machine',
   },
   shard: {
     name: 'shard',
     type: shardType,
-    description: 'execute only this part of the runs; `nightly merge` joins the parts',
+    description: 'execute only this shard of the runs; `nightly merge` combines the shards',
     default: { number: 1, count: 1 },
   },
   resume: { name: 'resume', type: booleanType, description: 'continue the last nightly run if it is unfinished' },
   ...nightlyOutputOptions,
 } as const satisfies OptionTable;
 
-export const nightlyOptions = { ...runOptions, ...nightlyOwnOptions };
+export const nightlyOptions = { ...runOptions, ...nightlyOnlyOptions };
 
 export type NightlyOptions = InputOf<typeof nightlyOptions>;
 

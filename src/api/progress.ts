@@ -1,16 +1,16 @@
 import type { TaskContext } from '../base/subprocess/subprocess.ts';
-import type { BatchRecord, ErrorDocument } from '../controller/nightly/outcome.ts';
-import type { Size } from '../controller/shrink/trial.ts';
+import type { BatchRecord, ErrorJson } from '../controller/nightly/outcome.ts';
+import type { RunSize } from '../controller/shrink/trial.ts';
 import type { RunProgress } from '../controller/store/stored-run.ts';
 import type { RunResult, SwarmRunResult } from './run-result.ts';
 import type { SwarmCounts } from './swarm-tally.ts';
 
-/** A report from a call of the API that is still working. Events are plain data. */
+/** A progress event from a running API call. Events are plain data. */
 export type ProgressEvent =
-  /** A message for people, such as about an image that is being built. */
+  /** A human-readable message, for example about an image build. */
   | { readonly type: 'log' | 'warning'; readonly message: string }
   /** An error that does not end the call. */
-  | { readonly type: 'error'; readonly error: ErrorDocument }
+  | { readonly type: 'error'; readonly error: ErrorJson }
   /** Sent at the start of each phase of a run, and once per second. */
   | ({
       readonly type: 'phase';
@@ -23,7 +23,7 @@ export type ProgressEvent =
   /** A run of a swarm has ended. `failure` is that run if it was invalid or had no verdict. */
   | { readonly type: 'swarm'; readonly counts: SwarmCounts; readonly failure: SwarmRunResult | null }
   /** A smaller failing run was found. */
-  | { readonly type: 'shrink'; readonly size: Size; readonly tried: number }
+  | { readonly type: 'shrink'; readonly size: RunSize; readonly attempts: number }
   /** A batch of a nightly run has ended. */
   | { readonly type: 'batch'; readonly batch: BatchRecord };
 

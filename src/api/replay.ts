@@ -4,47 +4,47 @@ import type { Results } from '../checker/verdict.ts';
 import type { Definitions } from '../controller/spec/definitions.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
 import {
-  firstDifference,
+  firstDifferingLine,
   isReproduced,
-  type Reproduction,
+  type ReplaySummary,
   readOriginal,
   readSimulated,
-  reproductionOf,
   type SimulatedOriginal,
+  summarizeReplays,
 } from '../controller/store/replay.ts';
 import { readTestRecord, replayCommandOf, type TestRecord } from '../controller/store/run-folder.ts';
 import type { StoredRun } from '../controller/store/stored-run.ts';
-import { isOfAnotherProgram, versions } from '../controller/versions.ts';
+import { isDifferentBuild, versions } from '../controller/versions.ts';
 import { type ReplayOptions, replayOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';
-import { type ReportedRun, type ReportedRunRequest, reportedRun } from './reported-run.ts';
+import { type ReportedRun, type ReportedRunRequest, runAndReport } from './reported-run.ts';
 import type { RunResult } from './run-result.ts';
 import { mergeStatuses } from './status.ts';
-import { loadStoredCode, stablePath } from './stored-code.ts';
+import { loadStoredCode, resolveSymlinks } from './stored-code.ts';
 
-/** `of` is the folder of the original run, and `runs` are the replays. */
+/** `original` is the folder of the original run, and `runs` are the replays. */
 export type ReplayResult = {
   readonly status: number;
-  readonly of: string;
+  readonly original: string;
   readonly runs: readonly RunResult[];
 } & Comparison;
 
-type Comparison = { readonly summary: string } & (Reproduction | ExactReplays);
+type Comparison = { readonly summary: string } & (ReplaySummary | ExactReplays);
 
 /** How the replays of a simulated run compare with the original. */
 interface ExactReplays {
   readonly times: number;
   /** The number of replays that had the original's history. */
-  readonly same: number;
+  readonly identical: number;
   readonly historySha256: string | null;
   /** Whether the code may have changed since the original run. */
-  readonly byAnotherProgram: boolean;
+  readonly codeChanged: boolean;
   /** Whether the failure or the verdict recurred. Present only if changed code produced another history. */
   readonly reproduced?: boolean;
 }
 
 interface ReplayMethod {
-  readonly request: Pick<ReportedRunRequest, 'command' | 'plan' | 'compare'>;
+  readonly request: Pick<ReportedRunRequest, 'command' | 'fixedFaults' | 'compare'>;
   readonly warnings: readonly string[];
   readonly compare: (replays: readonly ReportedRun[]) => Comparison;
 }
@@ -53,7 +53,7 @@ interface ReplayMethod {
 export async function replayRun(path: string, options: ReplayOptions, context: Context): Promise<ReplayResult> {
   const values = withDefaults(replayOptions, parseOptions(replayOptions, options));
   const { times, runsDir: runsDirectory } = values;
-  const folder = stablePath(path);
+  const folder = resolveSymlinks(path);
   const test = readTestRecord(folder);
   const { spec, code } = await loadStoredCode(test, values, context);
   const definitions = definitionsOf(code);
@@ -63,11 +63,16 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const replays: ReportedRun[] = [];
   do {
     const request = { options: spec, isReplay: true, runsDirectory, ...definitions, ...method.request };
-    replays.push(await reportedRun(request, context));
+    replays.push(await runAndReport(request, context));
     if (times > 1) context.emit({ type: 'log', message: `${replays.length} of ${times} replays done` });
   } while (replays.length < times && !context.interrupt.requested);
   const runs = replays.map(({ result }) => result);
-  return { status: mergeStatuses(runs.map(({ status }) => status)), of: folder, ...method.compare(replays), runs };
+  return {
+    status: mergeStatuses(runs.map(({ status }) => status)),
+    original: folder,
+    ...method.compare(replays),
+    runs,
+  };
 }
 
 /** Returns the reasons why a replay may behave differently from the original run. */
@@ -84,30 +89,30 @@ function caveatsOf(test: TestRecord): readonly string[] {
 }
 
 function replayInDocker(folder: string, definitions: Definitions): ReplayMethod {
-  const { test, plan, results } = readOriginal(folder, definitions);
+  const { test, faults: fixedFaults, results } = readOriginal(folder, definitions);
   const compare = (replays: readonly ReportedRun[]): Comparison => {
-    const reproduction = reproductionOf(
+    const reproduction = summarizeReplays(
       results,
       replays.flatMap(({ run }) => run?.results ?? []),
     );
     const { times, reproduced, rate, interval } = reproduction;
     if (rate === null || interval === null) return { summary: 'reproduced: no replay completed', ...reproduction };
-    const [share, low, high] = [rate, ...interval].map((part) => `${Math.round(100 * part)} %`);
+    const [percent, low, high] = [rate, ...interval].map((part) => `${Math.round(100 * part)} %`);
     return {
-      summary: `reproduced: ${reproduced} of ${times} (${share}; 95 % interval ${low} to ${high})`,
+      summary: `reproduced: ${reproduced} of ${times} (${percent}; 95 % interval ${low} to ${high})`,
       ...reproduction,
     };
   };
-  return { request: { plan, command: replayCommandOf(folder, test.options) }, warnings: [], compare };
+  return { request: { fixedFaults, command: replayCommandOf(folder, test.options) }, warnings: [], compare };
 }
 
 function exactReplay(folder: string, original: SimulatedOriginal): ReplayMethod {
-  const { test, historySha256, results, damage } = original;
+  const { test, historySha256, results, historyError } = original;
   // The program's digest does not cover the files of a system's module.
-  const byAnotherProgram = test.options.system.module !== null || isOfAnotherProgram(test.versions);
+  const codeChanged = test.options.system.module !== null || isDifferentBuild(test.versions);
   const differenceOf = (run: StoredRun): ChaosError | null => {
-    if (byAnotherProgram || historySha256 === null || run.historySha256 === historySha256) return null;
-    const where = damage === null ? ` from line ${firstDifference(folder, run)} on` : '';
+    if (codeChanged || historySha256 === null || run.historySha256 === historySha256) return null;
+    const where = historyError === null ? ` from line ${firstDifferingLine(folder, run)} on` : '';
     return new ChaosError('replay-differs', `the replay's history differs from that of ${folder}${where}`, {
       remedy:
         'A run cannot be replayed if it was interrupted, or if its workload or nemesis has changed. Anything else is a bug in the simulator.',
@@ -115,20 +120,20 @@ function exactReplay(folder: string, original: SimulatedOriginal): ReplayMethod 
   };
   const compare = (replays: readonly ReportedRun[]): Comparison => {
     const runs = replays.flatMap(({ run }) => run ?? []);
-    const same = runs.filter((run) => run.historySha256 === historySha256).length;
-    const counts = { times: replays.length, same, historySha256, byAnotherProgram };
+    const identical = runs.filter((run) => run.historySha256 === historySha256).length;
+    const counts = { times: replays.length, identical, historySha256, codeChanged };
     const other = runs.find((run) => run.historySha256 !== historySha256 && run.test.ending?.interrupted !== true);
-    if (results !== null && byAnotherProgram && other !== undefined) {
+    if (results !== null && codeChanged && other !== undefined) {
       const summary = `the code has changed since the original run: ${compareVerdicts(results, other.results)}`;
       return { summary, ...counts, reproduced: isReproduced(results, other.results) };
     }
     if (historySha256 === null) return { summary: 'replayed: the original has no history to compare with', ...counts };
     return {
-      summary: `replayed: ${same} of ${replays.length} had the same history, sha256 ${historySha256}`,
+      summary: `replayed: ${identical} of ${replays.length} had the same history, sha256 ${historySha256}`,
       ...counts,
     };
   };
-  const warnings = damage === null ? [] : [`${damage.message}. The replay uses only test.json`];
+  const warnings = historyError === null ? [] : [`${historyError.message}. The replay uses only test.json`];
   return { request: { command: test.command, compare: differenceOf }, warnings, compare };
 }
 

@@ -2,13 +2,18 @@ import { join } from 'node:path';
 import { asChaosError, type ChaosError } from '../base/errors.ts';
 import { commandOf } from '../controller/spec/command.ts';
 import { runFiles } from '../controller/store/run-folder.ts';
-import { failedSince, type StoredRun, type StoredRunRequest, storedRun } from '../controller/store/stored-run.ts';
+import {
+  addLateFailure,
+  executeStoredRun,
+  type StoredRun,
+  type StoredRunRequest,
+} from '../controller/store/stored-run.ts';
 import { writeReport } from '../report/write-report.ts';
 import { type Context, loggerOf } from './progress.ts';
 import type { CheckedRun, RunResult } from './run-result.ts';
-import { errorDocument, exitStatusOf, statusOfError } from './status.ts';
+import { errorToJson, exitStatusOf, statusOfError } from './status.ts';
 
-export interface ReportedRunRequest extends Omit<StoredRunRequest, 'command' | 'interrupt' | 'say' | 'progress'> {
+export interface ReportedRunRequest extends Omit<StoredRunRequest, 'command' | 'interrupt' | 'log' | 'onProgress'> {
   /** The command that repeats the run, if its options do not suffice. */
   readonly command?: string;
   /** Whether to delete a valid run's traces once its report is written. Traces account for 90% of a run folder's size. */
@@ -24,23 +29,23 @@ export interface ReportedRun {
 }
 
 /** Executes a run, writes its report, and emits its result. Never rejects, so that one failed run does not abort the remaining ones. */
-export async function reportedRun(request: ReportedRunRequest, context: Context): Promise<ReportedRun> {
+export async function runAndReport(request: ReportedRunRequest, context: Context): Promise<ReportedRun> {
   const { options, runsDirectory, command = commandOf(options) } = request;
   const { backend, timeLimitMs, seed } = options;
   let reported: ReportedRun;
   try {
-    const stored = await storedRun({
+    const stored = await executeStoredRun({
       ...request,
       command,
       interrupt: context.interrupt,
-      say: loggerOf(context),
-      progress: (progress) => context.emit({ type: 'phase', backend, timeLimitMs, runsDirectory, ...progress }),
+      log: loggerOf(context),
+      onProgress: (progress) => context.emit({ type: 'phase', backend, timeLimitMs, runsDirectory, ...progress }),
     });
-    const run = await withReport(stored, request);
+    const run = await writeRunReport(stored, request);
     reported = { result: resultOf(run), run };
   } catch (thrown) {
     const error = asChaosError(thrown, 'run');
-    const result = { status: statusOfError(error), seed, valid: 'unknown', error: errorDocument(error) } as const;
+    const result = { status: statusOfError(error), seed, valid: 'unknown', error: errorToJson(error) } as const;
     reported = { result, run: null };
   }
   context.emit({ type: 'run', result: reported.result });
@@ -48,17 +53,17 @@ export async function reportedRun(request: ReportedRunRequest, context: Context)
 }
 
 /** Writes a run's report. If a file cannot be written, the failure is recorded in the run's other files and reflected in the status. */
-async function withReport(
+async function writeRunReport(
   stored: StoredRun,
   { compare, discardTraces = false }: ReportedRunRequest,
 ): Promise<StoredRun> {
   const difference = stored.failure === null ? (compare?.(stored) ?? null) : null;
-  const run = difference === null ? stored : failedSince(stored, difference);
+  const run = difference === null ? stored : addLateFailure(stored, difference);
   try {
     await writeReport(run.folder, run, discardTraces && run.results.valid === true);
     return run;
   } catch (error) {
-    const failed = failedSince(run, asChaosError(error, 'the report'));
+    const failed = addLateFailure(run, asChaosError(error, 'the report'));
     await writeReport(failed.folder, failed).catch(() => undefined);
     return failed;
   }
@@ -66,7 +71,7 @@ async function withReport(
 
 function resultOf(run: StoredRun): CheckedRun {
   const { folder, historySha256, results, failure, test, detached } = run;
-  const { backend, seed, plan } = test.options;
+  const { backend, seed, profile } = test.options;
   return {
     // An anomaly takes precedence over a harness failure.
     status: results.valid === false || failure === null ? exitStatusOf(results.valid) : statusOfError(failure),
@@ -74,13 +79,13 @@ function resultOf(run: StoredRun): CheckedRun {
     folder,
     report: join(folder, runFiles.report),
     seed,
-    ...(plan !== undefined && { plan }),
+    ...(profile !== undefined && { profile }),
     command: test.command,
     historySha256,
     interrupted: test.ending?.interrupted ?? false,
     ...results,
     activeFaults: activeFaultsOf(run),
-    ...(failure !== null && { error: errorDocument(failure) }),
+    ...(failure !== null && { error: errorToJson(failure) }),
     ...(detached.length > 0 && { detached }),
   };
 }

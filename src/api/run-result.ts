@@ -1,6 +1,6 @@
 import type { Results } from '../checker/verdict.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
-import type { ErrorDocument } from '../controller/nightly/outcome.ts';
+import type { ErrorJson } from '../controller/nightly/outcome.ts';
 import type { SwarmRun } from '../controller/swarm/worker.ts';
 
 export type RunResult = CheckedRun | FailedRun;
@@ -13,8 +13,8 @@ export interface CheckedRun extends Results {
   /** The path of the HTML report. */
   readonly report: string;
   readonly seed: number;
-  /** The name of the run's default plan, if it had one. */
-  readonly plan?: string;
+  /** The name of the run's profile, if it had one. */
+  readonly profile?: string;
   /** The command that repeats the run. */
   readonly command: string;
   /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
@@ -23,7 +23,7 @@ export interface CheckedRun extends Results {
   /** The faults that were active during the operations of the first anomaly. */
   readonly activeFaults: readonly string[];
   /** The failure of the harness, or the interruption, that ended the run. */
-  readonly error?: ErrorDocument;
+  readonly error?: ErrorJson;
   /** The nodes that were left running. */
   readonly detached?: readonly DetachedNode[];
 }
@@ -33,7 +33,7 @@ export interface FailedRun {
   readonly status: number;
   readonly seed: number;
   readonly valid: 'unknown';
-  readonly error: ErrorDocument;
+  readonly error: ErrorJson;
 }
 
 /** A run of a swarm that was not valid. */

@@ -1,7 +1,7 @@
 import { UsageError } from '../base/errors.ts';
 import { parseOptions, type ValuesOf, withDefaults } from '../base/options.ts';
-import { availableBackend } from '../controller/backend.ts';
-import { describePlan, planCount } from '../controller/spec/plans.ts';
+import { detectBackend } from '../controller/backend.ts';
+import { describeProfile, profileCount } from '../controller/spec/profiles.ts';
 import { type RunRequest, randomSeed, requireBackend, resolveSpec } from '../controller/spec/resolve.ts';
 import type { runOptions } from '../controller/spec/run-options.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
@@ -9,7 +9,7 @@ import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
 import { drawSpec } from '../controller/swarm/draw.ts';
 import { type ChaosOptions, runCommandOptions, seriesOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';
-import { reportedRun } from './reported-run.ts';
+import { runAndReport } from './reported-run.ts';
 import type { RunResult } from './run-result.ts';
 import { mergeStatuses } from './status.ts';
 import { runSwarm, type SwarmResult } from './swarm.ts';
@@ -34,7 +34,7 @@ export async function executeRuns(options: ChaosOptions, context: Context, disca
   });
   const prefersSwarm = choice === undefined && seeds > 1 && backends.includes('sim');
   const [first] = backends;
-  const backend = prefersSwarm ? 'sim' : backends.length > 1 ? await availableBackend(loggerOf(context)) : first;
+  const backend = prefersSwarm ? 'sim' : backends.length > 1 ? await detectBackend(loggerOf(context)) : first;
   const request = { ...loaded, backend };
   const warn = loggerOf(context, 'warning');
   if ((request.nodeCount ?? 5) % 2 === 0)
@@ -51,10 +51,10 @@ export async function executeRuns(options: ChaosOptions, context: Context, disca
   const runs: RunResult[] = [];
   do {
     const spec = resolveSpec(request, (firstSeed + runs.length) % 2 ** 32);
-    const hint = seeds === 1 ? `. --seeds ${planCount} runs all plans` : '';
-    if (spec.plan !== undefined) log(`plan ${describePlan(spec.plan)}${hint}`);
+    const hint = seeds === 1 ? `. --seeds ${profileCount} runs all profiles` : '';
+    if (spec.profile !== undefined) log(`profile ${describeProfile(spec.profile)}${hint}`);
     const run = { options: spec, ...definitionsOf(request), runsDirectory, keepCluster, discardTraces };
-    const { result } = await reportedRun(run, context);
+    const { result } = await runAndReport(run, context);
     if (seeds === 1) return result;
     runs.push(result);
     // The user wants to inspect the nodes that were left running.

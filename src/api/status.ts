@@ -1,7 +1,7 @@
 import { AbortedError, type ChaosError, UsageError } from '../base/errors.ts';
 import type { Validity } from '../checker/verdict.ts';
-import { isStop } from '../controller/harness-failure.ts';
-import type { ErrorDocument } from '../controller/nightly/outcome.ts';
+import { isInterruptedError } from '../controller/harness-failure.ts';
+import type { ErrorJson } from '../controller/nightly/outcome.ts';
 
 /** The exit statuses of the command line, which match Jepsen's. Every result of the API has one as its `status`. */
 export const exitStatus = { valid: 0, invalid: 1, unknown: 2, usage: 254, failure: 255 } as const;
@@ -11,10 +11,10 @@ export function exitStatusOf(valid: Validity): number {
   return valid ? exitStatus.valid : exitStatus.invalid;
 }
 
-/** A run that was stopped by the user, or aborted, has an unknown verdict. It is no failure of the harness. */
+/** A run that was stopped by the user, or aborted, has an unknown verdict. It is not a harness failure. */
 export function statusOfError(error: ChaosError): number {
   if (error instanceof UsageError) return exitStatus.usage;
-  return isStop(error) || error instanceof AbortedError ? exitStatus.unknown : exitStatus.failure;
+  return isInterruptedError(error) || error instanceof AbortedError ? exitStatus.unknown : exitStatus.failure;
 }
 
 /** Merges the exit statuses of several runs. Invalid takes precedence, then harness failures, then unknown. */
@@ -23,6 +23,6 @@ export function mergeStatuses(statuses: readonly number[]): number {
   return order.find((status) => statuses.includes(status)) ?? exitStatus.valid;
 }
 
-export function errorDocument({ code, message, remedy }: ChaosError): ErrorDocument {
+export function errorToJson({ code, message, remedy }: ChaosError): ErrorJson {
   return { code, message, ...(remedy !== undefined && { remedy }) };
 }

@@ -12,11 +12,11 @@ import type { storedCodeOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';
 
 /** Resolves symbolic links, because the next run changes `runs/latest`. */
-export function stablePath(path: string): string {
+export function resolveSymlinks(path: string): string {
   return existsSync(path) ? relative(process.cwd(), realpathSync(path)) || '.' : path;
 }
 
-/** Loads the code that repeats a stored run, in that run's environment. Throws a UsageError if some is missing, or cannot honour the stored spec. */
+/** Loads the code that repeats a stored run, in that run's environment. Throws a UsageError if it is missing or does not support the stored spec. */
 export async function loadStoredCode(
   { options: stored, environment = {} }: TestRecord,
   values: ValuesOf<typeof storedCodeOptions>,

@@ -2,21 +2,21 @@ import type { SwarmRun } from '../controller/swarm/worker.ts';
 import { exitStatus, exitStatusOf, mergeStatuses } from './status.ts';
 
 /** The share of a swarm's runs that may be unknown without making the swarm unknown. Random faults leave too little to check in a few runs. */
-const maxUnknownShare = 0.1;
+const maxUnknownRatio = 0.1;
 
-/** A limit of a swarm's verdict, with the number of runs that it applies to and the seed of one. */
+/** A caveat on a swarm's verdict, with the number of runs that it applies to and the seed of one. */
 export interface SwarmWarning {
   readonly sentence: string;
   readonly runs: number;
   readonly seed: number;
   /** The kind of fault that had no effect, if that is the warning. */
-  readonly idleFault?: string;
+  readonly ineffectiveFault?: string;
 }
 
 export interface SwarmCounts {
   /** The numbers of runs that were requested and that have ended. */
-  readonly asked: number;
-  readonly made: number;
+  readonly requested: number;
+  readonly completed: number;
   readonly valid: number;
   readonly unknown: number;
   readonly invalid: number;
@@ -25,110 +25,112 @@ export interface SwarmCounts {
   /** The number of runs that were repeated to confirm that they are deterministic. */
   readonly verified: number;
   /** The number of runs that tested availability, because their faults left the system able to make progress. */
-  readonly demandingProgress: number;
+  readonly livenessChecked: number;
   readonly simulatedSeconds: number;
   readonly seconds: number;
   readonly events: number;
   /** The number of runs that reached each coverage target: a block of the program's code, or a rare state. */
-  readonly runsReaching: Readonly<Record<string, number>>;
+  readonly coverage: Readonly<Record<string, number>>;
 }
 
 /** Tallies the results of a swarm, a batch of simulated runs with random options. */
 export class SwarmTally {
   readonly notValid: SwarmRun[] = [];
-  readonly #asked: number;
+  readonly #requested: number;
   readonly #startMs = Date.now();
   /** When the last run ended. Time spent shrinking afterwards is not counted. */
   #endMs = this.#startMs;
   readonly #statuses: number[] = [];
   readonly #warnings = new Map<string, SwarmWarning>();
   /** The kinds of faults that took effect in some run. */
-  readonly #effective = new Set<string>();
+  readonly #effectiveFaults = new Set<string>();
   /** The workloads of valid runs. */
-  readonly #checked = new Set<string>();
+  readonly #checkedWorkloads = new Set<string>();
   #verified = 0;
-  #demanding = 0;
+  #livenessChecked = 0;
   #virtualNs = 0;
   #events = 0;
-  readonly #reached: Map<string, number>;
+  readonly #coverage: Map<string, number>;
 
-  constructor(asked: number, rareStates: readonly string[]) {
-    this.#asked = asked;
-    this.#reached = new Map(rareStates.map((state) => [state, 0]));
+  constructor(requested: number, rareStates: readonly string[]) {
+    this.#requested = requested;
+    this.#coverage = new Map(rareStates.map((state) => [state, 0]));
   }
 
   add(run: SwarmRun): void {
     this.#endMs = Date.now();
     const { options, warnings = [], faultKinds = {} } = run;
     this.#statuses.push(statusOf(run));
-    if (run.valid === true) this.#checked.add(options.workload.name);
-    const idle = Object.keys(faultKinds).filter((kind) => !faultKinds[kind]);
-    for (const kind of Object.keys(faultKinds)) if (faultKinds[kind]) this.#effective.add(kind);
-    const idleWarnings = idle.map((idleFault) => ({
-      sentence: `no fault of the kind ${idleFault} took effect`,
-      idleFault,
+    if (run.valid === true) this.#checkedWorkloads.add(options.workload.name);
+    const ineffective = Object.keys(faultKinds).filter((kind) => !faultKinds[kind]);
+    for (const kind of Object.keys(faultKinds)) if (faultKinds[kind]) this.#effectiveFaults.add(kind);
+    const faultWarnings = ineffective.map((ineffectiveFault) => ({
+      sentence: `no ${ineffectiveFault} fault took effect`,
+      ineffectiveFault,
     }));
-    for (const warning of [...warnings.map((sentence) => ({ sentence })), ...idleWarnings]) {
+    for (const warning of [...warnings.map((sentence) => ({ sentence })), ...faultWarnings]) {
       const { runs = 0, seed = options.seed } = this.#warnings.get(warning.sentence) ?? {};
       this.#warnings.set(warning.sentence, { ...warning, runs: runs + 1, seed: Math.min(seed, options.seed) });
     }
     if (run.valid !== true) this.notValid.push(run);
-    if (run.fairWindows > 0) this.#demanding++;
+    if (run.livenessWindows > 0) this.#livenessChecked++;
     this.#virtualNs += run.virtualNs;
     this.#events += run.eventCount;
-    for (const state of run.reachedStates) this.#reached.set(state, (this.#reached.get(state) ?? 0) + 1);
+    for (const state of run.reachedStates) this.#coverage.set(state, (this.#coverage.get(state) ?? 0) + 1);
   }
 
   /** Counts a passed determinism check: a run that was executed a second time and gave the same result. */
-  verified(): void {
+  addVerified(): void {
     this.#endMs = Date.now();
     this.#verified++;
   }
 
   /** Returns the swarm's exit status. An interrupted swarm is not valid, because it completed fewer runs than requested. */
   status(interrupted: boolean): number {
-    const isUnknown = interrupted || this.#statuses.length === 0 || this.whyUnknown() !== null;
+    const isUnknown = interrupted || this.#statuses.length === 0 || this.unknownReason() !== null;
     const decisive = this.notValid.filter(({ valid }) => valid !== 'unknown').map(statusOf);
     return mergeStatuses([...decisive, isUnknown ? exitStatus.unknown : exitStatus.valid]);
   }
 
-  /** Says why the unknown runs decide the swarm's status. Returns null if they are few, and spread over the workloads. */
-  whyUnknown(): string | null {
+  /** Explains why the unknown runs determine the swarm's status. Returns null if they are few, and spread over the workloads. */
+  unknownReason(): string | null {
     const unknown = this.notValid
       .filter(({ valid }) => valid === 'unknown')
       .map(({ options }) => options.workload.name);
-    if (unknown.length > maxUnknownShare * this.#statuses.length)
-      return `more than ${100 * maxUnknownShare} % of the runs could not be checked`;
-    const never = unknown.find((name, index) => !this.#checked.has(name) && unknown.indexOf(name) < index);
-    return never === undefined ? null : `no run of the workload ${never} could be checked`;
+    if (unknown.length > maxUnknownRatio * this.#statuses.length)
+      return `more than ${100 * maxUnknownRatio} % of the runs could not be checked`;
+    const unchecked = unknown.find((name, index) => !this.#checkedWorkloads.has(name) && unknown.indexOf(name) < index);
+    return unchecked === undefined ? null : `no run of the workload ${unchecked} could be checked`;
   }
 
   /** The warnings of the runs. A kind of fault without an effect is listed only if it had none in any run. */
   warnings(): readonly SwarmWarning[] {
-    return [...this.#warnings.values()].filter(({ idleFault = '' }) => !this.#effective.has(idleFault));
+    return [...this.#warnings.values()].filter(
+      ({ ineffectiveFault = '' }) => !this.#effectiveFaults.has(ineffectiveFault),
+    );
   }
 
   counts(): SwarmCounts {
-    const count = (status: number): number => this.#statuses.filter((each) => each === status).length;
+    const count = (status: number): number => this.#statuses.filter((value) => value === status).length;
     return {
-      asked: this.#asked,
-      made: this.#statuses.length,
+      requested: this.#requested,
+      completed: this.#statuses.length,
       valid: count(exitStatus.valid),
       unknown: count(exitStatus.unknown),
       invalid: count(exitStatus.invalid),
       failed: count(exitStatus.failure) + count(exitStatus.usage),
       verified: this.#verified,
-      demandingProgress: this.#demanding,
+      livenessChecked: this.#livenessChecked,
       simulatedSeconds: Math.round(this.#virtualNs / 1e9),
       seconds: (this.#endMs - this.#startMs) / 1000,
       events: this.#events,
-      runsReaching: Object.fromEntries(this.#reached),
+      coverage: Object.fromEntries(this.#coverage),
     };
   }
 }
 
-function statusOf({ valid, abortCode, isRefused }: SwarmRun): number {
+function statusOf({ valid, abortCode, isUsageError }: SwarmRun): number {
   if (valid !== null) return exitStatusOf(valid);
-  if (isRefused) return exitStatus.usage;
+  if (isUsageError) return exitStatus.usage;
   return abortCode === undefined ? exitStatus.failure : exitStatus.unknown;
 }

@@ -7,10 +7,10 @@ import type { StoredRun } from '../controller/store/stored-run.ts';
 import { isFailure, swarm } from '../controller/swarm/swarm.ts';
 import type { SwarmRun } from '../controller/swarm/worker.ts';
 import type { Context } from './progress.ts';
-import { type ReportedRun, reportedRun } from './reported-run.ts';
+import { type ReportedRun, runAndReport } from './reported-run.ts';
 import type { RunResult, SwarmRunResult } from './run-result.ts';
 import { type RunShrinkResult, shrinkRun } from './shrink/run.ts';
-import { errorDocument, exitStatus, mergeStatuses } from './status.ts';
+import { errorToJson, exitStatus, mergeStatuses } from './status.ts';
 import { type SwarmCounts, SwarmTally, type SwarmWarning } from './swarm-tally.ts';
 
 interface SwarmOptions {
@@ -28,9 +28,9 @@ export interface SwarmResult extends SwarmCounts {
   readonly firstSeed: number;
   readonly interrupted: boolean;
   /** Why the unknown runs make the swarm unknown. Null if they are few, and spread over the workloads. */
-  readonly whyUnknown: string | null;
+  readonly unknownReason: string | null;
   readonly warnings: readonly SwarmWarning[];
-  /** The rare states that the system defines. `runsReaching` has their counts. */
+  /** The rare states that the system defines. `coverage` has their counts. */
   readonly rareStates: readonly string[];
   readonly notValid: readonly SwarmRunResult[];
   /** The results of the runs in `notValid` that were stored, failures first. */
@@ -40,7 +40,7 @@ export interface SwarmResult extends SwarmCounts {
 
 /** How many runs without a valid verdict are stored with a report: in total, and among those with the same kinds of anomalies. */
 const maxStored = 10;
-const maxStoredAlike = 3;
+const maxStoredPerKind = 3;
 
 /** Simulates many runs without storing them. Afterwards, some of those without a valid verdict are repeated and stored, and the first is shrunk. */
 export async function runSwarm(options: SwarmOptions, context: Context): Promise<SwarmResult> {
@@ -48,12 +48,20 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
   const { interrupt, emit } = context;
   const rareStates = request.system.definition.observer?.rareStates ?? [];
   const tally = new SwarmTally(count, rareStates);
-  const ended = (run: SwarmRun): void => {
+  const onRun = (run: SwarmRun): void => {
     tally.add(run);
     emit({ type: 'swarm', counts: tally.counts(), failure: isFailure(run) ? resultOf(run, []) : null });
   };
   emit({ type: 'log', message: `swarm of ${count} runs, seeds from ${firstSeed}` });
-  await swarm({ given: request, firstSeed, count, keepGoing, interrupt, ended, verified: () => tally.verified() });
+  await swarm({
+    runRequest: request,
+    firstSeed,
+    count,
+    keepGoing,
+    interrupt,
+    onRun,
+    onVerified: () => tally.addVerified(),
+  });
   const interrupted = interrupt.requested;
   const stored = await storeExamples(options, tally.notValid, context);
   const invalid = stored.find(({ run }) => run?.results.valid === false)?.run;
@@ -66,7 +74,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     firstSeed,
     interrupted,
     ...tally.counts(),
-    whyUnknown: tally.whyUnknown(),
+    unknownReason: tally.unknownReason(),
     warnings: tally.warnings(),
     rareStates,
     notValid: tally.notValid.map((run) => resultOf(run, stored)),
@@ -82,19 +90,21 @@ async function shrinkExample(
 ): Promise<RunShrinkResult | null> {
   if (budgetMs === 0) return null;
   try {
-    const ifDifferent = 'This is a bug in the simulator.';
+    const mismatchRemedy = 'This is a bug in the simulator.';
     return await shrinkRun(
-      { spec: test.options, code, results, operations, budgetMs, runsDirectory, ifDifferent },
+      { spec: test.options, code, results, operations, budgetMs, runsDirectory, mismatchRemedy },
       context,
     );
   } catch (thrown) {
     // An error while shrinking does not change the swarm's result.
-    context.emit({ type: 'error', error: errorDocument(asChaosError(thrown, 'shrinking')) });
+    context.emit({ type: 'error', error: errorToJson(asChaosError(thrown, 'shrinking')) });
     return null;
   }
 }
 
-/** Repeats some of the runs without a valid verdict, and stores them. If the swarm was interrupted, only one is repeated, and only `force` stops it. */
+/**
+ * Repeats some of the runs without a valid verdict, and stores them. If the swarm was interrupted, only one is repeated, and only `force` stops it.
+ */
 async function storeExamples(
   { request, runsDirectory }: SwarmOptions,
   notValid: readonly SwarmRun[],
@@ -104,26 +114,26 @@ async function storeExamples(
   outer.onForce(() => interrupt.force());
   if (!outer.requested) outer.onRequest(() => interrupt.request());
   const repeatable = notValid.filter(({ abortCode }) => abortCode === undefined);
-  const worstFirst = examples([...repeatable.filter(isFailure), ...repeatable.filter((run) => !isFailure(run))]);
+  const worstFirst = pickExamples([...repeatable.filter(isFailure), ...repeatable.filter((run) => !isFailure(run))]);
   const stored: ReportedRun[] = [];
   for (const run of worstFirst.slice(0, outer.requested ? 1 : undefined)) {
     if (interrupt.requested) break;
-    // The history of an interrupted repetition cannot match the original's.
+    // The history of an interrupted rerun cannot match the original's.
     const compare = ({ historySha256 }: StoredRun) => (interrupt.requested ? null : differenceOf(run, historySha256));
-    const repetition = { options: run.options, ...definitionsOf(request), runsDirectory, compare };
-    stored.push(await reportedRun(repetition, { interrupt, emit }));
+    const rerun = { options: run.options, ...definitionsOf(request), runsDirectory, compare };
+    stored.push(await runAndReport(rerun, { interrupt, emit }));
   }
   return stored;
 }
 
 /** Picks a few runs for each kind of failure, because further runs of the same kind add no information. */
-function examples(runs: readonly SwarmRun[]): readonly SwarmRun[] {
+function pickExamples(runs: readonly SwarmRun[]): readonly SwarmRun[] {
   const counts = new Map<string, number>();
   const chosen = runs.filter(({ valid, anomalies }) => {
     const key = [valid, ...anomalies.map(({ kind }) => kind).sort()].join();
     const count = (counts.get(key) ?? 0) + 1;
     counts.set(key, count);
-    return count <= maxStoredAlike;
+    return count <= maxStoredPerKind;
   });
   return chosen.slice(0, maxStored);
 }
@@ -135,24 +145,14 @@ function differenceOf({ valid, summary, historySha256, options }: SwarmRun, repe
     valid === null
       ? `failed in the swarm (${summary}), but not when it was repeated`
       : 'had a different history when it was repeated: the program is nondeterministic, for example through real time, threads or native code';
-  return new ChaosError('not-the-same', `the run of seed ${options.seed} ${problem}`);
+  return new ChaosError('nondeterministic', `the run of seed ${options.seed} ${problem}`);
 }
 
 function resultOf(run: SwarmRun, stored: readonly ReportedRun[]): SwarmRunResult {
   const { options, valid, abortCode, summary, anomalies, historySha256 } = run;
-  const { seed, workload } = options;
+  const { seed } = options;
+  const workload = options.workload.name;
   const folder = stored.find(({ result }) => result.seed === seed)?.run?.folder ?? null;
   const command = commandOf(options);
-  return {
-    seed,
-    workload: workload.name,
-    valid,
-    abortCode,
-    summary,
-    anomalies,
-    historySha256,
-    options,
-    command,
-    folder,
-  };
+  return { seed, workload, valid, abortCode, summary, anomalies, historySha256, options, command, folder };
 }

@@ -54,12 +54,17 @@ export class AbortedError extends ChaosError {
   override readonly name = 'AbortedError';
 }
 
+/** The code of a thrown value, such as `ENOENT`, if it has one. */
+export function errorCode(thrown: unknown): string | undefined {
+  const code = (thrown as { code?: unknown } | null)?.code;
+  return typeof code === 'string' ? code : undefined;
+}
+
 /** Converts any thrown value to a ChaosError. System errors keep their code, such as `ENOSPC`. */
 export function asChaosError(thrown: unknown, context: string): ChaosError {
   if (thrown instanceof ChaosError) return thrown;
-  const code = (thrown as { code?: unknown } | null)?.code;
   const text = thrown instanceof Error ? thrown.message : String(thrown);
-  return new ChaosError(typeof code === 'string' ? code : 'internal', `${context}: ${text}`, { cause: thrown });
+  return new ChaosError(errorCode(thrown) ?? 'internal', `${context}: ${text}`, { cause: thrown });
 }
 
 /** Creates the error for a failed write to `path`. `flag` is the command-line option that selects a different path, or null if there is none. */

@@ -48,8 +48,6 @@ export interface ChartSpec {
   readonly plugins?: readonly Plugin<ChartKind>[];
 }
 
-const drawnCharts: { readonly chart: PageChart; readonly series: readonly Series[] }[] = [];
-
 export const charts: { [id: string]: PageChart } = {};
 
 export function drawChart(id: string, spec: ChartSpec): void {
@@ -61,7 +59,7 @@ export function drawChart(id: string, spec: ChartSpec): void {
     ticks: { color: () => cssVariable('muted'), ...overrides.ticks },
   });
   for (const dataset of series) applyColours(dataset);
-  const chart = new Chart<ChartKind, Value[]>(byId(id, HTMLCanvasElement), {
+  charts[id] = new Chart<ChartKind, Value[]>(byId(id, HTMLCanvasElement), {
     type,
     data: { labels: [...labels], datasets: [...series] },
     plugins: [...plugins],
@@ -75,8 +73,6 @@ export function drawChart(id: string, spec: ChartSpec): void {
       ...options,
     },
   });
-  charts[id] = chart;
-  drawnCharts.push({ chart, series });
 }
 
 /** Redraws the charts when the page switches between light and dark mode, crosses the width breakpoint or is printed. */
@@ -89,8 +85,8 @@ export function enableRedraw(): void {
 
 /** Redraws all charts using the style sheet's current colours and sizes. */
 function redraw(): void {
-  for (const { chart, series } of drawnCharts) {
-    for (const dataset of series) applyColours(dataset);
+  for (const chart of Object.values(charts)) {
+    for (const dataset of chart.data.datasets) applyColours(dataset as Series);
     chart.update('none');
   }
 }

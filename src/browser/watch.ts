@@ -1,20 +1,20 @@
 import type { NowAnswer, RunsAnswer, WatchData } from '../report/page-data.ts';
 import { byId, pageData } from './dom.ts';
 
-const everyMs = 1000;
+const pollIntervalMs = 1000;
 
 /** Refreshes the page every second while it is visible. `showRuns` receives the run list whenever it changes. */
 export function watchServer(showRuns: (html: string) => void = () => {}): void {
   const { now: address, version } = pageData<WatchData>();
-  let shown = version;
+  let shownVersion = version;
 
-  async function look(): Promise<boolean> {
-    const now = await ask<NowAnswer>(address);
+  async function poll(): Promise<boolean> {
+    const now = await fetchJson<NowAnswer>(address);
     show(byId('now'), now.html);
-    if (now.version !== shown) {
-      const runs = await ask<RunsAnswer>('/rows');
+    if (now.version !== shownVersion) {
+      const runs = await fetchJson<RunsAnswer>('/rows');
       showRuns(runs.html);
-      shown = runs.version;
+      shownVersion = runs.version;
     }
     return now.isOver;
   }
@@ -23,19 +23,19 @@ export function watchServer(showRuns: (html: string) => void = () => {}): void {
     let isOver = false;
     if (!document.hidden) {
       try {
-        isOver = await look();
+        isOver = await poll();
         byId('problem').hidden = true;
       } catch {
         byId('problem').hidden = false;
       }
     }
-    if (!isOver) setTimeout(watch, everyMs);
+    if (!isOver) setTimeout(watch, pollIntervalMs);
   }
 
-  setTimeout(watch, everyMs);
+  setTimeout(watch, pollIntervalMs);
 }
 
-async function ask<Answer>(address: string): Promise<Answer> {
+async function fetchJson<Body>(address: string): Promise<Body> {
   const response = await fetch(address);
   if (!response.ok) throw new Error(response.statusText);
   return response.json();
@@ -45,12 +45,12 @@ async function ask<Answer>(address: string): Promise<Answer> {
  * The HTML last assigned to each element, kept in order to skip updates that change nothing. `innerHTML` cannot be used for that comparison, because
  * the browser may serialize the same HTML differently.
  */
-const given = new WeakMap<HTMLElement, string>();
+const lastHtml = new WeakMap<HTMLElement, string>();
 
 /** Replaces an element's content while preserving focus. The server has already escaped all text in `html`. */
 export function show(element: HTMLElement, html: string): void {
-  if (given.get(element) === html) return;
-  given.set(element, html);
+  if (lastHtml.get(element) === html) return;
+  lastHtml.set(element, html);
   const focused = element.contains(document.activeElement) ? document.activeElement?.id : undefined;
   element.innerHTML = html;
   if (focused) document.getElementById(focused)?.focus();

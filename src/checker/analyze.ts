@@ -1,3 +1,4 @@
+import { recordOf } from '../base/value-checks.ts';
 import type { Operation } from '../history/operation.ts';
 import { type Checker, checkSafely } from './compose.ts';
 import type { MachineLoad } from './health/machine.ts';
@@ -36,38 +37,18 @@ export type StreamChecker = (history: Iterable<Operation>) => CheckerResult;
 
 /** Like `analyzeHistory`, but runs a single one-pass checker, so the history does not have to be kept in memory. */
 export function analyzeStream(history: Iterable<Operation>, name: string, checker: StreamChecker): Results {
-  const observed = new ObservedHistory(history);
-  const result = checkSafely(() => checker(observed));
-  // If the checker failed early, read the rest of the history anyway to collect its faults and statistics.
-  observed.finish();
-  return buildResults({ [name]: result }, observed.overview);
-}
-
-/**
- * Passes a history's operations through to a checker one at a time. Along the way, it collects the faults and statistics that the final results need.
- */
-class ObservedHistory implements Iterable<Operation> {
-  readonly overview = new Overview();
-  readonly #source: Iterator<Operation>;
-
-  constructor(history: Iterable<Operation>) {
-    this.#source = history[Symbol.iterator]();
-  }
-
-  /** Returns an iterator over the remaining operations, so iteration can resume after a loop exits early. */
-  [Symbol.iterator](): Iterator<Operation> {
-    return { next: () => this.#next() };
-  }
-
-  finish(): void {
-    while (!this.#next().done);
-  }
-
-  #next(): IteratorResult<Operation> {
-    const step = this.#source.next();
-    if (!step.done) this.overview.add(step.value);
+  const overview = new Overview();
+  const source = history[Symbol.iterator]();
+  const next = (): IteratorResult<Operation> => {
+    const step = source.next();
+    if (!step.done) overview.add(step.value);
     return step;
-  }
+  };
+  // The iterator has no `return` method, so a loop that exits early does not close the source.
+  const result = checkSafely(() => checker({ [Symbol.iterator]: () => ({ next }) }));
+  // If the checker failed early, read the rest of the history anyway to collect its faults and statistics.
+  while (!next().done);
+  return buildResults({ [name]: result }, overview);
 }
 
 function buildResults(
@@ -212,8 +193,8 @@ function evaluateGuards(overview: Overview, faults: readonly FaultRecord[]): Che
   }
   if (ineffective.length > 0 && effective.length === 0) {
     const isTruncated = faults.some(({ endTime }) => endTime === undefined);
-    const noun = isTruncated ? 'the run ended before any fault was seen to take effect' : 'no fault took effect';
-    return result('unknown', `${noun}: ${formatList(ineffective)}`);
+    const problem = isTruncated ? 'the run ended before any fault was seen to take effect' : 'no fault took effect';
+    return result('unknown', `${problem}: ${formatList(ineffective)}`);
   }
   const ineffectiveNote = ineffective.length === 0 ? '' : `; without effect: ${formatList(ineffective)}`;
   return result(true, `${succeeded} of ${attempted} operations succeeded${ineffectiveNote}`);
@@ -221,6 +202,5 @@ function evaluateGuards(overview: Overview, faults: readonly FaultRecord[]): Che
 
 /** Whether the history says if this fault took effect. Histories from other tools do not: they only record that a fault was injected. */
 function recordsEffect({ operations }: FaultRecord, { nemesis }: Overview): boolean {
-  const value = nemesis.get(operations[0] ?? 0)?.value;
-  return typeof value === 'object' && value !== null && 'fault' in value;
+  return 'fault' in recordOf(nemesis.get(operations[0] ?? 0)?.value);
 }

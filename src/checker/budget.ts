@@ -6,7 +6,7 @@ export interface Budget {
    */
   deadlineReached(): boolean;
   /** The time limit in milliseconds, used only in messages. `deadlineReached` enforces it. */
-  readonly timeMs?: number;
+  readonly timeMs?: number | undefined;
   readonly memoryBytes: number;
   /**
    * The memory limit for JavaScript objects, in bytes. Defaults to `memoryBytes`. It is a separate setting because the JavaScript heap has its own

@@ -20,15 +20,11 @@ export type Checker = (history: readonly Operation[]) => CheckerResult;
  */
 export function compose(checkers: Readonly<Record<string, Checker>>): Checker {
   return (history) => {
-    const results = Object.fromEntries(
-      Object.entries(checkers).map(([name, checker]) => [name, checkSafely(() => checker(history))]),
-    );
-    return mergeResults(results);
+    return mergeResults(Object.entries(checkers).map(([name, checker]) => [name, checkSafely(() => checker(history))]));
   };
 }
 
-function mergeResults(results: Readonly<Record<string, CheckerResult>>): CheckerResult {
-  const parts = Object.entries(results);
+function mergeResults(parts: readonly (readonly [name: string, CheckerResult])[]): CheckerResult {
   const valid = mergeValidity(parts.map(([, part]) => part.valid));
   const deciding = parts.filter(([, part]) => part.valid === valid);
   const findings = new AnomalyCollector();
@@ -63,7 +59,7 @@ export function checkSafely(check: () => CheckerResult): CheckerResult {
   }
 }
 
-/** Returns the source location where an error was thrown, such as ` index once.ts:31:20`, or an empty string if it is unknown. */
+/** Returns the source location where an error was thrown, such as ` at once.ts:31:20`, or an empty string if it is unknown. */
 function errorLocation(thrown: unknown): string {
   const stack = thrown instanceof Error ? (thrown.stack ?? '') : '';
   const location = /^ +at .*?([^\s/\\()]+:\d+:\d+)\)?$/m.exec(stack)?.[1];
@@ -85,12 +81,7 @@ export function independently(checker: Checker): Checker {
   return (history) => {
     const parts = splitByKey(history);
     if (parts.size === 0) return checkSafely(() => checker(history));
-    const results = new Map<Key, CheckerResult>();
-    for (const [key, part] of parts)
-      results.set(
-        key,
-        checkSafely(() => checker(part)),
-      );
+    const results = [...parts].map(([key, part]): KeyResult => [key, checkSafely(() => checker(part))]);
     const idleKeys = new Set([...parts].filter(([, part]) => !part.some(isAcknowledgement)).map(([key]) => key));
     return mergeKeyResults(results, idleKeys);
   };
@@ -101,6 +92,7 @@ function isAcknowledgement({ process, type, f }: Operation): boolean {
 }
 
 type Key = string | number;
+type KeyResult = readonly [Key, CheckerResult];
 
 /** Splits a history by key. Keys are ordered by their first operation. */
 export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]> {
@@ -125,14 +117,13 @@ export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]>
 }
 
 /** Combines the per-key results. `idleKeys` holds the keys with no acknowledged operations. */
-function mergeKeyResults(results: ReadonlyMap<Key, CheckerResult>, idleKeys: ReadonlySet<Key>): CheckerResult {
-  const all = [...results];
+function mergeKeyResults(all: readonly KeyResult[], idleKeys: ReadonlySet<Key>): CheckerResult {
   const relevant = all.filter(([key, result]) => result.valid !== 'unknown' || !idleKeys.has(key));
   const ignoredCount = relevant.length === 0 ? 0 : all.length - relevant.length;
   const rest = ignoredCount === 0 ? '' : `; nothing was acknowledged on ${pluralize(ignoredCount, 'other key')}`;
   const withValidity = (validity: Validity) => all.filter(([, result]) => result.valid === validity);
   const valid = mergeValidity((ignoredCount === 0 ? all : relevant).map(([, result]) => result.valid));
-  const statOf = ([, { stats }]: [Key, CheckerResult], name: string): number => Number(stats?.[name] ?? 0);
+  const statOf = ([, { stats }]: KeyResult, name: string): number => Number(stats?.[name] ?? 0);
   // The summary quotes one key: the one that converged last, because its time is that of the whole history.
   const [first] = withValidity(valid).sort((a, b) => statOf(b, 'convergedAfterNs') - statOf(a, 'convergedAfterNs'));
   const missing = all.reduce((sum, entry) => sum + statOf(entry, 'missing'), 0);

@@ -1,11 +1,11 @@
 import { UsageError } from '../base/errors.ts';
 import { foundText, isRecord, isText } from '../base/value-checks.ts';
-import { clientPairs, type Operation } from '../history/operation.ts';
+import { clientPairs, indicesOf, type Operation } from '../history/operation.ts';
 import { type CheckerResult, pluralize } from './verdict.ts';
 
 /** A client call, with everything known about it. */
 export interface ClientCall {
-  /** The name of the operation in the workload, such as `index`. */
+  /** The name of the operation in the workload, such as `read`. */
   readonly f: string;
   readonly key: string | number | undefined;
   /** The argument that the workload passed to the call. */
@@ -53,7 +53,7 @@ export function defineInvariant(
         startMs: (invocation.time ?? 0) / 1e6,
         endMs: completion === null ? Infinity : (completion.time ?? 0) / 1e6,
       };
-      operations.set(call, [...new Set([invocation.index, completion?.index ?? invocation.index])]);
+      operations.set(call, [...new Set(indicesOf({ invocation, completion }))]);
     }
     const calls = [...operations.keys()];
     const violations: unknown = findViolations(calls);
@@ -68,7 +68,7 @@ export function defineInvariant(
     });
     const succeeded = calls.filter(({ outcome }) => outcome === 'ok').length;
     if (anomalies.length > 0)
-      return { valid: false, reason: `${pluralize(anomalies.length, 'invariant violation')}`, anomalies };
+      return { valid: false, reason: pluralize(anomalies.length, 'invariant violation'), anomalies };
     if (succeeded === 0) return { valid: 'unknown', reason: 'no call succeeded', anomalies };
     return {
       valid: true,

@@ -39,12 +39,10 @@ export { checkSet } from './invariants/set.ts';
 export { checkSetFull, type SetFullOptions } from './invariants/set-full.ts';
 export { checkUniqueIds } from './invariants/unique-ids.ts';
 export {
-  type AnyModel,
   checkLinearizability,
   getModel,
   type LinearizabilityOptions,
   models,
-  toAnyModel,
 } from './linearizability/check.ts';
 export { decide } from './linearizability/decide.ts';
 export { defineModel, type ModelDefinition, type ModelOperation } from './linearizability/define.ts';

@@ -1,4 +1,4 @@
-import type { Operation } from '../history/operation.ts';
+import { nemesisEvents, type Operation } from '../history/operation.ts';
 import { type Anomaly, type CheckerResult, formatList, pluralize } from './verdict.ts';
 
 /**
@@ -116,12 +116,10 @@ export interface CheckedTraces {
 
 /** Reports the invariant violations recorded in a history. */
 export function checkProtocol(history: readonly Operation[]): CheckerResult {
-  const anomalies = history
-    .filter(({ f, type, process }) => process === 'nemesis' && f === 'broken-rule' && type === 'info')
-    .map(({ index, value }) => {
-      const { rule, nodes, sentence } = value as RuleViolation;
-      return { kind: rule, sentence: `${sentence}.`, operations: [index], nodes };
-    });
+  const anomalies = nemesisEvents(history, 'broken-rule').map(({ index, value }) => {
+    const { rule, nodes, sentence } = value as RuleViolation;
+    return { kind: rule, sentence: `${sentence}.`, operations: [index], nodes };
+  });
   if (anomalies.length === 0) {
     const traces = checkedTraces(history);
     if (traces === undefined) return { valid: true, reason: 'no node violated a Raft safety invariant', anomalies };
@@ -136,8 +134,5 @@ export function checkProtocol(history: readonly Operation[]): CheckerResult {
 
 /** The traces that were checked; undefined if none were. */
 export function checkedTraces(history: readonly Operation[]): CheckedTraces | undefined {
-  const found = history.findLast(
-    ({ f, type, process }) => process === 'nemesis' && f === 'node-traces' && type === 'info',
-  );
-  return found?.value as CheckedTraces | undefined;
+  return nemesisEvents(history, 'node-traces').at(-1)?.value as CheckedTraces | undefined;
 }

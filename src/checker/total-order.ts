@@ -1,11 +1,20 @@
 import { addToList } from '../base/multimap.ts';
-import { type Operation, type Pair, RejectedOperationError } from '../history/operation.ts';
+import { recordOf } from '../base/value-checks.ts';
+import { indicesOf, type Operation, type Pair, RejectedOperationError } from '../history/operation.ts';
 import { checkAcksDelivered, type DurabilityResult } from './total-order/acknowledged.ts';
 import { checkLog, Log } from './total-order/log.ts';
 import { type Observations, observe, totalOrderVocabulary } from './total-order/observations.ts';
 import { Claims, checkDensity, checkRealtimeOrder } from './total-order/realtime.ts';
 import { checkViews } from './total-order/views.ts';
-import { type Anomaly, AnomalyCollector, type CheckerResult, formatList, pluralize, sortedIndices } from './verdict.ts';
+import {
+  type Anomaly,
+  AnomalyCollector,
+  abbreviate,
+  type CheckerResult,
+  formatList,
+  pluralize,
+  sortedIndices,
+} from './verdict.ts';
 import { validatedCalls } from './vocabulary.ts';
 
 /**
@@ -32,7 +41,7 @@ import { validatedCalls } from './vocabulary.ts';
  * Runs in linear time. Throws a `bad-history` UsageError if the operations are malformed for this workload.
  */
 export function checkTotalOrder(history: readonly Operation[]): CheckerResult {
-  return history.some(({ f }) => f === 'send') ? checkWithRetries(history, checkBroadcasts) : checkBroadcasts(history);
+  return history.some(({ f }) => f === 'send') ? checkWithRetries(history) : checkBroadcasts(history);
 }
 
 function checkBroadcasts(history: readonly Operation[]): CheckerResult {
@@ -45,7 +54,7 @@ function checkBroadcasts(history: readonly Operation[]): CheckerResult {
   const acknowledged = checkAcksDelivered(observations, log, findings);
   checkRealtimeOrder(observations, log, claims, findings);
   checkDensity(observations, claims, findings);
-  const stats = computeStats(observations, acknowledged, log.positions.length);
+  const stats = computeStats(observations, acknowledged, log);
   return findings.verdict(stats, () => {
     const unknown = unknownReason(observations, acknowledged);
     return unknown === null ? [true, validReason(observations, acknowledged)] : ['unknown', unknown];
@@ -69,17 +78,12 @@ function validReason({ acks, reads, nodes }: Observations, { restored }: Durabil
   const order = `in one order over ${pluralize(nodes.length, 'node')} and ${pluralize(boots, 'boot')}`;
   const snapshotNote =
     restored === 0 ? '' : `; ${pluralize(restored, 'delivery', 'deliveries')} via snapshot could not be observed`;
-  return acks.length === 1
-    ? `the one acknowledged message was delivered everywhere, ${order}${snapshotNote}`
-    : `all ${acks.length} acknowledged messages were delivered everywhere, ${order}${snapshotNote}`;
+  const subject =
+    acks.length === 1 ? 'the one acknowledged message was' : `all ${acks.length} acknowledged messages were`;
+  return `${subject} delivered everywhere, ${order}${snapshotNote}`;
 }
 
-function computeStats(
-  observations: Observations,
-  acknowledged: DurabilityResult,
-  positions: number,
-): Record<string, number> {
-  const { broadcasts, acks, reads, nodes } = observations;
+function computeStats({ broadcasts, acks, reads, nodes }: Observations, acknowledged: DurabilityResult, log: Log) {
   return {
     broadcasts: broadcasts.length,
     acknowledged: acks.length,
@@ -87,34 +91,29 @@ function computeStats(
     indeterminate: broadcasts.filter((broadcast) => broadcast.outcome === 'info').length,
     reads: reads.length,
     deliveries: reads.reduce((sum, read) => sum + read.ids.length, 0),
-    positions,
+    positions: log.positions.length,
     nodes: nodes.length,
-    unjudged: acknowledged.unchecked,
+    unchecked: acknowledged.unchecked,
     restored: acknowledged.restored,
   };
 }
 
 /**
  * Checks a history in which clients retry each message until it is acknowledged. Each attempt is a `send` operation with the value `{message}`. A
- * message's attempts are merged into one broadcast that lasts from the first attempt to the successful one. The merged history is then passed to
- * `check`. An anomaly about a message cites all of its attempts.
+ * message's attempts are merged into one broadcast that lasts from the first attempt to the successful one. The merged history is then checked as
+ * usual. An anomaly about a message cites all of its attempts.
  */
-function checkWithRetries(
-  history: readonly Operation[],
-  check: (history: readonly Operation[]) => CheckerResult,
-): CheckerResult {
+function checkWithRetries(history: readonly Operation[]): CheckerResult {
   const attempts = new Map<string, Pair[]>();
   for (const pair of validatedCalls(history, totalOrderVocabulary)) {
-    if (pair.invocation.f !== 'send') continue;
-    const message = messageOf(pair.invocation);
-    addToList(attempts, message, pair);
+    if (pair.invocation.f === 'send') addToList(attempts, messageOf(pair.invocation), pair);
   }
-  const result = check(attempts.size === 0 ? history : mergeAttempts(history, attempts));
+  const result = checkBroadcasts(attempts.size === 0 ? history : mergeAttempts(history, attempts));
   return { ...result, anomalies: result.anomalies.map((anomaly) => withAttempts(anomaly, attempts)) };
 }
 
 function messageOf(invocation: Operation): string {
-  const message = (invocation.value as { readonly message?: unknown } | null | undefined)?.message;
+  const { message } = recordOf(invocation.value);
   if (typeof message === 'string') return message;
   throw new RejectedOperationError(
     invocation,
@@ -155,12 +154,10 @@ function outcomeOf(attempts: readonly Pair[]): Operation | null {
 function withAttempts(anomaly: Anomaly, attempts: ReadonlyMap<string, readonly Pair[]>): Anomaly {
   const sent = attempts.get(String(anomaly.details?.['message'])) ?? [];
   if (sent.length === 0) return anomaly;
-  const listed = sent.slice(0, 5).map(({ invocation }) => `operation ${invocation.index}`);
-  const more = sent.length > listed.length ? [`${sent.length - listed.length} more`] : [];
-  const operations = sent.flatMap(({ invocation, completion }) => [invocation.index, (completion ?? invocation).index]);
+  const listed = abbreviate(sent, 5, ({ invocation }) => `operation ${invocation.index}`);
   return {
     ...anomaly,
-    sentence: `${anomaly.sentence} It was sent by ${formatList([...listed, ...more])}.`,
-    operations: sortedIndices(...anomaly.operations, ...operations),
+    sentence: `${anomaly.sentence} It was sent by ${formatList(listed)}.`,
+    operations: sortedIndices(...anomaly.operations, ...sent.flatMap(indicesOf)),
   };
 }

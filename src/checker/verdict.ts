@@ -77,12 +77,9 @@ export interface Results {
 
 /** Combines verdicts: false if any is false, otherwise unknown if any is unknown, otherwise true. */
 export function mergeValidity(parts: Iterable<Validity>): Validity {
-  let merged: Validity = true;
-  for (const part of parts) {
-    if (part === false) return false;
-    if (part === 'unknown') merged = 'unknown';
-  }
-  return merged;
+  const all = new Set(parts);
+  if (all.has(false)) return false;
+  return all.has('unknown') ? 'unknown' : true;
 }
 
 /** Returns the name and reason of each checker whose verdict is `unknown`. */
@@ -103,6 +100,12 @@ export function firstOfEachKind(anomalies: readonly Anomaly[]): readonly Pick<An
 export function formatList(items: readonly string[]): string {
   const last = items.at(-1) ?? '';
   return items.length < 2 ? last : `${items.slice(0, -1).join(', ')} and ${last}`;
+}
+
+/** Formats the first `max` items. If there are more, adds an entry such as `3 more`. */
+export function abbreviate<Item>(items: readonly Item[], max: number, format: (item: Item) => string): string[] {
+  const listed = items.slice(0, max).map((item) => format(item));
+  return items.length > max ? [...listed, `${items.length - max} more`] : listed;
 }
 
 /** Formats a count with the singular or plural noun, such as `1 message` or `2 messages`. */
@@ -157,13 +160,12 @@ export class AnomalyCollector {
     return total;
   }
 
-  /** Number of anomalies by kind. */
   counts(): Record<string, number> {
     return Object.fromEntries(this.#counts);
   }
 
   /** Returns the listed anomalies and the per-kind counts of unlisted ones, in the shape that `CheckerResult` uses. */
-  result(): { readonly anomalies: readonly Anomaly[]; readonly unlisted?: Readonly<Record<string, number>> } {
+  result(): Pick<CheckerResult, 'anomalies' | 'unlisted'> {
     const unlisted: Record<string, number> = {};
     for (const [kind, count] of this.#counts) {
       const listed = this.anomalies.filter((anomaly) => anomaly.kind === kind).length;

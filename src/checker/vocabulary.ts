@@ -36,7 +36,7 @@ export class UnknownOperationError extends RejectedOperationError {
 }
 
 /**
- * Returns the client calls, sorted by invocation. An operation that the checker does not support causes an UnknownOperationError error. It is never
+ * Returns the client calls, sorted by invocation. An operation that the checker does not support causes an UnknownOperationError. It is never
  * skipped, because a verdict that ignores operations could be wrong. Throws a RejectedOperationError if the checker needs invocations and a call has none.
  */
 export function validatedCalls(history: readonly Operation[], vocabulary: Vocabulary): Pair[] {

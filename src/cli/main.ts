@@ -24,7 +24,7 @@ async function executeInSubprocess(): Promise<number> {
       subprocess.abortIfBlocked();
     });
   }
-  // Ctrl-Z suspends both. This process runs on after its own SIGSTOP once the shell resumes it.
+  // Ctrl-Z suspends both. When the shell resumes this process, it continues here and resumes the subprocess.
   process.on('SIGTSTP', () => {
     if (child.pid === undefined) return;
     for (const pid of [-child.pid, process.pid]) process.kill(pid, 'SIGSTOP');
@@ -33,7 +33,7 @@ async function executeInSubprocess(): Promise<number> {
   try {
     return await subprocess.call<number>(new URL('./execute.js', import.meta.url), args);
   } catch (error) {
-    return (await import('./program.ts')).failed(args, error);
+    return (await import('./program.ts')).reportError(args, error);
   } finally {
     await subprocess.end();
   }

@@ -12,10 +12,10 @@ import {
   type SearchArguments,
   type SearchSettings,
 } from './model-options.ts';
-import { type CheckReport, reportJson, reportLines, warnings } from './model-report.ts';
-import { interruptibly, Terminal } from './terminal.ts';
+import { type CheckReport, reportJson, reportLines, vacuityWarnings } from './model-report.ts';
+import { Terminal, withInterrupt } from './terminal.ts';
 
-type CheckArguments = ModelArguments & SearchArguments & { readonly diagram?: string; readonly json?: boolean };
+export type CheckArguments = ModelArguments & SearchArguments & { readonly diagram?: string; readonly json?: boolean };
 
 export async function checkModel(args: CheckArguments): Promise<number> {
   const terminal = new Terminal();
@@ -29,7 +29,7 @@ export async function checkModel(args: CheckArguments): Promise<number> {
   const startedMs = Date.now();
   const elapsedSeconds = (): number => (Date.now() - startedMs) / 1000;
   const { strategy, depth, workers, walks, seed } = settings;
-  const result = await interruptibly(terminal, (interrupt) => {
+  const result = await withInterrupt(terminal, (interrupt) => {
     interrupt.onForce(() => process.exit(exitStatus.unknown));
     return searchInParallel(model, source, {
       ...(depth === null ? {} : { depth }),
@@ -45,7 +45,7 @@ export async function checkModel(args: CheckArguments): Promise<number> {
   const report = { model, result, settings, seconds };
   if (args.json) terminal.printJson(reportJson(report));
   else for (const line of reportLines(report)) terminal.print(line);
-  for (const line of warnings(report)) terminal.say(line);
+  for (const line of vacuityWarnings(report)) terminal.log(line);
   const diagramStatuses = args.diagram === undefined ? [] : [drawDiagram(terminal, report, args.diagram)];
   return mergeStatuses([statusOfSearch(result, settings), ...diagramStatuses]);
 }
@@ -70,7 +70,7 @@ function progressLogger(terminal: Terminal, elapsedSeconds: () => number): (prog
   return ({ states, unique, depth }) => {
     if (elapsedSeconds() - lastLogSeconds < 1) return;
     lastLogSeconds = elapsedSeconds();
-    terminal.say(`Checking. states=${states}, unique=${unique}, depth=${depth}, sec=${Math.round(lastLogSeconds)}`);
+    terminal.log(`Checking. states=${states}, unique=${unique}, depth=${depth}, sec=${Math.round(lastLogSeconds)}`);
   };
 }
 
@@ -100,7 +100,7 @@ function drawDiagram(terminal: Terminal, { model, result }: CheckReport, file: s
   const withPath = result.findings.filter(({ path }) => path !== null);
   const finding = withPath.find(({ property }) => property.expectation !== 'sometimes') ?? withPath.at(-1);
   if (finding === undefined || finding.path === null) {
-    terminal.say('no diagram written: no example or counterexample was found');
+    terminal.log('no diagram written: no example or counterexample was found');
     return exitStatus.valid;
   }
   const title = `${finding.property.name}: ${finding.property.expectation === 'sometimes' ? 'example' : 'counterexample'}`;
@@ -108,9 +108,9 @@ function drawDiagram(terminal: Terminal, { model, result }: CheckReport, file: s
     writeOutput(file, [sequenceDiagram(model, finding.path, title)]);
   } catch (thrown) {
     const error = asChaosError(thrown, `diagram ${file}`);
-    terminal.fail(error);
+    terminal.printError(error);
     return statusOfError(error);
   }
-  terminal.say(`wrote the diagram for ${finding.property.name} to ${file}`);
+  terminal.log(`wrote the diagram for ${finding.property.name} to ${file}`);
   return exitStatus.valid;
 }

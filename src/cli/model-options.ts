@@ -7,8 +7,8 @@ import type { ModelSource } from '../model/parallel/messages.ts';
 import { createRaftModel, type RaftParameters, raftModule } from '../model/raft/source.ts';
 import type { Strategy } from '../model/search.ts';
 import { addScopeOptions, rejectOptionsExcept, resolveScope, type ScopeArguments } from './model-scope.ts';
-import { integerOption, memoryBytes } from './option-values.ts';
-import { loadUserModel, userModelModule } from './own-model.ts';
+import { parseIntegerOption, parseMemoryBytes } from './option-values.ts';
+import { loadUserModel, userModelModule } from './user-model.ts';
 
 /** The model selection options, as parsed by commander. */
 export interface ModelArguments extends ScopeArguments {
@@ -64,11 +64,12 @@ export function resolveSearch(args: SearchArguments, defaultDepth: number | null
   const { search, depth, workers, time, memory, walks, seed } = args;
   return {
     strategy: search,
-    depth: depth === undefined ? defaultDepth : depth === 'none' ? null : integerOption('--depth', depth, 1, 1_000_000),
-    workers: workers === undefined ? availableParallelism() : integerOption('--workers', workers, 1, 256),
+    depth:
+      depth === undefined ? defaultDepth : depth === 'none' ? null : parseIntegerOption('--depth', depth, 1, 1_000_000),
+    workers: workers === undefined ? availableParallelism() : parseIntegerOption('--workers', workers, 1, 256),
     timeMs: time === undefined ? null : parseDurationMs(time, '--time'),
-    memoryBytes: memory === undefined ? Math.floor(freemem() * 0.75) : memoryBytes(memory),
-    walks: integerOption('--walks', walks, 1, 1_000_000_000),
-    seed: integerOption('--seed', seed, 0, 0xffffffff),
+    memoryBytes: memory === undefined ? Math.floor(freemem() * 0.75) : parseMemoryBytes(memory),
+    walks: parseIntegerOption('--walks', walks, 1, 1_000_000_000),
+    seed: parseIntegerOption('--seed', seed, 0, 0xffffffff),
   };
 }

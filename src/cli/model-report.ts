@@ -25,7 +25,7 @@ export function reportLines(report: CheckReport): string[] {
  * Returns a warning for each `sometimes` property that held in none of the visited states. Such a property describes a situation that should be
  * reachable, so never reaching it suggests that the search was too small to be meaningful.
  */
-export function warnings({ result, settings }: CheckReport): string[] {
+export function vacuityWarnings({ result, settings }: CheckReport): string[] {
   const [extent, remedy] =
     settings.strategy === 'simulation'
       ? ['on these walks', 'more --walks or a greater --depth']
@@ -59,14 +59,14 @@ export function reportJson({ model, result, settings, seconds }: CheckReport): u
 }
 
 function pathJson(model: Model<unknown, unknown>, path: Path<unknown, unknown>): unknown {
-  const before = statesAlong(path);
+  const states = statesAlong(path);
   return {
     fingerprints: fingerprintsOf(model, path),
     steps: path.steps.map(({ action }, index) => ({
       description: model.describeAction(action),
-      ...model.diagramStep?.(before[index], action),
+      ...model.diagramStep?.(states[index], action),
     })),
-    end: model.describeState(before.at(-1)),
+    end: model.describeState(states.at(-1)),
   };
 }
 

@@ -9,8 +9,8 @@ import { isSymmetric } from '../model/raft/symmetry.ts';
 import { protocolBugs } from '../node/program/protocol-bugs.ts';
 import { sortById } from '../raft/protocol/configuration.ts';
 import type { Configuration } from '../raft/protocol/messages.ts';
-import { integerOption, readOptions } from './option-values.ts';
-import { repeated } from './options.ts';
+import { parseIntegerOption } from './option-values.ts';
+import { collectValues } from './options.ts';
 
 /** The model's numeric limits, each with a description and its minimum and maximum allowed values. */
 const limits = {
@@ -23,7 +23,7 @@ const limits = {
   crashes: ['maximum number of crashes', 0, 100],
   maxTerm: ['last term in which an election may start', 1, 100],
   heartbeats: ['maximum heartbeats per leader and term', 0, 100],
-} as const satisfies { readonly [name in keyof RaftScope]?: readonly [about: string, low: number, high: number] };
+} as const satisfies { readonly [name in keyof RaftScope]?: readonly [help: string, min: number, max: number] };
 
 /** The options that limit what can happen in the Raft model, such as the number of nodes and crashes, as parsed by commander. */
 export type ScopeArguments = {
@@ -58,7 +58,7 @@ export function addScopeOptions(command: Command): Command {
     .option(
       '--change <members>',
       'a membership change to request, such as n2,n3~ (~ marks a learner; repeatable)',
-      repeated,
+      collectValues,
     )
     .option('--no-recovery', 'crashed nodes stay down')
     .option('--no-lost-writes', 'writes are durable immediately, so crashes lose no data')
@@ -79,23 +79,24 @@ export function addScopeOptions(command: Command): Command {
 const bugNames = protocolBugs.map(({ name }) => name);
 
 export function resolveScope(args: ScopeArguments): RaftScope {
-  const count = (name: string, text: string | undefined, defaultValue: number, max: number): number =>
-    text === undefined ? defaultValue : integerOption(name, text, 1, max);
-  const nodes = count('--nodes', args.nodes, defaultScope.nodes, 9);
+  const parseCount = (name: string, text: string | undefined, defaultValue: number, max: number): number =>
+    text === undefined ? defaultValue : parseIntegerOption(name, text, 1, max);
+  const nodes = parseCount('--nodes', args.nodes, defaultScope.nodes, 9);
   const network = args.network ?? defaultScope.network;
   if (args.compat === 'raft-lite') {
     const reason = '--compat raft-lite supports only --nodes, --network and --symmetry';
     rejectOptionsExcept(['nodes', 'network', 'symmetry', 'compat'], args, reason);
     return withSymmetry(raftLiteScope(nodes, network, false), args.symmetry ?? defaultScope.symmetry);
   }
-  const readers = Object.entries(limits).map(([name, [, min, max]]) => {
-    return [name, (text: string) => ({ [name]: integerOption(flagOf(name), text, min, max) })] as const;
+  const overrides = Object.entries(limits).flatMap(([name, [, min, max]]) => {
+    const value = args[name as keyof typeof limits];
+    return value === undefined ? [] : [[name, parseIntegerOption(flagOf(name), String(value), min, max)] as const];
   });
   const scope: RaftScope = {
     ...defaultScope,
-    ...readOptions<RaftScope>(Object.fromEntries(readers), args),
+    ...Object.fromEntries(overrides),
     nodes,
-    members: count('--members', args.members, nodes, nodes),
+    members: parseCount('--members', args.members, nodes, nodes),
     network,
     lossy: args.lossy ?? defaultScope.lossy,
     changes: args.change?.map((members) => parseMembers(members, nodes)) ?? defaultScope.changes,

@@ -5,19 +5,19 @@ import { describeDefault, flagOf, type OptionTable } from '../base/options.ts';
 export function addOptions(command: Command, table: OptionTable): Command {
   for (const definition of Object.values(table)) {
     const { name, type, description } = definition;
-    const fallback = describeDefault(definition);
+    const defaultText = describeDefault(definition);
     const option = new Option(
       `${flagOf(name)}${type.placeholder === null ? '' : ` <${type.placeholder}>`}`,
-      fallback === undefined ? description : `${description} (default: ${fallback})`,
+      defaultText === undefined ? description : `${description} (default: ${defaultText})`,
     );
-    command.addOption(type.isRepeatable ? option.argParser(repeated) : option);
+    command.addOption(type.isRepeatable ? option.argParser(collectValues) : option);
   }
   return command.option('--json', 'print one JSON document instead of text');
 }
 
 /** Collects the values of a repeatable flag. */
-export function repeated(value: string, before: readonly string[] = []): readonly string[] {
-  return [...before, value];
+export function collectValues(value: string, previous: readonly string[] = []): readonly string[] {
+  return [...previous, value];
 }
 
 /** The options of a command, as commander returns them. */

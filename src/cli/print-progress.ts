@@ -7,11 +7,11 @@ import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { shellQuote } from '../base/escape.ts';
 import { validReasons } from '../checker/analyze.ts';
 import { describeEffect } from '../checker/health/faults.ts';
-import { inconclusiveCheckers, pluralize } from '../checker/verdict.ts';
+import { inconclusiveCheckers } from '../checker/verdict.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
 import type { BatchRecord } from '../controller/nightly/outcome.ts';
-import { describePlan } from '../controller/spec/plans.ts';
-import { servePort, type Terminal } from './terminal.ts';
+import { describeProfile } from '../controller/spec/profiles.ts';
+import { defaultServePort, type Terminal } from './terminal.ts';
 
 /** Returns a function that prints progress events. With `json`, nothing goes to standard output. */
 export function progressPrinter(terminal: Terminal, json: boolean): (event: ProgressEvent) => void {
@@ -19,11 +19,11 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
   return (event) => {
     switch (event.type) {
       case 'log':
-        return terminal.say(event.message);
+        return terminal.log(event.message);
       case 'warning':
-        return terminal.say(`warning: ${event.message}`);
+        return terminal.log(`warning: ${event.message}`);
       case 'error':
-        return terminal.fail(event.error);
+        return terminal.printError(event.error);
       case 'phase':
         printPhase(terminal, event, event.phase !== phase);
         ({ phase } = event);
@@ -33,39 +33,40 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
         return printRun(terminal, event.result, json);
       case 'swarm':
         if (event.failure !== null && !json) printSwarmRun(terminal, event.failure);
-        return terminal.status(describeCounts(event.counts));
+        return terminal.setStatus(describeCounts(event.counts));
       case 'shrink':
-        return terminal.status(`${describeSize(event.size)}; ${event.tried} runs tried`);
+        return terminal.setStatus(`${describeSize(event.size)}; ${event.attempts} runs tried`);
       case 'batch':
-        return terminal.say(describeBatch(event.batch));
+        return terminal.log(describeBatch(event.batch));
     }
   };
 }
 
-function printPhase(terminal: Terminal, event: Extract<ProgressEvent, { type: 'phase' }>, isNew: boolean): void {
+function printPhase(terminal: Terminal, event: Extract<ProgressEvent, { type: 'phase' }>, isNewPhase: boolean): void {
   const { phase, detail, counts, fault, lastError, runsDirectory } = event;
-  if (isNew) terminal.say(`${phase}${detail === '' ? '' : `: ${detail}`}`);
-  if (isNew && phase === 'running' && event.backend === 'docker') {
+  if (isNewPhase) terminal.log(`${phase}${detail === '' ? '' : `: ${detail}`}`);
+  if (isNewPhase && phase === 'running' && event.backend === 'docker') {
     const flag = runsDirectory === 'runs' ? '' : ` --runs-dir ${shellQuote(runsDirectory)}`;
-    terminal.say(`  watch it at http://127.0.0.1:${servePort}/ after you start: raft-chaos serve${flag}`);
+    terminal.log(`  to watch live at http://127.0.0.1:${defaultServePort}/, run: raft-chaos serve${flag}`);
   }
   const elapsedS = Math.round(event.elapsedMs / 1000);
   const time = phase === 'running' ? `${elapsedS} of ${event.timeLimitMs / 1000} s` : `${elapsedS} s`;
   // If nothing succeeds, the client is usually wrong. Its error says why, long before the run gives up.
   const outcomes = counts.ok > 0 ? `${counts.ok} ok, ${counts.fail} fail, ${counts.info} info` : lastError;
-  terminal.status(`${phase} ${time}${outcomes === '' ? '' : `: ${outcomes}`}${fault === '' ? '' : `, ${fault}`}`);
+  terminal.setStatus(`${phase} ${time}${outcomes === '' ? '' : `: ${outcomes}`}${fault === '' ? '' : `, ${fault}`}`);
 }
 
 function printRun(terminal: Terminal, result: RunResult, json: boolean): void {
-  terminal.status('');
+  terminal.setStatus('');
   // A harness failure overrides the verdict unless the run found an anomaly. An overridden verdict is not printed.
   const hasVerdict = 'folder' in result && result.status === exitStatusOf(result.valid);
   if (hasVerdict && !json) printVerdict(terminal, result);
-  if (result.error !== undefined && !(hasVerdict && result.error.code === 'interrupted')) terminal.fail(result.error);
+  if (result.error !== undefined && !(hasVerdict && result.error.code === 'interrupted'))
+    terminal.printError(result.error);
   if ('folder' in result && !json) printDetached(terminal, result.detached ?? []);
 }
 
-/** The report lists more. */
+/** Further anomalies appear only in the report. */
 const maxPrintedAnomalies = 5;
 
 function printVerdict(terminal: Terminal, run: CheckedRun): void {
@@ -76,20 +77,20 @@ function printVerdict(terminal: Terminal, run: CheckedRun): void {
   terminal.printVerdict(valid, first);
   for (const sentence of others) terminal.print(`  ${sentence}`);
   for (const { kind, sentence } of anomalies.slice(0, maxPrintedAnomalies)) terminal.print(`  ${kind}: ${sentence}`);
-  const more = anomalies.length - maxPrintedAnomalies;
+  const omitted = anomalies.length - maxPrintedAnomalies;
   const unlisted = Object.values(run.checkers)
     .flatMap((checker) => Object.values(checker.unlisted ?? {}))
     .reduce((sum, count) => sum + count, 0);
-  const onlyCounted = unlisted === 0 ? '' : `, and ${pluralize(unlisted, 'other is', 'others are')} only counted`;
-  if (more > 0) terminal.print(`  ... ${more} more ${more === 1 ? 'is' : 'are'} in the report${onlyCounted}`);
+  const unlistedNote = unlisted === 0 ? '' : `, and ${unlisted} counted but not listed`;
+  if (omitted > 0) terminal.print(`  ... ${omitted} more in the report${unlistedNote}`);
   // If the verdict is unknown, the summary already names the checkers without one.
   for (const [name, reason] of valid === 'unknown' ? [] : inconclusiveCheckers(run))
     terminal.print(`  no verdict from ${name}: ${reason}`);
   const ineffective = faults.filter(({ effective }) => !effective);
-  terminal.print(`  faults: ${faults.length}, ${faults.length - ineffective.length} seen to take effect`);
+  terminal.print(`  faults: ${faults.length}, ${faults.length - ineffective.length} with a confirmed effect`);
   for (const fault of ineffective) terminal.print(`  ${fault.nemesis} ${fault.description}: ${describeEffect(fault)}`);
   for (const sentence of run.warnings ?? []) terminal.print(`  warning: ${sentence}`);
-  if (run.plan !== undefined) terminal.print(`  plan: ${describePlan(run.plan)}`);
+  if (run.profile !== undefined) terminal.print(`  profile: ${describeProfile(run.profile)}`);
   terminal.print(`  report: ${relative(process.cwd(), run.report)}`);
   if (run.backend === 'sim') terminal.print(`  history: sha256 ${run.historySha256}`);
   terminal.print(`  seed ${run.seed}, reproduce: ${run.command}`);
@@ -100,17 +101,17 @@ function printDetached(terminal: Terminal, detached: readonly DetachedNode[]): v
   const [first] = detached;
   if (first === undefined) return;
   const engines = [...new Set(detached.map(({ engine }) => engine))];
-  const isSpread = engines.length > 1;
-  const docker = isSpread ? `docker -H ${first.engine}` : 'docker';
-  terminal.print('  the cluster is healed and still running. Its addresses are those of its own network:');
+  const isMultiEngine = engines.length > 1;
+  const docker = isMultiEngine ? `docker -H ${first.engine}` : 'docker';
+  terminal.print('  the cluster is healed and still running. Addresses on its Docker network:');
   for (const { node, container, address, engine } of detached)
-    terminal.print(`    ${node}  ${address}  ${container}${isSpread ? `  in ${engine}` : ''}`);
-  terminal.print(`  enter a node: ${docker} exec -it ${first.container} sh`);
+    terminal.print(`    ${node}  ${address}  ${container}${isMultiEngine ? `  in ${engine}` : ''}`);
+  terminal.print(`  open a shell on a node: ${docker} exec -it ${first.container} sh`);
   terminal.print(
-    `  without a shell in its image: ${docker} exec -it ${first.agent} sh, with the same processes and network`,
+    `  if its image has no shell: ${docker} exec -it ${first.agent} sh (same process and network namespaces)`,
   );
   terminal.print(
-    `  remove them all: raft-chaos doctor clean${isSpread ? ` --engines ${shellQuote(engines.join(','))}` : ''}`,
+    `  remove the cluster: raft-chaos doctor clean${isMultiEngine ? ` --engines ${shellQuote(engines.join(','))}` : ''}`,
   );
 }
 
@@ -124,8 +125,8 @@ function printSwarmRun(
 }
 
 export function describeCounts({
-  made,
-  asked,
+  completed,
+  requested,
   valid,
   unknown,
   invalid,
@@ -135,12 +136,12 @@ export function describeCounts({
 }: SwarmCounts): string {
   const verdicts = `${valid} valid, ${invalid} invalid, ${unknown} unknown${failed === 0 ? '' : `, ${failed} failed`}`;
   const speed = Math.round(simulatedSeconds / Math.max(seconds, 0.001));
-  return `${made} of ${asked} runs: ${verdicts}; ${simulatedSeconds} s simulated in ${Math.round(seconds)} s, ${speed} times real time`;
+  return `${completed} of ${requested} runs: ${verdicts}; ${simulatedSeconds} s simulated in ${Math.round(seconds)} s, ${speed} times real time`;
 }
 
-function describeBatch({ test, valid, invalid, runs, disturbances: [disturbance] }: BatchRecord): string {
+function describeBatch({ test, valid, invalid, runs, inconclusive: [reason] }: BatchRecord): string {
   const failure = runs.find((run) => run.valid === false);
   const counts = `${test}: ${valid} valid, ${invalid} invalid`;
   if (failure !== undefined) return `${counts}: ${failure.summary}`;
-  return disturbance === undefined ? counts : `${counts}; no verdict: ${disturbance.sentence}`;
+  return reason === undefined ? counts : `${counts}; no verdict: ${reason.sentence}`;
 }

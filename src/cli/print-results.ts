@@ -24,40 +24,40 @@ export function printRuns(terminal: Terminal, result: RunsResult): void {
 const maxPrintedSeeds = 10;
 
 function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
-  const { firstSeed, demandingProgress, verified, shrunk } = swarm;
-  if (shrunk !== null) printShrunk(terminal, shrunk, '--shrink');
+  const { firstSeed, livenessChecked, verified, shrunk } = swarm;
+  if (shrunk !== null) printShrinkResult(terminal, shrunk, '--shrink');
   terminal.print(`${describeCounts(swarm)}${swarm.interrupted ? '; interrupted' : ''}`);
   terminal.print(
-    `  seeds from ${firstSeed}; ${demandingProgress} required progress during faults; ${verified} were repeated with the same history`,
+    `  seeds from ${firstSeed}; ${livenessChecked} required progress during faults; ${verified} passed the determinism check`,
   );
   const unknown = swarm.notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
   const seeds = [...unknown.slice(0, maxPrintedSeeds), ...(unknown.length > maxPrintedSeeds ? ['...'] : [])].join(', ');
   if (unknown.length > 0)
-    terminal.print(`  unknown: seeds ${seeds}; ${swarm.whyUnknown ?? 'too few to decide the status'}`);
+    terminal.print(`  unknown: seeds ${seeds}; ${swarm.unknownReason ?? 'too few to affect the exit status'}`);
   for (const { sentence, runs, seed } of swarm.warnings)
     terminal.print(`  warning: ${sentence} (${pluralize(runs, 'run')}, such as seed ${seed})`);
   for (const line of describeCoverage(swarm)) terminal.print(`  ${line}`);
 }
 
-/** Lists the rare states that no run reached, since no bug that depends on them can have shown, and then those that at most a fifth reached. */
+/** Lists the rare states that no run reached, because bugs that depend on them were not tested, then those that at most 20 % reached. */
 function describeCoverage({
   rareStates,
-  runsReaching,
-  made,
-}: Pick<SwarmResult, 'rareStates' | 'runsReaching' | 'made'>): readonly string[] {
+  coverage,
+  completed,
+}: Pick<SwarmResult, 'rareStates' | 'coverage' | 'completed'>): readonly string[] {
   if (rareStates.length === 0) return [];
-  const states = rareStates.map((state) => ({ state, runs: runsReaching[state] ?? 0 }));
-  const never = states.filter(({ runs }) => runs === 0).map(({ state }) => state);
-  const count = `${states.length - never.length} of ${states.length} rare states were reached`;
-  const seldom = states
-    .filter(({ runs }) => runs > 0 && 5 * runs <= made)
+  const states = rareStates.map((state) => ({ state, runs: coverage[state] ?? 0 }));
+  const unreached = states.filter(({ runs }) => runs === 0).map(({ state }) => state);
+  const count = `${states.length - unreached.length} of ${states.length} rare states were reached`;
+  const rarelyReached = states
+    .filter(({ runs }) => runs > 0 && 5 * runs <= completed)
     .sort((a, b) => a.runs - b.runs)
     .map(({ state, runs }) => `  in ${pluralize(runs, 'run')}: ${state}`);
-  return [never.length === 0 ? count : `${count}; never: ${never.join('; ')}`, ...seldom];
+  return [unreached.length === 0 ? count : `${count}; not reached: ${unreached.join('; ')}`, ...rarelyReached];
 }
 
 /** `budgetFlag` is the flag that gives the search more time. */
-export function printShrunk(
+export function printShrinkResult(
   terminal: Terminal,
   result: RunShrinkResult | HistoryShrinkResult,
   budgetFlag = '--budget',
@@ -70,21 +70,23 @@ export function printShrunk(
     terminal.print(`  reproduce: ${result.command}`);
   } else {
     terminal.print(`  shrunk from ${describeSize(result.from)}`);
-    terminal.print(`  to ${describeSize(result.to)}, by ${result.tried} runs`);
+    terminal.print(`  to ${describeSize(result.to)}, after ${result.attempts} runs`);
     terminal.print(`  ${result.noReturnSentence}`);
   }
-  if (!result.isMinimal) terminal.print(`  the search ended early: it may get further with more time (${budgetFlag})`);
+  if (!result.isMinimal) terminal.print(`  shrinking stopped early; a larger ${budgetFlag} may give a smaller result`);
 }
 
 export function printNightly(terminal: Terminal, { report, record }: NightlyResult): void {
   terminal.printVerdict(record.valid, record.summary);
   for (const { fingerprint, sentence, rate, runs } of record.groups) {
-    const [low, high] = rate.interval.map((part) => Math.round(100 * part));
-    terminal.print(`  ${fingerprint}: ${rate.failed} of ${rate.runs} runs (95 % interval ${low} to ${high} %)`);
+    const [low, high] = rate.interval.map((fraction) => Math.round(100 * fraction));
+    terminal.print(
+      `  ${fingerprint}: ${rate.failed} of ${rate.runs} runs (95 % confidence interval ${low} to ${high} %)`,
+    );
     terminal.print(`    ${sentence}`);
     terminal.print(`    reproduce: ${runs[0]?.command}`);
   }
-  for (const { code, runs, sentence } of record.disturbances)
+  for (const { code, runs, sentence } of record.inconclusive)
     terminal.print(`  no verdict: ${runs} (${code}): ${sentence}`);
   terminal.print(`  report: ${relative(process.cwd(), report)}`);
 }

@@ -1,14 +1,15 @@
 import { Command, CommanderError } from 'commander';
-import { errorDocument, exitStatus, statusOfError } from '../api/status.ts';
+import { errorToJson, exitStatus, statusOfError } from '../api/status.ts';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import { escapeControlLines } from '../base/escape.ts';
 import { packageVersion } from '../controller/versions.ts';
-import { readSettings, refuseRepeatedOptions } from './settings.ts';
+import { addConfigHook, rejectRepeatedOptions } from './config.ts';
+import type { Exit } from './options.ts';
 import { Terminal } from './terminal.ts';
 
 interface CommandModule {
-  /** Registers the command's options and action. The action passes its exit status to `exit`. */
-  configure(command: Command, exit: (status: number) => void): void;
+  /** Registers the command's options and action. The exit status is 0 unless the action calls `exit`. */
+  configure(command: Command, exit: Exit): void;
 }
 
 /** Command descriptions. They live here because command modules are loaded lazily: loading them all takes half a second. */
@@ -32,8 +33,8 @@ const statusHelp = `
 Exit status: 0 valid, 1 invalid (an anomaly was found), 2 unknown, 254 bad usage, 255 the harness itself failed.`;
 
 /** Runs one command line and returns its exit status. */
-export async function runCommandLine(words: readonly string[]): Promise<number> {
-  Terminal.begin();
+export async function runCommandLine(args: readonly string[]): Promise<number> {
+  Terminal.reset();
   let status: number = exitStatus.valid;
   const exit = (value: number): void => {
     status = value;
@@ -59,35 +60,35 @@ export async function runCommandLine(words: readonly string[]): Promise<number> 
       module.configure(command, exit);
     }
   };
-  if (words[0] === 'complete') {
+  if (args[0] === 'complete') {
     await load(Object.keys(summaries));
-    const { default: completeInShells } = await import('@bomb.sh/tab/commander');
-    completeInShells(program);
+    const { default: addCompletion } = await import('@bomb.sh/tab/commander');
+    addCompletion(program);
   } else {
     program.command('complete');
-    await load(words);
+    await load(args);
   }
-  program.commands.at(-1)?.description('print a script that completes commands and options in your shell');
-  readSettings(program);
-  refuseRepeatedOptions(program);
+  program.commands.at(-1)?.description('print a shell completion script');
+  addConfigHook(program);
+  rejectRepeatedOptions(program);
   try {
-    await program.parseAsync([...words], { from: 'user' });
+    await program.parseAsync([...args], { from: 'user' });
   } catch (error) {
     // Commander also throws after printing help on request, which is not a failure.
     if (error instanceof CommanderError && error.exitCode === 0) return exitStatus.valid;
-    return failed(words, error);
+    return reportError(args, error);
   }
   return status;
 }
 
 /** Reports why a command failed, as text and, with `--json`, as JSON. Returns the exit status. */
-export function failed(words: readonly string[], thrown: unknown): number {
+export function reportError(args: readonly string[], thrown: unknown): number {
   const terminal = new Terminal();
   // Commander has already printed its own errors, so do not print them again.
   const isPrinted = thrown instanceof CommanderError;
   const error = isPrinted ? new UsageError(thrown.code, thrown.message) : asChaosError(thrown, 'internal error');
   const status = statusOfError(error);
-  if (!isPrinted) terminal.fail(error);
-  if (words.includes('--json')) terminal.printJson({ status, error: errorDocument(error) });
+  if (!isPrinted) terminal.printError(error);
+  if (args.includes('--json')) terminal.printJson({ status, error: errorToJson(error) });
   return status;
 }

@@ -1,5 +1,4 @@
 import { stripVTControlCharacters, styleText } from 'node:util';
-import { exitStatus } from '../api/status.ts';
 import { escapeControl, escapeControlLines } from '../base/escape.ts';
 import { Interrupt, terminationSignals } from '../base/interrupt.ts';
 import type { LoopbackServer } from '../base/real/loopback-server.ts';
@@ -7,7 +6,7 @@ import type { Validity } from '../checker/verdict.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
 
 /** The interval in milliseconds between status lines when the output goes to a log, as in CI. */
-const logEveryMs = 10_000;
+const logIntervalMs = 10_000;
 
 /**
  * Prints results to standard output and everything else to standard error. Control characters are escaped, because the text may come from an
@@ -15,38 +14,32 @@ const logEveryMs = 10_000;
  */
 export class Terminal {
   static #hasPrintedJson = false;
-  readonly #live = process.stderr.isTTY === true;
+  readonly #isTty = process.stderr.isTTY === true;
   #status = '';
-  #loggedMs = performance.now();
+  #lastLogMs = performance.now();
 
   /**
    * Resets the flag that limits a command to printing one JSON document. Called at the start of each command, because tests run several commands in
    * the same process.
    */
-  static begin(): void {
+  static reset(): void {
     Terminal.#hasPrintedJson = false;
   }
 
   print(line: string): void {
-    this.#erase();
-    process.stdout.write(`${shownLine(line)}\n`);
-    this.#redraw();
+    this.#writeLine(process.stdout, escapeLine(line));
   }
 
-  /** Prints the verdict and its reason. `valid` is null if the harness failed before it could judge. */
-  printVerdict(valid: Validity | null, sentence: string): void {
-    this.#erase();
-    process.stdout.write(`${valid === null ? 'FAILED' : verdictWord(valid)}  ${shownLine(sentence)}\n`);
-    this.#redraw();
+  /** Prints the verdict and its reason. `valid` is null if the harness failed before it reached a verdict. */
+  printVerdict(valid: Validity | null, summary: string): void {
+    this.#writeLine(process.stdout, `${valid === null ? 'FAILED' : verdictLabel(valid)}  ${escapeLine(summary)}`);
   }
 
-  /** Prints a run as a list row with a verdict column. `valid` is null if the run was not judged. */
-  printListed(valid: Validity | null, line: string): void {
-    const word = valid === null ? '-' : verdictWord(valid);
-    const blanks = ' '.repeat('INVALID'.length - stripVTControlCharacters(word).length);
-    this.#erase();
-    process.stdout.write(`  ${word}${blanks}  ${shownLine(line)}\n`);
-    this.#redraw();
+  /** Prints a run as a list row with a verdict column. `valid` is null if the run was not checked. */
+  printRow(valid: Validity | null, line: string): void {
+    const label = valid === null ? '-' : verdictLabel(valid);
+    const padding = ' '.repeat('INVALID'.length - stripVTControlCharacters(label).length);
+    this.#writeLine(process.stdout, `  ${label}${padding}  ${escapeLine(line)}`);
   }
 
   /**
@@ -61,19 +54,17 @@ export class Terminal {
   }
 
   /** Prints a progress message. */
-  say(line: string): void {
-    this.#erase();
-    process.stderr.write(`${shownLine(line)}\n`);
-    this.#redraw();
+  log(line: string): void {
+    this.#writeLine(process.stderr, escapeLine(line));
   }
 
   /** Replaces the status line at the bottom of the terminal. If the output goes to a log, prints the status every ten seconds instead. */
-  status(line: string): void {
-    if (!this.#live) {
+  setStatus(line: string): void {
+    if (!this.#isTty) {
       const nowMs = performance.now();
-      if (line === '' || nowMs - this.#loggedMs < logEveryMs) return;
-      this.#loggedMs = nowMs;
-      this.say(line);
+      if (line === '' || nowMs - this.#lastLogMs < logIntervalMs) return;
+      this.#lastLogMs = nowMs;
+      this.log(line);
       return;
     }
     this.#erase();
@@ -82,10 +73,16 @@ export class Terminal {
   }
 
   /** Prints an error and its remedy. */
-  fail(error: { readonly message: string; readonly remedy?: string | undefined }): void {
-    this.status('');
-    this.say(`raft-chaos: ${error.message}`);
-    if (error.remedy !== undefined) this.say(`  ${error.remedy}`);
+  printError(error: { readonly message: string; readonly remedy?: string | undefined }): void {
+    this.setStatus('');
+    this.log(`raft-chaos: ${error.message}`);
+    if (error.remedy !== undefined) this.log(`  ${error.remedy}`);
+  }
+
+  #writeLine(stream: NodeJS.WriteStream, line: string): void {
+    this.#erase();
+    stream.write(`${line}\n`);
+    this.#redraw();
   }
 
   #erase(): void {
@@ -101,22 +98,19 @@ export class Terminal {
  * Escapes control characters and indents every line after the first. Untrusted text that contains a newline therefore cannot pass for a line of this
  * program's own output.
  */
-function shownLine(text: string): string {
+function escapeLine(text: string): string {
   return escapeControlLines(text).replaceAll('\n', '\n    ');
 }
 
-function verdictWord(valid: Validity): string {
-  const [word, colour] =
-    valid === 'unknown'
-      ? (['UNKNOWN', 'yellow'] as const)
-      : valid
-        ? (['VALID', 'green'] as const)
-        : (['INVALID', 'red'] as const);
-  return coloured() ? styleText(['bold', colour], word) : word;
+const verdictStyles = { true: ['VALID', 'green'], false: ['INVALID', 'red'], unknown: ['UNKNOWN', 'yellow'] } as const;
+
+function verdictLabel(valid: Validity): string {
+  const [label, color] = verdictStyles[`${valid}`];
+  return shouldColor() ? styleText(['bold', color], label) : label;
 }
 
 /** Whether to use colour. Node 20's `styleText` gets this wrong: it ignores NO_COLOR and does not check for a TTY. */
-function coloured(): boolean {
+function shouldColor(): boolean {
   const { NO_COLOR, FORCE_COLOR } = process.env;
   if (NO_COLOR !== undefined && NO_COLOR !== '') return false;
   if (FORCE_COLOR !== undefined) return FORCE_COLOR !== '0';
@@ -124,15 +118,15 @@ function coloured(): boolean {
 }
 
 /** Runs `work`. The first Ctrl-C requests a graceful stop. The second forces an immediate stop. */
-export async function interruptibly<T>(terminal: Terminal, work: (interrupt: Interrupt) => Promise<T>): Promise<T> {
+export async function withInterrupt<T>(terminal: Terminal, work: (interrupt: Interrupt) => Promise<T>): Promise<T> {
   const interrupt = new Interrupt();
   const onSignal = (): void => {
     if (interrupt.requested) {
-      terminal.say('stopping at once');
+      terminal.log('stopping immediately');
       interrupt.force();
       return;
     }
-    terminal.say('stopping gracefully; interrupt again to stop at once');
+    terminal.log('stopping gracefully; interrupt again to stop immediately');
     interrupt.request();
   };
   for (const signal of terminationSignals) process.on(signal, onSignal);
@@ -144,15 +138,15 @@ export async function interruptibly<T>(terminal: Terminal, work: (interrupt: Int
 }
 
 /** The port on which `raft-chaos serve` listens by default. */
-export const servePort = 7240;
+export const defaultServePort = 7240;
 
 /** Prints the server's URL and waits for a signal. */
-export async function untilInterrupted(terminal: Terminal, server: LoopbackServer): Promise<number> {
+export async function serveUntilInterrupted(server: LoopbackServer): Promise<void> {
+  const terminal = new Terminal();
   terminal.print(server.url);
-  terminal.say('open it in a browser; Ctrl-C ends it');
+  terminal.log('open this URL in a browser; press Ctrl-C to stop');
   await new Promise<void>((resolve) => {
     for (const signal of terminationSignals) process.once(signal, () => resolve());
   });
   await server.close();
-  return exitStatus.valid;
 }

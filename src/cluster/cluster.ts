@@ -6,8 +6,8 @@ import type { ExitCause } from '../checker/health/crashes.ts';
 import type { NodeConnection } from '../checker/health/fault-coverage.ts';
 import type { MachineLoadValue } from '../checker/health/machine.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
-import { type ClusterPlan, dependenciesOf, type SystemDefinition, survives } from '../system/definition.ts';
-import type { FlippedBit, TakenStep } from '../system/observer.ts';
+import { type ClusterInfo, dependenciesOf, type SystemDefinition, survives } from '../system/definition.ts';
+import type { FlippedBit, TriggerStep } from '../system/observer.ts';
 
 /** One direction of a connection: packets sent by `from` to `to`. */
 export interface Link {
@@ -134,7 +134,7 @@ export interface DiskFaults {
   /** Impairs the node's disk until `heal` is called for the same fault. */
   impair(fault: string, node: string, impairment: DiskFault): Promise<void>;
   /**
-   * Flips one bit in a dead node's log, until `heal` flips it back. `relativeOffset` is the relative offset, from 0 (start of the log) to 1 (end). Resolves to
+   * Flips one bit in a dead node's log, until `heal` flips it back. `relativeOffset` is from 0 (start of the log) to 1 (end). Resolves to
    * null if the node has no log.
    */
   flipBit(fault: string, node: string, relativeOffset: number, bit: number): Promise<FlippedBit | null>;
@@ -213,7 +213,7 @@ export interface Cluster {
   readonly backend: 'docker' | 'sim';
   readonly system: SystemDefinition;
   /** The nodes' current addresses. Available once the cluster has started. */
-  readonly plan: ClusterPlan;
+  readonly plan: ClusterInfo;
   /** The names of all nodes. Nodes that serve clients come first, followed by nodes that run supporting services, such as a database. */
   readonly nodes: readonly string[];
   readonly hosts: readonly (readonly string[])[];
@@ -291,7 +291,7 @@ export interface Cluster {
    * The property is null if the backend cannot observe node internals. Callers can then still infer some steps from the statuses that the nodes
    * report.
    */
-  readonly onStep: ((listener: (step: TakenStep) => void) => () => void) | null;
+  readonly onStep: ((listener: (step: TriggerStep) => void) => () => void) | null;
 
   /** Returns the connections that the nodes opened recently, including those to machines outside the cluster. */
   connections(): Promise<readonly NodeConnection[]>;

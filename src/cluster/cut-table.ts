@@ -31,6 +31,6 @@ export class CutLinkTable {
   }
 }
 
-function linkKey({ from, to }: Link): string {
+export function linkKey({ from, to }: Link): string {
   return JSON.stringify([from, to]);
 }

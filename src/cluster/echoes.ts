@@ -33,7 +33,24 @@ export function measureEchoes(
 ): Promise<EchoStats> {
   return clock.promise((resolve) => {
     const sentNs: number[] = [];
-    const counter = new EchoCounter(clock, sentNs);
+    const roundTripsNs = new Map<number, number>();
+    const counts = { duplicated: 0, reordered: 0 };
+    let highestReceived = -1;
+    const recordEcho = (sequenceNumber: number): void => {
+      const startNs = present(sentNs[sequenceNumber], 'every echo matches a sent message');
+      if (roundTripsNs.has(sequenceNumber)) {
+        counts.duplicated++;
+        return;
+      }
+      roundTripsNs.set(sequenceNumber, clock.nowNs() - startNs);
+      if (sequenceNumber < highestReceived) counts.reordered++;
+      highestReceived = Math.max(highestReceived, sequenceNumber);
+    };
+    const stats = (): EchoStats => {
+      const medianNs = [...roundTripsNs.values()].sort((a, b) => a - b)[Math.floor(roundTripsNs.size / 2)];
+      const medianMs = medianNs === undefined ? null : medianNs / 1e6;
+      return { sent: sentNs.length, received: roundTripsNs.size, ...counts, medianMs };
+    };
     const finish = (): void => {
       if (sentNs.length > 0 && sentNs.length < count) {
         // On a busy machine, some messages may not have been sent yet. In that case, keep measuring.
@@ -41,7 +58,7 @@ export function measureEchoes(
         return;
       }
       channel.close();
-      resolve(counter.stats());
+      resolve(stats());
     };
     let finishTimer = clock.setTimer(count * sendIntervalMs + echoTimeoutMs, finish);
     const sendNext = (): void => {
@@ -53,57 +70,16 @@ export function measureEchoes(
     const channel = open({
       onOpen: sendNext,
       onEcho: (sequenceNumbers) => {
-        for (const sequenceNumber of sequenceNumbers) counter.recordEcho(sequenceNumber);
-        const shouldKeepWaiting = counter.received < count && (counter.reordered === 0 || sentNs.length < count);
+        for (const sequenceNumber of sequenceNumbers) recordEcho(sequenceNumber);
+        const shouldKeepWaiting = roundTripsNs.size < count && (counts.reordered === 0 || sentNs.length < count);
         if (shouldKeepWaiting) return;
         finishTimer.cancel();
-        finishTimer = clock.setTimer(counter.received < count ? reorderWaitMs : duplicateWaitMs, finish);
+        finishTimer = clock.setTimer(roundTripsNs.size < count ? reorderWaitMs : duplicateWaitMs, finish);
       },
       onClose: () => {
         finishTimer.cancel();
-        resolve(counter.stats());
+        resolve(stats());
       },
     });
   });
-}
-
-class EchoCounter {
-  readonly #clock: Clock;
-  readonly #sentNs: readonly number[];
-  readonly #roundTripsNs = new Map<number, number>();
-  #duplicated = 0;
-  reordered = 0;
-  #highestReceived = -1;
-
-  constructor(clock: Clock, sentNs: readonly number[]) {
-    this.#clock = clock;
-    this.#sentNs = sentNs;
-  }
-
-  get received(): number {
-    return this.#roundTripsNs.size;
-  }
-
-  recordEcho(sequenceNumber: number): void {
-    const sentNs = present(this.#sentNs[sequenceNumber], 'every echo matches a sent message');
-    if (this.#roundTripsNs.has(sequenceNumber)) {
-      this.#duplicated++;
-      return;
-    }
-    this.#roundTripsNs.set(sequenceNumber, this.#clock.nowNs() - sentNs);
-    if (sequenceNumber < this.#highestReceived) this.reordered++;
-    this.#highestReceived = Math.max(this.#highestReceived, sequenceNumber);
-  }
-
-  stats(): EchoStats {
-    const roundTripsNs = [...this.#roundTripsNs.values()].sort((a, b) => a - b);
-    const median = roundTripsNs[Math.floor(roundTripsNs.length / 2)];
-    return {
-      sent: this.#sentNs.length,
-      received: roundTripsNs.length,
-      duplicated: this.#duplicated,
-      reordered: this.reordered,
-      medianMs: median === undefined ? null : median / 1e6,
-    };
-  }
 }

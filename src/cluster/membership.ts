@@ -1,6 +1,6 @@
 import { ChaosError, failure, type Outcome, success } from '../base/errors.ts';
 import { deadlineAfter, pollUntil } from '../base/ports/clock.ts';
-import type { Administration, PlannedNode } from '../system/definition.ts';
+import type { Administration, NodeDescriptor } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import { type Cluster, servingNodes } from './cluster.ts';
 import { awaitResponse, findLeader, nodeStatus, type ReportedStatus } from './status.ts';
@@ -14,11 +14,6 @@ export interface MemberNames {
 const statusTimeoutMs = 1000;
 const callTimeoutMs = 3000;
 const pollIntervalMs = 50;
-
-/** A membership in which all nodes vote, as at the start of a run. */
-function allVoters(cluster: Cluster): MemberNames {
-  return { voters: servingNodes(cluster), learners: [] };
-}
 
 /**
  * Retries a membership change until it succeeds or times out. If the system can report its leader, the request is sent only to the leader. A follower
@@ -64,7 +59,7 @@ export async function runAdmin(
   }
 }
 
-export function plannedNodes({ plan }: Cluster, names: readonly string[]): readonly PlannedNode[] {
+export function plannedNodes({ plan }: Cluster, names: readonly string[]): readonly NodeDescriptor[] {
   return plan.nodes.filter(({ name }) => names.includes(name));
 }
 
@@ -110,7 +105,7 @@ export async function awaitMembership(
 export async function restoreMembership(cluster: Cluster, timeoutMs: number): Promise<Outcome<void>> {
   const { clock } = cluster;
   const endNs = clock.nowNs() + timeoutMs * 1e6;
-  const membership = allVoters(cluster);
+  const membership = { voters: servingNodes(cluster), learners: [] };
   const outcome = await changeMembership(cluster, membership, timeoutMs);
   if (!outcome.ok) return outcome;
   const reporters = await awaitMembership(cluster, membership, (endNs - clock.nowNs()) / 1e6, true);

@@ -11,12 +11,8 @@ export interface ReportedStatus extends NodeStatus {
 }
 
 /** Returns a node's self-reported status. Null if the node does not respond in time, or if the system does not define `status`. */
-export async function nodeStatus(cluster: Cluster, node: string, timeoutMs: number): Promise<ReportedStatus | null> {
-  try {
-    return await requestStatus(cluster, node, timeoutMs);
-  } catch {
-    return null;
-  }
+export function nodeStatus(cluster: Cluster, node: string, timeoutMs: number): Promise<ReportedStatus | null> {
+  return requestStatus(cluster, node, timeoutMs).catch(() => null);
 }
 
 /** Like `nodeStatus`, but rejects with the reason if the node does not respond. */
@@ -87,7 +83,7 @@ export async function leaderStatus(cluster: Cluster, timeoutMs: number): Promise
   const sinceNs = trackLeaderClaims(cluster, statuses);
   let leader: ReportedStatus | null = null;
   for (const status of statuses) {
-    if (status?.leads !== true) continue;
+    if (status?.isLeader !== true) continue;
     const hasHigherTerm = leader === null || status.term > leader.term;
     const claimedLater = leader?.term === 0 && status.term === 0 && sinceNs(status.node) > sinceNs(leader.node);
     if (hasHigherTerm || claimedLater) leader = status;
@@ -116,8 +112,8 @@ const leaderSinceNs = new WeakMap<Cluster, Map<string, number>>();
 function trackLeaderClaims(cluster: Cluster, statuses: readonly (ReportedStatus | null)[]): (node: string) => number {
   const since = getOrCreate(leaderSinceNs, cluster, () => new Map<string, number>());
   for (const status of statuses) {
-    if (status?.leads === false) since.delete(status.node);
-    if (status?.leads === true && !since.has(status.node)) since.set(status.node, cluster.clock.nowNs());
+    if (status?.isLeader === false) since.delete(status.node);
+    if (status?.isLeader === true && !since.has(status.node)) since.set(status.node, cluster.clock.nowNs());
   }
   return (node) => since.get(node) ?? 0;
 }

@@ -1,19 +1,19 @@
 import { asChaosError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { clock } from '../nemesis/faults/clock.ts';
-import { kindNamed } from '../nemesis/spec.ts';
+import { getNemesisKind } from '../nemesis/spec.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
 /** Chooses Docker if an engine responds, and the simulator otherwise. The fallback is logged. */
-export async function availableBackend(log: (line: string) => void): Promise<RunSpec['backend']> {
+export async function detectBackend(log: (line: string) => void): Promise<RunSpec['backend']> {
   try {
     const { connectEngine } = await import('../cluster/docker/engine.ts');
     await connectEngine();
     return 'docker';
   } catch (error) {
-    log(`simulating the cluster in this process: ${asChaosError(error, 'Docker').message}`);
-    log('  `raft-chaos doctor` explains how to get an engine; --backend chooses explicitly');
+    log(`falling back to the simulator: ${asChaosError(error, 'Docker').message}`);
+    log('  `raft-chaos doctor` explains how to set up Docker; use --backend to select a backend');
     return 'sim';
   }
 }
@@ -30,7 +30,7 @@ export async function createCluster(
     return createSimulation(spec, { system: definitions.system, traced: true });
   }
   const { nodes, seed, engines = [], clientAddresses = 'auto' } = spec;
-  const kinds = spec.nemeses.map(({ name }) => kindNamed(name, definitions.userNemeses));
+  const kinds = spec.nemeses.map(({ name }) => getNemesisKind(name, definitions.userNemeses));
   const { DockerCluster } = await import('../cluster/docker/docker-cluster.ts');
   return new DockerCluster(
     { runId, nodes, seed },
@@ -40,7 +40,7 @@ export async function createCluster(
       systemOptions: spec.system.options,
       engines,
       clientAddresses,
-      diskFaultsEnabled: kinds.some(({ hurtsDisks }) => hurtsDisks),
+      diskFaultsEnabled: kinds.some(({ needsDiskFaults }) => needsDiskFaults),
       clockFaultsEnabled: kinds.includes(clock),
     },
   );

@@ -4,16 +4,22 @@ import type { Random, SeekableRandom } from '../base/random.ts';
 import type { NewOperation } from '../history/operation.ts';
 import type { Client, Completion, Invocation } from '../system/tested-node.ts';
 import type { IdleClient, WorkloadRun } from '../workload/workload.ts';
-import { AvoidedNodes, isAnswered } from './avoided-nodes.ts';
+import { isNodeResponse, NodeBackoff } from './node-backoff.ts';
 import type { ScriptedOperation } from './script.ts';
 
 export type RecordOperation = (operation: NewOperation) => void;
 
+/** Records an instantaneous event, such as a crash, as a nemesis operation: an invocation directly followed by its completion. */
+export function recordNemesisOp(record: RecordOperation, f: string, invokeValue: unknown, value: unknown): void {
+  record({ type: 'invoke', process: 'nemesis', f, value: invokeValue });
+  record({ type: 'info', process: 'nemesis', f, value });
+}
+
 /**
- * Called when a client asks the workload for its next operation. `isEmptyCall` is true if the workload had none to give. Such calls are reported too,
+ * Called when a client asks the workload for its next operation. `isEmpty` is true if the workload had none to give. Such calls are reported too,
  * because asking may change the workload's state, so a replay has to repeat them.
  */
-export type OperationAsked = (operation: ScriptedOperation, isEmptyCall: boolean) => void;
+export type OperationListener = (operation: ScriptedOperation, isEmpty: boolean) => void;
 
 export interface ClientsPorts {
   readonly clock: Clock;
@@ -21,10 +27,10 @@ export interface ClientsPorts {
   readonly record: RecordOperation;
   readonly workload: WorkloadRun;
   readonly workloadRandom: SeekableRandom;
-  /** Opens a client. `isPatient` is true for every other worker of a node. */
-  readonly open: (node: string, isPatient: boolean) => Client;
+  /** Opens a client. `hasLongTimeout` is true for every other worker of a node. */
+  readonly openClient: (node: string, hasLongTimeout: boolean) => Client;
   /** Called whenever a client asks the workload for its next operation. */
-  readonly asked?: OperationAsked | undefined;
+  readonly onNextOperation?: OperationListener | undefined;
 }
 
 export interface ClientSettings {
@@ -43,16 +49,16 @@ export interface ClientSettings {
  */
 interface Worker {
   /** The worker's zero-based index. Read-only workers come last. */
-  readonly number: number;
-  readonly onlyReads: boolean;
+  readonly index: number;
+  readonly isReadOnly: boolean;
   process: number;
   /** The current process's open clients, by node. */
   readonly clients: Map<string, Client>;
   lastNode: string;
-  busy: boolean;
-  operations: number;
+  isBusy: boolean;
+  operationCount: number;
   /** A scripted operation that came due while the worker was busy, to be run after the current one. Null if there is none. */
-  next: (() => void) | null;
+  queued: (() => void) | null;
 }
 
 /**
@@ -71,10 +77,10 @@ export class Clients {
    * the load but a scripted replay does not. This way, the replay picks the same workers as the original run.
    */
   readonly #randomAfterLoad: Random;
-  readonly #avoided: AvoidedNodes;
+  readonly #backoff: NodeBackoff;
   #timer: Timer | null = null;
-  #running = false;
-  #due = 0;
+  #isRunning = false;
+  #dueCount = 0;
   #startNs = 0;
   #nextNs = 0;
   #onIdle: (() => void) | null = null;
@@ -82,24 +88,24 @@ export class Clients {
   constructor(ports: ClientsPorts, settings: ClientSettings) {
     this.#ports = ports;
     this.#settings = settings;
-    this.#avoided = new AvoidedNodes(ports.clock);
+    this.#backoff = new NodeBackoff(ports.clock);
     this.#randomAfterLoad = ports.random.fork('after the load');
     const { concurrency, readers } = settings;
     const count = concurrency + (ports.workload.nextRead === undefined ? 0 : readers);
-    this.#workers = Array.from({ length: count }, (_, number) => ({
-      number,
-      onlyReads: number >= concurrency,
-      process: number,
+    this.#workers = Array.from({ length: count }, (_, index) => ({
+      index,
+      isReadOnly: index >= concurrency,
+      process: index,
       clients: new Map(),
       lastNode: '',
-      busy: false,
-      operations: 0,
-      next: null,
+      isBusy: false,
+      operationCount: 0,
+      queued: null,
     }));
   }
 
   start(): void {
-    this.#running = true;
+    this.#isRunning = true;
     this.#startNs = this.#ports.clock.nowNs();
     this.#nextNs = this.#startNs;
     this.#scheduleNext();
@@ -109,25 +115,25 @@ export class Clients {
    * Performs a script's operations at their recorded times. If operations come due while their worker is busy, the first of them runs when the worker
    * is free, and the rest are skipped.
    */
-  follow(script: readonly ScriptedOperation[]): void {
-    this.#running = true;
+  runScript(script: readonly ScriptedOperation[]): void {
+    this.#isRunning = true;
     const { clock, workloadRandom } = this.#ports;
     this.#startNs = clock.nowNs();
-    for (const { atNs, client, node, onlyReads, random } of script) {
+    for (const { atNs, client, node, isReadOnly, random } of script) {
       const worker = this.#workers[client];
       if (worker === undefined) continue;
-      const begin = (): void => {
-        if (!this.#running) return;
-        if (worker.busy) {
-          worker.next ??= begin;
+      const start = (): void => {
+        if (!this.#isRunning) return;
+        if (worker.isBusy) {
+          worker.queued ??= start;
           return;
         }
         workloadRandom.setState(random);
-        this.#begin(worker, node, onlyReads);
+        this.#startOperation(worker, node, isReadOnly);
       };
       // Use `soon` so that operations completing at this same instant are handled first. In the original run, such a completion may be what freed
       // this worker.
-      clock.setTimer(toDelayMs(atNs), () => clock.soon(begin));
+      clock.setTimer(toDelayMs(atNs), () => clock.soon(start));
     }
   }
 
@@ -136,22 +142,22 @@ export class Clients {
    * operations have completed.
    */
   stop(): Promise<void> {
-    this.#running = false;
+    this.#isRunning = false;
     this.#timer?.cancel();
-    for (const worker of this.#workers) if (!worker.busy) this.#doOwed(worker);
+    for (const worker of this.#workers) if (!worker.isBusy) this.#invokeCleanup(worker);
     return this.#ports.clock.promise((resolve) => {
       this.#onIdle = resolve;
-      this.#checkIdle();
+      this.#notifyIfIdle();
     });
   }
 
   /** Performs one operation against a node, using an idle worker. Used after the load has ended. */
   perform(node: string, invocation: Invocation): Promise<Completion> {
     return this.#ports.clock.promise((resolve) => {
-      const begin = (worker: Worker): void => this.#invoke(worker, node, invocation, resolve);
-      const idle = this.#workers.filter(({ busy }) => !busy);
-      if (idle.length === 0) this.#waiting.push(begin);
-      else begin(this.#randomAfterLoad.pick(idle));
+      const start = (worker: Worker): void => this.#invoke(worker, node, invocation, resolve);
+      const idle = this.#workers.filter(({ isBusy }) => !isBusy);
+      if (idle.length === 0) this.#waiting.push(start);
+      else start(this.#randomAfterLoad.pick(idle));
     });
   }
 
@@ -166,56 +172,56 @@ export class Clients {
     // Schedule relative to the previous operation's planned time rather than the current time. Otherwise, late timers would lower the rate.
     const delayMs = Math.max(0, this.#nextNs - this.#ports.clock.nowNs()) / 1e6;
     this.#timer = this.#ports.clock.setTimer(delayMs, () => {
-      if (!this.#running) return;
-      this.#due = Math.min(this.#due + 1, this.#workers.length);
-      this.#beginDue();
+      if (!this.#isRunning) return;
+      this.#dueCount = Math.min(this.#dueCount + 1, this.#workers.length);
+      this.#startDueOperations();
       this.#scheduleNext();
     });
   }
 
-  #beginDue(): void {
-    while (this.#running && this.#due > 0) {
-      const idle = this.#workers.filter((each) => !each.busy && this.#nodeOf(each) !== null);
+  #startDueOperations(): void {
+    while (this.#isRunning && this.#dueCount > 0) {
+      const idle = this.#workers.filter((worker) => !worker.isBusy && this.#pickNode(worker) !== null);
       if (idle.length === 0) return;
       const worker = this.#ports.random.pick(idle);
-      this.#due--;
-      if (this.#beginNext(worker)) continue;
+      this.#dueCount--;
+      if (this.#startNextOperation(worker)) continue;
       // The workload has no operation for this worker, but may have one for another.
-      this.#workers.some((other) => !other.busy && other !== worker && this.#beginNext(other));
+      this.#workers.some((other) => !other.isBusy && other !== worker && this.#startNextOperation(other));
     }
   }
 
   /** Starts the worker's next operation. Returns false if none is available right now. */
-  #beginNext(worker: Worker): boolean {
-    const node = this.#nodeOf(worker);
+  #startNextOperation(worker: Worker): boolean {
+    const node = this.#pickNode(worker);
     if (node === null) return false;
-    worker.operations++;
-    return this.#begin(worker, node, worker.onlyReads);
+    worker.operationCount++;
+    return this.#startOperation(worker, node, worker.isReadOnly);
   }
 
-  #begin(worker: Worker, idleNode: string, onlyReads: boolean): boolean {
-    const node = this.#ports.workload.owed?.(worker.number) === undefined ? idleNode : worker.lastNode;
+  #startOperation(worker: Worker, idleNode: string, isReadOnly: boolean): boolean {
+    const node = this.#ports.workload.pendingCleanup?.(worker.index) === undefined ? idleNode : worker.lastNode;
     const client = this.#idleClient(worker, node);
     const atNs = this.#ports.clock.nowNs() - this.#startNs;
     const random = this.#ports.workloadRandom.getState();
-    const invocation = onlyReads ? this.#ports.workload.nextRead?.(client) : this.#ports.workload.next(client);
-    const isEmptyCall = typeof invocation !== 'object';
-    this.#ports.asked?.({ atNs, client: worker.number, node, onlyReads, random }, isEmptyCall);
-    if (isEmptyCall) return false;
+    const invocation = isReadOnly ? this.#ports.workload.nextRead?.(client) : this.#ports.workload.next(client);
+    const isEmpty = typeof invocation !== 'object';
+    this.#ports.onNextOperation?.({ atNs, client: worker.index, node, isReadOnly, random }, isEmpty);
+    if (isEmpty) return false;
     this.#invoke(worker, node, invocation, () => {
-      const { next } = worker;
-      worker.next = null;
-      if (next === null) this.#beginDue();
-      else next();
+      const { queued } = worker;
+      worker.queued = null;
+      if (queued === null) this.#startDueOperations();
+      else queued();
     });
     return true;
   }
 
-  #idleClient({ number }: Worker, node: string): IdleClient {
+  #idleClient({ index }: Worker, node: string): IdleClient {
     return {
-      number,
+      number: index,
       node,
-      busyClients: this.#workers.filter(({ busy }) => busy).length,
+      busyClients: this.#workers.filter(({ isBusy }) => isBusy).length,
       elapsedMs: (this.#ports.clock.nowNs() - this.#startNs) / 1e6,
       random: this.#ports.workloadRandom,
     };
@@ -225,55 +231,55 @@ export class Clients {
    * Picks the node for the worker's next operation. With at least as many workers as nodes, each worker is pinned to one node. Otherwise, it rotates
    * through them. Nodes that recently failed to respond are skipped. Returns null if that leaves none.
    */
-  #nodeOf({ number, operations, onlyReads }: Worker): string | null {
+  #pickNode({ index, operationCount, isReadOnly }: Worker): string | null {
     const { nodes, concurrency } = this.#settings;
-    if (onlyReads || concurrency >= nodes.length) return this.#unlessAvoided(nodes[number % nodes.length]);
-    for (let turn = operations; turn < operations + nodes.length; turn++) {
-      const node = this.#unlessAvoided(nodes[(number + turn * concurrency) % nodes.length]);
+    if (isReadOnly || concurrency >= nodes.length) return this.#availableNode(nodes[index % nodes.length]);
+    for (let round = operationCount; round < operationCount + nodes.length; round++) {
+      const node = this.#availableNode(nodes[(index + round * concurrency) % nodes.length]);
       if (node !== null) return node;
     }
     return null;
   }
 
-  #unlessAvoided(node: string | undefined): string | null {
-    return node === undefined || this.#avoided.has(node) ? null : node;
+  #availableNode(node: string | undefined): string | null {
+    return node === undefined || this.#backoff.isBackingOff(node) ? null : node;
   }
 
-  #invoke(worker: Worker, node: string, invocation: Invocation, done: (completion: Completion) => void): void {
-    assert(!worker.busy, 'a process does one operation at a time');
-    worker.busy = true;
+  #invoke(worker: Worker, node: string, invocation: Invocation, onComplete: (completion: Completion) => void): void {
+    assert(!worker.isBusy, 'a process must have at most one operation in flight');
+    worker.isBusy = true;
     worker.lastNode = node;
     const { process } = worker;
     const startNs = this.#ports.clock.nowNs();
     this.#ports.record({ type: 'invoke', process, ...invocation, node });
     const client = this.#clientOf(worker, node);
     client.invoke(invocation, (completion) => {
-      this.#ports.workload.completed?.(invocation, completion, worker.number);
-      this.#avoided.ended(node, startNs, client.failedToConnect !== true && isAnswered(completion));
+      this.#ports.workload.completed?.(invocation, completion, worker.index);
+      this.#backoff.recordOutcome(node, startNs, client.failedToConnect !== true && isNodeResponse(completion));
       const key = invocation.key === undefined ? {} : { key: invocation.key };
       const value = completion.value === undefined ? { value: invocation.value } : {};
       this.#ports.record({ process, f: invocation.f, ...key, ...value, ...completion, node });
-      const owes = this.#ports.workload.owed?.(worker.number) !== undefined;
+      const needsCleanup = this.#ports.workload.pendingCleanup?.(worker.index) !== undefined;
       // Switch to a new process number and new clients if the outcome is unknown. Do the same if the operation failed and the worker still has
       // cleanup to do, such as releasing a lock.
-      if (completion.type === 'info' || (owes && completion.type === 'fail')) this.#retire(worker);
-      worker.busy = false;
-      if (!this.#running) this.#doOwed(worker);
-      if (!worker.busy) this.#waiting.shift()?.(worker);
-      done(completion);
-      this.#checkIdle();
+      if (completion.type === 'info' || (needsCleanup && completion.type === 'fail')) this.#replaceProcess(worker);
+      worker.isBusy = false;
+      if (!this.#isRunning) this.#invokeCleanup(worker);
+      if (!worker.isBusy) this.#waiting.shift()?.(worker);
+      onComplete(completion);
+      this.#notifyIfIdle();
     });
   }
 
-  #doOwed(worker: Worker): void {
-    const owed = this.#ports.workload.owed?.(worker.number);
-    if (owed !== undefined) this.#invoke(worker, worker.lastNode, owed, () => undefined);
+  #invokeCleanup(worker: Worker): void {
+    const cleanup = this.#ports.workload.pendingCleanup?.(worker.index);
+    if (cleanup !== undefined) this.#invoke(worker, worker.lastNode, cleanup, () => undefined);
   }
 
   #clientOf(worker: Worker, node: string): Client {
-    const known = worker.clients.get(node);
-    if (known !== undefined) return known;
-    const client = this.#ports.open(node, Math.floor(worker.number / this.#settings.nodes.length) % 2 === 0);
+    const existing = worker.clients.get(node);
+    if (existing !== undefined) return existing;
+    const client = this.#ports.openClient(node, Math.floor(worker.index / this.#settings.nodes.length) % 2 === 0);
     worker.clients.set(node, client);
     return client;
   }
@@ -284,18 +290,21 @@ export class Clients {
    * The worker may still have cleanup to do, such as releasing a lock. Closing the old clients ends their sessions, which may release the lock too.
    * So the cleanup operation is recorded as invoked before the close, with an unknown outcome.
    */
-  #retire(worker: Worker): void {
-    const { number, lastNode: node } = worker;
+  #replaceProcess(worker: Worker): void {
+    const { index, lastNode: node } = worker;
     const { workload, record } = this.#ports;
     worker.process += this.#workers.length;
     const { process } = worker;
-    const owed = workload.owed?.(number);
-    if (owed !== undefined) record({ type: 'invoke', process, ...owed, node });
+    const cleanup = workload.pendingCleanup?.(index);
+    if (cleanup !== undefined) record({ type: 'invoke', process, ...cleanup, node });
     this.#closeClients(worker);
-    if (owed === undefined) return;
-    const error = { code: 'client-closed', message: 'the client was closed instead, which may have the same effect' };
-    workload.completed?.(owed, { type: 'info', error }, number);
-    record({ type: 'info', process, ...owed, error, node });
+    if (cleanup === undefined) return;
+    const error = {
+      code: 'client-closed',
+      message: 'the client was closed before this operation, which may have had the same effect',
+    };
+    workload.completed?.(cleanup, { type: 'info', error }, index);
+    record({ type: 'info', process, ...cleanup, error, node });
     worker.process += this.#workers.length;
   }
 
@@ -304,8 +313,8 @@ export class Clients {
     clients.clear();
   }
 
-  #checkIdle(): void {
-    if (this.#onIdle !== null && this.#workers.every((worker) => !worker.busy)) {
+  #notifyIfIdle(): void {
+    if (this.#onIdle !== null && this.#workers.every((worker) => !worker.isBusy)) {
       this.#onIdle();
       this.#onIdle = null;
     }

@@ -4,7 +4,7 @@ import type { ConvergenceOutcome } from '../checker/invariants/convergence.ts';
 import type { Operation } from '../history/operation.ts';
 import { readAll } from '../workload/final-reads.ts';
 import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
-import { checkersOf } from './check/named-checkers.ts';
+import { workloadCheckers } from './check/named-checkers.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
 /** A system that keeps catching up gets at most this many convergence timeouts. */
@@ -28,7 +28,7 @@ interface ConvergencePorts {
   readonly interrupt: { readonly requested: boolean };
 }
 
-/** Repeats `settle` and the final reads of each key until the workload's checkers miss nothing, or nothing arrives for the convergence timeout. */
+/** Repeats `settle` and the final reads of each key until no value is missing, or there is no progress for the convergence timeout. */
 export async function awaitConvergence(
   options: RunSpec,
   workload: Workload,
@@ -36,31 +36,33 @@ export async function awaitConvergence(
   nodes: readonly string[],
   { clock, perform, history, deadlineAfter, interrupt }: ConvergencePorts,
 ): Promise<ConvergenceOutcome> {
-  const checkers = Object.values(checkersOf(workload, {}, options.system.guarantee));
-  const missingIn = (part: readonly Operation[]): number =>
-    checkers.reduce((sum, checker) => sum + Number(checkSafely(() => checker(part)).stats?.['missing'] ?? 0), 0);
-  // The mark tells `check` that earlier reads may be stale.
-  const read: Perform = isLinearizable(options) ? perform : (node, each) => perform(node, { ...each, final: true });
+  const checkers = Object.values(workloadCheckers(workload, {}, options.system.guarantee));
+  const countMissing = (operations: readonly Operation[]): number =>
+    checkers.reduce((sum, checker) => sum + Number(checkSafely(() => checker(operations)).stats?.['missing'] ?? 0), 0);
+  // The `final` flag tells the checker that earlier reads may be stale.
+  const read: Perform = isLinearizable(options) ? perform : (node, op) => perform(node, { ...op, final: true });
   const [startNs, timeoutMs] = [clock.nowNs(), convergenceTimeoutMsOf(options)];
-  const limit = deadlineAfter(maxConvergenceTimeouts * timeoutMs);
-  let [minMissing, stall] = [Number.POSITIVE_INFINITY, limit];
+  const hardDeadline = deadlineAfter(maxConvergenceTimeouts * timeoutMs);
+  let [minMissing, stallDeadline] = [Number.POSITIVE_INFINITY, hardDeadline];
   for (let reads = run.finalReads?.(nodes) ?? []; ; ) {
     // Only a round that begins after the deadline proves that the system missed it.
-    const [isStalled, deadline] = [stall.isExpired(), deadlineAfter(options.recoveryTimeoutMs)];
+    const [isStalled, deadline] = [stallDeadline.isExpired(), deadlineAfter(options.recoveryTimeoutMs)];
     await run.settle?.(perform, deadline, nodes);
-    const byNode = nodes.map((node) => reads.filter((each) => each.node === node));
-    const succeeded = await Promise.all(byNode.map((ofNode) => readAll(ofNode, clock, read, deadline)));
+    const byNode = nodes.map((node) => reads.filter((finalRead) => finalRead.node === node));
+    const succeeded = await Promise.all(byNode.map((nodeReads) => readAll(nodeReads, clock, read, deadline)));
     if (succeeded.includes(false)) return 'unresponsive';
-    const parts = splitByKey(history);
+    const historyByKey = splitByKey(history);
     const keys = reads.length === 0 ? [undefined] : [...new Set(reads.map(({ invocation }) => invocation.key))];
-    const byKey = new Map(keys.map((key) => [key, missingIn(key === undefined ? history : (parts.get(key) ?? []))]));
-    const missing = [...byKey.values()].reduce((sum, count) => sum + count);
+    const missingByKey = new Map(
+      keys.map((key) => [key, countMissing(key === undefined ? history : (historyByKey.get(key) ?? []))]),
+    );
+    const missing = [...missingByKey.values()].reduce((sum, count) => sum + count);
     if (missing === 0) return 'converged';
     if (interrupt.requested) return 'interrupted';
-    if (missing < minMissing) [minMissing, stall] = [missing, deadlineAfter(timeoutMs)];
+    if (missing < minMissing) [minMissing, stallDeadline] = [missing, deadlineAfter(timeoutMs)];
     else if (isStalled) return 'timeout';
-    if (limit.isExpired()) return 'progressing';
-    reads = reads.filter(({ invocation }) => byKey.get(invocation.key) !== 0);
+    if (hardDeadline.isExpired()) return 'progressing';
+    reads = reads.filter(({ invocation }) => missingByKey.get(invocation.key) !== 0);
     // A pause is a quarter of the time waited so far, which keeps the history small and the measured time close to the real one.
     await sleep(clock, Math.min(5000, Math.ceil((clock.nowNs() - startNs) / 4e6)));
   }

@@ -2,16 +2,16 @@ import { ChaosError } from '../base/errors.ts';
 import { asSentence, type CheckerResult, mergeValidity, type Results } from '../checker/verdict.ts';
 
 /** Creates the error for a run that the user stopped early. */
-export function stopped(when: string): ChaosError {
-  return new ChaosError('interrupted', `stopped ${when}, as asked`);
+export function interruptedError(when: string): ChaosError {
+  return new ChaosError('interrupted', `interrupted ${when}`);
 }
 
-export function isStop({ code }: ChaosError): boolean {
+export function isInterruptedError({ code }: ChaosError): boolean {
   return code === 'interrupted';
 }
 
 /** Adds a harness failure to a run's results. The verdict becomes "unknown" unless the checkers found an anomaly. */
-export function withFailure(results: Results, { code, message }: ChaosError): Results {
+export function withHarnessFailure(results: Results, { code, message }: ChaosError): Results {
   const harness: CheckerResult = { valid: 'unknown', reason: message, anomalies: [], stats: { error: code } };
   const valid = mergeValidity([results.valid, harness.valid]);
   const summary = valid === false ? results.summary : asSentence(message);

@@ -9,7 +9,7 @@ import type { PlannedFault } from '../nemesis/plan.ts';
 export interface Script {
   readonly faults: readonly PlannedFault[];
   readonly operations: readonly ScriptedOperation[];
-  readonly ending: Ending;
+  readonly ending: ScriptEnding;
 }
 
 /**
@@ -21,7 +21,7 @@ export interface ScriptedOperation {
   readonly atNs: number;
   readonly client: number;
   readonly node: string;
-  readonly onlyReads: boolean;
+  readonly isReadOnly: boolean;
   readonly random: RandomState;
 }
 
@@ -29,14 +29,14 @@ export interface ScriptedOperation {
  * How a run ends.
  * - `cut-off`: at the time limit, without healing active faults.
  * - `recovery`: once all faults are healed and every node has served a client.
- * - `reads`: once all faults are healed and the final reads are done. `only` lists the indexes of the reads to perform, or is null for all of them.
+ * - `reads`: once all faults are healed and the final reads are done. `readIndexes` lists the reads to perform, or is null for all of them.
  * - `whole`: after recovery and the final reads, like any unscripted run.
  */
-export type Ending =
+export type ScriptEnding =
   | { readonly kind: 'cut-off' | 'recovery' | 'whole' }
-  | { readonly kind: 'reads'; readonly only: readonly number[] | null };
+  | { readonly kind: 'reads'; readonly readIndexes: readonly number[] | null };
 
-export const wholeEnding: Ending = { kind: 'whole' };
+export const fullEnding: ScriptEnding = { kind: 'whole' };
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const integer = v.pipe(v.number(), v.integer());
@@ -50,12 +50,12 @@ export const scriptSchema: v.GenericSchema<unknown, Script> = v.object({
       atNs: count,
       client: count,
       node: v.string(),
-      onlyReads: v.boolean(),
+      isReadOnly: v.boolean(),
       random: v.strictTuple([integer, integer, integer, integer]),
     }),
   ),
   ending: v.variant('kind', [
     v.object({ kind: v.picklist(['cut-off', 'recovery', 'whole']) }),
-    v.object({ kind: v.literal('reads'), only: v.nullable(v.array(count)) }),
+    v.object({ kind: v.literal('reads'), readIndexes: v.nullable(v.array(count)) }),
   ]),
 });

@@ -4,7 +4,7 @@ import { AbortedError } from '../base/errors.ts';
 import { loadScaledTimeout } from '../base/real/load-scaling.ts';
 import { Subprocess } from '../base/subprocess/subprocess.ts';
 import type { StoredEnvironment } from '../system/module-environment.ts';
-import { stopped } from './harness-failure.ts';
+import { interruptedError } from './harness-failure.ts';
 import type { WorkerTask } from './simulation-worker.ts';
 import { isInline } from './spec/command.ts';
 import { definitionsOf, type LoadedCode } from './spec/user-module.ts';
@@ -22,67 +22,67 @@ const execArgv = ['--max-semi-space-size=22', ...process.execArgv.filter((flag) 
  * Inline definitions cannot be sent to other processes, so their runs execute in this one, one at a time.
  */
 export class SimulationPool<Task extends object, Result> {
-  readonly count: number;
-  readonly #worker: URL;
+  readonly size: number;
+  readonly #workerUrl: URL;
   readonly #code: PoolCode;
   readonly #isInProcess: boolean;
-  readonly #all = new Set<Subprocess>();
+  readonly #subprocesses = new Set<Subprocess>();
   readonly #idle: Subprocess[] = [];
   readonly #queue: (() => void)[] = [];
-  #running = 0;
-  #isEnded = false;
+  #activeCount = 0;
+  #isClosed = false;
 
   /** `worker` is the URL of the module whose default export executes one run. It receives the task and the `Definitions`. */
-  constructor(worker: URL, code: PoolCode, maxCount = Number.POSITIVE_INFINITY) {
+  constructor(worker: URL, code: PoolCode, maxSize = Number.POSITIVE_INFINITY) {
     const { system, workload, userNemeses } = code;
     this.#isInProcess = [system.module, workload?.module ?? null, ...(userNemeses?.keys() ?? [])].some(isInline);
-    this.count = this.#isInProcess ? 1 : Math.min(maxCount, availableParallelism());
-    this.#worker = worker;
+    this.size = this.#isInProcess ? 1 : Math.min(maxSize, availableParallelism());
+    this.#workerUrl = worker;
     this.#code = code;
   }
 
   /** Executes a run with a simulated duration of `timeLimitMs`. Rejects with an AbortedError if its process dies or takes too long. */
-  async run(task: Task, timeLimitMs: number, timeoutMs = longestRunMs(timeLimitMs)): Promise<Result> {
-    if (++this.#running > this.count) await new Promise<void>((resolve) => this.#queue.push(resolve));
+  async run(task: Task, timeLimitMs: number, timeoutMs = defaultTimeoutMs(timeLimitMs)): Promise<Result> {
+    if (++this.#activeCount > this.size) await new Promise<void>((resolve) => this.#queue.push(resolve));
     try {
-      if (this.#isEnded) throw stopped('at once');
+      if (this.#isClosed) throw interruptedError('by a forced stop');
       if (this.#isInProcess) {
         // Let signals and timers through between runs.
         await setImmediate();
-        return await (await import(this.#worker.href)).default(task, definitionsOf(this.#code));
+        return await (await import(this.#workerUrl.href)).default(task, definitionsOf(this.#code));
       }
-      return await this.#runIn(this.#idle.pop() ?? new Subprocess({ execArgv }), task, timeoutMs);
+      return await this.#runInSubprocess(this.#idle.pop() ?? new Subprocess({ execArgv }), task, timeoutMs);
     } finally {
-      this.#running--;
+      this.#activeCount--;
       this.#queue.shift()?.();
     }
   }
 
   /** Aborts the pending runs that do not yield. */
   abortBlocked(): void {
-    for (const subprocess of this.#all) subprocess.abortIfBlocked();
+    for (const subprocess of this.#subprocesses) subprocess.abortIfBlocked();
   }
 
-  async end(): Promise<void> {
-    this.#isEnded = true;
-    await Promise.all([...this.#all].map((subprocess) => subprocess.end()));
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.#subprocesses].map((subprocess) => subprocess.end()));
   }
 
-  #runIn(subprocess: Subprocess, task: Task, timeoutMs: number): Promise<Result> {
-    this.#all.add(subprocess);
+  #runInSubprocess(subprocess: Subprocess, task: Task, timeoutMs: number): Promise<Result> {
+    this.#subprocesses.add(subprocess);
     const { system, workload, userNemeses, environment = {} } = this.#code;
     const modules = {
       system: system.module ?? undefined,
       workload: workload?.module ?? undefined,
       nemesis: [...(userNemeses?.keys() ?? [])],
     };
-    const request: WorkerTask = { worker: this.#worker.href, modules, environment, task };
+    const request: WorkerTask = { worker: this.#workerUrl.href, modules, environment, task };
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): void => {
         reject(error);
         void subprocess.end();
       };
-      const cancel = loadScaledTimeout(timeoutMs, () => fail(new AbortedError('too-slow', 'the run took too long')));
+      const cancel = loadScaledTimeout(timeoutMs, () => fail(new AbortedError('too-slow', 'the run timed out')));
       const succeed = (result: Result): void => {
         if (subprocess.child.connected) this.#idle.push(subprocess);
         resolve(result);
@@ -96,6 +96,6 @@ export class SimulationPool<Task extends object, Result> {
 }
 
 /** The wall-clock timeout for a run. Runs normally take a fraction of their simulated duration. The timeout is extended on a busy machine. */
-function longestRunMs(timeLimitMs: number): number {
+function defaultTimeoutMs(timeLimitMs: number): number {
   return 120_000 + 10 * timeLimitMs;
 }

@@ -9,8 +9,8 @@ import { SimCluster, type SimOptions } from '../cluster/sim/sim-cluster.ts';
 import type { Operation } from '../history/operation.ts';
 import { HistoryWriter } from '../history/writer.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
-import { judgeRun } from './check/check-run.ts';
-import type { OperationAsked } from './clients.ts';
+import { checkRun } from './check/check-run.ts';
+import type { OperationListener } from './clients.ts';
 import { convergenceTimeoutMsOf, maxConvergenceTimeouts } from './convergence.ts';
 import { driveRun } from './drive.ts';
 import { executeRun } from './run.ts';
@@ -20,10 +20,10 @@ import type { RunSpec } from './spec/run-spec.ts';
 /** Creates the simulated cluster for a run. */
 export function createSimulation(
   options: RunSpec,
-  { system, ...more }: Pick<SimOptions, 'traced' | 'random'> & Pick<Definitions, 'system'>,
+  { system, ...overrides }: Pick<SimOptions, 'traced' | 'random'> & Pick<Definitions, 'system'>,
 ): SimCluster {
   const { nodes, seed, timeLimitMs, recoveryTimeoutMs, watched } = options;
-  const { link, sync, read } = present(options.latencyUs, 'a simulation has latencies');
+  const { link, sync, read } = present(options.latencyUs, 'a simulated run has latencies');
   const convergenceMs = maxConvergenceTimeouts * convergenceTimeoutMsOf(options);
   const timeoutMs = 2 * timeLimitMs + 10 * recoveryTimeoutMs + convergenceMs + 600_000;
   return new SimCluster({
@@ -37,12 +37,12 @@ export function createSimulation(
     linkLatency: uniform(link),
     syncLatency: uniform(sync),
     readLatency: uniform(read),
-    ...more,
+    ...overrides,
   });
 }
 
-function uniform([lowUs, highUs]: Range): DelayDistribution {
-  return { kind: 'uniform', minNs: lowUs * 1000, maxNs: highUs * 1000 };
+function uniform([minUs, maxUs]: Range): DelayDistribution {
+  return { kind: 'uniform', minNs: minUs * 1000, maxNs: maxUs * 1000 };
 }
 
 /** Estimates a run's CPU cost. One unit is the cost of simulating three idle nodes for one second. */
@@ -52,7 +52,7 @@ export function simulationCost({ nodes, timeLimitMs, rate, script }: RunSpec): n
 }
 
 /** The history and statistics of a simulated run that writes no files. */
-export interface Happened {
+export interface SimulationOutput {
   readonly operations: readonly Operation[];
   /** The hash that `history.jsonl` would have. Runs with the same hash are identical. */
   readonly historySha256: string;
@@ -61,37 +61,37 @@ export interface Happened {
   readonly reachedStates: readonly string[];
 }
 
-export interface SimulatedRun extends Happened {
+export interface SimulatedRun extends SimulationOutput {
   readonly results: Results;
 }
 
-export interface SimulationExtras extends Definitions {
+export interface SimulationOptions extends Definitions {
   /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
-  readonly plan?: readonly PlannedFault[];
+  readonly fixedFaults?: readonly PlannedFault[];
   readonly prepare?: (cluster: SimCluster) => void;
   /** Called whenever a client asks the workload for its next operation. */
-  readonly operationAsked?: OperationAsked;
+  readonly onNextOperation?: OperationListener;
   /** Reseeds the run at a given time, so that it diverges from the original from that point on. */
-  readonly renewal?: Renewal;
+  readonly reseed?: Reseed | undefined;
 }
 
-export interface Renewal {
+export interface Reseed {
   readonly atMs: number;
   /** Selects the random sequence that the run uses after it is reseeded. Each value makes the run continue differently. */
-  readonly future: number;
+  readonly branch: number;
 }
 
-/** Simulates a run and judges it. Rejects if the harness fails or the nodes do not elect an initial leader. */
-export async function simulateRun(options: RunSpec, extras?: SimulationExtras): Promise<SimulatedRun> {
-  const happened = await simulateUnjudged(options, extras);
-  return { ...happened, results: judgeRun(options, happened.operations, { workload: extras?.workload }) };
+/** Simulates a run and checks it. Rejects if the harness fails or the nodes do not elect an initial leader. */
+export async function simulateRun(options: RunSpec, simulation?: SimulationOptions): Promise<SimulatedRun> {
+  const output = await simulateUnchecked(options, simulation);
+  return { ...output, results: checkRun(options, output.operations, { workload: simulation?.workload }) };
 }
 
-/** Simulates a run without judging it. */
-export async function simulateUnjudged(
+/** Simulates a run without checking it. */
+export async function simulateUnchecked(
   options: RunSpec,
-  { plan, prepare, operationAsked, renewal, ...definitions }: SimulationExtras = {},
-): Promise<Happened> {
+  { fixedFaults, prepare, onNextOperation, reseed, ...definitions }: SimulationOptions = {},
+): Promise<SimulationOutput> {
   const random = reseedableRandom(options.seed);
   const cluster = createSimulation(options, { system: definitions.system, traced: false, random });
   const { clock } = cluster;
@@ -106,16 +106,16 @@ export async function simulateUnjudged(
         executeRun({
           options,
           definitions,
-          ...(plan === undefined ? {} : { plan }),
-          ...(operationAsked === undefined ? {} : { operationAsked }),
+          fixedFaults,
+          onNextOperation,
           cluster,
           random,
           interrupt: new Interrupt(),
           record: (operation) => writer?.append(operation),
-          enter: () => {},
-          begun: ({ originNs }) => {
+          onPhase: () => {},
+          onStart: ({ originNs }) => {
             writer = new HistoryWriter(sink, clock, originNs);
-            if (renewal !== undefined) clock.setTimer(renewal.atMs, () => random.reseed(`future ${renewal.future}`));
+            if (reseed !== undefined) clock.setTimer(reseed.atMs, () => random.reseed(`future ${reseed.branch}`));
           },
         }).then(resolve, reject);
       }),

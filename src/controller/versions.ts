@@ -7,26 +7,26 @@ import { fileURLToPath } from 'node:url';
 export function versions(): Readonly<Record<string, string>> {
   return {
     'raft-chaos': packageVersion(),
-    program: programDigest(),
+    program: buildDigest(),
     node: process.version,
     platform: `${process.platform} ${process.arch}`,
   };
 }
 
 /** Whether a run was produced by a different version of this program, in which case the same seed may give a different run. */
-export function isOfAnotherProgram({ program }: Readonly<Record<string, string>>): boolean {
-  return program !== programDigest();
+export function isDifferentBuild({ program }: Readonly<Record<string, string>>): boolean {
+  return program !== buildDigest();
 }
 
 let digest: string | null = null;
 
 /** A hash of the program's own files, computed once. */
-function programDigest(): string {
-  digest ??= digestOfFiles();
+function buildDigest(): string {
+  digest ??= hashSourceFiles();
   return digest;
 }
 
-function digestOfFiles(): string {
+function hashSourceFiles(): string {
   const root = fileURLToPath(new URL('..', import.meta.url));
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((name) => /\.[jt]s$/.test(name));
   const hash = createHash('sha256');
@@ -35,6 +35,6 @@ function digestOfFiles(): string {
 }
 
 export function packageVersion(): string {
-  const text = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
-  return (JSON.parse(text) as { version: string }).version;
+  const json = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
+  return (JSON.parse(json) as { version: string }).version;
 }

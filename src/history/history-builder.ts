@@ -1,6 +1,13 @@
 import { UsageError } from '../base/errors.ts';
 import { type Fields, isRecord } from '../base/value-checks.ts';
-import { isNativeOperation, missingNameMessage, operationTypes, toOperation, validateFields } from './fields.ts';
+import {
+  isMissing,
+  isNativeOperation,
+  missingNameMessage,
+  operationTypes,
+  toOperation,
+  validateFields,
+} from './fields.ts';
 import { AliasDetector, hasOnlyPendingReads } from './formats/aliases.ts';
 import { LineMap } from './formats/lines.ts';
 import { quoteValue } from './formats/values.ts';
@@ -92,16 +99,13 @@ export class HistoryBuilder {
 
   /** Adds the next operation from the file. */
   add(fields: unknown, location: FileLocation): void {
-    if (typeof fields !== 'object' || fields === null || Array.isArray(fields)) {
-      throw this.parseError(`expected an operation, found ${quoteValue(fields)}`, location);
-    }
-    const isNative = this.#isNative(fields as Fields);
-    const normalized = isNative ? (fields as Fields) : this.#resolveAliases(fields as Fields, location);
+    if (!isRecord(fields)) throw this.parseError(`expected an operation, found ${quoteValue(fields)}`, location);
+    const isNative = this.#isNative(fields);
+    const normalized = isNative ? fields : this.#resolveAliases(fields, location);
     if (normalized === null) return;
     const problem = validateFields(normalized);
     if (problem !== null) throw this.parseError(problem, location);
-    if (normalized['start'] === undefined || normalized['start'] === null)
-      this.#addEvent(normalized, isNative, location);
+    if (isMissing(normalized['start'])) this.#addEvent(normalized, isNative, location);
     else this.#addCall(normalized, location);
   }
 
@@ -122,9 +126,8 @@ export class HistoryBuilder {
    */
   end(truncatedAt: FileLocation | null): ParsedHistory {
     const aliases = this.aliasDetector.guessResultAlias();
-    const detected = aliases.size > 0 ? { location: { line: this.lines.get(0) }, ...this.#detected } : this.#detected;
-    if (detected !== null)
-      throw this.#aliasError({ ...detected, aliases: new Map([...(detected.aliases ?? []), ...aliases]) });
+    if (aliases.size > 0) this.#addAliases(aliases, { line: this.lines.get(0) });
+    if (this.#detected !== null) throw this.#aliasError(this.#detected);
     const warnings: string[] = [];
     if (truncatedAt !== null) {
       const where = `the file ends inside the value that starts at line ${truncatedAt.line}, column ${truncatedAt.column}`;
@@ -166,16 +169,10 @@ export class HistoryBuilder {
     let normalized = this.aliasDetector.applyRenaming(fields);
     // Repeat until no new alias is found, because one alias can reveal another. For example, once `op` is recognized as `f`, its value shows which
     // other fields the operation needs.
-    for (
-      let aliases = this.aliasDetector.detectAliases(normalized);
-      aliases.size > 0;
-      aliases = this.aliasDetector.detectAliases(normalized)
-    ) {
-      this.#detected = {
-        location,
-        ...this.#detected,
-        aliases: new Map([...(this.#detected?.aliases ?? []), ...aliases]),
-      };
+    for (;;) {
+      const aliases = this.aliasDetector.detectAliases(normalized);
+      if (aliases.size === 0) break;
+      this.#addAliases(aliases, location);
       const previousSize = this.aliasDetector.renaming.size;
       this.aliasDetector.renaming = new Map([...this.aliasDetector.renaming, ...aliases]);
       if (this.aliasDetector.renaming.size === previousSize) break;
@@ -184,6 +181,14 @@ export class HistoryBuilder {
     if (this.#detected === null) return normalized;
     if (location.line > this.#detected.location.line + maxAliasScanLines) throw this.#aliasError(this.#detected);
     return null;
+  }
+
+  #addAliases(aliases: ReadonlyMap<string, string>, location: FileLocation): void {
+    this.#detected = {
+      location,
+      ...this.#detected,
+      aliases: new Map([...(this.#detected?.aliases ?? []), ...aliases]),
+    };
   }
 
   #aliasError({ aliases, location }: DetectedAliases): UsageError {
@@ -215,7 +220,7 @@ export class HistoryBuilder {
 
   #addEvent(fields: Fields, isNative: boolean, location: FileLocation): void {
     const { process, index } = fields;
-    if (process !== undefined && process !== null && process !== 'nemesis') this.#hasProcessField = true;
+    if (!isMissing(process) && process !== 'nemesis') this.#hasProcessField = true;
     const operation = isNative ? (fields as unknown as DraftOperation) : toOperation(fields, this.#count);
     if (this.isPartial && operation.type === 'invoke') this.#invokedProcesses.add(operation.process);
     else if (this.isPartial && !this.#invokedProcesses.has(operation.process)) {
@@ -231,7 +236,7 @@ export class HistoryBuilder {
   /** Splits a call that the file records as a single object into an invocation and a completion, and adds both. */
   #addCall(fields: Fields, location: FileLocation): void {
     const { start, end, type, value, result, error, version, process, index } = fields;
-    const hasReturned = end !== undefined && end !== null;
+    const hasReturned = !isMissing(end);
     const normalized = { ...fields, process: process ?? `line ${location.line}`, f: fields['f'] ?? 'txn' };
     const invocation = toOperation({ ...normalized, type: 'invoke', error: null, version: null }, this.#count);
     this.#setTime(invocation, start);
@@ -241,7 +246,7 @@ export class HistoryBuilder {
     const hasResult = result !== undefined && (result !== null || normalized.f !== 'txn' || hasOnlyPendingReads(value));
     const output = hasResult ? result : value;
     // Some programs set `error` to an empty string on success.
-    const hasFailed = error !== undefined && error !== null && error !== '';
+    const hasFailed = !isMissing(error) && error !== '';
     const outcome = type ?? (hasReturned && !hasFailed ? 'ok' : 'info');
     const completion = toOperation({ ...normalized, type: outcome, value: output, error, version }, this.#count);
     // A call that never returned has no end time, so use its start time. This does not limit when the call may take effect, because an `info` call
@@ -275,7 +280,7 @@ export class HistoryBuilder {
       if (operation.type === 'invoke') this.#hasInvocations = true;
       this.#mayHaveKeys ??= mayHaveKeys(operation);
     }
-    if (fileIndex !== undefined && fileIndex !== null && fileIndex !== index) this.#renumbered ??= { fileIndex, index };
+    if (!isMissing(fileIndex) && fileIndex !== index) this.#renumbered ??= { fileIndex, index };
     if (typeof fileIndex === 'number') this.#fileIndices?.add(index, fileIndex);
     else this.#fileIndices = null;
     this.lines.add(index, line);
@@ -284,7 +289,7 @@ export class HistoryBuilder {
   }
 
   #setTime(operation: DraftOperation, time: unknown): void {
-    if (time === undefined || time === null) return;
+    if (isMissing(time)) return;
     const timestamp = parseTimestamp(time) as Timestamp;
     this.#timescale ??= new Timescale(timestamp);
     if (!this.#timescale.fits(timestamp)) this.#changeTimescale(timestamp);

@@ -1,4 +1,4 @@
-import { type Operation, type Pair, pairOperations } from './operation.ts';
+import { clientPairs, type Operation, type Pair } from './operation.ts';
 
 /**
  * Moves keys out of the values into the `key` field. Jepsen's `independent` workloads record the value `v` for key `k` as `[k v]`.
@@ -10,7 +10,7 @@ import { type Operation, type Pair, pairOperations } from './operation.ts';
  * `hasCallRecords` means that the file has one record per call. If such a file invokes a read with `[k nil]`, its results need not repeat the key.
  */
 export function splitIndependentKeys(operations: readonly Operation[], hasCallRecords: boolean): readonly Operation[] {
-  const pairs = pairOperations(operations).filter(({ invocation }) => invocation.process !== 'nemesis');
+  const pairs = clientPairs(operations);
   const isRead = ({ invocation: { f, value } }: Pair): boolean =>
     /^(read|get)$/.test(f) && isTuple(value) && value[1] === null;
   const hasKeyedReads = hasCallRecords && pairs.some(isRead);

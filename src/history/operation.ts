@@ -1,4 +1,5 @@
 import { UsageError } from '../base/errors.ts';
+import { recordOf } from '../base/value-checks.ts';
 
 /**
  * An operation's type, using Jepsen's names. `invoke` starts a call, and `ok` or `fail` ends it. `fail` means that the call definitely had no effect.
@@ -62,7 +63,6 @@ export type NewOperation = Omit<Operation, 'index' | 'time'>;
 
 /** Thrown for an operation that a checker cannot handle. `streamHistory` adds the line number to the message. */
 export class RejectedOperationError extends UsageError {
-  /** The index of the operation. */
   readonly index: number;
 
   constructor({ index, f }: Operation, problem: string, remedy: string) {
@@ -127,7 +127,26 @@ export function clientPairs(history: readonly Operation[]): Pair[] {
   return pairOperations(history).filter(({ invocation }) => invocation.process !== 'nemesis');
 }
 
+/** The results of the nemesis operations named `f`, in history order. */
+export function nemesisEvents(history: readonly Operation[], f: string): Operation[] {
+  return history.filter((event) => event.process === 'nemesis' && event.f === f && event.type === 'info');
+}
+
+/** The history indices of a call's invocation and, if it has one, its completion. */
+export function indicesOf({ invocation, completion }: Pair): number[] {
+  return completion === null ? [invocation.index] : [invocation.index, completion.index];
+}
+
+export function nodeOf({ invocation, completion }: Pair): string | undefined {
+  return completion?.node ?? invocation.node;
+}
+
+/** The value that an operation writes. For a compare-and-set, this is the second element of `[from, to]`. */
+export function writtenValue({ f, value }: Operation): unknown {
+  return f === 'cas' && Array.isArray(value) ? value[1] : value;
+}
+
 function faultKey({ f, value }: Operation): string {
-  const fault = (value as { fault?: unknown } | null | undefined)?.fault;
+  const { fault } = recordOf(value);
   return `${f} ${typeof fault === 'string' ? fault : ''}`;
 }

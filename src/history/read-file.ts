@@ -6,7 +6,7 @@ import { EdnHistoryParser, JsonHistoryParser } from './formats/edn-history.ts';
 import { detectFormat, type HistoryFormat, isEdn } from './formats/format.ts';
 import { JepsenLinesParser } from './formats/jepsen-lines.ts';
 import { JsonlParser } from './formats/jsonl.ts';
-import { type HistoryBuilder, OutOfOrderError, type ParsedHistory } from './history-builder.ts';
+import { OutOfOrderError, type ParsedHistory } from './history-builder.ts';
 import { type Operation, RejectedOperationError } from './operation.ts';
 import { FileSource } from './source.ts';
 
@@ -82,10 +82,7 @@ export function streamHistory<T>(
   }
 }
 
-interface Parser {
-  readonly history: HistoryBuilder;
-  end(): ParsedHistory;
-}
+type Parser = JsonlParser | CsvParser | JepsenLinesParser | EdnHistoryParser;
 
 const sniffBytes = 1 << 16;
 
@@ -107,26 +104,8 @@ class FilePass {
     const head = new TextDecoder().decode(first.subarray(0, sniffBytes));
     this.#path = path;
     this.format = format === 'auto' ? detectFormat(head, path) : format;
-    const bytes = prepend(first, chunks);
-    switch (this.format) {
-      case 'jsonl':
-        [this.#parser, this.#parseSteps] = feedLines(path, bytes, new JsonlParser(path));
-        break;
-      case 'json':
-        [this.#parser, this.#parseSteps] = feedChunks(path, bytes, new JsonHistoryParser(path));
-        break;
-      case 'edn':
-        [this.#parser, this.#parseSteps] = feedChunks(path, bytes, new EdnHistoryParser(path));
-        break;
-      case 'csv':
-        [this.#parser, this.#parseSteps] = feedLines(path, bytes, new CsvParser(path));
-        break;
-      case 'txt':
-      case 'porcupine':
-        [this.#parser, this.#parseSteps] = isEdn(head)
-          ? feedChunks(path, bytes, new EdnHistoryParser(path))
-          : feedLines(path, bytes, new JepsenLinesParser(path));
-    }
+    this.#parser = createParser(this.format, path, head);
+    this.#parseSteps = feed(this.#parser, path, prepend(first, chunks));
     if (renaming !== undefined) this.#parser.history.aliasDetector.renaming = renaming;
     this.#parser.history.isPartial = isPartial;
     this.#parser.history.clockErrorNs = clockErrorNs;
@@ -170,19 +149,20 @@ function* prepend(first: Uint8Array, rest: Iterable<Uint8Array>): Generator<Uint
   yield* rest;
 }
 
-function feedLines(path: string, bytes: Iterable<Uint8Array>, parser: Parser & { line(text: string): void }) {
-  function* steps(): Generator<void> {
-    for (const lines of decodeLines(path, bytes)) {
-      for (const line of lines) parser.line(line);
-      yield;
-    }
-  }
-  return [parser, steps()] as const;
+function createParser(format: HistoryFormat, path: string, head: string): Parser {
+  if (format === 'jsonl') return new JsonlParser(path);
+  if (format === 'json') return new JsonHistoryParser(path);
+  if (format === 'csv') return new CsvParser(path);
+  return format === 'edn' || isEdn(head) ? new EdnHistoryParser(path) : new JepsenLinesParser(path);
 }
 
-function feedChunks(path: string, bytes: Iterable<Uint8Array>, parser: Parser & { push(text: string): void }) {
-  function* steps(): Generator<void> {
+function* feed(parser: Parser, path: string, bytes: Iterable<Uint8Array>): Generator<void> {
+  if (parser instanceof EdnHistoryParser) {
     for (const text of decodeChunks(path, bytes)) yield parser.push(text);
+    return;
   }
-  return [parser, steps()] as const;
+  for (const lines of decodeLines(path, bytes)) {
+    for (const line of lines) parser.line(line);
+    yield;
+  }
 }

@@ -99,7 +99,6 @@ function sortByIndex(entries: readonly HistoryEntry[]): readonly HistoryEntry[] 
   return entries.toSorted((a, b) => (a.index as number) - (b.index as number));
 }
 
-/** Groups events by timestamp. */
 function groupByTimestamp(events: readonly Event[]): Event[][] {
   const groups: Event[][] = [];
   let last: Event | undefined;
@@ -113,10 +112,7 @@ function groupByTimestamp(events: readonly Event[]): Event[][] {
 
 function groupByProcess(events: readonly Event[]): Map<Operation['process'], Event[]> {
   const groups = new Map<Operation['process'], Event[]>();
-  for (const event of events) {
-    const { process } = event.entry.operation;
-    addToList(groups, process, event);
-  }
+  for (const event of events) addToList(groups, event.entry.operation.process, event);
   return groups;
 }
 
@@ -171,10 +167,10 @@ function match(open: Event | null, end: Event): void {
   if (open === null) {
     // An `info` with no invocation is a note and does not complete a call.
     if (operation.type === 'info') return;
-    const what = operation.f === '' ? 'an operation' : `"${operation.f}"`;
+    const name = operation.f === '' ? 'an operation' : `"${operation.f}"`;
     throw new OrderError(
       line,
-      `process ${operation.process} completes ${what} (${operation.type}), but has no pending invocation`,
+      `process ${operation.process} completes ${name} (${operation.type}), but has no pending invocation`,
       'Write an invocation for each completion, with the same process. If the start of the history is missing, use --partial.',
     );
   }

@@ -55,7 +55,8 @@ export class LevelSearch<State, Action> {
       if (block === undefined) return false;
       this.#reader = new FrontierReader(block);
     }
-    this.expander.expandExclusive(this.#reader.next());
+    const entry = this.#reader.next();
+    while (!this.expander.expand(entry)) this.#visited.grow();
     return true;
   }
 }

@@ -14,7 +14,7 @@ export interface DiagramLayout {
   readonly labels: readonly Label[];
 }
 
-/** A message arrow. A `in-flight` message has not been delivered yet, so its arrow stops short of the receiver's lifeline. */
+/** A message arrow. An `in-flight` message has not been delivered yet, so its arrow stops short of the receiver's lifeline. */
 export interface Arrow {
   readonly kind: 'delivered' | 'lost' | 'in-flight';
   readonly fromX: number;
@@ -129,7 +129,7 @@ class Layout {
     this.#y += this.#compact?.rowHeights[this.#rows.length - 1] ?? rowHeight;
     if (this.#compact !== null) return;
     for (const note of notes) {
-      this.#note(lifeline, this.#y - rowHeight + noteHeight + 4, note);
+      this.#addRightLabel('note', lifeline, this.#y - rowHeight + noteHeight + 4, note);
       this.#y += noteHeight;
     }
   }
@@ -208,10 +208,6 @@ class Layout {
     if (side === 'right' || isShifted) this.#addRightLabel('label', lifeline, y, text);
     else this.#labels.push({ kind: 'label', x: this.#x(lifeline) - 14, y, anchor: 'end', text, width });
     return isShifted;
-  }
-
-  #note(lifeline: number, y: number, text: string): void {
-    this.#addRightLabel('note', lifeline, y, text);
   }
 
   /** Places text to the right of a lifeline, widening the diagram if necessary. */

@@ -21,6 +21,18 @@ export interface SearchCounts {
   outOfBounds: number;
 }
 
+/** Combines the counts of several threads. */
+export function mergeCounts(all: readonly SearchCounts[]): SearchCounts {
+  const sum = { states: 0, unique: 0, depth: 0, outOfBounds: 0 };
+  for (const counts of all) {
+    sum.states += counts.states;
+    sum.unique += counts.unique;
+    sum.outOfBounds += counts.outOfBounds;
+    sum.depth = Math.max(sum.depth, counts.depth);
+  }
+  return sum;
+}
+
 /**
  * A state that settles a property's result. For a `sometimes` property, it is a state in which the property holds. For an `always` or `eventually`
  * property, it is the last state of a counterexample.
@@ -40,7 +52,7 @@ export interface Discovery {
  * counterexample that passes through the same state.
  */
 export class Expander<State, Action> {
-  readonly counts: SearchCounts = { states: 0, unique: 0, depth: 0, outOfBounds: 0 };
+  readonly counts = mergeCounts([]);
   /**
    * Maps a property's index to the final state of the best example or counterexample found for it. The shortest path wins, and ties go to the lowest
    * fingerprint.
@@ -80,11 +92,6 @@ export class Expander<State, Action> {
       this.#visit(state, parent);
       if (this.#isVisitedFull()) this.#visited.grow();
     }
-  }
-
-  /** Expands a state, growing the visited set if necessary. Requires exclusive access to the set. */
-  expandExclusive(entry: FrontierEntry): void {
-    while (!this.expand(entry)) this.#visited.grow();
   }
 
   /**

@@ -1,4 +1,3 @@
-import { assert } from '../base/assert.ts';
 import { mixBits } from '../base/mix-bits.ts';
 
 /**
@@ -14,11 +13,6 @@ export function newFingerprint(): Fingerprint {
 /** Formats a fingerprint as 16 hexadecimal digits, for display and for links. */
 export function formatFingerprint(high: number, low: number): string {
   return hex(high) + hex(low);
-}
-
-export function parseFingerprint(text: string): Fingerprint {
-  assert(/^[0-9a-f]{16}$/.test(text), () => `a fingerprint has 16 hexadecimal digits, not ${text}`);
-  return Int32Array.of(Number.parseInt(text.slice(0, 8), 16), Number.parseInt(text.slice(8), 16));
 }
 
 /** Finalizes a hash by mixing it so that every output bit depends on every input bit. */

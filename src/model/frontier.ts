@@ -62,26 +62,22 @@ export class FrontierWriter {
 
 export class FrontierReader {
   readonly #block: Int32Array;
-  #offset: number;
+  /** The index of the next entry in the block. Another reader can resume from this index. */
+  position: number;
 
   constructor(block: SharedArrayBuffer, offset = firstEntry) {
     this.#block = new Int32Array(block);
-    this.#offset = offset;
-  }
-
-  /** The index of the next entry in the block. Another reader can resume from this index. */
-  get position(): number {
-    return this.#offset;
+    this.position = offset;
   }
 
   get done(): boolean {
-    return this.#offset >= (this.#block[0] as number);
+    return this.position >= (this.#block[0] as number);
   }
 
   next(): FrontierEntry {
     assert(!this.done, 'there is an entry left');
     const block = this.#block;
-    let offset = this.#offset;
+    let offset = this.position;
     const length = block[offset] as number;
     const high = block[offset + 1] as number;
     const low = block[offset + 2] as number;
@@ -89,7 +85,7 @@ export class FrontierReader {
     offset += headerWords;
     const words: number[] = [];
     for (let i = 0; i < length; i++) words.push(block[offset++] as number);
-    this.#offset = offset;
+    this.position = offset;
     const pending = depthAndPending & pendingMask;
     return { words, high, low, depth: depthAndPending >>> maxEventuallyProperties, pending };
   }

@@ -1,6 +1,6 @@
 import { assert, present } from '../base/assert.ts';
 import { allBits, eventuallyBits, pendingProperties } from './expander.ts';
-import { addSalt, type Fingerprint, formatFingerprint, newFingerprint, parseFingerprint } from './fingerprint.ts';
+import { addSalt, type Fingerprint, formatFingerprint, newFingerprint } from './fingerprint.ts';
 import type { Model } from './model.ts';
 import type { VisitedSet } from './visited-set.ts';
 
@@ -89,7 +89,7 @@ function replay<State, Action>(
   keys: readonly string[],
   keyOf: (state: State, pendingBefore: number | null) => { key: string; pending: number },
 ): Path<State, Action> | null {
-  for (const key of keys) parseFingerprint(key);
+  for (const key of keys) assert(/^[0-9a-f]{16}$/.test(key), `a fingerprint has 16 hexadecimal digits, not ${key}`);
   const initials = model.initialStates().filter((candidate) => keyOf(candidate, null).key === keys[0]);
   if (initials.length === 0) return null;
   const initial = initials[0] as State;

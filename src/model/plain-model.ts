@@ -1,15 +1,11 @@
 import type { Fingerprint } from './fingerprint.ts';
-import type { Model, Property } from './model.ts';
+import type { Model } from './model.ts';
 import { hashPlain } from './plain-hash.ts';
 import { packPlain, unpackPlain } from './plain-values.ts';
 
 /** Defines a model whose states are plain data. Such states can be compared, stored and displayed without custom functions. */
-export interface PlainModelDefinition<State, Action> {
-  readonly name: string;
-  readonly properties: readonly Property<State>[];
-  initialStates(): readonly State[];
-  actions(state: State): readonly Action[];
-  next(state: State, action: Action): State | null;
+export interface PlainModelDefinition<State, Action>
+  extends Pick<Model<State, Action>, 'name' | 'properties' | 'initialStates' | 'actions' | 'next'> {
   withinBoundary?(state: State): boolean;
   /**
    * Maps all states that differ only by a permutation of interchangeable parts to one representative, for example by sorting the parts. The search
@@ -20,7 +16,7 @@ export interface PlainModelDefinition<State, Action> {
   describeState?(state: State): readonly string[];
 }
 
-/** Creates a model from rules. See `Plain` in plain-values.ts for the values that a state may contain. */
+/** Creates a model from rules. See plain-values.ts for the values that a state may contain. */
 export function plainModel<State, Action>(definition: PlainModelDefinition<State, Action>): Model<State, Action> {
   const { representative } = definition;
   return {

@@ -1,17 +1,8 @@
 import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 
-/**
- * Pure data values, such as numbers, strings, arrays and objects. The model checker can compare, hash and store them, and pass them between threads.
- */
-export type Plain =
-  | null
-  | boolean
-  | number
-  | string
-  | Uint8Array
-  | readonly Plain[]
-  | { readonly [key: string]: Plain };
+// Plain data consists of null, booleans, numbers, strings, `Uint8Array`s, and arrays and objects of plain data. The model checker can compare, hash and
+// store it, and pass it between threads.
 
 /**
  * Encodes a value as bytes. Two values have the same encoding if and only if they are equal. Object key order is ignored, and a key whose value is

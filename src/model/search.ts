@@ -21,7 +21,7 @@ export interface SearchProgress extends Readonly<SearchCounts> {
 }
 
 /**
- * The reason a search stopped before visiting every state. `discovered` means that it found a counterexample, or that all properties are `sometimes`
+ * The reason a search stopped before visiting every state. `found` means that it found a counterexample, or that all properties are `sometimes`
  * properties and each has an example. `too-large` means that the model's table of distinct actor states and messages is full.
  */
 export type StopReason = 'depth' | 'time' | 'memory' | 'interrupt' | 'found' | 'walks' | 'too-large';

@@ -99,15 +99,8 @@ export function drawLines({ height, lifelines, gaps, arrows, marks }: DiagramLay
 
 function drawArrow({ kind, fromX, fromY, toX, toY, label }: Arrow): string {
   const line = `<line class="arrow${kind === 'delivered' ? '' : ` ${kind}`}" x1="${fromX}" y1="${fromY}" x2="${toX}" y2="${toY}"/>`;
-  const group = `<g><title>${escapeXml(label)}</title>${line}`;
-  switch (kind) {
-    case 'delivered':
-      return `${group}${drawArrowhead(fromX, fromY, toX, toY)}</g>`;
-    case 'lost':
-      return `${group}${drawCross(toX, toY)}</g>`;
-    case 'in-flight':
-      return `${group}</g>`;
-  }
+  const tip = kind === 'delivered' ? drawArrowhead(fromX, fromY, toX, toY) : kind === 'lost' ? drawCross(toX, toY) : '';
+  return `<g><title>${escapeXml(label)}</title>${line}${tip}</g>`;
 }
 
 /** Draws an arrowhead: a triangle pointing in the arrow's direction. */
@@ -137,8 +130,7 @@ function drawCross(x: number, y: number): string {
 function drawLabel({ kind, x, y, anchor, text, width }: Label): string {
   const element = `<text class="${kind}" x="${x}" y="${y}" text-anchor="${anchor}">${escapeXml(text)}</text>`;
   if (kind === 'label') return element;
-  const left = anchor === 'start' ? x - 5 : x - width - 5;
-  return `<rect class="note-box" x="${left}" y="${y - 13}" width="${width + 10}" height="18" rx="3"/>${element}`;
+  return `<rect class="note-box" x="${x - 5}" y="${y - 13}" width="${width + 10}" height="18" rx="3"/>${element}`;
 }
 
 function escapeXml(text: string): string {

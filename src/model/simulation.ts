@@ -29,20 +29,17 @@ export function simulate<State, Action>(
   limits: SearchLimits = {},
 ): SearchResult<State, Action> {
   const walker = new Walker(model, seededRandom(seed), limits.depth ?? defaultWalkDepth);
-  let stopReason: StopReason = 'walks';
-  for (let remaining = walks; remaining > 0; ) {
+  let stopReason: StopReason | null = null;
+  for (let remaining = walks; remaining > 0 && stopReason === null; ) {
     remaining -= walker.walk(remaining, statesPerCheck);
     const progress = { ...walker.counts, bytes: 0 };
     limits.progress?.(progress);
-    const reason = isDecided(model, walker.walkPaths) ? 'found' : (limits.stop?.(progress) ?? null);
-    if (reason === null) continue;
-    stopReason = reason;
-    break;
+    stopReason = isDecided(model, walker.walkPaths) ? 'found' : (limits.stop?.(progress) ?? null);
   }
   return {
     ...walker.counts,
     strategy: 'simulation',
-    stopReason,
+    stopReason: stopReason ?? 'walks',
     completeDepth: 0,
     findings: collectWalkFindings(model, walker.walkPaths),
   };

@@ -37,10 +37,6 @@ export class VisitedSet {
     return this.#segments.length * segmentBytes;
   }
 
-  get size(): number {
-    return this.#segments.reduce((sum, segment) => sum + countOf(segment), 0);
-  }
-
   /**
    * Whether the set must grow, because a segment is at least 84% full. The remaining room absorbs the insertions that threads make before they
    * notice.

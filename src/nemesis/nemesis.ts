@@ -17,13 +17,13 @@ export interface ChosenFault {
 }
 
 /** Determines when a nemesis injects faults: either repeatedly, or once at a fixed time. Each fault lasts `forMs`. */
-export type Schedule = Repetition | { readonly atMs: number; readonly forMs: number };
+export type Schedule = RecurringSchedule | { readonly atMs: number; readonly forMs: number };
 
 /**
  * A schedule of recurring faults. Start times are randomized, averaging `everyMs` apart, so that faults from different nemeses overlap in different
  * ways.
  */
-export interface Repetition {
+export interface RecurringSchedule {
   readonly everyMs: number;
   readonly forMs: number;
   /**
@@ -33,10 +33,10 @@ export interface Repetition {
    * - `write`: a fault starts as soon as every node has acknowledged a write since the previous one.
    * - A kind of step, such as `snapshot`: a fault starts when a node takes that step. That node is the first one chosen as a target.
    *
-   * When `at` is set, faults have no fixed interval, and `everyMs` is simply set to `forMs`.
+   * When `trigger` is set, faults have no fixed interval, and `everyMs` is simply set to `forMs`.
    */
-  readonly at?: 'election' | 'write' | StepKind;
-  /** The number of faults after which the nemesis is finished. Absent if it works until the time limit. */
+  readonly trigger?: 'election' | 'write' | StepKind;
+  /** The number of faults after which the nemesis is finished. Absent if it runs until the time limit. */
   readonly times?: number;
 }
 
@@ -75,7 +75,7 @@ export interface Evidence {
   readonly evidence: readonly string[];
   readonly effective: boolean;
   /** True if `heal` failed and the fault is still active. Absent otherwise. */
-  readonly stillInForce?: true;
+  readonly stillActive?: true;
   /** The observations as JSON, for programs that read the run's history. */
   readonly observed: Readonly<Record<string, unknown>>;
 }
@@ -87,26 +87,26 @@ export interface NemesisKind {
   /** The nemesis's options, each with a description. On the command line, options follow the nemesis name, separated by colons. */
   readonly options: Readonly<Record<string, string>>;
   /** Whether the nemesis needs more than one node. */
-  readonly needsSeveralNodes?: true;
+  readonly needsMultipleNodes?: true;
   /** Parses the options and returns a function that chooses targets. Throws a UsageError for an invalid value. */
   create(options: NemesisOptions, context: NemesisContext): ChooseTarget;
   /** The `administration` function that this nemesis calls on the system under test, such as `changeMembers`. */
-  readonly takes?: keyof Administration;
+  readonly requiredAdminAction?: keyof Administration;
   /**
    * Whether the nemesis injects disk faults or power cuts. If so, each node in Docker is started through a wrapper program that lets the harness
    * intercept its disk calls.
    */
-  readonly hurtsDisks?: true;
+  readonly needsDiskFaults?: true;
   /** Whether the backend supports this nemesis with these options. Absent if every backend does. */
   isInjectable?(cluster: Cluster, options: NemesisOptions): boolean;
   /**
    * Creates a fault for the given target, which may come from another run's history. Throws a UsageError if the target does not match this cluster.
    */
-  aim(target: FaultTarget, cluster: Cluster): Fault;
+  createFault(target: FaultTarget, cluster: Cluster): Fault;
   /** Returns random options for a swarm run. Absent if swarms do not use this nemesis. */
-  draw?(random: Random, nodeCount: number): Readonly<Record<string, string>>;
+  randomOptions?(random: Random, nodeCount: number): Readonly<Record<string, string>>;
   /** The options that make the nemesis target the leader. Absent if it cannot target the leader. */
-  readonly atLeader?: Readonly<Record<string, string>>;
+  readonly leaderOptions?: Readonly<Record<string, string>>;
 }
 
 /** User-defined nemeses, by module. */

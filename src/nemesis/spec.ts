@@ -13,7 +13,7 @@ import { restart } from './faults/restart.ts';
 import { transfer } from './faults/transfer.ts';
 import { upgrade } from './faults/upgrade.ts';
 import type { ChosenFault, Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
-import { defaultEvery, requireTime, scheduleOf, scheduleOptions } from './schedule.ts';
+import { checkFitsTimeLimit, defaultEvery, parseSchedule, scheduleOptions } from './schedule.ts';
 
 export const nemesisKinds: readonly NemesisKind[] = [
   partition,
@@ -49,7 +49,7 @@ export function parseNemesis(text: string): NemesisSpec {
     if (value !== undefined && !options.has(option)) options.set(option, value);
     else {
       const problem = value === undefined ? `${JSON.stringify(pair)} has no value` : `${option} is given twice`;
-      const remedy = 'Write each option once, as in kill:target=leader:for=2.';
+      const remedy = 'Specify each option once, as in kill:target=leader:for=2.';
       throw new UsageError('bad-nemesis', `nemesis ${text}: ${problem}`, { remedy });
     }
   }
@@ -71,8 +71,8 @@ export function isModule(name: string): boolean {
 }
 
 /** Whether a cluster of this size is large enough for a built-in nemesis. A partition, for example, needs at least two nodes. */
-export function hasTargets({ name }: NemesisSpec, nodeCount: number): boolean {
-  return nodeCount > 1 || kindNamed(name).needsSeveralNodes !== true;
+export function fitsClusterSize({ name }: NemesisSpec, nodeCount: number): boolean {
+  return nodeCount > 1 || getNemesisKind(name).needsMultipleNodes !== true;
 }
 
 /** Throws a UsageError if the spec is invalid or `timeLimitMs` is too short to fit a fault. */
@@ -83,18 +83,18 @@ export function createNemesis(
 ): Nemesis {
   const { kind, options } = resolveNemesis(spec, context.userNemeses);
   const { name } = kind;
-  if (kind.needsSeveralNodes && context.nodes.length < 2) {
+  if (kind.needsMultipleNodes && context.nodes.length < 2) {
     throw new UsageError('bad-nemesis', `nemesis ${name} needs more than one node`, {
-      remedy: 'Use several nodes, preferably five: --nodes 5. Or use another fault: --nemesis kill.',
+      remedy: 'Add nodes (--nodes 5), or use another nemesis (--nemesis kill).',
     });
   }
   if (!hasSchedule(spec)) options.set('every', defaultEvery(timeLimitMs));
   const chooseTarget = kind.create(options, context);
-  const schedule = scheduleOf(options);
-  requireTime(formatNemesis(spec), schedule, timeLimitMs);
+  const schedule = parseSchedule(options);
+  checkFitsTimeLimit(formatNemesis(spec), schedule, timeLimitMs);
   const choose = async (cluster: Cluster, first?: string, round?: number): Promise<ChosenFault> => {
     const target = await chooseTarget(cluster, first, round);
-    return { target, fault: kind.aim(target, cluster) };
+    return { target, fault: kind.createFault(target, cluster) };
   };
   return { name, schedule, choose };
 }
@@ -105,37 +105,39 @@ export function hasSchedule({ options }: NemesisSpec): boolean {
 }
 
 /** Whether the cluster supports this nemesis. */
-export function isInjectable(spec: NemesisSpec, cluster: Cluster, user?: UserNemeses): boolean {
-  const { kind, options } = resolveNemesis(spec, user);
+export function isInjectable(spec: NemesisSpec, cluster: Cluster, userNemeses?: UserNemeses): boolean {
+  const { kind, options } = resolveNemesis(spec, userNemeses);
   return kind.isInjectable?.(cluster, options) ?? true;
 }
 
 /** The number of faults that these nemeses are to inject together, or null unless each has the option `times`. */
-export function faultsAsked(specs: readonly NemesisSpec[]): number | null {
+export function requestedFaultCount(specs: readonly NemesisSpec[]): number | null {
   const sum = specs.reduce((count, { options }) => count + Number(options['times']), 0);
   return sum > 0 ? sum : null;
 }
 
 /** Throws a UsageError for an unknown nemesis or option. */
-function resolveNemesis({ name, options }: NemesisSpec, user: UserNemeses | undefined) {
-  const kind = kindNamed(name, user);
+function resolveNemesis({ name, options }: NemesisSpec, userNemeses: UserNemeses | undefined) {
+  const kind = getNemesisKind(name, userNemeses);
   const known = Object.keys({ ...scheduleOptions, ...kind.options });
   const unknown = Object.keys(options).find((option) => !known.includes(option));
   if (unknown === undefined) return { kind, options: new Map(Object.entries(options)) };
   throw new UsageError('bad-nemesis', `nemesis ${kind.name} has no option ${JSON.stringify(unknown)}`, {
-    remedy: `${didYouMean(unknown, known)}It takes ${known.join(', ')}.`,
+    remedy: `${didYouMean(unknown, known)}Valid options: ${known.join(', ')}.`,
   });
 }
 
 /** Looks up a nemesis by its name or module. Throws a UsageError if there is none. */
-export function kindNamed(name: string, user?: UserNemeses): NemesisKind {
-  const kind = user?.get(name) ?? [...nemesisKinds, ...(user?.values() ?? [])].find((each) => each.name === name);
+export function getNemesisKind(name: string, userNemeses?: UserNemeses): NemesisKind {
+  const kind =
+    userNemeses?.get(name) ??
+    [...nemesisKinds, ...(userNemeses?.values() ?? [])].find((candidate) => candidate.name === name);
   if (kind !== undefined) return kind;
   if (isModule(name)) {
     throw new UsageError('unknown-nemesis', `the module ${name} has not been loaded`, {
-      remedy: `Name it, if you trust it: --nemesis ${name}.`,
+      remedy: `If you trust it, pass --nemesis ${name}.`,
     });
   }
-  const known = nemesisKinds.map((each) => each.name);
-  throw unknownNameError('unknown-nemesis', 'nemesis', name, known, '`raft-chaos list nemeses` explains them.');
+  const known = nemesisKinds.map((candidate) => candidate.name);
+  throw unknownNameError('unknown-nemesis', 'nemesis', name, known, 'See `raft-chaos list nemeses`.');
 }

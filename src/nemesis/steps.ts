@@ -5,55 +5,55 @@ import type { NodeStatus } from '../system/definition.ts';
 import type { StepKind } from '../system/observer.ts';
 
 const statusTimeoutMs = 300;
-const pauseMs = 10;
+const pollIntervalMs = 10;
 
 /**
- * Waits up to `withinMs` for a node to take a step of the given kind, such as `snapshot`. Resolves to that node, or to null on timeout.
+ * Waits up to `timeoutMs` for a node to take a step of the given kind, such as `snapshot`. Resolves to that node, or to null on timeout.
  *
- * The first `passed` matching steps are ignored, unless steps have to be detected by polling. The caller can cancel `waiting` to end the wait early
- * with null. This function always cancels `waiting` before it returns.
+ * The first `skipCount` matching steps are ignored, unless steps have to be detected by polling. The caller can cancel `sleeper` to end the wait early
+ * with null. This function always cancels `sleeper` before it returns.
  */
-export async function untilStep(
+export async function waitForStep(
   cluster: Cluster,
   kind: StepKind,
-  waiting: CancellableSleep,
-  withinMs: number,
-  passed = 0,
+  sleeper: CancellableSleep,
+  timeoutMs: number,
+  skipCount = 0,
 ): Promise<string | null> {
   let node: string | null = null;
-  let left = passed;
-  const taken = (by: string): void => {
-    node ??= by;
-    waiting.cancel();
+  let remainingSkips = skipCount;
+  const onStep = (stepNode: string): void => {
+    node ??= stepNode;
+    sleeper.cancel();
   };
-  const forget = cluster.onStep?.((step) => {
-    if (step.kind === kind && left-- <= 0) taken(step.node);
+  const unsubscribe = cluster.onStep?.((step) => {
+    if (step.kind === kind && remainingSkips-- <= 0) onStep(step.node);
   });
-  if (forget === undefined) void lookForStep(cluster, kind, waiting, taken);
-  await waiting.sleep(withinMs);
-  waiting.cancel();
-  forget?.();
+  if (unsubscribe === undefined) void pollForStep(cluster, kind, sleeper, onStep);
+  await sleeper.sleep(timeoutMs);
+  sleeper.cancel();
+  unsubscribe?.();
   return node;
 }
 
 /** Detects steps by polling the nodes' statuses, so each step is noticed a few milliseconds late. */
-async function lookForStep(
+async function pollForStep(
   cluster: Cluster,
   kind: StepKind,
-  waiting: CancellableSleep,
-  taken: (node: string) => void,
+  sleeper: CancellableSleep,
+  onStep: (node: string) => void,
 ): Promise<void> {
-  const known = new Map<string, NodeStatus>();
-  const look = async (node: string): Promise<void> => {
-    const now = await nodeStatus(cluster, node, statusTimeoutMs);
-    const before = known.get(node);
-    if (now === null) return;
-    known.set(node, now);
-    if (before !== undefined && isBetween[kind](before, now)) taken(node);
+  const lastStatus = new Map<string, NodeStatus>();
+  const poll = async (node: string): Promise<void> => {
+    const current = await nodeStatus(cluster, node, statusTimeoutMs);
+    const before = lastStatus.get(node);
+    if (current === null) return;
+    lastStatus.set(node, current);
+    if (before !== undefined && stepDetectors[kind](before, current)) onStep(node);
   };
-  while (!waiting.isCancelled) {
-    await Promise.all(servingNodes(cluster).map(look));
-    await waiting.sleep(pauseMs);
+  while (!sleeper.isCancelled) {
+    await Promise.all(servingNodes(cluster).map(poll));
+    await sleeper.sleep(pollIntervalMs);
   }
 }
 
@@ -61,10 +61,10 @@ async function lookForStep(
  * For each kind of step, a predicate that reports whether a node took that step between two status readings. It returns false if the system does not
  * report enough information.
  */
-const isBetween: Readonly<Record<StepKind, (before: NodeStatus, now: NodeStatus) => boolean>> = {
-  candidacy: (before, now) => now.leader === null && before.leader !== null,
-  snapshot: (before, now) => (now.snapshotIndex ?? 0) > (before.snapshotIndex ?? 0),
-  'catch-up': (before, now) => (now.snapshotIndex ?? 0) > (before.commitIndex ?? Number.POSITIVE_INFINITY),
-  start: (before, now) => (now.boot ?? 0) > (before.boot ?? 0),
-  change: (before, now) => now.membersCommitted === false && before.membersCommitted !== false,
+const stepDetectors: Readonly<Record<StepKind, (before: NodeStatus, current: NodeStatus) => boolean>> = {
+  candidacy: (before, current) => current.leader === null && before.leader !== null,
+  snapshot: (before, current) => (current.snapshotIndex ?? 0) > (before.snapshotIndex ?? 0),
+  'catch-up': (before, current) => (current.snapshotIndex ?? 0) > (before.commitIndex ?? Number.POSITIVE_INFINITY),
+  start: (before, current) => (current.boot ?? 0) > (before.boot ?? 0),
+  'config-change': (before, current) => current.membersCommitted === false && before.membersCommitted !== false,
 };

@@ -3,42 +3,38 @@ import { UsageError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import { type Cluster, type Link, servingNodes, targetNodes } from '../cluster/cluster.ts';
 import { awaitLeader, findLeader } from '../cluster/status.ts';
-import { choiceNamed, Rotation } from './choices.ts';
 import type { ChooseTarget, FaultTarget, NemesisContext, NemesisOptions } from './nemesis.ts';
+import { parseChoice, ShuffledCycle } from './options.ts';
 
 /** The possible targets of a fault: a number of nodes, or the leader. */
 export const targets = ['one', 'minority', 'majority', 'all', 'leader'] as const;
 export type Target = (typeof targets)[number];
 
-export const nodesOption = { nodes: 'these nodes, such as n2 or n2+n3, instead of a target' };
+export const nodesOption = { nodes: 'the nodes to target, such as n2 or n2+n3; replaces target' };
 
 export const targetOption = {
-  target: `one of ${targets.join(', ')} (each but all in turn, in random order)`,
+  target: `one of ${targets.join(', ')} (default: each except all, in random order)`,
   ...nodesOption,
 };
 
 /** Returns the nodes listed in the `nodes` option, or undefined if the option is unset. Throws a UsageError for unknown or duplicate nodes. */
-export function namedNodes(options: NemesisOptions, nemesis: string, { nodes }: Pick<NemesisContext, 'nodes'>) {
+export function parseNodesOption(options: NemesisOptions, nemesis: string, { nodes }: Pick<NemesisContext, 'nodes'>) {
   const named = options.get('nodes')?.split('+');
-  const unknown = named?.find((node, place) => !nodes.includes(node) || named.indexOf(node) !== place);
+  const unknown = named?.find((node, index) => !nodes.includes(node) || named.indexOf(node) !== index);
   if (unknown === undefined) return named;
-  throw new UsageError(
-    'bad-nemesis',
-    `nemesis ${nemesis}: nodes=${options.get('nodes')}: no such node, or twice: ${unknown}`,
-    {
-      remedy: `There are ${nodes.join(', ')}. Join several by +: nodes=n1+n2.`,
-    },
-  );
+  throw new UsageError('bad-nemesis', `nemesis ${nemesis}: unknown or duplicate node ${unknown} in nodes=`, {
+    remedy: `The nodes are ${nodes.join(', ')}. Separate several with +: nodes=n1+n2.`,
+  });
 }
 
 /** The targets that a nemesis cycles through if the user specifies none. `all` is excluded because it leaves no node to serve clients. */
-const targetsInTurn = ['one', 'minority', 'majority', 'leader'] as const;
+const defaultTargets = ['one', 'minority', 'majority', 'leader'] as const;
 
 /**
  * Chooses a nemesis's `target` option for a randomized run. Half of these runs omit the option, so the nemesis cycles through the default targets.
  * The rest use a single target, which may be `all`.
  */
-export function drawTarget(random: Random): Readonly<Record<string, string>> {
+export function randomTargetOption(random: Random): Readonly<Record<string, string>> {
   return random.integer(1, 2) === 1 ? {} : { target: random.pick(targets) };
 }
 
@@ -49,51 +45,51 @@ export interface ChosenNodes {
 }
 
 const leaderTimeoutMs = 1000;
-const leaderPatienceMs = 3000;
-const noLeader = 'no node says that it leads';
+const electionWaitMs = 3000;
+const noLeaderNote = 'no leader found';
 
 /** Chooses which nodes a nemesis targets, spreading its faults across all nodes, including the leader. */
-export class Aiming<Choice extends string> {
-  readonly #rotation: Rotation<Choice>;
-  readonly #atLeader: Choice;
+export class TargetSelector<Choice extends string> {
+  readonly #cycle: ShuffledCycle<Choice>;
+  readonly #leaderChoice: Choice;
   readonly #hits = new Map<string, number>();
   #sparesLeader = false;
 
   /**
-   * `choices` are the targets (such as `minority`) or partition shapes to cycle through. `atLeader` is the one that hits the leader, such as
+   * `choices` are the targets (such as `minority`) or partition shapes to cycle through. `leaderChoice` is the one that hits the leader, such as
    * `isolate-leader`.
    */
-  constructor(choices: readonly Choice[], atLeader: Choice, random: Random) {
-    this.#rotation = new Rotation(choices, random);
-    this.#atLeader = atLeader;
-    this.#rotation.advance(atLeader);
+  constructor(choices: readonly Choice[], leaderChoice: Choice, random: Random) {
+    this.#cycle = new ShuffledCycle(choices, random);
+    this.#leaderChoice = leaderChoice;
+    this.#cycle.moveToFront(leaderChoice);
   }
 
   next(): Choice {
-    return this.#rotation.next();
+    return this.#cycle.next();
   }
 
-  advance(choice: Choice): void {
-    this.#rotation.advance(choice);
+  moveToFront(choice: Choice): void {
+    this.#cycle.moveToFront(choice);
   }
 
   /**
-   * Finds the current leader so that a fault can target it. If there is no leader, returns `other` instead and makes the next fault try the leader
+   * Finds the current leader so that a fault can target it. If there is no leader, returns `fallback` instead and makes the next fault try the leader
    * again.
    */
-  async leaderOr(other: string, cluster: Cluster): Promise<{ readonly node: string; readonly note?: string }> {
-    if (cluster.nodes.length === 1) return { node: other };
-    const leader = await awaitLeader(cluster, leaderPatienceMs);
+  async leaderOr(fallback: string, cluster: Cluster): Promise<{ readonly node: string; readonly note?: string }> {
+    if (cluster.nodes.length === 1) return { node: fallback };
+    const leader = await awaitLeader(cluster, electionWaitMs);
     if (leader !== null) return { node: leader };
     // If the system under test defines no `status`, its leader is never known, so there is no point in reporting a missing leader.
-    if (cluster.system.status === undefined) return { node: other };
-    this.#rotation.advance(this.#atLeader);
-    return { node: other, note: noLeader };
+    if (cluster.system.status === undefined) return { node: fallback };
+    this.#cycle.moveToFront(this.#leaderChoice);
+    return { node: fallback, note: noLeaderNote };
   }
 
   /** Sorts the nodes by hit count, in ascending order. */
   leastHitFirst(nodes: readonly string[]): readonly string[] {
-    return nodes.toSorted((one, other) => this.#hitsOf(one) - this.#hitsOf(other));
+    return nodes.toSorted((a, b) => this.#hitCount(a) - this.#hitCount(b));
   }
 
   /**
@@ -109,39 +105,34 @@ export class Aiming<Choice extends string> {
   }
 
   /** Records that a fault hit these nodes, so that other nodes are preferred next time. */
-  count(nodes: readonly string[]): void {
-    for (const node of nodes) this.#hits.set(node, this.#hitsOf(node) + 1);
+  recordHits(nodes: readonly string[]): void {
+    for (const node of nodes) this.#hits.set(node, this.#hitCount(node) + 1);
   }
 
-  #hitsOf(node: string): number {
+  #hitCount(node: string): number {
     return this.#hits.get(node) ?? 0;
   }
 }
 
 /** Chooses targets for a nemesis that affects nodes rather than links. */
 export class NodeTargets {
-  readonly #aiming: Aiming<Target>;
+  readonly #selector: TargetSelector<Target>;
   readonly #random: Random;
   readonly #nemesis: string;
   readonly #named: readonly string[] | undefined;
 
-  /** Parses the `target` and `nodes` options. `possible` lists the allowed values of `target`. Throws a UsageError if the options are invalid. */
-  constructor(
-    options: NemesisOptions,
-    nemesis: string,
-    context: NemesisContext,
-    possible: readonly Target[] = targets,
-  ) {
-    const given = options.get('target');
-    const inTurn = targetsInTurn.filter((target) => possible.includes(target));
-    const asked = given === undefined ? inTurn : [choiceNamed(given, possible, 'target')];
-    this.#aiming = new Aiming(asked, 'leader', context.random);
+  /** Parses the `target` and `nodes` options. `allowed` lists the allowed values of `target`. Throws a UsageError if the options are invalid. */
+  constructor(options: NemesisOptions, nemesis: string, context: NemesisContext, allowed: readonly Target[] = targets) {
+    const option = options.get('target');
+    const defaults = defaultTargets.filter((target) => allowed.includes(target));
+    const choices = option === undefined ? defaults : [parseChoice(option, allowed, 'target')];
+    this.#selector = new TargetSelector(choices, 'leader', context.random);
     this.#random = context.random;
     this.#nemesis = nemesis;
-    this.#named = namedNodes(options, nemesis, context);
-    if (this.#named === undefined || given === undefined) return;
-    throw new UsageError('bad-nemesis', `nemesis ${nemesis}: both target= and nodes= are given`, {
-      remedy: 'Leave out one of them.',
+    this.#named = parseNodesOption(options, nemesis, context);
+    if (this.#named === undefined || option === undefined) return;
+    throw new UsageError('bad-nemesis', `nemesis ${nemesis}: target= and nodes= are mutually exclusive`, {
+      remedy: 'Remove one of them.',
     });
   }
 
@@ -151,16 +142,16 @@ export class NodeTargets {
    */
   async choose(cluster: Cluster, first?: string): Promise<ChosenNodes & { readonly target: Target | 'named' }> {
     if (this.#named !== undefined) return { target: 'named', nodes: this.#named };
-    const target = this.#aiming.next();
+    const target = this.#selector.next();
     const nodes = targetNodes(cluster, this.#nemesis);
-    const shuffled = this.#aiming.leastHitFirst(this.#random.shuffle(nodes));
-    const ordered = first === undefined ? await runningFirst(cluster, shuffled) : withFirst(first, shuffled);
-    const chosen = await this.#chosen(target, ordered, cluster);
-    this.#aiming.count(chosen.nodes);
+    const shuffled = this.#selector.leastHitFirst(this.#random.shuffle(nodes));
+    const ordered = first === undefined ? await runningFirst(cluster, shuffled) : moveFirst(first, shuffled);
+    const chosen = await this.#resolve(target, ordered, cluster);
+    this.#selector.recordHits(chosen.nodes);
     return { target, ...chosen };
   }
 
-  async #chosen(target: Target, ordered: readonly string[], cluster: Cluster): Promise<ChosenNodes> {
+  async #resolve(target: Target, ordered: readonly string[], cluster: Cluster): Promise<ChosenNodes> {
     const count = ordered.length;
     switch (target) {
       case 'one':
@@ -168,11 +159,11 @@ export class NodeTargets {
       case 'minority':
         return { nodes: ordered.slice(0, Math.max(1, Math.floor((count - 1) / 2))) };
       case 'majority':
-        return { nodes: (await this.#aiming.leaderLast(ordered, cluster)).slice(0, Math.floor(count / 2) + 1) };
+        return { nodes: (await this.#selector.leaderLast(ordered, cluster)).slice(0, Math.floor(count / 2) + 1) };
       case 'all':
         return { nodes: cluster.nodes.filter((node) => ordered.includes(node)) };
       case 'leader': {
-        const { node, ...note } = await this.#aiming.leaderOr(present(ordered[0], 'a node'), cluster);
+        const { node, ...note } = await this.#selector.leaderOr(present(ordered[0], 'a node'), cluster);
         return { nodes: [node], ...note };
       }
     }
@@ -180,35 +171,35 @@ export class NodeTargets {
 }
 
 /** Returns a target chooser for a nemesis whose only options are `target` and `nodes`. */
-export function nodeTargets(options: NemesisOptions, nemesis: string, context: NemesisContext): ChooseTarget {
+export function nodeTargetChooser(options: NemesisOptions, nemesis: string, context: NemesisContext): ChooseTarget {
   const targets = new NodeTargets(options, nemesis, context);
   return async (cluster, first) => ({ ...(await targets.choose(cluster, first)) });
 }
 
 /** Extracts a fault's nodes from its recorded target. Throws a UsageError if they do not belong to this cluster. */
-export function nodesOf({ nodes }: FaultTarget, cluster: Cluster): readonly string[] {
-  if (isNodes(nodes, cluster) && nodes.length > 0) return nodes;
-  throw notOfThisCluster(nodes, cluster);
+export function targetedNodes({ nodes }: FaultTarget, cluster: Cluster): readonly string[] {
+  if (isNodeList(nodes, cluster) && nodes.length > 0) return nodes;
+  throw unknownNodesError(nodes, cluster);
 }
 
-export function isNodes(nodes: unknown, cluster: Cluster): nodes is readonly string[] {
+export function isNodeList(nodes: unknown, cluster: Cluster): nodes is readonly string[] {
   return Array.isArray(nodes) && nodes.every((node) => cluster.nodes.includes(node));
 }
 
-export function notOfThisCluster(found: unknown, cluster: Cluster): UsageError {
-  return new UsageError('bad-plan', `a fault is aimed at ${JSON.stringify(found)}, not at nodes of the cluster`, {
-    remedy: `The cluster has ${cluster.nodes.join(', ')}: replay a plan on as many nodes as it was made for.`,
+export function unknownNodesError(value: unknown, cluster: Cluster): UsageError {
+  return new UsageError('bad-plan', `fault target ${JSON.stringify(value)} does not match the nodes of this cluster`, {
+    remedy: `The cluster has ${cluster.nodes.join(', ')}. Replay with the same number of nodes as the original run.`,
   });
 }
 
-export function withFirst(first: string, nodes: readonly string[]): readonly string[] {
+export function moveFirst(first: string, nodes: readonly string[]): readonly string[] {
   return [first, ...nodes.filter((node) => node !== first)];
 }
 
 /** Moves paused and dead nodes to the end of the list, because a fault would have no effect on them. */
 async function runningFirst(cluster: Cluster, nodes: readonly string[]): Promise<readonly string[]> {
   const states = await Promise.all(nodes.map(async (node) => (await cluster.observe(node)).state));
-  const running = nodes.filter((_, place) => states[place] === 'running');
+  const running = nodes.filter((_, index) => states[index] === 'running');
   return [...running, ...nodes.filter((node) => !running.includes(node))];
 }
 
@@ -218,10 +209,11 @@ async function runningFirst(cluster: Cluster, nodes: readonly string[]): Promise
  */
 export function leavesQuorum(cluster: Cluster, hit: readonly string[], cut: readonly Link[] = []): boolean {
   const serving = servingNodes(cluster);
-  const left = serving.filter((node) => !hit.includes(node));
-  const isNeeded = (node: string): boolean => !serving.includes(node);
-  const lacksOne = cut.some(
-    ({ from, to }) => (isNeeded(from) && left.includes(to)) || (isNeeded(to) && left.includes(from)),
+  const unaffected = serving.filter((node) => !hit.includes(node));
+  const isDependency = (node: string): boolean => !serving.includes(node);
+  const isDependencyCut = cut.some(
+    ({ from, to }) =>
+      (isDependency(from) && unaffected.includes(to)) || (isDependency(to) && unaffected.includes(from)),
   );
-  return left.length > serving.length / 2 && !hit.some(isNeeded) && !lacksOne;
+  return unaffected.length > serving.length / 2 && !hit.some(isDependency) && !isDependencyCut;
 }

@@ -1,5 +1,5 @@
 import { formatAddress } from '../base/ports/network.ts';
-import type { Administration, PlannedNode } from '../system/definition.ts';
+import type { Administration, NodeDescriptor } from '../system/definition.ts';
 import { post } from './clients.ts';
 import { peerPort } from './program/settings.ts';
 
@@ -10,6 +10,6 @@ export const raftAdministration: Administration = {
   transferLeadership: (leader, to) => post(leader, '/transfer', { to: to.name }),
 };
 
-function addressesOf(nodes: readonly PlannedNode[]): Readonly<Record<string, string>> {
+function addressesOf(nodes: readonly NodeDescriptor[]): Readonly<Record<string, string>> {
   return Object.fromEntries(nodes.map(({ name, host }) => [name, formatAddress({ host, port: peerPort })]));
 }

@@ -9,19 +9,19 @@ import { allRareStates } from './rare-states.ts';
 import { AvailabilityMonitor } from './rules/availability-monitor.ts';
 import { ProtocolMonitor } from './rules/protocol-monitor.ts';
 import { TraceMonitor } from './rules/trace-monitor.ts';
-import { hasFullSegment, logDamage, storedLog } from './simulated-log.ts';
+import { hasFullSegment, logCorruption, storedLog } from './simulated-log.ts';
 import { withStepListener } from './steps.ts';
 import { TraceCollector } from './trace-summary.ts';
 
 /** Creates the observer for this project's Raft node. It checks Raft's invariants, detects rare states and explains traces. */
 export function raftObserver(): SystemObserver {
   return {
-    watch: (onViolation, onStep, cluster) => {
+    createMonitor: (onViolation, onStep, cluster) => {
       const monitor = new ProtocolMonitor(onViolation);
       const { timing } = raftSettings(cluster.options);
       const availability = new AvailabilityMonitor(timing, cluster, (violation) => monitor.check(violation));
       return {
-        started: (node, clock, disk) => {
+        onNodeStart: (node, clock, disk) => {
           const protocol = monitor.observer(
             node,
             () => nowMs(clock),
@@ -29,13 +29,13 @@ export function raftObserver(): SystemObserver {
           );
           return withStepListener(node, availability.observer(node, protocol), onStep);
         },
-        faultsChanged: (faults) => availability.faultsChanged(faults),
-        leaderAmong: (nodes) => monitor.leaderAmong(nodes),
+        onFaultsChanged: (faults) => availability.onFaultsChanged(faults),
+        findLeader: (nodes) => monitor.findLeader(nodes),
         reachedStates: (disks) => monitor.coverage.states(disks.some(hasFullSegment)),
       };
     },
     rareStates: allRareStates,
-    damage: logDamage,
+    corruption: logCorruption,
     isKnownToPeers,
     traces: {
       parse: parseTraceLine,

@@ -53,13 +53,13 @@ export type RaftSettings = Pick<
 
 /** Parses the node's options. Throws a UsageError if one is invalid. */
 export function raftSettings(options: SystemOptions): RaftSettings {
-  const textOf = (name: keyof typeof raftOptions): string => options[name] ?? raftOptions[name].default;
+  const rawValue = (name: keyof typeof raftOptions): string => options[name] ?? raftOptions[name].default;
   const parse = <Input, Value>(name: keyof typeof raftOptions, type: OptionType<Input, Value>): Value =>
-    parseOption(`--option ${name}`, type, textOf(name));
-  const hasLeases = textOf('lease-clock-drift') !== 'none';
-  const snapshotEvery = textOf('snapshot-every') === 'never' ? null : parse('snapshot-every', integerType(1, 1e9));
+    parseOption(`--option ${name}`, type, rawValue(name));
+  const hasLeases = rawValue('lease-clock-drift') !== 'none';
+  const snapshotEvery = rawValue('snapshot-every') === 'never' ? null : parse('snapshot-every', integerType(1, 1e9));
   return {
-    bug: textOf('bug') === 'none' ? null : textOf('bug'),
+    bug: rawValue('bug') === 'none' ? null : rawValue('bug'),
     timing: {
       electionTimeoutMs: parse('election-timeout', durationRangeType),
       heartbeatIntervalMs: parse('heartbeat', durationType(1)),
@@ -69,8 +69,8 @@ export function raftSettings(options: SystemOptions): RaftSettings {
     paddingBytes: parse('padding', integerType(0, maxPaddingBytes)),
     // Some entries are kept, so that a follower that is slightly behind can catch up without the snapshot.
     compaction: snapshotEvery === null ? null : { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) },
-    limits: textOf('limits') === 'none' ? {} : parseLimits(textOf('limits')),
-    thread: textOf('thread') === 'true',
+    limits: rawValue('limits') === 'none' ? {} : parseLimits(rawValue('limits')),
+    thread: rawValue('thread') === 'true',
   };
 }
 
@@ -94,40 +94,43 @@ export function validateRaftOptions(options: SystemOptions, run: RunConditions):
   const { backend, opTimeoutMs, recoveryTimeoutMs, maxLatencyUs } = run;
   const [minMs, maxMs] = electionTimeoutMs;
   const election = `election-timeout=${electionTimeoutMs.join('ms..')}ms`;
-  const bad = (message: string, remedy: string) => new UsageError('bad-option', message, { remedy });
+  const badOption = (message: string, remedy: string) => new UsageError('bad-option', message, { remedy });
   if (thread && backend === 'sim') {
     const remedy = 'Threads cannot be simulated. Omit the option, or use Docker.';
     throw new UsageError('wrong-backend', '--option thread=true requires --backend docker', { remedy });
   }
   if (application === 'deliveries' && bug !== null && plantedBug(bug).target === 'snapshots') {
-    throw bad(`--bug ${bug} is in the snapshots, which application=deliveries lacks`, 'Omit the option application.');
+    throw badOption(
+      `--bug ${bug} requires snapshots, which application=deliveries does not use`,
+      'Omit --option application.',
+    );
   }
   if (heartbeatIntervalMs > minMs / 2) {
-    throw bad(
-      `heartbeat=${heartbeatIntervalMs}ms with ${election}: followers would lose every leader`,
-      'Let several heartbeats fit into the shortest election timeout.',
+    throw badOption(
+      `heartbeat=${heartbeatIntervalMs}ms with ${election}: followers would time out between heartbeats`,
+      'Use a heartbeat interval well below the minimum election timeout.',
     );
   }
   if (minMs * (1 - leaseClockDrift) <= heartbeatIntervalMs) {
-    throw bad(
+    throw badOption(
       `lease-clock-drift=${leaseClockDrift} with ${election}: leases would expire before the next heartbeat renews them`,
       'Use a smaller fraction, such as 0.1.',
     );
   }
   if (maxMs - minMs < minElectionSpreadMs) {
-    throw bad(
-      `${election}: all nodes would campaign at the same time, and split the vote again and again`,
+    throw badOption(
+      `${election}: all nodes would campaign at the same time, causing repeated split votes`,
       'Use a range whose maximum is about twice its minimum: 300ms..600ms.',
     );
   }
   if (opTimeoutMs < minMs) {
-    throw bad(
+    throw badOption(
       `--op-timeout ${opTimeoutMs}ms with ${election}: clients would time out before the nodes do`,
-      'Let operations wait for at least one election: --op-timeout 5.',
+      'Allow for at least one election: --op-timeout 5.',
     );
   }
   if (recoveryTimeoutMs <= maxMs) {
-    throw bad(
+    throw badOption(
       `--recovery-timeout ${recoveryTimeoutMs}ms with ${election}: the cluster may not have elected a leader by then`,
       `Allow for several elections, such as --recovery-timeout ${Math.ceil((10 * maxMs) / 1000)}.`,
     );
@@ -138,9 +141,9 @@ export function validateRaftOptions(options: SystemOptions, run: RunConditions):
   const roundTripMs = (2 * maxLatencyUs.link) / 1000;
   const writesMs = (2 * maxLatencyUs.sync) / 1000;
   if (roundTripMs >= minMs || roundTripMs + writesMs >= maxMs) {
-    throw bad(
+    throw badOption(
       `with this --latency an election takes up to ${roundTripMs + writesMs} ms, too long for ${election}`,
-      'Let several elections fit into the election timeout.',
+      'Use a longer election timeout or a lower latency.',
     );
   }
 }

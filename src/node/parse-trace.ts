@@ -54,7 +54,7 @@ const checks: ReadonlyMap<unknown, ValueCheck> = new Map<TraceEvent['event'], Va
     'append',
     isRecordWith({
       index: isNumber,
-      entries: isListOf(isRecordWith({ term: isNumber, what: isText, members: isOptional(isMembers) })),
+      entries: isListOf(isRecordWith({ term: isNumber, summary: isText, members: isOptional(isMembers) })),
     }),
   ],
   ['truncate', hasIndex],

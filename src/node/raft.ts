@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { builtFolder, packageFolder } from '../base/real/package-folder.ts';
-import type { ClusterPlan, ImageSource, NodeStatus, SystemDefinition } from '../system/definition.ts';
+import type { ClusterInfo, ImageSource, NodeStatus, SystemDefinition } from '../system/definition.ts';
 import type { TestedNode } from '../system/tested-node.ts';
 import { raftAdministration } from './administration.ts';
 import { raftClients } from './clients.ts';
@@ -24,7 +24,7 @@ const pureRand = dirname(createRequire(import.meta.url).resolve('pure-rand/packa
  * Defines the built-in Raft node as an ordinary system under test. Its image is built from `program`, the directory that holds the compiled package.
  */
 export function raftSystem(program = builtFolder): SystemDefinition {
-  const settingsOf = (node: string, cluster: ClusterPlan, dataDirectory: string): NodeSettings => {
+  const settingsOf = (node: string, cluster: ClusterInfo, dataDirectory: string): NodeSettings => {
     const { id: clusterId, seed, nodes: members } = cluster;
     return { node, members, clusterId, dataDirectory, seed, ...raftSettings(cluster.options) };
   };
@@ -44,7 +44,7 @@ export function raftSystem(program = builtFolder): SystemDefinition {
     image,
     environment: ({ name }, cluster) => ({ RAFT_CHAOS_SETTINGS: JSON.stringify(settingsOf(name, cluster, '/data')) }),
     simulate: async (machine) => {
-      const watch = machine.watch as NodeObserver | null;
+      const watch = machine.nodeObserver as NodeObserver | null;
       const settings = settingsOf(machine.node, machine.cluster, simulatedDirectory);
       machine.onTerminate(await startNode(settings, { ...machine, observer: watch }));
     },
@@ -63,5 +63,5 @@ export const raft = raftSystem();
 
 async function raftStatus(node: TestedNode): Promise<NodeStatus> {
   const status = await node.get<ApiStatus>('/status');
-  return { ...status, leads: status.role === 'leader' };
+  return { ...status, isLeader: status.role === 'leader' };
 }

@@ -106,7 +106,7 @@ const restartStates = {
 
 /** Rare states that are detected from a node's files, notices and received messages. */
 const otherStates = {
-  fullFile: 'a log segment is full',
+  fullSegment: 'a log segment is full',
   tornWrite: 'a node drops a torn write when it starts',
   afterTornWrite: 'a node that dropped a torn write appends entries and restarts again',
   earlierTerm: 'a re-elected leader receives a response from its earlier term',
@@ -129,16 +129,18 @@ export class StateCoverage {
     states: new Map(Object.entries<IsReached>(states) as [RareState, IsReached][]),
   }));
 
-  /** Returns the rare states reached so far, in `allRareStates` order. Pass true for `hasFullFile` if any node has a full log file. */
-  states(hasFullFile: boolean): readonly RareState[] {
-    return allRareStates.filter((state) => this.#reached.has(state) || (state === otherStates.fullFile && hasFullFile));
+  /** Returns the rare states reached so far, in `allRareStates` order. Pass true for `hasFullSegment` if any node has a full log file. */
+  states(hasFullSegment: boolean): readonly RareState[] {
+    return allRareStates.filter(
+      (state) => this.#reached.has(state) || (state === otherStates.fullSegment && hasFullSegment),
+    );
   }
 
   /**
    * Records the rare states detected when a node restarts. `last` is the node's state before it went down, and `recovered` is the state recovered from
    * disk.
    */
-  restarted(node: NodeId, last: State, recovered: State): void {
+  onRestart(node: NodeId, last: State, recovered: State): void {
     const tornIndex = this.#tornWriteIndexes.get(node);
     if (tornIndex === null) this.#tornWriteIndexes.set(node, recovered.log.last);
     else if (tornIndex !== undefined && last.durableIndex > tornIndex) this.#reached.add(otherStates.afterTornWrite);
@@ -153,7 +155,7 @@ export class StateCoverage {
     if (!this.#tornWriteIndexes.has(node)) this.#tornWriteIndexes.set(node, null);
   }
 
-  received({ role, term }: State, events: readonly Event[]): void {
+  onReceive({ role, term }: State, events: readonly Event[]): void {
     if (role.name !== 'leader') return;
     for (const event of events) {
       if (event.type !== 'receive' || event.message.kind !== 'append-rejected') continue;
@@ -161,7 +163,7 @@ export class StateCoverage {
     }
   }
 
-  stepped(node: NodeId, before: State, after: State, nodes: ReadonlyMap<NodeId, State>): void {
+  onStep(node: NodeId, before: State, after: State, nodes: ReadonlyMap<NodeId, State>): void {
     const step = { node, before, after, nodes };
     for (const { part, states } of this.#unreached) {
       if (states.size === 0 || !isChanged(part, before, after)) continue;

@@ -2,15 +2,15 @@ import { ChaosError } from '../base/errors.ts';
 import { sectorBytes } from '../raft/storage/fragments.ts';
 import { LogReplay, liveSegmentNumbers } from '../raft/storage/log-replay.ts';
 import { segmentHeaderBytes, segmentNameOf, segmentNumbers } from '../raft/storage/segments.ts';
-import type { DamageObserver, FlippedBit, StoredFiles } from '../system/observer.ts';
+import type { CorruptionObserver, FlippedBit, StoredFiles } from '../system/observer.ts';
 import type { LogView } from './rules/rules.ts';
 
 /** The log directory on a simulated node's disk. */
 export const simulatedDirectory = 'data';
 
 /** Corrupts a simulated node's log. The node must detect the corruption and exit with a `corrupt-log` error. */
-export const logDamage: DamageObserver = {
-  placeIn: (files, fraction) => {
+export const logCorruption: CorruptionObserver = {
+  chooseByte: (files, fraction) => {
     const segments = readSegments(files);
     const total = segments.reduce((sum, { bytes }) => sum + bytes.length, 0);
     let byte = Math.min(total - 1, Math.floor(fraction * total));
@@ -25,7 +25,7 @@ export const logDamage: DamageObserver = {
    * Whether a node's `corrupt-log` error was caused by the injected bit flips rather than by a bug. The error must point to a sector that contains a
    * flipped bit, and the log must be valid once all flips are undone.
    */
-  explains: (error, readFlips, currentFlips, files) => {
+  isExpectedError: (error, readFlips, currentFlips, files) => {
     if (!(error instanceof ChaosError) || error.code !== 'corrupt-log') return false;
     const [, path, offset] = /^(\S+) .*\(offset (\d+)\)$/.exec(error.message) ?? [];
     const sector = sectorOf(Number(offset));

@@ -1,10 +1,10 @@
 import { isJoint, latestConfiguration } from '../raft/protocol/configuration.ts';
 import type { State } from '../raft/protocol/state.ts';
-import type { StepKind, TakenStep } from '../system/observer.ts';
+import type { StepKind, TriggerStep } from '../system/observer.ts';
 import type { NodeObserver } from './program/node-observer.ts';
 
 /** Returns an observer that calls `onStep` whenever a node takes a step that can trigger a fault. The observer also forwards every event to `trace`. */
-export function withStepListener(node: string, trace: NodeObserver, onStep: (step: TakenStep) => void): NodeObserver {
+export function withStepListener(node: string, trace: NodeObserver, onStep: (step: TriggerStep) => void): NodeObserver {
   onStep({ kind: 'start', node });
   return {
     ...trace,
@@ -22,7 +22,7 @@ export function withStepListener(node: string, trace: NodeObserver, onStep: (ste
 
 function stepBetween(before: State, after: State): StepKind | null {
   if (after.snapshot !== before.snapshot) return after.logStart.index > before.commitIndex ? 'catch-up' : 'snapshot';
-  if (isChanging(after) && !isChanging(before)) return 'change';
+  if (isChanging(after) && !isChanging(before)) return 'config-change';
   if (after.role.name !== before.role.name && after.role.name.endsWith('candidate')) return 'candidacy';
   return null;
 }

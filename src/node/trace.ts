@@ -81,12 +81,12 @@ export interface AppendTrace extends TraceLine {
 }
 
 /**
- * A log entry in a trace. `what` is a prefix of the client's command or, for other entries, the entry kind. Configuration entries also have
+ * A log entry in a trace. `summary` is a prefix of the client's command or, for other entries, the entry kind. Configuration entries also have
  * `members`.
  */
 export interface TracedEntry {
   readonly term: number;
-  readonly what: string;
+  readonly summary: string;
   readonly members?: readonly TracedMember[];
 }
 

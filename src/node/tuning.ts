@@ -1,16 +1,16 @@
-import type { SystemOptions, SystemTuning, TunedTest } from '../system/tuning.ts';
-import { drawNodeOptions, drawTiming } from './drawn-options.ts';
+import type { ExtraNightlyTest, SystemOptions, SystemTuning } from '../system/tuning.ts';
 import { raftOptions, raftSettings, validateRaftOptions } from './options.ts';
 import { plantedBugs } from './program/bugs.ts';
 import { applications } from './program/settings.ts';
+import { randomNodeOptions, randomTiming } from './random-options.ts';
 
 /** Every new leader is isolated, and messages are delayed until a later term. This is hard on Raft, and swarms rarely combine the two. */
-export const hardForRaft = 'network:fault=reorder,partition:shape=isolate-leader:every=election';
+export const raftStressNemesis = 'network:fault=reorder,partition:shape=isolate-leader:every=election';
 
 /** Only Docker can run `thread: true`. Each application uses other parts of the library, and frequent snapshots cross the threads. */
-const threadTests: readonly TunedTest[] = [
+const threadTests: readonly ExtraNightlyTest[] = [
   ...applications.map(
-    (application): TunedTest => ({
+    (application): ExtraNightlyTest => ({
       backend: 'docker',
       workload: 'append',
       option: { thread: 'true', application, 'snapshot-every': '100' },
@@ -32,12 +32,12 @@ export const raftTuning: SystemTuning = {
   skipSetupChecks: true,
   bugs: plantedBugs,
   // No other workload reaches the limit on sessions.
-  swarm: { favoredWorkload: 'sessions', drawTiming, drawOptions: drawNodeOptions },
+  swarm: { favoredWorkload: 'sessions', randomTiming, randomOptions: randomNodeOptions },
   simplify,
   nightlyTests: (options) => [
     // A planted bug needs its own workload and application.
     ...(raftSettings(options).bug === null ? threadTests : []),
-    { backend: 'sim', nemesis: hardForRaft },
+    { backend: 'sim', nemesis: raftStressNemesis },
   ],
 };
 

@@ -35,27 +35,12 @@ const configKeys = [
 ] as const satisfies readonly (keyof RaftConfig)[];
 
 /** A validated configuration with defaults filled in and function-valued options omitted. */
-export interface ResolvedRaftConfig {
-  readonly addresses: Readonly<Record<NodeId, string>>;
-  readonly self: NodeId;
-  readonly address: string;
-  readonly listen: Address;
-  readonly clientAddress: string | null;
-  readonly path: string;
-  readonly timing: Timing;
-  readonly clusterId: string;
-  readonly join: boolean;
-  readonly compaction: Compaction | null;
-  readonly requestTimeoutMs: number;
-  readonly tls: TlsOptions | null;
-  readonly leaseClockDrift: number | null;
-  readonly seed: number | null;
-}
+export type ResolvedRaftConfig = Readonly<ReturnType<typeof resolveConfig>>;
 
 /** Validates a node's configuration and fills in the defaults. Throws `bad-config` if anything is invalid. */
-export function resolveConfig(config: RaftConfig): ResolvedRaftConfig {
+export function resolveConfig(config: RaftConfig) {
   checkKeys('the configuration', config, configKeys);
-  const { path, clusterId = 'raft', join = false, requestTimeoutMs = 10_000 } = config;
+  const { path, clusterId = 'raft', join = false, thread = false, requestTimeoutMs = 10_000 } = config;
   const addresses = resolveAddresses(config);
   const address = addresses[config.self] as string;
   const timing = resolveTiming(config.params);
@@ -63,7 +48,6 @@ export function resolveConfig(config: RaftConfig): ResolvedRaftConfig {
   checkPath(path, 'Pass the path of a data directory that only this node uses.');
   check(typeof join === 'boolean', 'join', join, 'Pass true if this node joins an existing cluster, or omit it.');
   checkTimeout('requestTimeoutMs', requestTimeoutMs);
-  const { thread = false } = config;
   check(typeof thread === 'boolean', 'thread', thread, 'Pass a boolean, or omit it.');
   if (config.clientAddress !== undefined) checkName('clientAddress', config.clientAddress);
   checkStateMachine(config.stateMachine);
@@ -302,7 +286,7 @@ function badConfig(option: string, problem: string, remedy: string): RaftError {
   return new RaftError('bad-config', `${option} is ${problem}`, true, { remedy });
 }
 
-function isIntegerAtLeast(value: unknown, min: number): value is number {
+export function isIntegerAtLeast(value: unknown, min: number): value is number {
   return Number.isSafeInteger(value) && (value as number) >= min;
 }
 

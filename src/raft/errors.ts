@@ -2,7 +2,7 @@ import { brandErrorClass, ChaosError } from '../base/errors.ts';
 import type { RequestErrorCode, RequestReply } from './protocol/messages.ts';
 
 /**
- * The error for a failed request to the cluster. Its code is either an `RequestErrorCode` or one of `timeout`, `stopped`, `overloaded`, `too-large`,
+ * The error for a failed request to the cluster. Its code is either a `RequestErrorCode` or one of `timeout`, `stopped`, `overloaded`, `too-large`,
  * `bad-message`, `bad-config`, `compacted`, `result-unknown`, `removed`, `stale-directory` and `cluster-mismatch`.
  */
 export class RaftError extends ChaosError {
@@ -16,7 +16,7 @@ export class RaftError extends ChaosError {
     code: string,
     message: string,
     definite: boolean,
-    options: { remedy?: string | undefined; cause?: unknown; position?: number } = {},
+    options: { remedy?: string | undefined; cause?: unknown; position?: number | null } = {},
   ) {
     super(code, message, options);
     this.definite = definite;

@@ -63,7 +63,7 @@ export {
   recoverCluster,
 } from './recovery.ts';
 export type { Session, SessionMessage, SessionPorts } from './requests/session.ts';
-export type { ChangeStatus, FollowerStatus, MemberStatus, RaftStatus } from './status.ts';
+export type { ChangeStatus, FollowerStatus, RaftStatus } from './status.ts';
 export type { BootInfo, DirectoryOwner } from './storage/boot-record.ts';
 export { FileStorage, type FileStorageOptions } from './storage/file-storage.ts';
 export type { RecoveredState, SnapshotChunk, SnapshotChunkWrite, Storage, StorageEvents } from './storage/storage.ts';

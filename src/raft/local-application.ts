@@ -28,7 +28,7 @@ export class LocalApplication<Result> implements Application {
   #trimmedPosition = 0;
   #endError: RaftError | null = null;
   /**
-   * The broadcasts whose callers are waiting for the state machine's result, oldest first. `after` is the position of the last applied message when
+   * The broadcasts whose callers are waiting for the state machine's result, oldest first. `startPosition` is the position of the last applied message when
    * the broadcast began.
    */
   readonly #calls = new Set<{ readonly startPosition: number }>();
@@ -179,7 +179,7 @@ export class LocalApplication<Result> implements Application {
   }
 }
 
-function unknownResultError(position: number, reason: string, cause?: unknown): RaftError {
+export function unknownResultError(position: number, reason: string, cause?: unknown): RaftError {
   return new RaftError(
     'result-unknown',
     `message ${position} is committed, but its result is unknown: ${reason}`,

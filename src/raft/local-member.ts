@@ -45,7 +45,7 @@ export interface MemberPort {
   /** Returns the node's status, excluding the application's position. Throws `stopped` if the node is not running. */
   status(): Omit<RaftStatus, 'position'>;
   metrics(): MemberMetrics;
-  /** Checks the certificates and switches to new ones, if any. See `Certificates.keep`. */
+  /** Checks the certificates and switches to new ones, if any. See `Certificates.reload`. */
   reloadCertificates(loaded: Outcome<TlsOptions>): void;
   stop(graceful: boolean): Promise<void>;
 }
@@ -107,7 +107,7 @@ export class LocalMember implements MemberPort {
     const { clock, disk, network } = ports;
     this.#diskWatchdog = new DiskWatchdog(clock, disk, (message, code) => events.onNotice(message, code, 1));
     const stopError = () => (this.#stopped ? stoppedError(this.#failure, true) : null);
-    // The retries wrap the watch, so that waiting for a descriptor is not reported as a hanging disk.
+    // The retries wrap the watchdog, so that waiting for a descriptor is not reported as a hanging disk.
     const retryingDisk = withDescriptorRetry(clock, this.#diskWatchdog.disk, events.onNotice, stopError);
     this.#ports = { ...ports, disk: retryingDisk, network: this.#metrics.instrumentNetwork(network) };
     const { tls } = settings;

@@ -89,15 +89,6 @@ export type RequestResult =
   | { readonly ok: true; readonly position: number }
   | { readonly ok: false; readonly definite: boolean };
 
-interface AssembledMember {
-  readonly driver: RaftDriver;
-  /** The number of times this node has started, including this time. */
-  readonly boot: number;
-  /** The initial members of the cluster, as stored at this node's first start. */
-  readonly initialMembers: Configuration;
-  readonly transport: PeerTransport;
-}
-
 /** Locks the node's directory and wires the storage and transport to a driver. Stopping the driver unlocks the directory. */
 export async function assembleMember(
   config: ResolvedRaftConfig,
@@ -105,7 +96,7 @@ export async function assembleMember(
   ports: RaftPorts,
   application: Application,
   events: (boot: number) => DriverEvents,
-): Promise<AssembledMember> {
+) {
   const { self: id, clusterId, listen, address, addresses, clientAddress, timing, compaction } = config;
   const { clock, disk, network, step } = ports;
   const random = ports.random ?? seededRandom(config.seed ?? Math.floor(nowMs(clock) * 1000) % 0x1_0000_0000);
@@ -188,7 +179,7 @@ function protocolConfig(
 }
 
 /**
- * Returns the stored members, with each address replaced by the one in `result` (the `peers` option), if any. No member is added or removed, so editing
+ * Returns the stored members, with each address replaced by the one in `configured` (the `peers` option), if any. No member is added or removed, so editing
  * `peers` cannot change which nodes form a majority.
  */
 function withConfiguredAddresses(members: Configuration, configured: Configuration): Configuration {
@@ -209,7 +200,7 @@ export function toVoters(addresses: Readonly<Record<NodeId, string>>): Configura
 /**
  * Returns a notice for the operator if the `peers` option matches neither the initial members nor the current ones, and null otherwise.
  *
- * - `result`: the members listed in `peers`, or none if `join` is set.
+ * - `configured`: the members listed in `peers`, or none if `join` is set.
  * - `initialMembers`: the members stored at this node's first start, or none if it joined an existing cluster.
  * - `current`: the current members.
  */

@@ -56,7 +56,7 @@ export type NoticeCode =
   | 'peers-mismatch';
 
 /**
- * The reason this node rejects an incoming connection. `description` describes the connecting node. It is inserted after the word "refused" in the notice.
+ * The reason this node rejects an incoming connection. `description` follows "rejected connection:" in the notice, and is sent to the other node.
  */
 export interface ConnectionRejection {
   readonly code: NoticeCode;

@@ -338,7 +338,7 @@ export class Raft<Result = unknown> {
     );
   }
 
-  /** Performs a broadcast, or a read if `message` is null. Reports its start and outcome to the `RaftPorts.asked` observer, if there is one. */
+  /** Performs a broadcast, or a read if `message` is null. Reports its start and outcome to the `RaftPorts.onRequest` observer, if there is one. */
   async #observe(message: BroadcastInfo | null, submit: () => Promise<LogPosition>): Promise<LogPosition> {
     const onResult = this.#onRequest?.(message);
     if (onResult === undefined) return await submit();

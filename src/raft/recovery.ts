@@ -201,10 +201,7 @@ async function verifySource(from: Directory): Promise<Source> {
   const manifest = await verifyManifest(from);
   const boot = await readBoot(from);
   if (manifest === null && boot?.owner.id === backupOwner.id) {
-    throw corruptBackupError(
-      from.pathOf(manifestName),
-      'is missing: the backup or its copy was not completed, or the backup predates manifests',
-    );
+    throw corruptBackupError(from.pathOf(manifestName), 'is missing: the backup or its copy was not completed');
   }
   if (boot !== null) return { ...boot, manifest };
   const problem = `is not a node's data directory or a complete backup: it contains neither boot nor ${manifestName}`;

@@ -29,7 +29,7 @@ export interface RaftStatus {
   /** The last index covered by the stored snapshot, or 0 if there is no snapshot. */
   readonly snapshotIndex: number;
   /** The members of the latest configuration in this node's log. A configuration takes effect even before it is committed. */
-  readonly members: readonly MemberStatus[];
+  readonly members: Configuration;
   /**
    * The `clientAddress` of each member, keyed by name. A member announces its address when it connects to this node, so members that have not
    * connected or have no such address are missing. The leader connects to every member.
@@ -45,12 +45,6 @@ export interface RaftStatus {
   readonly followers: readonly FollowerStatus[] | null;
 }
 
-export interface MemberStatus {
-  readonly id: NodeId;
-  readonly address: string;
-  readonly role: MemberRole;
-}
-
 export interface ChangeStatus {
   /**
    * The stage of the membership change:
@@ -62,7 +56,7 @@ export interface ChangeStatus {
    */
   readonly stage: 'catching-up' | 'joint' | 'settling';
   /** The membership once the change is complete. */
-  readonly target: readonly MemberStatus[];
+  readonly target: Configuration;
 }
 
 export interface FollowerStatus {
@@ -122,8 +116,7 @@ function changeStatus(state: State): ChangeStatus | null {
 }
 
 function followerStatuses(state: State, progress: readonly Progress[]): FollowerStatus[] {
-  const members: Configuration = latestConfiguration(state);
-  return members.flatMap(({ id, role }, index) => {
+  return latestConfiguration(state).flatMap(({ id, role }, index) => {
     const follower = progress[index];
     if (id === state.config.id || follower === undefined) return [];
     const { match, missedQuorumChecks, mode } = follower;

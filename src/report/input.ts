@@ -1,9 +1,9 @@
 import type { Results } from '../checker/verdict.ts';
 import type { TestRecord } from '../controller/store/run-folder.ts';
 import type { Operation } from '../history/operation.ts';
+import type { Explanation } from '../system/explanation.ts';
 import type { NodeTrace } from '../system/node-trace.ts';
 import type { SystemObserver } from '../system/observer.ts';
-import type { Story } from '../system/story.ts';
 
 /** A history and its checker results. */
 export interface AnalyzedHistory {
@@ -40,7 +40,7 @@ export interface ReportInput extends RunData {
   /** The traces, keyed by node. Nodes without a trace are omitted. */
   readonly traces: ReadonlyMap<string, NodeTrace>;
   /** The events that led to the first anomaly. Null if they are unknown. */
-  readonly explanation: Story | null;
+  readonly explanation: Explanation | null;
   /** The files to link to. Null if the page will not be stored in the run's folder. */
   readonly files: readonly RunFile[] | null;
 }

@@ -1,5 +1,5 @@
-import { escapeControlLines } from '../base/escape.ts';
 import type { Validity } from '../checker/verdict.ts';
+import { escapeHtml } from './html.ts';
 
 export interface JunitSuite {
   readonly name: string;
@@ -46,18 +46,9 @@ ${cases.map(testCase).join('\n')}
 
 /** Escapes text for XML 1.0. Control characters are made visible. Lone surrogates are replaced, because XML does not allow them. */
 export function escapeXml(text: string): string {
-  const sanitized = escapeControlLines(text).replace(invalidXmlChars, '\ufffd');
-  return sanitized.replace(/[&<>"'\t\n\r]/g, (character) => escapes[character] ?? `&#${character.charCodeAt(0)};`);
+  const sanitized = escapeHtml(text).replace(/[\ufffe\uffff]|\p{Surrogate}/gu, '\ufffd');
+  return sanitized.replace(/[\t\n\r]/g, (character) => `&#${character.charCodeAt(0)};`);
 }
-
-const invalidXmlChars = /[\ufffe\uffff]|\p{Surrogate}/gu;
-const escapes: Readonly<Record<string, string>> = {
-  '&': '&amp;',
-  '<': '&lt;',
-  '>': '&gt;',
-  '"': '&quot;',
-  "'": '&apos;',
-};
 
 function attribute(text: string): string {
   return `"${escapeXml(text)}"`;

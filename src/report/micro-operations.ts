@@ -1,3 +1,4 @@
+import { abbreviate } from '../checker/verdict.ts';
 import { previewValue } from './format.ts';
 
 const maxElements = 8;
@@ -6,8 +7,7 @@ const maxMicroOperations = 24;
 /** Describes a transaction, such as `r k1 [1,2] · append k4 14`. Malformed values are shown as is. */
 export function formatTransaction(value: unknown): string {
   if (!Array.isArray(value)) return previewValue(value);
-  const rest = value.length > maxMicroOperations ? [`${value.length - maxMicroOperations} more`] : [];
-  return [...value.slice(0, maxMicroOperations).map(formatMicroOperation), ...rest].join(' · ');
+  return abbreviate(value, maxMicroOperations, formatMicroOperation).join(' · ');
 }
 
 function formatMicroOperation(micro: unknown): string {

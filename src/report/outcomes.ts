@@ -1,12 +1,10 @@
 import { assert } from '../base/assert.ts';
-import { type Operation, pairOperations } from '../history/operation.ts';
+import { clientPairs, type Operation, type Pair } from '../history/operation.ts';
 
 /** How an operation ended. `open` means that the history contains no completion for it. */
 export type OperationOutcome = 'ok' | 'fail' | 'info' | 'open';
 
-export interface ClientOperation {
-  readonly invocation: Operation;
-  readonly completion: Operation | null;
+export interface ClientOperation extends Pair {
   readonly outcome: OperationOutcome;
   /** The time from invocation to completion, in nanoseconds. Null if either timestamp is missing. */
   readonly latencyNs: number | null;
@@ -14,12 +12,10 @@ export interface ClientOperation {
 
 /** Returns the client operations in invocation order. Nemesis operations are excluded. */
 export function clientOperations(history: readonly Operation[]): ClientOperation[] {
-  return pairOperations(history)
-    .filter(({ invocation }) => invocation.process !== 'nemesis')
-    .map(({ invocation, completion }) => {
-      const latencyNs = completion === null ? null : elapsed(invocation, completion);
-      return { invocation, completion, outcome: outcomeOf(completion), latencyNs };
-    });
+  return clientPairs(history).map(({ invocation, completion }) => {
+    const latencyNs = completion === null ? null : elapsed(invocation, completion);
+    return { invocation, completion, outcome: outcomeOf(completion), latencyNs };
+  });
 }
 
 /**

@@ -42,12 +42,12 @@ export interface FaultBand {
 
 /** The data passed to the script in a nightly report, oldest run first. */
 export interface TrendsData {
-  readonly nights: readonly {
+  readonly nightlies: readonly {
     readonly date: string;
     readonly verdict: string;
     readonly sign: string;
     readonly failed: number;
-    readonly disturbed: number;
+    readonly inconclusive: number;
     /** The median time until the cluster recovered, in milliseconds. Null if there was nothing to recover from. */
     readonly median: number | null;
     readonly max: number | null;

@@ -1,16 +1,15 @@
 import { formatBytes, formatCount, formatDuration, plural, truncateText } from '../base/format.ts';
-import { getOrCreate } from '../base/multimap.ts';
+import { addToList } from '../base/multimap.ts';
 import { quantile } from '../base/quantile.ts';
 import { isRecord } from '../base/value-checks.ts';
 import { optionsOfSpec } from '../controller/spec/command.ts';
 import { traceObserverOf } from '../controller/spec/definitions.ts';
 import { machinesOf } from '../controller/spec/run-spec.ts';
 import { runFiles } from '../controller/store/run-folder.ts';
-import { bigintReplacer } from '../history/formats/json.ts';
 import { diagramStyle } from '../model/sequence-diagram.ts';
 import { renderDocument } from './document.ts';
 import { explanationSection } from './explanation/explanation-section.ts';
-import { formatCounts, verdictLabel } from './format.ts';
+import { formatCounts, previewValue, verdictLabel } from './format.ts';
 import { type Content, type Html, html, linkTo } from './html.ts';
 import type { AnalyzedHistory, ReportInput, RunFile } from './input.ts';
 import { type ClientOperation, clientOperations, type OperationOutcome } from './outcomes.ts';
@@ -212,15 +211,14 @@ function factValue(value: unknown, depth: number): Html {
   if (Array.isArray(value) && value.every((item) => typeof item === 'string' || typeof item === 'number')) {
     return html`${truncateText(value.join(' '), 1000)}`;
   }
-  if (typeof value === 'string') return html`${truncateText(value, 1000)}`;
-  return html`${truncateText(JSON.stringify(value, bigintReplacer) ?? String(value), 1000)}`;
+  return html`${previewValue(value ?? String(value), 1000)}`;
 }
 
 function traceTable({ test, traces }: ReportInput): Html {
   const rows = test.options.nodes.map((node) => {
     const trace = traces.get(node);
     if (trace === undefined || trace.lines === 0) return html`<tr><td>${node}</td><td colspan="6">no trace</td></tr>`;
-    const counts = [trace.boots.length, trace.lines, trace.sent, trace.received, trace.dropped, trace.badLines];
+    const counts = [trace.boots.length, trace.lines, trace.sent, trace.received, trace.dropped, trace.malformedLines];
     return html`<tr><td>${node}</td>${counts.map((count) => html`<td class="num">${formatCount(count)}</td>`)}</tr>`;
   });
   return html`<h3>Traces</h3><div class="scroll" role="group" aria-label="Traces" tabindex="0"><table class="compact">
@@ -255,7 +253,7 @@ ${facts !== null && html`<details><summary>Statistics as in results.json</summar
 
 function functionTable(pairs: readonly ClientOperation[]): Html {
   const groups = new Map<string, ClientOperation[]>();
-  for (const pair of pairs) getOrCreate(groups, pair.invocation.f, () => []).push(pair);
+  for (const pair of pairs) addToList(groups, pair.invocation.f, pair);
   const rows = [...groups].map(([f, group]) => functionRow(f, group));
   const total = groups.size > 1 && functionRow('all', pairs);
   return html`<div class="scroll" role="group" aria-label="Operations by function" tabindex="0"><table class="compact">

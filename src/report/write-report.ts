@@ -1,13 +1,14 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { addToList } from '../base/multimap.ts';
 import { listFilesRecursive, resolveFile } from '../base/real/folder-files.ts';
 import type { NodeRole } from '../checker/health/fault-coverage.ts';
 import { traceObserverOf } from '../controller/spec/definitions.ts';
-import { linesOf } from '../controller/store/merged-traces.ts';
+import { readLineBatches } from '../controller/store/merged-traces.ts';
 import { runFiles, writeRunFile } from '../controller/store/run-folder.ts';
-import type { Operation } from '../history/operation.ts';
-import type { NodeTrace, RoleChange, Silence } from '../system/node-trace.ts';
-import type { TraceObserver, TraceSummary } from '../system/observer.ts';
+import { nemesisEvents, type Operation } from '../history/operation.ts';
+import type { NodeTrace, RoleChange, TraceGap } from '../system/node-trace.ts';
+import type { TraceObserver, TraceSummarizer } from '../system/observer.ts';
 import { readExplanation } from './explanation/read-explanation.ts';
 import type { ReportInput, RunData } from './input.ts';
 import { renderJunit } from './junit.ts';
@@ -63,9 +64,9 @@ export async function readTraces(
   return traces;
 }
 
-async function readTrace(path: string, summary: TraceSummary, maxBytes?: number): Promise<NodeTrace> {
-  for await (const lines of linesOf(path, maxBytes)) {
-    if (lines === null) summary.markCut();
+async function readTrace(path: string, summary: TraceSummarizer, maxBytes?: number): Promise<NodeTrace> {
+  for await (const lines of readLineBatches(path, maxBytes)) {
+    if (lines === null) summary.markTruncated();
     else for (const line of lines) summary.addLine(line);
   }
   return summary.finish();
@@ -77,22 +78,20 @@ async function readTrace(path: string, summary: TraceSummary, maxBytes?: number)
  */
 export function observedRoles(operations: readonly Operation[], endNs: number): ReadonlyMap<string, NodeTrace> {
   const changesByNode = new Map<string, { readonly time: number; readonly value: NodeRole }[]>();
-  for (const { process, type, f, time = 0, value } of operations) {
-    if (process !== 'nemesis' || f !== 'node-role' || type !== 'info') continue;
-    const { node } = value as NodeRole;
-    changesByNode.set(node, [...(changesByNode.get(node) ?? []), { time, value: value as NodeRole }]);
+  for (const { time = 0, value } of nemesisEvents(operations, 'node-role')) {
+    addToList(changesByNode, (value as NodeRole).node, { time, value: value as NodeRole });
   }
   const traces = new Map<string, NodeTrace>();
   for (const [node, changes] of changesByNode) {
     const roles: RoleChange[] = [];
-    const silences: Silence[] = [];
+    const gaps: TraceGap[] = [];
     for (const [index, { time, value }] of changes.entries()) {
       const { role, term } = value;
-      if (role === 'silent') silences.push({ from: time, to: changes[index + 1]?.time ?? endNs, restarted: true });
+      if (role === 'silent') gaps.push({ from: time, to: changes[index + 1]?.time ?? endNs, restarted: true });
       else roles.push({ time, boot: 0, role, term });
     }
-    const emptyTrace = { lines: 0, badLines: 0, cutAt: null, boots: [], commits: [], milestones: [] };
-    if (roles.length > 0) traces.set(node, { node, ...emptyTrace, roles, silences, sent: 0, received: 0, dropped: 0 });
+    const emptyTrace = { lines: 0, malformedLines: 0, truncatedAt: null, boots: [], commits: [], milestones: [] };
+    if (roles.length > 0) traces.set(node, { node, ...emptyTrace, roles, gaps, sent: 0, received: 0, dropped: 0 });
   }
   return traces;
 }

@@ -10,10 +10,10 @@ import { isTexts } from '../base/value-checks.ts';
 import type { SystemObserver } from './observer.ts';
 import type { TestedNode } from './tested-node.ts';
 import type { SystemTuning } from './tuning.ts';
-import type { TypedClients } from './typed-clients.ts';
+import type { WorkloadClients } from './typed-clients.ts';
 
 /**
- * Describes a system under test: how its nodes are created, when they are ready, how clients use them, and what the system promises. This project's
+ * Describes a system under test: how its nodes are created, when they are ready, how clients use them, and what the system guarantees. This project's
  * Raft node is described the same way, in src/node.
  */
 export interface SystemDefinition<Options extends string = string> {
@@ -36,14 +36,14 @@ export interface SystemDefinition<Options extends string = string> {
    * The command that a container runs: a program and its arguments. If the image has an entrypoint, the whole command is passed to it as arguments,
    * as in a Compose file. If `program` is set, the whole command is passed as arguments to that program.
    */
-  readonly command?: (node: PlannedNode, cluster: ClusterPlan<Options>) => readonly string[];
+  readonly command?: (node: NodeDescriptor, cluster: ClusterInfo<Options>) => readonly string[];
   /**
    * A node's environment variables. If `program` is set, each node also gets `PORT` (the system's port), `NODE_NAME` (its own name) and `NODES` (a
    * comma-separated list of all node names), unless they are overridden here.
    */
-  readonly environment?: (node: PlannedNode, cluster: ClusterPlan<Options>) => Readonly<Record<string, string>>;
+  readonly environment?: (node: NodeDescriptor, cluster: ClusterInfo<Options>) => Readonly<Record<string, string>>;
   /** The contents of text files to create in the container or on the simulated disk of a `program`, keyed by absolute path. */
-  readonly files?: (node: PlannedNode, cluster: ClusterPlan<Options>) => Readonly<Record<string, string>>;
+  readonly files?: (node: NodeDescriptor, cluster: ClusterInfo<Options>) => Readonly<Record<string, string>>;
   /** The port that clients connect to. */
   readonly port: number;
   /** The number of nodes, unless overridden by `--nodes`. Defaults to 5. */
@@ -65,18 +65,18 @@ export interface SystemDefinition<Options extends string = string> {
    * Returns a node's status, or rejects if the node does not respond. If this function is provided, a run starts once there is a leader, faults can
    * target leaders, and the report shows which nodes were leader.
    */
-  readonly status?: (node: TestedNode, cluster: ClusterPlan<Options>) => Promise<NodeStatus>;
+  readonly status?: (node: TestedNode, cluster: ClusterInfo<Options>) => Promise<NodeStatus>;
   /** Returns the system's version for the report. Called once, on a single node. */
-  readonly version?: (node: TestedNode, cluster: ClusterPlan<Options>) => Promise<string>;
+  readonly version?: (node: TestedNode, cluster: ClusterInfo<Options>) => Promise<string>;
   /**
    * Selects which files in `/data` are kept with a run. It is matched against paths relative to `/data`. By default, Docker keeps all files and a
    * simulation keeps none.
    */
-  readonly keep?: RegExp;
+  readonly keepFiles?: RegExp;
   /** Patterns for lines of node output that make a run invalid. Common crash messages are recognized without a pattern. */
-  readonly failingLines?: readonly RegExp[];
+  readonly failurePatterns?: readonly RegExp[];
   /** Patterns for lines that look like crash messages but are harmless. */
-  readonly harmlessLines?: readonly RegExp[];
+  readonly ignorePatterns?: readonly RegExp[];
 
   readonly administration?: Administration;
 
@@ -93,10 +93,10 @@ export interface SystemDefinition<Options extends string = string> {
   readonly observer?: SystemObserver;
   readonly tuning?: SystemTuning;
 
-  /** The promised consistency model for each workload, such as `{ append: 'snapshot-isolation' }`. Defaults to the strongest, but for `bank` to `eventual`. */
-  readonly promises?: (options: Readonly<Record<Options, string>>) => Readonly<Record<string, string>>;
+  /** The guaranteed consistency model for each workload, such as `{ append: 'snapshot-isolation' }`. Defaults to the strongest (`eventual` for `bank`). */
+  readonly guarantees?: (options: Readonly<Record<Options, string>>) => Readonly<Record<string, string>>;
   /**
-   * The nemeses that the system promises to survive. A run has no others unless `--nemesis` is given. A name such as `kill` covers all its faults,
+   * The nemeses that the system is expected to survive. A run has no others unless `--nemesis` is given. A name such as `kill` covers all its faults,
    * including the kill of all nodes at once; `kill:target=one` covers only those. Defaults to `partition`, `kill` and `pause`; in a
    * swarm, to every nemesis that the system supports.
    */
@@ -116,7 +116,7 @@ export interface SystemDefinition<Options extends string = string> {
  * after them.
  */
 export interface Dependency
-  extends Pick<SystemDefinition, 'program' | 'image' | 'command' | 'environment' | 'files' | 'keep' | 'simulate'> {
+  extends Pick<SystemDefinition, 'program' | 'image' | 'command' | 'environment' | 'files' | 'keepFiles' | 'simulate'> {
   /** The port on which the nodes reach the program. Required except for docker-compose services. */
   readonly port?: number;
   /** By default, the program is ready when its port accepts connections. */
@@ -129,14 +129,14 @@ export interface Dependency
 }
 
 export type SystemClients<Options extends string = string> = {
-  readonly [Workload in keyof TypedClients]?: OpenClient<TypedClients[Workload], Options>;
-} & { readonly [workload: string]: OpenClient<object, Options> | undefined };
+  readonly [Workload in keyof WorkloadClients]?: ClientFactory<WorkloadClients[Workload], Options>;
+} & { readonly [workload: string]: ClientFactory<object, Options> | undefined };
 
 /** Opens a client for a node. If this function rejects or throws, the client's first operation counts as never sent. */
-export type OpenClient<Typed, Options extends string = string> = (
+export type ClientFactory<Client, Options extends string = string> = (
   node: TestedNode,
-  cluster: ClusterPlan<Options>,
-) => Typed | Promise<Typed>;
+  cluster: ClusterInfo<Options>,
+) => Client | Promise<Client>;
 
 export interface SystemOption {
   readonly summary: string;
@@ -149,14 +149,14 @@ export type ImageSource =
   /** The name of a container image. The container engine pulls the image from a registry if it is not available locally. */
   | string
   /** An image built from Debian packages. */
-  | ({ readonly packages: readonly string[] } & ImageAdditions)
+  | ({ readonly packages: readonly string[] } & ImageSetup)
   /**
    * An image with conda-forge packages, such as `mongodb=4.2.6`, installed in /opt/conda. Old versions of many databases are available on
    * conda-forge. Requires `micromamba` on this machine.
    */
-  | ({ readonly conda: readonly string[] } & ImageAdditions)
+  | ({ readonly conda: readonly string[] } & ImageSetup)
   /** A Debian image with programs of your own. */
-  | (Required<Pick<ImageAdditions, 'files'>> & ImageAdditions)
+  | (Required<Pick<ImageSetup, 'files'>> & ImageSetup)
   /**
    * An image built from a Dockerfile. Paths are relative to the system's module.
    *
@@ -168,7 +168,7 @@ export type ImageSource =
   | {
       readonly dockerfile: string;
       readonly context?: string | Readonly<Record<string, string>>;
-      readonly buildArguments?: Readonly<Record<string, string>>;
+      readonly buildArgs?: Readonly<Record<string, string>>;
     }
   /**
    * Containers already started by docker-compose. Each listed service becomes a node with the same name. After the run, the containers are restored
@@ -176,10 +176,10 @@ export type ImageSource =
    */
   | { readonly compose: string; readonly services: readonly string[] }
   /** A container from `testcontainers` or one of its modules. The harness uses the container's image, command, environment and files. */
-  | { readonly container: (node: PlannedNode, cluster: ClusterPlan) => GenericContainer };
+  | { readonly container: (node: NodeDescriptor, cluster: ClusterInfo) => GenericContainer };
 
 /** The files and commands that complete an image after its packages are installed. */
-export interface ImageAdditions {
+export interface ImageSetup {
   /**
    * Local files and folders to copy, keyed by absolute path in the image, such as `{ '/usr/local/bin/server': './build/server' }`. Local paths are
    * relative to the system's module. Executable bits are kept, and so are symbolic links inside folders.
@@ -191,12 +191,12 @@ export interface ImageAdditions {
 
 export type ComposeProject = Extract<ImageSource, { readonly compose: string }>;
 
-export function isProject(image: SystemDefinition['image']): image is ComposeProject {
+export function isComposeProject(image: SystemDefinition['image']): image is ComposeProject {
   return typeof image === 'object' && 'compose' in image;
 }
 
 /** Returns a system's image for the given options, or undefined if the system runs a `program` in an image built by the harness. */
-export function imageOf({ image }: SystemDefinition, options: ClusterPlan['options']): ImageSource | undefined {
+export function imageOf({ image }: SystemDefinition, options: ClusterInfo['options']): ImageSource | undefined {
   return typeof image === 'function' ? image(options) : image;
 }
 
@@ -205,7 +205,7 @@ export function dependenciesOf({ dependencies = {} }: SystemDefinition): Readonl
   return new Map(isTexts(dependencies) ? dependencies.map((name) => [name, {}]) : Object.entries(dependencies));
 }
 
-/** Whether a dependency promises to survive the faults of a nemesis, such as `kill`. */
+/** Whether a dependency is expected to survive the faults of a nemesis, such as `kill`. */
 export function survives(dependency: Dependency, nemesis: string): boolean {
   return dependency.survives?.includes(nemesis) === true;
 }
@@ -221,31 +221,34 @@ export function programOf(system: SystemDefinition, node: string): SystemDefinit
 }
 
 /** Returns the descriptions of a system's node program and all of its dependencies. */
-function programsOf(system: SystemDefinition): readonly Pick<SystemDefinition, 'program' | 'image' | 'simulate'>[] {
+function allPrograms(system: SystemDefinition): readonly Pick<SystemDefinition, 'program' | 'image' | 'simulate'>[] {
   return [system, ...dependenciesOf(system).values()];
 }
 
 /** Whether a system's nodes and dependencies can run in containers. */
 export function canRunInDocker(system: SystemDefinition): boolean {
-  return isProject(system.image) || programsOf(system).every(({ image, program }) => (image ?? program) !== undefined);
+  return (
+    isComposeProject(system.image) ||
+    allPrograms(system).every(({ image, program }) => (image ?? program) !== undefined)
+  );
 }
 
 /** Whether a system's nodes and dependencies can run in a simulation. */
 export function canBeSimulated(system: SystemDefinition): boolean {
-  return programsOf(system).every(({ simulate, program }) => (simulate ?? program) !== undefined);
+  return allPrograms(system).every(({ simulate, program }) => (simulate ?? program) !== undefined);
 }
 
 /**
- * Returns the sentence that ends an error's remedy by recommending another backend, with a leading space. Returns an empty string if that backend
- * would refuse the system.
+ * Returns a hint to use another backend, with a leading space, for the end of an error's remedy. Returns an empty string if that backend
+ * cannot run the system.
  */
-export function orBackend(backend: 'docker' | 'sim', system: SystemDefinition): string {
+export function suggestBackend(backend: 'docker' | 'sim', system: SystemDefinition): string {
   if (backend === 'sim') return canBeSimulated(system) ? ' Or simulate the system: --backend sim.' : '';
   return canRunInDocker(system) ? ' Or run the system in Docker: --backend docker.' : '';
 }
 
 /** A node before it starts. */
-export interface PlannedNode {
+export interface NodeDescriptor {
   readonly name: string;
   /**
    * The node's IP address, or a host name in simulations. It may change when a simulated node or a docker-compose container is restarted. Nodes can
@@ -259,15 +262,15 @@ export interface PlannedNode {
   readonly address?: string;
 }
 
-export interface ClusterPlan<Options extends string = string> {
+export interface ClusterInfo<Options extends string = string> {
   /** An id that is unique to this run. Use it as a cluster name or join token, so that nodes from different runs cannot join each other. */
   readonly id: string;
-  readonly nodes: readonly PlannedNode[];
+  readonly nodes: readonly NodeDescriptor[];
   /** The programs that the nodes depend on, such as a database. */
-  readonly dependencies: readonly PlannedNode[];
+  readonly dependencies: readonly NodeDescriptor[];
   /** The run's seed, for nodes that need random numbers. */
   readonly seed: number;
-  /** The system's own options, including defaults. */
+  /** The system-specific options, including defaults. */
   readonly options: Readonly<Record<Options, string>>;
 }
 
@@ -284,9 +287,9 @@ export interface SimulatedMachine {
   /** The name of the node. */
   readonly node: string;
   /** The number of times the node has started; 1 on the first start. */
-  readonly start: number;
+  readonly incarnation: number;
   /** The current addresses of all nodes. */
-  readonly cluster: ClusterPlan;
+  readonly cluster: ClusterInfo;
   readonly clock: Clock;
   readonly disk: Disk;
   readonly network: Network;
@@ -310,60 +313,55 @@ export interface SimulatedMachine {
    * Records that the node has reached a named, rarely seen state. A swarm (many random simulations) uses this as coverage feedback: it bases further
    * runs on the options of runs that reached such states. Null if this run is not part of a swarm.
    */
-  readonly reached: ((state: string) => void) | null;
+  readonly onRareState: ((state: string) => void) | null;
   /**
-   * Adds a sentence to the run's warnings. Call it when a limitation of the simulation kept the run from testing something,
+   * Adds a message to the run's warnings. Call it when a limitation of the simulation kept the run from testing something,
    * such as overlapping transactions.
    */
-  readonly notTried: (what: string) => void;
+  readonly warn: (message: string) => void;
   /**
    * Returns a value that outlasts the node's restarts, such as a handle to something on the real machine. The node's first call creates it with
-   * `make`, and `discard` is called when the run ends.
+   * `create`, and `dispose` is called when the run ends.
    */
-  readonly forRun: <Kept>(make: () => Kept, discard: (kept: Kept) => void) => Kept;
+  readonly runScoped: <Resource>(create: () => Resource, dispose: (resource: Resource) => void) => Resource;
   /** Writes the node's trace. `append` accepts whole lines, each with a timestamp from `nowNs`. Null if no trace is needed. */
   readonly trace: { nowNs(): number; append(lines: string): void } | null;
   /**
-   * The object through which the node's program reports to the system's observer. It is the value that `ClusterWatch.started` returned for this node,
+   * The object through which the node's program reports to the system's observer. It is the value that `ClusterMonitor.onNodeStart` returned for this node,
    * or null if no observer is watching the cluster.
    */
-  readonly watch: unknown;
+  readonly nodeObserver: unknown;
   /** Terminates the node's process with an error. */
   readonly exit: (error: Error) => void;
   /**
    * Registers a handler for termination requests, like a SIGTERM handler. The process exits when the handler's promise resolves. Without a handler,
    * the process exits immediately.
    */
-  readonly onTerminate: (end: () => Promise<unknown>) => void;
+  readonly onTerminate: (handler: () => Promise<unknown>) => void;
 }
 
 /** Defines when a system is ready. A function that rejects is retried until it resolves. Durations are in milliseconds. */
 export interface Readiness<Options extends string = string> {
   /** Resolves when the node is ready. Without this function, a node is ready when its port accepts connections. */
-  readonly node?: (node: TestedNode, cluster: ClusterPlan<Options>) => Promise<unknown>;
-  /**
-   * The time limit for a node to start, in milliseconds. Defaults to 60,000. On an overloaded machine, the limit is extended by up to a factor of
-   * ten.
-   */
+  readonly node?: (node: TestedNode, cluster: ClusterInfo<Options>) => Promise<unknown>;
+  /** The time limit for a node to start, in milliseconds. Defaults to 60,000, and is extended up to tenfold on an overloaded machine. */
   readonly nodeTimeoutMs?: number;
   /** Called once all nodes are ready and before the first fault, for example to create tables or to wait for replicas. */
-  readonly cluster?: (nodes: readonly TestedNode[], cluster: ClusterPlan<Options>) => Promise<unknown>;
+  readonly cluster?: (nodes: readonly TestedNode[], cluster: ClusterInfo<Options>) => Promise<unknown>;
   /** The time limit for `cluster`, in milliseconds. Defaults to 60,000. */
   readonly clusterTimeoutMs?: number;
 }
 
 /** A node's self-reported status. */
 export interface NodeStatus {
-  readonly leads: boolean;
+  readonly isLeader: boolean;
   /** The leader that the node follows, if it knows one. */
   readonly leader?: string | null;
   /** The node's term, as in Raft. If two nodes both claim to be leader, the one with the higher term takes precedence. */
   readonly term?: number;
   /** The index of the last log entry. If the cluster fails to recover after the faults, the `no-recovery` anomaly uses this to explain why. */
   readonly lastIndex?: number;
-  /**
-   * The index of the last committed log entry. If the cluster fails to recover after the faults, the `no-recovery` anomaly uses this to explain why.
-   */
+  /** The index of the last committed log entry. Used in the same way as `lastIndex`. */
   readonly commitIndex?: number;
   /**
    * The index of the last log entry covered by a stored snapshot, or 0 if there is no snapshot. In Docker, this is how the harness notices a new
@@ -394,15 +392,15 @@ export interface SystemMember {
 /** Operator commands for a running cluster, used by the `membership`, `transfer` and `upgrade` nemeses. */
 export interface Administration {
   /**
-   * Changes the cluster's membership to `members`. `through` is the node that receives the request: the leader if it is known, otherwise any running
+   * Changes the cluster's membership to `members`. `node` is the node that receives the request: the leader if it is known, otherwise any running
    * node.
    */
   readonly changeMembers?: (
-    through: TestedNode,
-    members: { readonly voters: readonly PlannedNode[]; readonly learners: readonly PlannedNode[] },
-    cluster: ClusterPlan,
+    node: TestedNode,
+    members: { readonly voters: readonly NodeDescriptor[]; readonly learners: readonly NodeDescriptor[] },
+    cluster: ClusterInfo,
   ) => Promise<unknown>;
-  readonly transferLeadership?: (leader: TestedNode, to: PlannedNode, cluster: ClusterPlan) => Promise<unknown>;
+  readonly transferLeadership?: (leader: TestedNode, to: NodeDescriptor, cluster: ClusterInfo) => Promise<unknown>;
   /** The image for a newer version of the system. Nodes are restarted with this image one at a time, and keep their files in `/data`. Docker only. */
   readonly upgradeTo?: ImageSource;
 }

@@ -10,7 +10,7 @@ import type { SystemDefinition } from './definition.ts';
  * To prevent that, a system's functions and clients run in this async context, which holds a handler for their uncaught errors. Uncaught errors from
  * outside the context still end the run.
  */
-const context = new AsyncLocalStorage<{ readonly node: string; raised(error: unknown): void } | undefined>();
+const context = new AsyncLocalStorage<{ readonly node: string; onError(error: unknown): void } | undefined>();
 addNodeLocator(() => {
   const node = context.getStore()?.node;
   return node ? `the client of ${node}` : undefined;
@@ -18,38 +18,38 @@ addNodeLocator(() => {
 let isListening = false;
 
 /** Runs `call` and attributes any database driver errors it causes to `node`. `node` is empty if the call applies to all nodes. */
-type Within = <Result>(node: string, call: () => Result) => Result;
+type RunForNode = <Result>(node: string, call: () => Result) => Result;
 
-/** Returns a copy of the system in which uncaught database driver errors are passed to `raised` instead of terminating the process. */
+/** Returns a copy of the system in which uncaught database driver errors are passed to `onError` instead of terminating the process. */
 export function withDriverErrors(
   system: SystemDefinition,
-  raised: (error: DriverErrorValue) => void,
+  onError: (error: DriverErrorValue) => void,
 ): SystemDefinition {
-  if (!isListening) process.on('uncaughtException', passOn);
+  if (!isListening) process.on('uncaughtException', onUncaughtException);
   isListening = true;
-  const within: Within = (node, call) =>
-    context.run({ node, raised: (error) => raised({ node, ...codeAndMessage(error) }) }, call);
+  const runForNode: RunForNode = (node, call) =>
+    context.run({ node, onError: (error) => onError({ node, ...codeAndMessage(error) }) }, call);
   const clients = Object.entries(system.clients).map(([workload, open]) => [
     workload,
     async (...[node, cluster]: Parameters<NonNullable<typeof open>>) =>
-      clientWithin(await within(node.name, async () => open?.(node, cluster) ?? {}), node.name, within),
+      wrapClient(await runForNode(node.name, async () => open?.(node, cluster) ?? {}), node.name, runForNode),
   ]);
-  return { ...functionsWithin(system, within), clients: Object.fromEntries(clients) };
+  return { ...wrapFunctions(system, runForNode), clients: Object.fromEntries(clients) };
 }
 
 /** Runs harness code that was called by a driver. Uncaught errors in that code are not attributed to the driver. */
-export function outsideOfDrivers(call: () => void): void {
+export function runOutsideDrivers(call: () => void): void {
   context.run(undefined, call);
 }
 
 /** Whether the current uncaught exception came from a driver. */
-export function isOfDriver(): boolean {
+export function isDriverError(): boolean {
   return context.getStore() !== undefined;
 }
 
-function passOn(error: unknown): void {
-  const raised = context.getStore()?.raised;
-  if (raised !== undefined) raised(error);
+function onUncaughtException(error: unknown): void {
+  const onError = context.getStore()?.onError;
+  if (onError !== undefined) onError(error);
   // Terminate the process, as Node.js would without this listener.
   else if (process.listenerCount('uncaughtException') === 1) throw error;
 }
@@ -58,27 +58,27 @@ function passOn(error: unknown): void {
  * Returns a copy of a definition in which every function, including nested ones, attributes its uncaught driver errors to a node. The node is taken
  * from the function's first argument. If that argument is a list of nodes, the errors are attributed to no particular node.
  */
-function functionsWithin<Part extends object>(part: Part, within: Within): Part {
-  const entries = Object.entries(part).map(([name, value]: [string, unknown]) => {
+function wrapFunctions<T extends object>(object: T, runForNode: RunForNode): T {
+  const entries = Object.entries(object).map(([name, value]: [string, unknown]) => {
     if (typeof value === 'function') {
       return [
         name,
-        (...given: readonly unknown[]) =>
-          within((given[0] as { readonly name?: string } | undefined)?.name ?? '', () => value(...given)),
+        (...args: readonly unknown[]) =>
+          runForNode((args[0] as { readonly name?: string } | undefined)?.name ?? '', () => value(...args)),
       ];
     }
     const isPlain = typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype;
-    return [name, isPlain ? functionsWithin(value, within) : value];
+    return [name, isPlain ? wrapFunctions(value, runForNode) : value];
   });
-  return Object.fromEntries(entries) as Part;
+  return Object.fromEntries(entries) as T;
 }
 
-function clientWithin<Client extends object>(client: Client, node: string, within: Within): Client {
+function wrapClient<Client extends object>(client: Client, node: string, runForNode: RunForNode): Client {
   return new Proxy(client, {
     get: (target, name) => {
       const member: unknown = Reflect.get(target, name, target);
       if (typeof member !== 'function') return member;
-      return (...given: readonly unknown[]) => within(node, () => Reflect.apply(member, target, given));
+      return (...args: readonly unknown[]) => runForNode(node, () => Reflect.apply(member, target, args));
     },
   });
 }

@@ -7,63 +7,63 @@ import { callStack, isUserCode } from '../base/subprocess/call-stack.ts';
  */
 export type StoredEnvironment = Readonly<Record<string, string | null | true>>;
 
-const real = process.env;
-const read = new Map<string, string | undefined>();
+const realEnv = process.env;
+const accessed = new Map<string, string | undefined>();
 let restored: StoredEnvironment = {};
 
-/** The variables that describe the machine, or make it execute code. A run's folder is untrusted, so it does not decide them. */
-const ofMachine = /^(PATH|HOME|PWD|TMPDIR|SHELL|BASH_ENV|ENV|NODE_(?!ENV$).*|(LD|DYLD|JITI|npm)_.*)$/;
+/** Variables that describe the machine or can execute code. They are never restored, because a run's folder is untrusted. */
+const machineVariable = /^(PATH|HOME|PWD|TMPDIR|SHELL|BASH_ENV|ENV|NODE_(?!ENV$).*|(LD|DYLD|JITI|npm)_.*)$/;
 const secretName =
   /secret|token|pass|pwd|key|cred|auth|private|cert|session|cookie|salt|sign|dsn|(^|_)(pw|pin|sk)($|_)/i;
 /** Short words, numbers, paths and URLs without a user or a query. */
 const plainValue = /^(?!.*\w{16})[\w .,:/=+-]{0,48}$/;
 
-function variable(name: string): string | undefined {
-  const stored = Object.hasOwn(restored, name) && !ofMachine.test(name) ? restored[name] : true;
-  return stored === true ? real[name] : (stored ?? undefined);
+function variableValue(name: string): string | undefined {
+  const stored = Object.hasOwn(restored, name) && !machineVariable.test(name) ? restored[name] : true;
+  return stored === true ? realEnv[name] : (stored ?? undefined);
 }
 
 function readVariable(name: string): string | undefined {
-  const value = variable(name);
-  if (!read.has(name) && !ofMachine.test(name)) read.set(name, value);
+  const value = variableValue(name);
+  if (!accessed.has(name) && !machineVariable.test(name)) accessed.set(name, value);
   return value;
 }
 
 /**
  * Creates a `process.env` that records what user code reads, and shows it the variables of a restored run. The harness and Node.js see the real
- * ones. Assignments go to `own`.
+ * ones. Assignments go to `target`.
  */
-export function moduleEnvironment(own: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
+export function moduleEnvironment(target: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
   const lookUp = (name: string | symbol, trap: (...args: never[]) => unknown): unknown => {
-    const isVariable = typeof name === 'string' && !(name in (own === real ? Object.prototype : own));
-    return isVariable && (own !== real || isUserCode(callStack(trap, 3)[0]))
+    const isVariable = typeof name === 'string' && !(name in (target === realEnv ? Object.prototype : target));
+    return isVariable && (target !== realEnv || isUserCode(callStack(trap, 3)[0]))
       ? readVariable(name)
-      : Reflect.get(own, name);
+      : Reflect.get(target, name);
   };
   const get = (_: unknown, name: string | symbol): unknown => lookUp(name, get);
   const has = (_: unknown, name: string | symbol): boolean => lookUp(name, has) !== undefined;
-  return new Proxy<NodeJS.ProcessEnv>(own, {
+  return new Proxy<NodeJS.ProcessEnv>(target, {
     get,
-    set: (_, name, value) => Reflect.set(own, name, String(value)),
+    set: (_, name, value) => Reflect.set(target, name, String(value)),
     has,
-    ownKeys: () => Object.keys({ ...real, ...restored, ...own }),
+    ownKeys: () => Object.keys({ ...realEnv, ...restored, ...target }),
     getOwnPropertyDescriptor: (_, name) => {
       // Listing the names, as the package `debug` does, does not count as reading them.
-      const value = own[String(name)] ?? variable(String(name));
+      const value = target[String(name)] ?? variableValue(String(name));
       return typeof value === 'string' ? { value, writable: true, enumerable: true, configurable: true } : undefined;
     },
   });
 }
 
-/** Begins a new record of the variables that user code reads, also outside of simulations. */
+/** Starts recording the environment variables that user code reads, even outside simulations. */
 export function recordEnvironment(): void {
-  read.clear();
-  if (process.env === real) process.env = moduleEnvironment(real);
+  accessed.clear();
+  if (process.env === realEnv) process.env = moduleEnvironment(realEnv);
 }
 
 /** The variables that were read so far, without possible secrets. */
 export function recordedEnvironment(): StoredEnvironment {
-  const entries = [...read].map(([name, value]) => {
+  const entries = [...accessed].map(([name, value]) => {
     if (value === undefined) return [name, null] as const;
     return [name, secretName.test(name) || !plainValue.test(value) ? true : value] as const;
   });
@@ -75,8 +75,8 @@ export function restoreEnvironment(stored: StoredEnvironment): readonly string[]
   restored = stored;
   return Object.entries(stored).flatMap(([name, value]) => {
     if (value !== true)
-      return (real[name] ?? null) === value ? [] : [`as in the run, ${name} is ${value ?? 'not set'}`];
-    return name in real
+      return (realEnv[name] ?? null) === value ? [] : [`restored from the run: ${name} is ${value ?? 'not set'}`];
+    return name in realEnv
       ? []
       : [`warning: the run read ${name}, which may be a secret and was not stored. Set it again`];
   });

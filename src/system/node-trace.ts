@@ -3,14 +3,14 @@ export interface NodeTrace {
   readonly node: string;
   readonly lines: number;
   /** The number of lines that could not be parsed, for example because the node was killed while writing. */
-  readonly badLines: number;
+  readonly malformedLines: number;
   /** The time after which the trace is incomplete because it grew too long. Null if the trace is complete. */
-  readonly cutAt: number | null;
+  readonly truncatedAt: number | null;
   readonly boots: readonly Boot[];
   readonly roles: readonly RoleChange[];
   /** The commit index over time. Some values are omitted, but every decrease is kept. */
   readonly commits: readonly CommitPoint[];
-  readonly silences: readonly Silence[];
+  readonly gaps: readonly TraceGap[];
   readonly milestones: readonly Milestone[];
   readonly sent: number;
   readonly received: number;
@@ -43,14 +43,14 @@ export interface Milestone {
   readonly time: number;
   readonly kind: 'snapshot' | 'installed' | 'members';
   /** For a snapshot, the index of its last entry. For a membership change, the members. */
-  readonly what: string;
+  readonly detail: string;
 }
 
 /**
  * A period with no trace lines. The node may have been stopped or paused. If the trace does not record messages, the node may also just have been
  * idle.
  */
-export interface Silence {
+export interface TraceGap {
   readonly from: number;
   readonly to: number;
   readonly restarted: boolean;

@@ -1,8 +1,8 @@
 import type { Clock } from '../base/ports/clock.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
 import type { Pair } from '../history/operation.ts';
+import type { AnomalyFocus, ExplanationStep } from './explanation.ts';
 import type { NodeTrace } from './node-trace.ts';
-import type { Focus, StoryStep } from './story.ts';
 import type { SystemOptions } from './tuning.ts';
 
 /**
@@ -11,21 +11,21 @@ import type { SystemOptions } from './tuning.ts';
  */
 export interface SystemObserver {
   /**
-   * Watches the nodes of one simulated cluster. Calls `onBroken` once for each protocol rule that the nodes violate. Calls `onStep` when a node does
+   * Watches the nodes of one simulated cluster. Calls `onViolation` once for each protocol rule that the nodes violate. Calls `onStep` when a node does
    * something that a fault can be timed to, such as starting an election or storing a snapshot.
    */
-  readonly watch?: (
-    onBroken: (broken: RuleViolation) => void,
-    onStep: (step: TakenStep) => void,
-    cluster: WatchedCluster,
-  ) => ClusterWatch;
+  readonly createMonitor?: (
+    onViolation: (violation: RuleViolation) => void,
+    onStep: (step: TriggerStep) => void,
+    cluster: MonitorContext,
+  ) => ClusterMonitor;
   /**
    * The names of rarely reached states in which bugs are likely to hide. A swarm (many random simulations) uses them as coverage feedback: it bases
    * further runs on the options of runs that reached such a state.
    */
   readonly rareStates?: readonly string[];
-  /** Flips bits in a simulated node's data, for the `disk:fault=flip` nemesis. */
-  readonly damage?: DamageObserver;
+  /** Flips bits in a simulated node's data, for the `disk:fault=bitflip` nemesis. */
+  readonly corruption?: CorruptionObserver;
   /**
    * Whether every other node has recorded this node's identity, and so recognizes it at a new address. Until then, `restart:addresses=new` keeps its
    * address. `disks` maps each node's name to its disk.
@@ -37,22 +37,22 @@ export interface SystemObserver {
 
 /**
  * Steps that can trigger a fault:
- * - `candidacy`: the node stands for election.
+ * - `candidacy`: the node starts an election.
  * - `snapshot`: the node has stored a snapshot of its own state.
  * - `catch-up`: the node sends a snapshot to a node that lags far behind, receives part of a snapshot, or resumes from one.
  * - `start`: the node's process starts.
- * - `change`: the node learns of a membership change in progress.
+ * - `config-change`: the node learns of a membership change in progress.
  */
-export const stepKinds = ['candidacy', 'snapshot', 'catch-up', 'start', 'change'] as const;
+export const stepKinds = ['candidacy', 'snapshot', 'catch-up', 'start', 'config-change'] as const;
 export type StepKind = (typeof stepKinds)[number];
 
-export interface TakenStep {
+export interface TriggerStep {
   readonly kind: StepKind;
   readonly node: string;
 }
 
 /** Facts about a cluster that only the simulator knows. */
-export interface WatchedCluster {
+export interface MonitorContext {
   readonly options: SystemOptions;
   /** The true time in milliseconds since the start of the run. */
   readonly nowMs: () => number;
@@ -66,28 +66,33 @@ export interface ActiveFaults {
   readonly links: readonly { readonly from: string; readonly to: string }[];
 }
 
-export interface ClusterWatch {
+export interface ClusterMonitor {
   /** Called whenever a fault begins or ends. */
-  faultsChanged?(faults: ActiveFaults): void;
-  /** Called with a node's clock and disk when the node starts. The return value is passed to the node's program as `SimulatedMachine.watch`. */
-  started(node: string, clock: Clock, disk: StoredFiles): unknown;
+  onFaultsChanged?(faults: ActiveFaults): void;
+  /** Called with a node's clock and disk when the node starts. The return value is passed to the node's program as `SimulatedMachine.createMonitor`. */
+  onNodeStart(node: string, clock: Clock, disk: StoredFiles): unknown;
   /** Returns the leader among these nodes, or null if there is none. */
-  leaderAmong(nodes: readonly string[]): string | null;
+  findLeader(nodes: readonly string[]): string | null;
   /** The rare states that the nodes have reached so far. `disks` are the disks of all nodes. */
   reachedStates(disks: readonly StoredFiles[]): readonly string[];
 }
 
-export interface DamageObserver {
+export interface CorruptionObserver {
   /**
-   * Chooses the byte to corrupt in a node's data. `share` is the byte's relative position, from 0 to 1. Returns null if there is no data to corrupt.
+   * Chooses the byte to corrupt in a node's data. `fraction` is the byte's relative position, from 0 to 1. Returns null if there is no data to corrupt.
    */
-  placeIn(files: StoredFiles, share: number): { readonly path: string; readonly byte: number } | null;
+  chooseByte(files: StoredFiles, fraction: number): { readonly path: string; readonly byte: number } | null;
   /**
-   * Whether the error that terminated a node is the expected reaction to injected bit flips, rather than a bug. `met` lists the flips that the node
-   * may have read. `now` lists the flips that are still present in its files.
+   * Whether the error that terminated a node is the expected reaction to injected bit flips, rather than a bug. `readFlips` lists the flips that the node
+   * may have read. `currentFlips` lists the flips that are still present in its files.
    */
-  explains(error: Error, met: readonly FlippedBit[], now: readonly FlippedBit[], files: StoredFiles): boolean;
-  /** Whether the error only says that a shutdown has stopped waiting for the disk. That is no bug while a fault slows the disk. */
+  isExpectedError(
+    error: Error,
+    readFlips: readonly FlippedBit[],
+    currentFlips: readonly FlippedBit[],
+    files: StoredFiles,
+  ): boolean;
+  /** Whether the error only says that a shutdown has stopped waiting for the disk. That is not a bug while a fault slows the disk. */
   isDiskTimeout?(error: Error): boolean;
 }
 
@@ -108,18 +113,18 @@ export interface FlippedBit {
 export interface TraceObserver {
   /** Parses a trace line. Returns null if the line is malformed. */
   parse(line: string): TracedEvent | null;
-  /** Checks all nodes' traces for protocol rule violations. Calls `onBroken` once for each violated rule. */
-  check?(onBroken: (broken: RuleViolation) => void): TraceCheck;
+  /** Checks all nodes' traces for protocol rule violations. Calls `onViolation` once for each violated rule. */
+  check?(onViolation: (violation: RuleViolation) => void): TraceChecker;
   /** Summarizes a node's trace for that node's lane in the report. */
-  summarize?(node: string): TraceSummary;
+  summarize?(node: string): TraceSummarizer;
   /** Explains an anomaly in terms of the nodes' actions. `isExact` is true if all times come from a single clock, as in a simulation. */
   explain(
-    focus: Focus,
+    focus: AnomalyFocus,
     nodes: readonly string[],
     isExact: boolean,
-    tell: (step: StoryStep) => void,
+    emit: (step: ExplanationStep) => void,
     options: SystemOptions,
-  ): TraceStory;
+  ): TraceExplainer;
 }
 
 /** A trace line. The harness needs only its time, in nanoseconds on the node's own clock. */
@@ -128,30 +133,30 @@ export interface TracedEvent {
 }
 
 /** Checks a run's traces for protocol rule violations. It receives the lines from all nodes in chronological order. */
-export interface TraceCheck {
-  take(event: TracedEvent): void;
-  /** Called when a node's trace has a gap, either because a line is malformed or because lines were omitted (`isLeftOut`). */
-  missed(node: string, isLeftOut: boolean): void;
+export interface TraceChecker {
+  addEvent(event: TracedEvent): void;
+  /** Called when a node's trace has a gap, either because a line is malformed or because lines were omitted (`isOmitted`). */
+  markGap(node: string, isOmitted: boolean): void;
   /** The names of the nodes whose traces have gaps. */
-  readonly incomplete: Iterable<string>;
+  readonly incompleteNodes: Iterable<string>;
 }
 
 /** Summarizes one node's trace. It receives the lines in order. */
-export interface TraceSummary {
+export interface TraceSummarizer {
   addLine(line: string): void;
   /** Called if the rest of the trace is skipped because it is too long. */
-  markCut(): void;
+  markTruncated(): void;
   finish(): NodeTrace;
 }
 
 /** Explains an anomaly. It receives the trace lines from all nodes and the responses to clients, in chronological order. */
-export interface TraceStory {
-  take(timeNs: number, event: TracedEvent): void;
+export interface TraceExplainer {
+  addEvent(timeNs: number, event: TracedEvent): void;
   /**
-   * Checks a successful response to a client against the nodes' state at that moment. If they conflict, returns a clause to append to the story's
-   * sentence about the response, such as `, although only n1 has entry 7 on disk`. Otherwise, returns an empty string.
+   * Checks a successful response to a client against the nodes' state at that moment. If they conflict, returns a clause to append to the
+   * description of the response, such as `, although only n1 has entry 7 on disk`. Otherwise, returns an empty string.
    */
-  objectionTo(answered: Pair): string;
-  /** Adds the steps that are only known at the end of the story, such as messages that never arrived. */
+  describeConflict(operation: Pair): string;
+  /** Adds the steps that are only known at the end of the explanation, such as messages that never arrived. */
   finish(nowNs: number): void;
 }

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { askedDefinition } from './asked-definition.ts';
-import type { ClusterPlan, PlannedNode, SystemDefinition } from './definition.ts';
+import type { ClusterInfo, NodeDescriptor, SystemDefinition } from './definition.ts';
+import { resolveNodeField } from './node-config.ts';
 
 /**
  * Returns the environment variables that a node gets in addition to its machine's defaults. Every way of running a system's `program` uses this
@@ -9,13 +9,13 @@ import type { ClusterPlan, PlannedNode, SystemDefinition } from './definition.ts
  */
 export function programEnvironment(
   system: SystemDefinition,
-  node: PlannedNode,
-  cluster: ClusterPlan,
+  node: NodeDescriptor,
+  cluster: ClusterInfo,
 ): Readonly<Record<string, string>> {
-  const own = askedDefinition(system, 'environment', node, cluster);
-  if (system.program === undefined) return own ?? {};
+  const overrides = resolveNodeField(system, 'environment', node, cluster);
+  if (system.program === undefined) return overrides ?? {};
   const names = cluster.nodes.map(({ name }) => name);
-  return { PORT: String(system.port), NODE_NAME: node.name, NODES: names.join(','), ...own };
+  return { PORT: String(system.port), NODE_NAME: node.name, NODES: names.join(','), ...overrides };
 }
 
 /**
@@ -23,9 +23,9 @@ export function programEnvironment(
  * own folder if there is none.
  */
 export function programFolder(program: string): string {
-  const own = dirname(program);
-  for (let folder = own; ; folder = dirname(folder)) {
+  const parent = dirname(program);
+  for (let folder = parent; ; folder = dirname(folder)) {
     if (existsSync(join(folder, 'package.json'))) return folder;
-    if (folder === dirname(folder)) return own;
+    if (folder === dirname(folder)) return parent;
   }
 }

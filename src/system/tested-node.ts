@@ -6,34 +6,34 @@ import type { Operation } from '../history/operation.ts';
 /** A node in a running cluster, as passed to a system's functions and clients. */
 export class TestedNode {
   readonly name: string;
-  readonly #ports: NodeAccess;
+  readonly #access: NodeAccess;
   readonly #timeoutMs: number;
   readonly #requests: LoggedRequest[] | undefined;
 
   /** `timeoutMs` is the time limit for responses to `get` and `post`. Each such request is appended to `requests`. */
-  constructor(name: string, ports: NodeAccess, timeoutMs: number, requests?: LoggedRequest[]) {
+  constructor(name: string, access: NodeAccess, timeoutMs: number, requests?: LoggedRequest[]) {
     this.name = name;
-    this.#ports = ports;
+    this.#access = access;
     this.#timeoutMs = timeoutMs;
     this.#requests = requests;
   }
 
-  /** The host name or IP address that clients connect to. Other nodes use `PlannedNode.host` instead. */
+  /** The host name or IP address that clients connect to. Other nodes use `NodeDescriptor.host` instead. */
   get host(): string {
-    return this.#ports.clientAddress(this.name).host;
+    return this.#access.clientAddress(this.name).host;
   }
 
   /** The port that clients connect to. It maps to the port in the system's definition, but may have a different number. */
   get port(): number {
-    return this.#ports.clientAddress(this.name).port;
+    return this.#access.clientAddress(this.name).port;
   }
 
   /**
    * Resolves to the address at which clients can reach another port on `node`, which defaults to this node. Drivers need this when a server redirects
    * them to another node, because the address that the server advertises may be unreachable.
    */
-  reach(port: number, node = this.name): Promise<Address> {
-    return this.#ports.reach(node, port);
+  mappedAddress(port: number, node = this.name): Promise<Address> {
+    return this.#access.reach(node, port);
   }
 
   /** Sends an HTTP GET request. Resolves and rejects like `post`. */
@@ -51,14 +51,14 @@ export class TestedNode {
 
   /** Creates a promise, like `new Promise`. In a simulation, virtual time does not advance until the code awaiting the promise has run. */
   promise<Value>(executor: (resolve: (value: Value) => void) => void): Promise<Value> {
-    return this.#ports.clock.promise(executor);
+    return this.#access.clock.promise(executor);
   }
 
   async #request<Body>(request: ApiRequest): Promise<Body> {
     const logged: LoggedRequest = { outcome: 'unknown' };
     this.#requests?.push(logged);
     const outcome = await this.promise<Outcome<ApiResponse>>((resolve) =>
-      this.#ports.call(this.name, request, this.#timeoutMs, resolve),
+      this.#access.call(this.name, request, this.#timeoutMs, resolve),
     );
     if (!outcome.ok) {
       const { code, message } = outcome.error;
@@ -140,7 +140,7 @@ export function isRefused(error: unknown): error is Refused {
 }
 
 /** The error code used when an external client program has exited. Everything the client held, such as locks, is lost. */
-export const programEnded = 'client-ended';
+export const clientExitedCode = 'client-ended';
 
 /** The nodes for which an external client program is still starting. Timeouts during startup are not blamed on the system under test. */
-export const startingPrograms = new WeakSet<TestedNode>();
+export const startingClients = new WeakSet<TestedNode>();

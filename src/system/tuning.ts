@@ -6,7 +6,7 @@ export type SystemOptions = Readonly<Record<string, string>>;
 
 /** Adapts the harness to a system whose internals are known. Every part is optional. Functions receive the system's options, with their defaults. */
 export interface SystemTuning {
-  /** The defaults of single runs. A system that has them gets no default plans. */
+  /** Defaults for single runs. If set, they replace the default test plans. */
   readonly defaults?: {
     readonly opTimeoutMs: number;
     readonly recoveryTimeoutMs: number;
@@ -30,8 +30,8 @@ export interface SystemTuning {
   readonly swarm?: SwarmTuning;
   /** Simplifications to try while shrinking. Each group lists alternative changes of the options, the simplest first. */
   readonly simplify?: (options: SystemOptions) => readonly (readonly SystemOptions[])[];
-  /** Further default tests of `raft-chaos nightly`. */
-  readonly nightlyTests?: (options: SystemOptions) => readonly TunedTest[];
+  /** Additional default tests for `raft-chaos nightly`. */
+  readonly nightlyTests?: (options: SystemOptions) => readonly ExtraNightlyTest[];
 }
 
 export interface ElectionTiming {
@@ -59,15 +59,15 @@ export interface BugPreset {
 
 /** Chooses a system's options for the runs of a swarm. Options that the user gave take precedence. */
 export interface SwarmTuning {
-  /** A workload that a tenth of the runs get, because no other reaches some of the system's states. */
+  /** A workload used in a tenth of the runs, because no other workload reaches some of the system's states. */
   readonly favoredWorkload?: string;
   /** Chooses the options that `timing` depends on. The harness chooses latencies that suit them. `options` has only those that the user gave. */
-  readonly drawTiming: (random: Random, options: SystemOptions) => SystemOptions;
-  readonly drawOptions: (random: Random, run: SwarmLoad) => SystemOptions;
+  readonly randomTiming: (random: Random, options: SystemOptions) => SystemOptions;
+  readonly randomOptions: (random: Random, run: SwarmRunInfo) => SystemOptions;
 }
 
-/** The load and the faults of a run in a swarm. */
-export interface SwarmLoad {
+/** The workload and faults of one run in a swarm. */
+export interface SwarmRunInfo {
   readonly bug: string | null;
   readonly workload: string;
   readonly nemeses: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];
@@ -76,7 +76,7 @@ export interface SwarmLoad {
   readonly inFlight: number;
 }
 
-export interface TunedTest {
+export interface ExtraNightlyTest {
   readonly backend: 'docker' | 'sim';
   readonly workload?: string;
   readonly nemesis?: string;

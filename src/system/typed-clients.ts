@@ -4,7 +4,7 @@ import type { Scalar } from '../base/value-checks.ts';
  * The client type that each workload uses. Every client in a run opens one such typed client and closes it when done. A method throws `Refused` if
  * the operation definitely had no effect. After any other error, the operation's outcome is unknown.
  */
-export interface TypedClients {
+export interface WorkloadClients {
   readonly broadcast: BroadcastClient;
   readonly sessions: SessionClient;
   readonly register: RegisterClient;
@@ -36,11 +36,11 @@ export interface SessionClient extends BroadcastClient {
   /** Resolves to the name of a new session, which clients of any node may use. */
   openSession(): Promise<string | number>;
   /**
-   * Like `broadcast`, but within a session. `number` is the message's one-based sequence number in the session. If the outcome is unknown, the
+   * Like `broadcast`, but within a session. `sequence` is the message's one-based sequence number in the session. If the outcome is unknown, the
    * message is resent with the same number, possibly through another node. At most three messages per session are in flight. Messages numbered up to
    * `acknowledged` are never resent.
    */
-  send(message: string, session: string | number, number: number, acknowledged: number): Promise<number>;
+  send(message: string, session: string | number, sequence: number, acknowledged: number): Promise<number>;
 }
 
 /** Linearizable registers, addressed by key. A register that has never been written holds null. */

@@ -5,11 +5,11 @@ import type { OperationError } from '../history/operation.ts';
 export const clientBugCode = 'client-bug';
 
 /** Describes a programming error in a client, with its source line. Returns null for any other error, such as one of a driver or of `fetch`. */
-export function clientBugOf(thrown: unknown): OperationError | null {
+export function detectClientBug(thrown: unknown): OperationError | null {
   const { name, message = '', stack = '' } = (thrown ?? {}) as Partial<Error>;
   if (name !== 'ReferenceError' && name !== 'TypeError') return null;
   const [location] = parseStack(stack);
-  // The workload itself calls the method that a client lacks.
+  // The workload itself calls the method that is missing from the client.
   if (!isUserCode(location)) return / is not a function$/.test(message) ? { code: clientBugCode, message } : null;
   if (location === undefined || location.includes('node_modules')) return null;
   // Without folders and column, the history is the same on every machine.
@@ -19,8 +19,8 @@ export function clientBugOf(thrown: unknown): OperationError | null {
 /** A TypeError may follow from an odd response under a fault. It counts as a bug once an operation has thrown this many without ever succeeding. */
 const maxTypeErrors = 5;
 
-/** Returns a function that takes every completion of a run, and returns whether it shows that the client is wrong. */
-export function watchClientBugs(): (f: string, isOk: boolean, error: OperationError | undefined) => boolean {
+/** Returns a function that takes every completion of a run, and returns whether it reveals a bug in the client. */
+export function clientBugDetector(): (f: string, isOk: boolean, error: OperationError | undefined) => boolean {
   const errors = new Map<string, number>();
   return (f, isOk, error) => {
     if (isOk) errors.set(f, Number.NEGATIVE_INFINITY);

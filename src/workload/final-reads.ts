@@ -2,7 +2,7 @@ import { type Clock, type Deadline, sleep } from '../base/ports/clock.ts';
 import type { Invocation } from '../system/tested-node.ts';
 import type { FinalRead, Perform, WorkloadRun } from './workload.ts';
 
-const pauseMs = 100;
+const retryDelayMs = 100;
 
 /** Finishes the workload after all faults are healed. Calls `settle`, then retries each final read until it succeeds or the deadline passes. */
 export async function finishWorkload(
@@ -19,14 +19,14 @@ export async function finishWorkload(
 /** Retries each read until it succeeds or the deadline passes. Resolves to whether all succeeded. */
 export async function readAll(reads: readonly FinalRead[], clock: Clock, perform: Perform, deadline: Deadline) {
   // Failed reads are retried only after all other reads have been attempted.
-  for (let left = reads; left.length > 0; await sleep(clock, pauseMs)) {
+  for (let remaining = reads; remaining.length > 0; await sleep(clock, retryDelayMs)) {
     const failed: FinalRead[] = [];
-    for (const read of left) {
+    for (const read of remaining) {
       if (deadline.isExpired()) return false;
       const { type } = await perform(read.node, read.invocation);
       if (type !== 'ok') failed.push(read);
     }
-    left = failed;
+    remaining = failed;
   }
   return true;
 }

@@ -5,56 +5,53 @@ import type { IdleClient, OperationGenerator } from './workload.ts';
 
 /** Picks a generator at random by weight: `mix([4, add], [1, read])` adds four times as often as it reads. */
 export function mix(
-  ...parts: readonly (readonly [weight: number, generator: OperationGenerator])[]
+  ...choices: readonly (readonly [weight: number, generator: OperationGenerator])[]
 ): OperationGenerator {
-  let left = parts;
+  let remaining = choices;
   return (client) => {
-    while (left.length > 0) {
-      const part = drawnOf(left, client);
-      const drawn = part[1](client);
-      if (drawn === 'later') return firstOf(without(left, part), client);
-      if (drawn !== 'over') return drawn;
-      left = without(left, part);
+    while (remaining.length > 0) {
+      const choice = pickWeighted(remaining, client);
+      const result = choice[1](client);
+      if (result !== 'pending' && result !== 'done') return result;
+      const others = remaining.filter((other) => other !== choice);
+      if (result === 'pending') return firstAvailable(others, client);
+      remaining = others;
     }
-    return 'over';
+    return 'done';
   };
 }
 
-type Part = readonly [weight: number, generator: OperationGenerator];
+type Weighted = readonly [weight: number, generator: OperationGenerator];
 
-function drawnOf(parts: readonly Part[], { random }: IdleClient): Part {
-  const total = parts.reduce((sum, [weight]) => sum + weight, 0);
-  const at = random.fraction();
+function pickWeighted(choices: readonly Weighted[], { random }: IdleClient): Weighted {
+  const total = choices.reduce((sum, [weight]) => sum + weight, 0);
+  const threshold = random.fraction();
   let sum = 0;
-  const drawn = parts.find(([weight]) => {
+  const picked = choices.find(([weight]) => {
     sum += weight;
-    return at < sum / total;
+    return threshold < sum / total;
   });
-  const last = parts.at(-1);
+  const last = choices.at(-1);
   assert(last !== undefined, 'a mix has parts');
-  return drawn ?? last;
+  return picked ?? last;
 }
 
-function without(parts: readonly Part[], gone: Part): readonly Part[] {
-  return parts.filter((part) => part !== gone);
-}
-
-function firstOf(parts: readonly Part[], client: IdleClient): ReturnType<OperationGenerator> {
-  for (const [, generator] of parts) {
-    const drawn = generator(client);
-    if (typeof drawn === 'object') return drawn;
+function firstAvailable(choices: readonly Weighted[], client: IdleClient): ReturnType<OperationGenerator> {
+  for (const [, generator] of choices) {
+    const result = generator(client);
+    if (typeof result === 'object') return result;
   }
-  return 'later';
+  return 'pending';
 }
 
 /** Ends the generator after the given number of operations. */
 export function limit(operations: number, generator: OperationGenerator): OperationGenerator {
-  let left = operations;
+  let remaining = operations;
   return (client) => {
-    if (left === 0) return 'over';
-    const drawn = generator(client);
-    if (typeof drawn === 'object') left--;
-    return drawn;
+    if (remaining === 0) return 'done';
+    const result = generator(client);
+    if (typeof result === 'object') remaining--;
+    return result;
   };
 }
 
@@ -63,7 +60,7 @@ export function timeLimit(durationMs: number, generator: OperationGenerator): Op
   let endMs: number | null = null;
   return (client) => {
     endMs ??= client.elapsedMs + durationMs;
-    return client.elapsedMs < endMs ? generator(client) : 'over';
+    return client.elapsedMs < endMs ? generator(client) : 'done';
   };
 }
 
@@ -73,27 +70,27 @@ export function stagger(meanMs: number, generator: OperationGenerator): Operatio
   return (client) => {
     const { elapsedMs, random } = client;
     nextMs ??= elapsedMs;
-    if (elapsedMs < nextMs) return 'later';
-    const drawn = generator(client);
+    if (elapsedMs < nextMs) return 'pending';
+    const result = generator(client);
     // Add the interval to the time at which this operation was due, not to the current time. Calls arrive slightly late, so the rate would otherwise
     // be too low. Never schedule in the past, though, or a pause in the load would be followed by a burst.
-    if (typeof drawn === 'object') nextMs = Math.max(nextMs + 2 * meanMs * random.fraction(), elapsedMs);
-    return drawn;
+    if (typeof result === 'object') nextMs = Math.max(nextMs + 2 * meanMs * random.fraction(), elapsedMs);
+    return result;
   };
 }
 
 /** Runs generators in sequence. Each starts once the previous one has ended and all of its operations have completed. */
 export function phases(...generators: readonly OperationGenerator[]): OperationGenerator {
   let current = 0;
-  let isEnding = false;
+  let isDraining = false;
   return (client) => {
     for (;;) {
-      if (isEnding && client.busyClients > 0) return 'later';
-      isEnding = false;
-      const drawn = generators[current]?.(client) ?? 'over';
-      if (drawn !== 'over' || current >= generators.length) return drawn;
+      if (isDraining && client.busyClients > 0) return 'pending';
+      isDraining = false;
+      const result = generators[current]?.(client) ?? 'done';
+      if (result !== 'done' || current >= generators.length) return result;
       current++;
-      isEnding = true;
+      isDraining = true;
     }
   };
 }
@@ -103,7 +100,7 @@ export function reserve(
   ...groups: readonly [...(readonly [clients: number, generator: OperationGenerator])[], OperationGenerator]
 ): OperationGenerator {
   const rest = groups.at(-1) as OperationGenerator;
-  const reserved = groups.slice(0, -1) as readonly Part[];
+  const reserved = groups.slice(0, -1) as readonly Weighted[];
   return (client) => {
     let end = 0;
     const group = reserved.find(([clients]) => {

@@ -7,41 +7,46 @@ import { foundText, isBoolean, isListOf, isNumber, isRecordOf, isText } from '..
  */
 export const wrongResultCode = 'wrong-result';
 
-type Kind = readonly [expected: string, is: (value: unknown) => boolean];
+type ResultType = readonly [expected: string, is: (value: unknown) => boolean];
 
 /** The result types that clients may return, each with a description and a predicate. */
-export const kinds = {
+export const resultTypes = {
   number: ['a number', isNumber],
   numberOrNull: ['a number or null', (value) => value === null || isNumber(value)],
   numbers: ['a list of numbers', isListOf(isNumber)],
   numbersOrNull: ['a list of numbers or null', (value) => value === null || isListOf(isNumber)(value)],
-  texts: ['a list of texts', isListOf(isText)],
+  strings: ['a list of strings', isListOf(isText)],
   numbersByName: ['numbers by account', isRecordOf(isNumber)],
-  yesOrNo: ['true or false', isBoolean],
-  id: ['a text or a number', (value) => isText(value) || isNumber(value)],
-} satisfies Readonly<Record<string, Kind>>;
+  boolean: ['true or false', isBoolean],
+  id: ['a string or a number', (value) => isText(value) || isNumber(value)],
+} satisfies Readonly<Record<string, ResultType>>;
 
 /**
  * Returns a client's result, or throws `wrong-result` if it has the wrong type. For example, database drivers often return `"5"` instead of `5`,
  * which a checker would report as a value that was never written.
  */
-export function resultOf<T>(method: string, value: T, [expected, is]: Kind): T {
-  if (is(value)) return value;
-  const found = `the client's ${method} returned ${foundText(value)}, but ${expected} is expected`;
-  throw new ChaosError(wrongResultCode, value === undefined ? `${found}; is a \`return\` missing?` : found);
+export function expectResult<T>(method: string, value: T, [expected, isValid]: ResultType): T {
+  if (isValid(value)) return value;
+  const message = `the client's ${method} returned ${foundText(value)}, expected ${expected}`;
+  throw new ChaosError(wrongResultCode, value === undefined ? `${message}; is a \`return\` missing?` : message);
 }
 
-type Part = readonly [f: string, key: string, value: unknown];
+type MicroOp = readonly [f: string, key: string, value: unknown];
 
 /** Validates a transaction's result. It must contain the same operations as the request, with the read results filled in. */
-export function transactionResult<T extends Part>(asked: readonly Part[], result: readonly T[], hasLists: boolean) {
-  const isValue = hasLists ? kinds.numbers[1] : isNumber;
-  const isPart = (part: unknown, place: number): boolean => {
-    const [f, key] = asked[place] ?? [];
-    if (!Array.isArray(part) || part[0] !== f || part[1] !== key) return false;
-    return f !== 'r' || part[2] == null || isValue(part[2]);
+export function validateTransaction<T extends MicroOp>(
+  request: readonly MicroOp[],
+  result: readonly T[],
+  hasLists: boolean,
+) {
+  const isValue = hasLists ? resultTypes.numbers[1] : isNumber;
+  const isMicroOp = (microOp: unknown, index: number): boolean => {
+    const [f, key] = request[index] ?? [];
+    if (!Array.isArray(microOp) || microOp[0] !== f || microOp[1] !== key) return false;
+    return f !== 'r' || microOp[2] == null || isValue(microOp[2]);
   };
-  const isSame = (value: unknown) => Array.isArray(value) && value.length === asked.length && value.every(isPart);
+  const matchesRequest = (value: unknown) =>
+    Array.isArray(value) && value.length === request.length && value.every(isMicroOp);
   const read = hasLists ? 'a list of numbers' : 'a number';
-  return resultOf('transact', result, [`${foundText(asked)} with ${read} or null for each "r"`, isSame]);
+  return expectResult('transact', result, [`${foundText(request)} with ${read} or null for each "r"`, matchesRequest]);
 }

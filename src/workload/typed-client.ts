@@ -5,7 +5,7 @@ import { notSentCode } from '../checker/health/unsent.ts';
 import type { OperationError } from '../history/operation.ts';
 import { type Client, type Completion, isRefused, type LoggedRequest } from '../system/tested-node.ts';
 import type { ClosableClient } from '../system/typed-clients.ts';
-import { clientBugOf } from './client-bugs.ts';
+import { detectClientBug } from './client-bugs.ts';
 import type { Workload } from './workload.ts';
 
 export interface TypedClientPorts {
@@ -22,7 +22,7 @@ export interface TypedClientPorts {
 }
 
 /** The number of operations that may time out waiting for the same connection before a new connection is opened. */
-const mostWaits = 3;
+const maxConnectTimeouts = 3;
 
 /**
  * Adapts a system's promise-based client to the harness's callback interface.
@@ -37,24 +37,24 @@ export function typedClient(
   workload: Workload,
   { clock, node, timeoutMs, open, isStarting = () => false, lostMs = () => 0, requests = [] }: TypedClientPorts,
 ): Client {
-  let opened: Promise<ClosableClient> | null = null;
-  let waits = 0;
+  let connection: Promise<ClosableClient> | null = null;
+  let connectTimeouts = 0;
   let failedToConnect = false;
-  const opening = async (): Promise<ClosableClient> => {
-    opened ??= Promise.resolve().then(open);
+  const connect = async (): Promise<ClosableClient> => {
+    connection ??= Promise.resolve().then(open);
     failedToConnect = false;
     try {
-      return await opened;
+      return await connection;
     } catch (error) {
       failedToConnect = true;
-      opened = null;
+      connection = null;
       throw error;
     }
   };
   const close = (): void => {
-    opened?.then((client) => client.close?.()).catch(() => undefined);
-    opened = null;
-    waits = 0;
+    connection?.then((client) => client.close?.()).catch(() => undefined);
+    connection = null;
+    connectTimeouts = 0;
   };
   return {
     invoke: (invocation, done) => {
@@ -71,33 +71,34 @@ export function typedClient(
       };
       let isSent = false;
       const [beginNs, lostBeforeMs] = [clock.nowNs(), lostMs()];
-      const late = (): OperationError => {
-        if (isSent) return { code: 'timeout', message: `${node} did not answer within ${timeoutMs} ms` };
-        if (isStarting())
-          return { code: notSentCode, message: `the program that is to ask ${node} has not started yet` };
-        if (++waits === mostWaits) close();
-        return { code: 'timeout', message: `${node} took no connection within ${timeoutMs} ms` };
+      const timeoutError = (): OperationError => {
+        if (isSent) return { code: 'timeout', message: `${node} did not respond within ${timeoutMs} ms` };
+        if (isStarting()) return { code: notSentCode, message: `the client program for ${node} has not started yet` };
+        if (++connectTimeouts === maxConnectTimeouts) close();
+        return { code: 'timeout', message: `${node} did not accept a connection within ${timeoutMs} ms` };
       };
-      const giveUp = (): void => settle({ type: isSent ? 'info' : 'fail', error: late() });
+      const onTimeout = (): void => settle({ type: isSent ? 'info' : 'fail', error: timeoutError() });
       timer = clock.setTimer(timeoutMs, () => {
         // Extend the time limit if this process was delayed, because the response may have arrived but not been read yet.
         const lateMs = (clock.nowNs() - beginNs) / 1e6 - timeoutMs;
-        const moreMs = Math.min(Math.max(lateMs, lostMs() - lostBeforeMs), timeoutMs);
-        if (moreMs > 0) timer = clock.setTimer(moreMs, giveUp);
-        else giveUp();
+        const extensionMs = Math.min(Math.max(lateMs, lostMs() - lostBeforeMs), timeoutMs);
+        if (extensionMs > 0) timer = clock.setTimer(extensionMs, onTimeout);
+        else onTimeout();
       });
       // Create the promise through the clock, so that virtual time does not advance until the chained callbacks have run.
       clock
         .promise<void>((resolve) => resolve())
-        .then(opening)
+        .then(connect)
         .then(
           async (client) => {
             if (timer === null) return;
             isSent = true;
             requests.length = 0;
-            settle(await ended(() => call(client, invocation.value, { key: String(invocation.key), node }), requests));
+            settle(
+              await toCompletion(() => call(client, invocation.value, { key: String(invocation.key), node }), requests),
+            );
           },
-          (thrown: unknown) => settle({ type: 'fail', error: errorOf(thrown) }),
+          (thrown: unknown) => settle({ type: 'fail', error: toOperationError(thrown) }),
         );
     },
     get failedToConnect() {
@@ -107,12 +108,12 @@ export function typedClient(
   };
 }
 
-async function ended(call: () => Promise<unknown>, requests: readonly LoggedRequest[]): Promise<Completion> {
+async function toCompletion(call: () => Promise<unknown>, requests: readonly LoggedRequest[]): Promise<Completion> {
   try {
     const value = await call();
     return value === undefined ? { type: 'ok' } : { type: 'ok', value };
   } catch (thrown) {
-    const error = errorOf(thrown);
+    const error = toOperationError(thrown);
     if (!isRefused(thrown)) return { type: 'info', error };
     if (!mayHaveTakenEffect(requests)) return { type: 'fail', error };
     const message = `${error.message}, but an earlier request of the same operation may have taken effect`;
@@ -130,8 +131,8 @@ function mayHaveTakenEffect(requests: readonly LoggedRequest[]): boolean {
 }
 
 /** Extracts an error's message and code. The code comes from the database driver, if it provides one. The report groups errors by this code. */
-function errorOf(thrown: unknown): { readonly code: string; readonly message: string } {
-  const bug = clientBugOf(thrown);
+function toOperationError(thrown: unknown): { readonly code: string; readonly message: string } {
+  const bug = detectClientBug(thrown);
   if (bug !== null) return bug;
   const { message } = isRefused(thrown) ? thrown : asChaosError(thrown, 'client');
   const code = (thrown as { readonly code?: unknown } | null)?.code;

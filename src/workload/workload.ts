@@ -7,10 +7,10 @@ import type { Operation } from '../history/operation.ts';
 import type { Completion, Invocation } from '../system/tested-node.ts';
 
 /**
- * The operations that clients perform, and the checkers that judge their results. `Typed` is the type of the system's client, either from
+ * The operations that clients perform, and the checkers that verify their results. `Client` is the type of the system's client, either from
  * src/system/typed-clients.ts or your own.
  */
-export interface Workload<Typed extends object = object> {
+export interface Workload<Client extends object = object> {
   /** The workload's name, which may contain letters, digits and hyphens. It appears in the run folder's path. */
   readonly name: string;
   readonly summary: string;
@@ -19,14 +19,14 @@ export interface Workload<Typed extends object = object> {
    * the `lock` client.
    */
   readonly client?: string;
-  /** The workload's options, which are whole numbers from 1, with their defaults. Users set them after colons: `--workload append:keys=6`. */
+  /** The workload's options, which are positive integers, with their defaults. Users set them after colons: `--workload append:keys=6`. */
   readonly options?: WorkloadOptions;
   /** Creates the state of one run. */
   start(context: WorkloadContext): WorkloadRun;
   /** The functions that perform operations with a client, keyed by operation name (`f`). */
-  readonly operations: Readonly<Record<string, CallClient<Typed>>>;
-  /** Consistency levels that systems can promise, such as `linearizable`. The first one is the default. */
-  readonly promises?: readonly string[];
+  readonly operations: Readonly<Record<string, OperationHandler<Client>>>;
+  /** Consistency levels that systems can guarantee, such as `linearizable`. The first one is the default. */
+  readonly guarantees?: readonly string[];
   /** Whether `settle` and the final reads are repeated while a checker reports the statistic `missing`, as those of sets, counters, banks and queues do. */
   readonly converges?: boolean;
   readonly checkers: Readonly<Record<string, WorkloadChecker>>;
@@ -40,22 +40,22 @@ export type WorkloadOptions = Readonly<Record<string, number>>;
  *
  * The type is declared as a method so that workloads can give `value` a more specific type.
  */
-export type CallClient<Typed> = {
-  call(client: Typed, value: unknown, target: { readonly key: string; readonly node: string }): Promise<unknown>;
+export type OperationHandler<Client> = {
+  call(client: Client, value: unknown, target: { readonly key: string; readonly node: string }): Promise<unknown>;
 }['call'];
 
-export type WorkloadChecker = (history: readonly Operation[], judging: Judging) => CheckerResult;
+export type WorkloadChecker = (history: readonly Operation[], context: CheckerContext) => CheckerResult;
 
-export interface Judging {
-  /** The consistency that the system promises: one of the workload's `promises`. Undefined if the workload has none. */
-  readonly promise: string | undefined;
+export interface CheckerContext {
+  /** The consistency that the system guarantees: one of the workload's `guarantees`. Undefined if the workload has none. */
+  readonly guarantee: string | undefined;
   /** The time and memory limits for a checker's search. */
   readonly budget: Budget;
   /**
    * Returns the value to pass as the `checkParallel` option of `checkLinearizability`, which makes it check keys in parallel on several threads. `model`
    * names the model to check against, such as `mutex`.
    */
-  readonly sideBySide: (model: string) => NonNullable<LinearizabilityOptions['checkParallel']>;
+  readonly checkParallel: (model: string) => NonNullable<LinearizabilityOptions['checkParallel']>;
 }
 
 export interface WorkloadContext {
@@ -90,7 +90,7 @@ export interface WorkloadRun {
    * - If the client is closed before it performs the operation, the outcome is recorded as unknown. The service may perform it on its own, for
    *   example by releasing the lock when the session ends.
    */
-  owed?(client: number): Invocation | undefined;
+  pendingCleanup?(client: number): Invocation | undefined;
   /**
    * Finishes tasks that take several steps, such as emptying a queue. Called after all faults are healed and before the final reads.
    * `nodes` lists the nodes that have recovered.
@@ -100,8 +100,8 @@ export interface WorkloadRun {
   finalReads?(nodes: readonly string[]): readonly FinalRead[];
 }
 
-/** Generates a client's next operation. Returns `later` if none is available yet, or `over` if there will be no more operations for any client. */
-export type OperationGenerator = (client: IdleClient) => Invocation | 'later' | 'over';
+/** Generates a client's next operation. Returns `pending` if none is available yet, or `done` if there will be no more operations for any client. */
+export type OperationGenerator = (client: IdleClient) => Invocation | 'pending' | 'done';
 
 export interface IdleClient {
   /** The zero-based client number. If there are at least as many clients as nodes, each client always uses the same node. */

@@ -1,5 +1,5 @@
 import { didYouMean, UsageError, unknownNameError } from '../base/errors.ts';
-import type { OpenClient, SystemDefinition } from '../system/definition.ts';
+import type { ClientFactory, SystemDefinition } from '../system/definition.ts';
 import { bank } from './catalog/bank.ts';
 import { broadcast } from './catalog/broadcast.ts';
 import { counter } from './catalog/counter.ts';
@@ -33,52 +33,56 @@ export const workloads: readonly Workload[] = [
   sessionGuarantees,
 ];
 
+const workloadNames = workloads.map(({ name }) => name);
+
 /** Looks up a workload by name. Throws a UsageError if there is no such workload. */
-export function workloadNamed(name: string): Workload {
+export function getWorkload(name: string): Workload {
   const workload = workloads.find((candidate) => candidate.name === name);
   if (workload !== undefined) return workload;
-  throw unknownNameError('unknown-workload', 'workload', name, namesOf(workloads));
+  throw unknownNameError('unknown-workload', 'workload', name, workloadNames);
 }
 
 /** The largest value of a workload's option. */
-const largestOption = 100_000;
+const maxOptionValue = 100_000;
 
-/** Throws a UsageError if the workload lacks one of the options, or if a value is out of range. */
-export function requireWorkloadOptions({ name, options: known = {} }: Workload, given: WorkloadOptions): void {
-  for (const [option, value] of Object.entries(given)) {
-    const bad = (found: string, remedy: string) =>
-      new UsageError('bad-option', `--workload ${name}: ${found}`, { remedy });
+/** Throws a UsageError if the workload does not have one of the options, or if a value is out of range. */
+export function validateWorkloadOptions({ name, options: known = {} }: Workload, options: WorkloadOptions): void {
+  for (const [option, value] of Object.entries(options)) {
+    const usageError = (problem: string, remedy: string) =>
+      new UsageError('bad-option', `--workload ${name}: ${problem}`, { remedy });
     const all = Object.keys(known);
     if (!all.includes(option)) {
-      const takes = all.length === 0 ? 'It takes none.' : `${didYouMean(option, all)}It takes ${all.join(', ')}.`;
-      throw bad(`it has no option ${option}`, takes);
+      const remedy =
+        all.length === 0
+          ? 'This workload has no options.'
+          : `${didYouMean(option, all)}Valid options: ${all.join(', ')}.`;
+      throw usageError(`unknown option ${option}`, remedy);
     }
-    if (!Number.isInteger(value) || value < 1 || value > largestOption) {
-      throw bad(`${option} must be a whole number from 1 to ${largestOption}`, `Its default is ${known[option]}.`);
+    if (!Number.isInteger(value) || value < 1 || value > maxOptionValue) {
+      throw usageError(`${option} must be an integer from 1 to ${maxOptionValue}`, `The default is ${known[option]}.`);
     }
   }
 }
 
-export function workloadsOf(system: SystemDefinition): readonly Workload[] {
-  return workloads.filter((workload) => openerOf(workload, system) !== undefined);
+export function supportedWorkloads(system: SystemDefinition): readonly Workload[] {
+  return workloads.filter((workload) => clientOpener(workload, system) !== undefined);
 }
 
 /** Returns a system's default workload. Throws a UsageError if the system has no client for any workload. */
-export function firstWorkloadOf(system: SystemDefinition): Workload {
-  const [first] = workloadsOf(system);
+export function defaultWorkload(system: SystemDefinition): Workload {
+  const [first] = supportedWorkloads(system);
   if (first !== undefined) return first;
   const names = Object.keys(system.clients);
-  const meant = names.map((name) => didYouMean(name, namesOf(workloads))).find((words) => words !== '') ?? '';
+  const suggestion = names.map((name) => didYouMean(name, workloadNames)).find((hint) => hint !== '') ?? '';
   throw new UsageError('bad-system', `there is no workload for the clients of ${system.name}: ${names.join(', ')}`, {
-    remedy: `${meant}Workloads are: ${namesOf(workloads).join(', ')}. Name one of your own by --workload FILE.`,
+    remedy: `${suggestion}Built-in workloads: ${workloadNames.join(', ')}. To use your own, pass --workload FILE.`,
   });
 }
 
-function namesOf(of: readonly Workload[]): readonly string[] {
-  return of.map(({ name }) => name);
-}
-
 /** Returns the function that opens the system's client for a workload, or undefined if the system has no such client. */
-export function openerOf({ name, client = name }: Workload, system: SystemDefinition): OpenClient<object> | undefined {
+export function clientOpener(
+  { name, client = name }: Workload,
+  system: SystemDefinition,
+): ClientFactory<object> | undefined {
   return system.clients[client];
 }

@@ -1,8 +1,8 @@
 import { defineSystem, type TestedNode } from 'raft-chaos';
 
 /**
- * The system that `raft-chaos run` tests. This example is etcd and works as it is. Replace it step by step with your own system; your
- * editor explains every field.
+ * The system that `raft-chaos run` tests. This example is etcd and runs unmodified. Adapt it to your own system; every
+ * field has a doc comment.
  */
 export default defineSystem({
   name: 'my-system',
@@ -30,15 +30,15 @@ export default defineSystem({
   // The port for clients. A node counts as ready when it accepts connections there; add `ready` for further conditions.
   port: 2379,
 
-  // Optional: which node leads. Some faults aim at the leader, and the report shows who led when.
+  // Optional: reports whether a node is the leader. Some faults target the leader, and the report shows leader changes.
   status: async (node) => {
     const { leader, header } = await node.post<Status>('/v3/maintenance/status', {});
-    return { leads: leader === header.member_id };
+    return { isLeader: leader === header.member_id };
   },
 
   // One client for each workload that you want to run. `register` reads and writes numbers by key. Use your own driver here, with
-  // `node.host` and `node.port`. Throw `new Refused(reason)` if an operation certainly had no effect. After any other error it counts as
-  // possibly executed. Clients must not retry operations.
+  // `node.host` and `node.port`. Throw `new Refused(reason)` if an operation definitely had no effect. After any other error its
+  // outcome is unknown. Clients must not retry operations.
   clients: {
     register: (node) => ({
       read: async (key) => {

@@ -15,7 +15,7 @@ import {
   runChaos,
   shrink,
 } from '../../src/index.ts';
-import { workloadNamed } from '../../src/workload/workloads.ts';
+import { getWorkload } from '../../src/workload/workloads.ts';
 import { withDirectory } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';
 
@@ -24,7 +24,7 @@ const small: ChaosOptions = { backend: 'sim', nodes: 3, timeLimit: 2, rate: 20, 
 /** A workload whose checker always gives this verdict. */
 const workloadThatIs = (valid: boolean) =>
   defineWorkload({
-    ...workloadNamed('counter'),
+    ...getWorkload('counter'),
     name: 'mine',
     client: 'counter',
     checkers: {
@@ -57,7 +57,7 @@ describe('options are values', () => {
     });
   });
 
-  it('keeps concurrent calls apart although their workloads have the same name', async () => {
+  it('isolates concurrent calls whose workloads have the same name', async () => {
     await withDirectory(async (runsDir) => {
       const calls = [false, true].map((valid) =>
         runChaos({ ...small, runsDir, nemesis: 'none', workload: workloadThatIs(valid) }),
@@ -94,11 +94,11 @@ describe('a swarm in a test', () => {
       expect([...types]).toEqual(expect.arrayContaining(['log', 'swarm', 'phase', 'run', 'shrink']));
       const [checked, replayed] = await Promise.all([check(folder), replay(folder, { runsDir })]);
       expect(checked).toMatchObject({ status: 1, valid: false });
-      expect(replayed).toMatchObject({ status: 1, same: 1 });
+      expect(replayed).toMatchObject({ status: 1, identical: 1 });
     });
   });
 
-  it('runs and shrinks a system that the test itself defines', async () => {
+  it('runs and shrinks an inline system', async () => {
     const system = defineSystem({
       name: 'repeating',
       port: 80,
@@ -119,7 +119,7 @@ describe('a swarm in a test', () => {
       });
       const folder = shrunk?.folder ?? '';
       await expect(replay(folder, { runsDir })).rejects.toMatchObject({ code: 'bad-option' });
-      expect(await replay(folder, { system, runsDir })).toMatchObject({ status: 1, same: 1 });
+      expect(await replay(folder, { system, runsDir })).toMatchObject({ status: 1, identical: 1 });
     });
   });
 
@@ -156,7 +156,7 @@ it('shrinks a history file', async () => {
 
 it.runIf(isLong)('executes a nightly run', async () => {
   await withDirectory(async (directory) => {
-    const output = { nightsDir: directory, ledger: join(directory, 'failures.json') };
+    const output = { nightlyDir: directory, knownFailures: join(directory, 'failures.json') };
     const tests = [{ workload: ['set', 'register'] }];
     const { status, report, record } = await nightly({ ...small, ...output, nemesis: 'kill', seeds: 2, tests });
     expect([status, existsSync(report)]).toEqual([0, true]);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { checkOptions } from '../../src/api/check/options.ts';
-import { nightlyOwnOptions, replayOptions, runCommandOptions, shrinkOptions } from '../../src/api/options.ts';
+import { nightlyOnlyOptions, replayOptions, runCommandOptions, shrinkOptions } from '../../src/api/options.ts';
 import { describeDefault, flagOf, type OptionTable } from '../../src/base/options.ts';
 import { raftOptions } from '../../src/node/options.ts';
 
@@ -31,7 +31,7 @@ it('docs/options.md is generated from the option tables (update it with `vitest 
     'In the [API](api.md) and the configuration file, names are in camel case: `timeLimit` for `--time-limit`. Durations are seconds, or have a unit, as in `500ms` or `2m`. Every command also takes `--json`.',
     section('run', runCommandOptions),
     ['## The built-in node', '', 'Set these with `--option NAME=VALUE`.', '', ...header, ...ofRaft].join('\n'),
-    section('nightly', nightlyOwnOptions, 'The options of a single run apply to all tests. In addition:'),
+    section('nightly', nightlyOnlyOptions, 'The options of a single run apply to all tests. In addition:'),
     section('check', checkOptions),
     section('replay', replayOptions),
     section(

@@ -2,14 +2,14 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type ChaosOptions, defineSystem, defineWorkload, runChaos } from '../../src/index.ts';
-import { workloadNamed } from '../../src/workload/workloads.ts';
+import { getWorkload } from '../../src/workload/workloads.ts';
 import { withDirectory } from '../cli/command-line.ts';
 
 const run = (runsDir: string, options: ChaosOptions) =>
   runChaos({ backend: 'sim', nodes: 3, timeLimit: '2s', seed: 4, runsDir, ...options });
 
-describe('a run in a test of a user', () => {
-  it('passes if the system kept its promises, and leaves a report', async () => {
+describe('runChaos', () => {
+  it('passes if the system kept its guarantees, and writes a report', async () => {
     await withDirectory(async (runs) => {
       const result = await run(runs, { nemesis: 'partition' });
       result.assertValid();
@@ -18,7 +18,7 @@ describe('a run in a test of a user', () => {
     });
   });
 
-  it('fails at the line of the test, and says why and how much was lost', async () => {
+  it('throws an error with the summary, the report path and the stack of the test', async () => {
     await withDirectory(async (runs) => {
       const nemesis = 'partition:shape=isolate-leader:every=1:for=0.9';
       const result = await run(runs, { nemesis, bug: 'lost-ack' });
@@ -32,15 +32,15 @@ describe('a run in a test of a user', () => {
     });
   });
 
-  it('says what to do if it is refused, and at which line', async () => {
+  it('rejects a bad option with a remedy and the stack of the test', async () => {
     const error = await runChaos({ nemesis: 'partitoin' }).catch((thrown: unknown) => thrown);
     expect((error as Error).message).toMatch(/partitoin.*\n.*partition/s);
     expect((error as Error).stack).toMatch(/^UsageError: .*\n.*\n +at .*run-chaos\.test\.ts/);
   });
 
-  it('takes a workload that the test itself defines, and says how it is run again', async () => {
+  it('accepts an inline workload, and records how to reproduce the run', async () => {
     await withDirectory(async (runs) => {
-      const workload = defineWorkload({ ...workloadNamed('counter'), name: 'page-views', client: 'counter' });
+      const workload = defineWorkload({ ...getWorkload('counter'), name: 'page-views', client: 'counter' });
       const result = await run(runs, { workload });
       expect(result.valid).toBe(true);
       expect(readFileSync(join(dirname(result.report ?? ''), 'test.json'), 'utf8')).toContain(
@@ -49,7 +49,7 @@ describe('a run in a test of a user', () => {
     });
   });
 
-  it('simulates a service that the test itself describes, and its clients', async () => {
+  it('simulates an inline system and its clients', async () => {
     await withDirectory(async (runs) => {
       const system = defineSystem({
         name: 'gossip',
@@ -73,7 +73,7 @@ describe('a run in a test of a user', () => {
     [{ backend: 'moon' as 'sim' }, '--backend "moon"'],
     [{ timeLimit: -1 }, '--time-limit'],
     [{ timelimit: 5 } as ChaosOptions, 'there is no option "timelimit"'],
-  ])('refuses %j before anything starts', async (options, message) => {
+  ])('rejects %j before anything starts', async (options, message) => {
     await withDirectory(async (runs) => {
       await expect(run(runs, options)).rejects.toThrow(message);
     });

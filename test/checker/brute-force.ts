@@ -100,7 +100,7 @@ export function bruteForce(history: readonly Operation[]): Expected {
       found.push(`wrong-ack ${message}`);
   }
 
-  let unjudged = 0;
+  let unchecked = 0;
   const targetNodes = invocations.filter(({ f }) => f === 'broadcast' || f === 'deliveries').map(({ node }) => node);
   const departed = history.filter(({ f }) => f === 'leave').map(({ value }) => (value as { node: string }).node);
   const nodes = distinct([...targetNodes, ...reads.map(({ node }) => node)]).filter(
@@ -115,7 +115,7 @@ export function bruteForce(history: readonly Operation[]): Expected {
     );
     if (outcomes.includes('lost')) found.push(`lost ${ack.message}`);
     const isUnseen = outcomes.includes('restored') && delivered(ack.message).length === 0;
-    if (outcomes.includes('unknown') || isUnseen || nodes.length === 0) unjudged++;
+    if (outcomes.includes('unknown') || isUnseen || nodes.length === 0) unchecked++;
   }
 
   for (const { value, index } of broadcasts) {
@@ -137,7 +137,7 @@ export function bruteForce(history: readonly Operation[]): Expected {
       if (position > invokedCount) found.push(`gap ${position} ${message}`);
     }
   }
-  const unknown = acks.length === 0 || reads.length === 0 || unjudged > 0;
+  const unknown = acks.length === 0 || reads.length === 0 || unchecked > 0;
   const valid = found.length > 0 || reordered.size > 0 ? false : unknown ? 'unknown' : true;
   return { valid, found: found.sort(), reordered };
 }

@@ -161,7 +161,7 @@ describe('availability', () => {
   });
 
   it('ignores operations that were never sent', () => {
-    const error = { code: 'not-sent', message: 'the program that is to ask n1 has not started yet' };
+    const error = { code: 'not-sent', message: 'the client program for n1 has not started yet' };
     const unsent = history.map((operation) => (operation.type === 'fail' ? { ...operation, error } : operation));
     expect(checkAvailability(unsent).stats).toMatchObject({ operations: 3, ok: 2 });
     const alone = unsent.filter(({ time }) => time !== 2150e6);

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { Validity } from '../../src/checker/verdict.ts';
-import { judgeHistory } from '../../src/controller/check/check-history.ts';
+import { checkHistory } from '../../src/controller/check/check-history.ts';
 import { checkerNames, modelNames } from '../../src/controller/check/named-checkers.ts';
 import type { HistoryFormat } from '../../src/history/formats/format.ts';
 import { readHistory } from '../../src/history/read-file.ts';
@@ -45,7 +45,7 @@ describe.skipIf(corpus === false)('histories with known verdicts', () => {
         ...(groupSize === undefined ? {} : { groupSize }),
       };
       const start = performance.now();
-      const results = judgeHistory(operations, { model, format, ...request });
+      const results = checkHistory(operations, { model, format, ...request });
       checkMs += performance.now() - start;
       const expected = verdictOverrides[file] ?? valid;
       expect([file, results.valid]).toEqual([file, expected]);

@@ -63,7 +63,7 @@ test('a node that does not respond in time after the heal is no-recovery', () =>
     { id: 'n1', role: 'voter' },
     { id: 'n2', role: 'learner' },
   ];
-  const states = { n1: { leads: true, term: 3, lastIndex: 20, commitIndex: 18, members }, n2: null };
+  const states = { n1: { isLeader: true, term: 3, lastIndex: 20, commitIndex: 18, members }, n2: null };
   const value = { timeoutMs: 30_000, recovered: false, answeredAfterMs: { n1: 12, n2: null }, silent, states };
   const { valid, anomalies } = checkRecovery(nemesis('recovery', value));
   expect(valid).toBe(false);
@@ -89,7 +89,7 @@ test('the first sentence mentions an unfinished membership change', () => {
     { id: 'n1', role: 'voter' },
     { id: 'n2', role: 'incoming' },
   ];
-  const states = { n1: { leads: true, term: 3, lastIndex: 20, commitIndex: 20, members }, n2: null };
+  const states = { n1: { isLeader: true, term: 3, lastIndex: 20, commitIndex: 20, members }, n2: null };
   const value = {
     timeoutMs: 30_000,
     recovered: false,
@@ -116,9 +116,9 @@ test('the first sentence quotes an error shared by all unresponsive nodes', () =
 
 test('names the missing entries of a node that does not recover', () => {
   const states = {
-    n1: { leads: false, term: 3, lastIndex: 14, commitIndex: 14 },
-    n2: { leads: true, term: 3, lastIndex: 105, commitIndex: 104, matchIndexes: { n1: 13, n3: 105 } },
-    n3: { leads: false, term: 3, lastIndex: 105, commitIndex: 104 },
+    n1: { isLeader: false, term: 3, lastIndex: 14, commitIndex: 14 },
+    n2: { isLeader: true, term: 3, lastIndex: 105, commitIndex: 104, matchIndexes: { n1: 13, n3: 105 } },
+    n3: { isLeader: false, term: 3, lastIndex: 105, commitIndex: 104 },
   };
   const value = { timeoutMs: 30_000, recovered: false, answeredAfterMs: { n1: null, n2: 4, n3: null }, states };
   expect(checkRecovery(nemesis('recovery', value)).anomalies[0]?.sentence).toMatch(
@@ -152,7 +152,7 @@ test('a node that received no requests is not at fault', () => {
   const value = { timeoutMs: 30_000, recovered: false, answeredAfterMs: { n1: 12, n2: null } };
   const [begun, ended] = nemesis('recovery', value) as [Operation, Operation];
   const request = { process: 1, f: 'read', node: 'n2' };
-  const error = { code: 'not-sent', message: 'the program that is to ask n2 has not started yet' };
+  const error = { code: 'not-sent', message: 'the client program for n2 has not started yet' };
   const history: readonly Operation[] = [
     begun,
     { index: 1, time: 1, type: 'invoke', ...request },

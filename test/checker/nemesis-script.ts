@@ -50,7 +50,7 @@ export class NemesisScript {
 
   /** Records a failed attempt to heal the fault. */
   stopInVain(fault: string): this {
-    const value = { fault, evidence: [`${fault} goes on`], effective: true, stillInForce: true };
+    const value = { fault, evidence: [`${fault} goes on`], effective: true, stillActive: true };
     this.beginStop(fault).#nemesis('info', `stop-${nemesisOf(fault)}`, value);
     return this;
   }

@@ -32,7 +32,7 @@ describe('snapshots', () => {
   it('count as deliveries if some node delivered the messages that they contain', () => {
     const script = delivered();
     readLate(script, 'n2', 3, { snapshot: 2 });
-    expect(checkTotalOrder(script.history)).toMatchObject({ valid: true, stats: { unjudged: 0, restored: 2 } });
+    expect(checkTotalOrder(script.history)).toMatchObject({ valid: true, stats: { unchecked: 0, restored: 2 } });
   });
 
   it('contain only the messages up to their position', () => {
@@ -82,7 +82,7 @@ describe('snapshots', () => {
     const script = new Script();
     messages.forEach((message, at) => void script.ack(message, at + 1));
     readLate(script, 'n1', 3, { snapshot: 2 });
-    expect(checkTotalOrder(script.history)).toMatchObject({ valid: 'unknown', stats: { unjudged: 2 } });
+    expect(checkTotalOrder(script.history)).toMatchObject({ valid: 'unknown', stats: { unchecked: 2 } });
   });
 
   it('need a valid last position', () => {
@@ -144,6 +144,6 @@ describe('members', () => {
   it('give unknown if all of them left', () => {
     const script = delivered();
     member(script, 'leave', 'n1');
-    expect(checkTotalOrder(script.history)).toMatchObject({ valid: 'unknown', stats: { unjudged: 4 } });
+    expect(checkTotalOrder(script.history)).toMatchObject({ valid: 'unknown', stats: { unchecked: 4 } });
   });
 });

@@ -31,7 +31,7 @@ describe('valid', () => {
     expect(result.reason).toBe(
       'all 4 acknowledged messages were delivered everywhere, in one order over 2 nodes and 3 boots',
     );
-    expect(result.stats).toMatchObject({ acknowledged: 4, deliveries: 10, reads: 3, unjudged: 0 });
+    expect(result.stats).toMatchObject({ acknowledged: 4, deliveries: 10, reads: 3, unchecked: 0 });
   });
 
   test('a broadcast of unknown outcome may be delivered or not', () => {

@@ -25,36 +25,36 @@ interface Action {
 }
 
 export const workflows = readdirSync(join(root, '.github/workflows')).map((name) => `.github/workflows/${name}`);
-export const action = parse(textOf('action.yml')) as Action;
+export const action = parse(readRepoFile('action.yml')) as Action;
 
-/** The recipes of docs/nightly.md, as texts. */
+/** The YAML recipes in docs/nightly.md. */
 export const [gitHubRecipe = '', gitLabRecipe = ''] = [
-  ...textOf('docs/nightly.md').matchAll(/^```yaml\n(.*?)^```$/gms),
+  ...readRepoFile('docs/nightly.md').matchAll(/^```yaml\n(.*?)^```$/gms),
 ].map(([, recipe]) => recipe);
 
 /** All steps of the action and of the workflows. */
 export const steps: readonly Step[] = [
   ...action.runs.steps,
   ...workflows
-    .flatMap((file) => Object.values((parse(textOf(file)) as Workflow).jobs))
+    .flatMap((file) => Object.values((parse(readRepoFile(file)) as Workflow).jobs))
     .flatMap((job) => job.steps ?? []),
 ];
 
-export function textOf(file: string): string {
+export function readRepoFile(file: string): string {
   return readFileSync(join(root, file), 'utf8');
 }
 
 export interface FinishedStep {
   readonly status: number | null;
-  readonly printed: string;
+  readonly output: string;
   /** The outputs that it has written for later steps. */
   readonly outputs: Readonly<Record<string, string>>;
   readonly summary: string;
 }
 
 /**
- * Runs a script in `directory` as a step of GitHub Actions is run. `raft-chaos` is the compiled program. Nothing is known of the
- * workflow or of the project's settings but `environment`.
+ * Runs a script in `directory` like a GitHub Actions step, with the built `raft-chaos` on the PATH. Inherited `GITHUB_*` and
+ * `RAFT_CHAOS_*` variables are replaced by `environment`.
  */
 export async function runScript(
   script: string,
@@ -66,11 +66,11 @@ export async function runScript(
   const program = `#!/bin/sh\nexec '${process.execPath}' '${root}/dist/cli/main.js' "$@"\n`;
   writeFileSync(join(files, 'raft-chaos'), program, { mode: 0o755 });
   for (const name of ['outputs', 'summary']) writeFileSync(join(files, name), '');
-  const own = Object.entries(process.env).filter(([name]) => !/^(GITHUB|RAFT_CHAOS)_/.test(name));
+  const inherited = Object.entries(process.env).filter(([name]) => !/^(GITHUB|RAFT_CHAOS)_/.test(name));
   const child = spawn('bash', ['--noprofile', '--norc', '-eo', 'pipefail', '-c', script], {
     cwd: directory,
     env: {
-      ...Object.fromEntries(own),
+      ...Object.fromEntries(inherited),
       PATH: `${files}:${process.env['PATH']}`,
       GITHUB_OUTPUT: join(files, 'outputs'),
       GITHUB_STEP_SUMMARY: join(files, 'summary'),
@@ -78,20 +78,20 @@ export async function runScript(
     },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  const printed: string[] = [];
+  const output: string[] = [];
   for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (piece: Buffer) => printed.push(piece.toString()));
+    stream.on('data', (chunk: Buffer) => output.push(chunk.toString()));
   const status = await new Promise<number | null>((resolve) => child.on('close', resolve));
   const lines = readFileSync(join(files, 'outputs'), 'utf8').split('\n').filter(Boolean);
   return {
     status,
-    printed: printed.join(''),
+    output: output.join(''),
     outputs: Object.fromEntries(lines.map((line) => line.split(/=(.*)/s).slice(0, 2))),
     summary: readFileSync(join(files, 'summary'), 'utf8'),
   };
 }
 
-/** Runs the step with this name. `values`: those of the expressions in its environment, such as `inputs.shard`. */
+/** Runs the step with this name. `values` resolves the expressions in its `env`, such as `inputs.shard`. */
 export function runStep(
   name: string,
   directory: string,

@@ -30,14 +30,18 @@ describe('a run is aborted with status 2', () => {
 
   const atLine = /n1 did not yield .* at \S+server.cjs:1:/;
   it.runIf(isLong).each([
-    ['waits for the clock', onRequest('const end = Date.now() + 9; while (Date.now() < end);'), atLine],
-    ['waits in promises', onRequest('(async () => { for (;;) await null; })();'), /n1 did not yield/],
+    ['busy-waits for the clock', onRequest('const end = Date.now() + 9; while (Date.now() < end);'), atLine],
+    ['loops on microtasks', onRequest('(async () => { for (;;) await null; })();'), /n1 did not yield/],
     ['waits in Atomics.wait', onRequest('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);'), atLine],
-    ['backtracks in a pattern', onRequest("/(a+)+$/.test('a'.repeat(99) + '!');"), atLine],
+    ['backtracks in a regular expression', onRequest("/(a+)+$/.test('a'.repeat(99) + '!');"), atLine],
     ['has a client that spins', inClient('for (;;);'), /clients did not yield .* at \S+system.ts:3:/],
     ['has a module that spins', { 'system.ts': 'for (;;);' }, /did not yield .* at \S+system.ts:1:/],
     ['has a module that exits', { 'system.ts': 'process.exit(0);' }, /called process.exit at \S+system.ts:1:/],
-    ['waits for nothing', { 'system.ts': 'await new Promise(() => {});' }, /exited before there was a verdict/],
+    [
+      'awaits a promise that never settles',
+      { 'system.ts': 'await new Promise(() => {});' },
+      /exited before there was a verdict/,
+    ],
     ['has an endless query', withDatabase('postgres()', endlessSql), /db did not yield/],
   ])('if it %s', (_, files, message) =>
     withService(files, async (args) => {
@@ -80,10 +84,10 @@ describe('a run is aborted with status 2', () => {
   it.runIf(isLong).each([
     ['SIGINT', []],
     ['SIGTERM', ['--seeds', '2']],
-  ] as const)('by %s while it spins', (signal, more) =>
+  ] as const)('by %s while it spins', (signal, extraArgs) =>
     withService(spinning, async (args) => {
-      const running = start([...args, ...more], { RAFT_CHAOS_YIELD_TIMEOUT: '0' });
-      await running.saying('seed');
+      const running = start([...args, ...extraArgs], { RAFT_CHAOS_YIELD_TIMEOUT: '0' });
+      await running.waitForStderr('seed');
       await new Promise((resolve) => setTimeout(resolve, 5000));
       running.kill(signal);
       expect((await running.finished).status).toBe(2);
@@ -92,7 +96,7 @@ describe('a run is aborted with status 2', () => {
 });
 
 describe.runIf(isLong)('a run that spins', () => {
-  it('does not end its swarm', () =>
+  it('does not abort its swarm', () =>
     withService(spinning, async (args) => {
       const { status, stdout } = await run([...args, '--seeds', '3', '--keep-going', '--rate', '50'], shortTimeout);
       expect(stdout).toMatch(/UNKNOWN {2}seed 3: n1 did not yield/);

@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { specOf } from '../support/spec.ts';
-import { runHere, withDirectory } from './command-line.ts';
+import { runInProcess, withDirectory } from './command-line.ts';
 
 const etcd = join(import.meta.dirname, '../../systems/etcd.ts');
 const storedRuns = join(import.meta.dirname, '../controller/stored-runs');
 
-describe('bad usage: status 254, what is wrong and what there is', () => {
+describe('bad usage exits with 254, and prints the problem and a remedy', () => {
   it.each([
     [['run', '--nemesis', 'earthquake'], 'no nemesis "earthquake"', 'partition'],
     [['run', '--nemesis', 'partition:shape=cube'], 'no shape "cube"', 'halves'],
@@ -17,11 +17,11 @@ describe('bad usage: status 254, what is wrong and what there is', () => {
     [['run', '--nemesis', 'partition', '--nodes', '1'], 'more than one node', '--nodes 5'],
     [['run', '--workload', 'juggling'], 'no workload "juggling"', 'broadcast'],
     [['run', '--system', 'etcd'], '--system "etcd"', './etcd.ts'],
-    [['run', '--system', './no-such.ts'], 'there is no such file', 'Correct the path'],
+    [['run', '--system', './no-such.ts'], 'there is no such file', 'Check the path'],
     [['run', '--system', etcd, '--backend', 'sim'], 'cannot be simulated', '--backend docker'],
     [['run', '--system', etcd, '--workload', 'broadcast'], 'no client for --workload broadcast', 'register'],
-    [['run', '--nemesis', './none.json'], '--nemesis ./none.json: there is no such file', 'Correct the path'],
-    [['run', '--nemesis', 'kill:nodes=n9'], 'no such node, or twice: n9', 'There are n1, n2'],
+    [['run', '--nemesis', './none.json'], '--nemesis ./none.json: there is no such file', 'Check the path'],
+    [['run', '--nemesis', 'kill:nodes=n9'], 'unknown or duplicate node n9', 'The nodes are n1, n2'],
     [
       ['run', '--system', etcd, '--nemesis', 'membership'],
       'has no administration.changeMembers, which --nemesis membership calls',
@@ -38,7 +38,7 @@ describe('bad usage: status 254, what is wrong and what there is', () => {
     [['run', '--concurrency', 'many'], '--concurrency', 'an integer'],
     [['run', '--seed', '4294967296'], '--seed', 'an integer'],
     [['run', '--backend', 'cloud'], '--backend "cloud"', 'docker'],
-    [['run', '--option', 'heartbeat=400ms'], 'followers would lose every leader', 'election-timeout=300ms..600ms'],
+    [['run', '--option', 'heartbeat=400ms'], 'followers would time out', 'election-timeout=300ms..600ms'],
     [['run', '--option', 'election-timeout=2s..1s'], 'not a range of durations', '50us..2ms'],
     [['run', '--backend', 'docker', '--latency', 'link=1ms'], '--latency requires', '--backend sim'],
     [
@@ -49,7 +49,7 @@ describe('bad usage: status 254, what is wrong and what there is', () => {
     [['run', '--option', 'thread=yes'], '--option thread with the value "yes"', 'true'],
     [['run', '--nemesis', 'network:percent=200'], 'percent=200 is not a number from 1 to 100', 'list nemeses'],
     [['run', '--nemesis', 'disk:fault=moths'], 'no fault "moths"', 'flip'],
-    [['run', '--nemesis', 'partition:shape=ring', '--nodes', '3'], 'takes 4 nodes', '--nodes 5'],
+    [['run', '--nemesis', 'partition:shape=ring', '--nodes', '3'], 'at least 4 nodes', '--nodes 5'],
     [['replay', '/no/such/run'], '/no/such/run', 'runs/latest'],
     [['shrink', '/no/such/run'], '/no/such/run', 'runs/latest'],
     [['shrink', join(storedRuns, 'busy-registers')], 'busy-registers is not invalid', 'raft-chaos list runs'],
@@ -57,8 +57,8 @@ describe('bad usage: status 254, what is wrong and what there is', () => {
     [['rum'], "unknown command 'rum'", 'run'],
     [['check', '/no/such/history'], 'no file or folder /no/such/history', 'runs/latest'],
     [['report', '/no/such/run'], '/no/such/run', 'runs/latest'],
-  ])('%j', async (words, problem, remedy) => {
-    const { status, stdout, stderr } = await runHere(words);
+  ])('%j', async (args, problem, remedy) => {
+    const { status, stdout, stderr } = await runInProcess(args);
     expect(stderr).toContain(problem);
     expect(stderr).toContain(remedy);
     expect(stderr).not.toMatch(/\n\s+at /);
@@ -76,7 +76,7 @@ describe('histories that cannot be read', () => {
     await withDirectory(async (directory) => {
       const file = join(directory, 'history.jsonl');
       writeFileSync(file, text);
-      const { status, stderr, stdout } = await runHere(['check', file, '--checker', 'total-order']);
+      const { status, stderr, stdout } = await runInProcess(['check', file, '--checker', 'total-order']);
       expect(`${stderr}${stdout}`).toContain(problem);
       expect(stderr).not.toMatch(/\n\s+at /);
       expect(status).toBe(text === '' ? 2 : 254);
@@ -88,11 +88,11 @@ it.each([
   ['check', 'broken.jsonl'],
   ['check', 'broken.json'],
   ['shrink', 'broken.jsonl'],
-])('%s explains JSON to somebody whose file is %s', async (command, name) => {
+])('%s reports a JSON syntax error in %s', async (command, name) => {
   await withDirectory(async (directory) => {
     const file = join(directory, name);
     writeFileSync(file, '{broken');
-    const { status, stderr } = await runHere([command, file]);
+    const { status, stderr } = await runInProcess([command, file]);
     expect(stderr).toContain(`${name}, line 1, column 2: not JSON`);
     expect(stderr).toContain('Each line is one JSON object');
     expect(stderr).not.toContain(':type');
@@ -100,15 +100,15 @@ it.each([
   });
 });
 
-it('says what a damaged test.json lacks', async () => {
+it('names the missing fields of a corrupt test.json', async () => {
   await withDirectory(async (directory) => {
     for (const [text, problem] of [
-      ['{"options":{}}', 'has no valid name, command'],
+      ['{"options":{}}', 'has missing or invalid fields: name, command'],
       ['{broken', 'is not JSON'],
     ] as const) {
       writeFileSync(join(directory, 'test.json'), text);
       for (const command of ['check', 'report']) {
-        const { status, stderr } = await runHere([command, directory]);
+        const { status, stderr } = await runInProcess([command, directory]);
         expect(stderr).toContain(problem);
         expect(status).toBe(254);
       }
@@ -116,10 +116,10 @@ it('says what a damaged test.json lacks', async () => {
   });
 });
 
-describe('what the machine lacks', () => {
-  it('says how to get an engine where none answers, and leaves nothing', async () => {
+describe('problems with the host', () => {
+  it('explains how to install Docker if no engine responds, and stores no run', async () => {
     await withDirectory(async (directory) => {
-      const { status, stderr } = await runHere(['run', '--backend', 'docker', '--runs-dir', directory], {
+      const { status, stderr } = await runInProcess(['run', '--backend', 'docker', '--runs-dir', directory], {
         DOCKER_HOST: 'unix:///no/engine.sock',
       });
       expect(stderr).toContain('engine');
@@ -130,26 +130,23 @@ describe('what the machine lacks', () => {
     });
   });
 
-  it('says where it cannot write', async () => {
+  it('names the path that is not writable', async () => {
     await withDirectory(async (directory) => {
       const file = join(directory, 'runs');
       writeFileSync(file, '');
-      const { status, stderr } = await runHere(['run', '--runs-dir', file]);
+      const { status, stderr } = await runInProcess(['run', '--runs-dir', file]);
       expect(stderr).toContain(file);
       expect(stderr).toContain('--runs-dir');
       expect(status).toBe(255);
     });
   });
 
-  it.skipIf(process.platform !== 'linux')(
-    'says so where no directory can be made, and does not try for ever',
-    async () => {
-      const { status, stderr } = await runHere(['run', '--runs-dir', '/proc/x/y']);
-      expect(stderr).toContain('cannot write /proc/x: ENOENT');
-      expect(stderr).toContain('--runs-dir');
-      expect(status).toBe(255);
-    },
-  );
+  it.skipIf(process.platform !== 'linux')('fails without hanging if the directory cannot be created', async () => {
+    const { status, stderr } = await runInProcess(['run', '--runs-dir', '/proc/x/y']);
+    expect(stderr).toContain('cannot write /proc/x: ENOENT');
+    expect(stderr).toContain('--runs-dir');
+    expect(status).toBe(255);
+  });
 });
 
 it('lists runs with their verdicts', async () => {
@@ -162,27 +159,28 @@ it('lists runs with their verdicts', async () => {
       const results = { valid, summary: `found in ${name}`, checkers: {}, anomalies: [], faults: [] };
       if (valid !== null) writeFileSync(join(folder, 'results.json'), JSON.stringify(results));
     }
-    const { stdout } = await runHere(['list', 'runs', '--runs-dir', runs]);
+    const { stdout } = await runInProcess(['list', 'runs', '--runs-dir', runs]);
     expect(stdout.replaceAll(`${runs}/raft-broadcast/`, '').split('\n')).toEqual([
       'runs:',
       '  VALID    a  found in a',
       '  INVALID  b  found in b',
       '  UNKNOWN  c  found in c',
-      '  -        d  not judged',
+      '  -        d  not checked',
       '',
     ]);
-    const { runs: listed } = JSON.parse((await runHere(['list', 'runs', '--runs-dir', runs, '--json'])).stdout) as {
+    const { runs: listed } = JSON.parse(
+      (await runInProcess(['list', 'runs', '--runs-dir', runs, '--json'])).stdout,
+    ) as {
       readonly runs: readonly { readonly valid: unknown }[];
     };
     expect(listed.map(({ valid }) => valid)).toEqual(Object.values(verdicts));
   });
 });
 
-it('lists what there is, for people and for programs', async () => {
-  const people = await runHere(['list']);
-  for (const name of ['partition', 'broadcast', 'total-order', 'lost-ack', 'raft'])
-    expect(people.stdout).toContain(name);
-  const { stdout, status } = await runHere(['list', 'nemeses', '--json']);
+it('lists the built-in names, as text and as JSON', async () => {
+  const text = await runInProcess(['list']);
+  for (const name of ['partition', 'broadcast', 'total-order', 'lost-ack', 'raft']) expect(text.stdout).toContain(name);
+  const { stdout, status } = await runInProcess(['list', 'nemeses', '--json']);
   expect((JSON.parse(stdout) as { nemeses: { name: string }[] }).nemeses.map(({ name }) => name)).toContain(
     'partition',
   );
@@ -212,7 +210,7 @@ const record: TestRecord = {
   traceOffsetsNs: {},
 };
 
-it('judges and reports a folder whose controller died, and does not touch a verdict that is there', async () => {
+it('checks and reports a run whose controller died, and does not overwrite existing results', async () => {
   await withDirectory(async (directory) => {
     const lines = [
       { index: 0, time: 1, type: 'invoke', process: 0, f: 'broadcast', value: 'a' },
@@ -232,33 +230,33 @@ it('judges and reports a folder whose controller died, and does not touch a verd
     const folder = join(directory, 'run');
     writeFileSync(join(folder, 'history.jsonl'), lines.map((line) => `${JSON.stringify(line)}\n`).join('') + torn);
     writeFileSync(join(folder, 'test.json'), JSON.stringify(record));
-    const checked = await runHere(['check', folder]);
+    const checked = await runInProcess(['check', folder]);
     expect(checked.stderr).toContain('warning');
     expect(checked.stdout).toContain('"a" was acknowledged');
     expect(checked.status).toBe(1);
     expect(existsSync(join(folder, 'results.json'))).toBe(true);
-    const reported = await runHere(['report', folder]);
+    const reported = await runInProcess(['report', folder]);
     expect(reported.stdout).toContain('report.html');
     expect(existsSync(join(folder, 'report.html'))).toBe(true);
-    const forPrograms = await runHere(['report', folder, '--json']);
-    const written = JSON.parse(forPrograms.stdout) as Record<string, string>;
+    const asJson = await runInProcess(['report', folder, '--json']);
+    const written = JSON.parse(asJson.stdout) as Record<string, string>;
     expect(written).toEqual({
       report: join(folder, 'report.html'),
       junit: join(folder, 'junit.xml'),
       summary: join(folder, 'summary.md'),
     });
     for (const path of Object.values(written)) expect(existsSync(path)).toBe(true);
-    for (const [text, lacking] of [
-      ['{"valid":true}', 'has no valid summary, checkers, anomalies, faults'],
-      ['null', 'has no valid object'],
+    for (const [text, problem] of [
+      ['{"valid":true}', 'has missing or invalid fields: summary, checkers, anomalies, faults'],
+      ['null', 'has missing or invalid fields: (root)'],
       [
         '{"valid":1,"summary":"","checkers":[],"anomalies":{},"faults":null}',
-        'has no valid valid, checkers, anomalies, faults',
+        'has missing or invalid fields: valid, checkers, anomalies, faults',
       ],
     ] as const) {
       writeFileSync(join(folder, 'results.json'), text);
-      const { status, stderr } = await runHere(['report', folder]);
-      expect(stderr).toContain(`results.json ${lacking}\n`);
+      const { status, stderr } = await runInProcess(['report', folder]);
+      expect(stderr).toContain(`results.json ${problem}\n`);
       expect(stderr).toContain(`raft-chaos check ${folder}`);
       expect(status).toBe(254);
     }

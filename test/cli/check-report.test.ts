@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { isLong } from '../support/long.ts';
-import { run, runHere, withDirectory } from './command-line.ts';
+import { run, runInProcess, withDirectory } from './command-line.ts';
 
 const line = (operation: object, index: number): string => JSON.stringify({ index, ...operation });
 const historyOf = (...operations: object[]): string => `${operations.map(line).join('\n')}\n`;
@@ -15,15 +15,15 @@ const read = (value: unknown, process = 1): object[] => [
 
 const valid = historyOf(...write(1), ...read(1));
 const stale = historyOf(...write(1), ...write(2), ...read(1));
-const hostile = `</script><img src=x onerror="document.title='broken'">`;
+const xssPayload = `</script><img src=x onerror="document.title='broken'">`;
 
 /** Runs `check FILE --report` on a history; `page` is null if none was written. */
-async function report(history: string, to: (directory: string) => string, ...words: string[]) {
+async function report(history: string, reportPath: (directory: string) => string, ...args: string[]) {
   return await withDirectory(async (directory) => {
     const file = join(directory, 'history.jsonl');
     writeFileSync(file, history);
-    const path = to(directory);
-    const result = await runHere(['check', file, '--report', path, ...words]);
+    const path = reportPath(directory);
+    const result = await runInProcess(['check', file, '--report', path, ...args]);
     const page = path.endsWith('.html') && existsSync(path) ? readFileSync(path, 'utf8') : null;
     return { ...result, page, history: readFileSync(file, 'utf8') };
   });
@@ -33,13 +33,13 @@ const textOf = (page: string | null): string =>
 const inDirectory = (directory: string): string => join(directory, 'out.html');
 
 describe('check --report', () => {
-  it('shows an order that works as far as it goes, and the operation that cannot follow', async () => {
+  it('shows the longest linearizable prefix, and the operation that cannot follow it', async () => {
     const { status, stdout, page } = await report(stale, inDirectory);
     expect([status, stdout.slice(0, 7)]).toEqual([1, 'INVALID']);
     expect(textOf(page)).toContain('2 write(2) the newer value process 1 read() → 1 impossible');
   });
 
-  it.runIf(isLong)('has the command that judges the history again', async () => {
+  it.runIf(isLong)('includes the command that reruns the check', async () => {
     await withDirectory(async (directory) => {
       const file = join(directory, 'history.jsonl');
       writeFileSync(file, valid);
@@ -49,7 +49,7 @@ describe('check --report', () => {
     });
   });
 
-  it('gives valid and unknown histories a page too, and JSON stays one document', async () => {
+  it('also writes a report for valid and unknown histories, and prints one JSON document', async () => {
     const good = await report(valid, inDirectory, '--json');
     expect(JSON.parse(good.stdout)).toMatchObject({ valid: true });
     expect(good.page).toContain('✓ valid');
@@ -57,8 +57,8 @@ describe('check --report', () => {
     expect([unknown.status, unknown.page?.includes('? unknown')]).toEqual([2, true]);
   });
 
-  it('lets no text of the history become part of the page', async () => {
-    const { page } = await report(historyOf(...write('a'), ...read(hostile)), inDirectory);
+  it('escapes HTML in the history', async () => {
+    const { page } = await report(historyOf(...write('a'), ...read(xssPayload)), inDirectory);
     expect(page).toContain('&lt;img src=x');
     expect(page).not.toContain('<img');
     expect(page).not.toContain('<script');
@@ -68,20 +68,20 @@ describe('check --report', () => {
     ['a folder that does not exist', (directory: string) => join(directory, 'none', 'out.html')],
     ['a folder', (directory: string) => directory],
     ['the history itself', (directory: string) => join(directory, 'history.jsonl')],
-  ])('refuses %s before it judges, and changes nothing', async (_, to) => {
-    const { status, stdout, stderr, history } = await report(stale, to);
+  ])('rejects %s before checking, and changes nothing', async (_, reportPath) => {
+    const { status, stdout, stderr, history } = await report(stale, reportPath);
     expect([status, stdout, history]).toEqual([254, '', stale]);
     expect(stderr).toContain('report');
   });
 
-  it.skipIf(!existsSync('/dev/full'))('keeps the verdict if the disk is full in the end', async () => {
+  it.skipIf(!existsSync('/dev/full'))('keeps the verdict if the report hits a full disk', async () => {
     const bad = await report(stale, () => '/dev/full');
     expect([bad.status, bad.stdout.slice(0, 7)]).toEqual([1, 'INVALID']);
     const good = await report(valid, () => '/dev/full');
     expect([good.status, good.stdout.slice(0, 6)]).toEqual([255, 'FAILED']);
     expect(good.stdout).toContain('The history is valid: All 2 operations are linearizable');
-    const forPrograms = await report(valid, () => '/dev/full', '--json');
-    expect(JSON.parse(forPrograms.stdout)).toMatchObject({ status: 255, valid: true });
+    const asJson = await report(valid, () => '/dev/full', '--json');
+    expect(JSON.parse(asJson.stdout)).toMatchObject({ status: 255, valid: true });
   });
 
   it.runIf(isLong)('stays small with 20,000 operations', async () => {

@@ -7,23 +7,27 @@ import { expect, vi } from 'vitest';
 
 const program = join(import.meta.dirname, '../../dist/cli/main.js');
 
-export interface Finished {
+export interface CommandResult {
   readonly status: number | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-export interface Running {
+export interface RunningCommand {
   readonly pid: number;
   kill(signal: NodeJS.Signals): void;
-  /** Resolves when standard error has this text. */
-  saying(text: string): Promise<void>;
-  readonly finished: Promise<Finished>;
+  /** Resolves when standard error contains this text. */
+  waitForStderr(text: string): Promise<void>;
+  readonly finished: Promise<CommandResult>;
 }
 
 /** Starts the compiled command line as a user would. */
-export function start(words: readonly string[], environment: NodeJS.ProcessEnv = {}, directory?: string): Running {
-  const child = spawn(process.execPath, [program, ...words], {
+export function start(
+  args: readonly string[],
+  environment: NodeJS.ProcessEnv = {},
+  directory?: string,
+): RunningCommand {
+  const child = spawn(process.execPath, [program, ...args], {
     ...(directory === undefined ? {} : { cwd: directory }),
     env: { ...process.env, ...environment },
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -38,59 +42,62 @@ export function start(words: readonly string[], environment: NodeJS.ProcessEnv =
     stderr += chunk.toString();
     for (const listener of listeners) listener();
   });
-  const finished = new Promise<Finished>((resolve) => {
+  const finished = new Promise<CommandResult>((resolve) => {
     child.on('close', (status) => resolve({ status, stdout, stderr }));
   });
   return {
     pid: child.pid ?? 0,
     kill: (signal) => child.kill(signal),
-    saying: (text) =>
+    waitForStderr: (text) =>
       new Promise((resolve, reject) => {
-        const look = (): void => {
+        const check = (): void => {
           if (stderr.includes(text)) resolve();
         };
-        listeners.add(look);
-        look();
-        void finished.then(() => reject(new Error(`ended without saying ${text}: ${stderr}`)));
+        listeners.add(check);
+        check();
+        void finished.then(() => reject(new Error(`exited without printing ${text}: ${stderr}`)));
       }),
     finished,
   };
 }
 
 export function run(
-  words: readonly string[],
+  args: readonly string[],
   environment: NodeJS.ProcessEnv = {},
   directory?: string,
-): Promise<Finished> {
-  return start(words, environment, directory).finished;
+): Promise<CommandResult> {
+  return start(args, environment, directory).finished;
 }
 
 /**
- * The same command line without a process of its own, which takes a second of processor time to start, and three more to become
- * quick at simulating. For commands that end by themselves: what they print is caught by taking the place of `write`.
+ * Runs a command in this process, and captures its output by mocking `write`. A subprocess would need a second of CPU time to start, and
+ * three more for JIT warm-up. Only for commands that exit without a signal.
  */
-export async function runHere(words: readonly string[], environment: NodeJS.ProcessEnv = {}): Promise<Finished> {
+export async function runInProcess(
+  args: readonly string[],
+  environment: NodeJS.ProcessEnv = {},
+): Promise<CommandResult> {
   const { runCommandLine } = await import('../../src/cli/program.ts');
-  const printed = { stdout: '', stderr: '' };
+  const output = { stdout: '', stderr: '' };
   const spies = (['stdout', 'stderr'] as const).map((name) =>
     vi.spyOn(process[name], 'write').mockImplementation((text) => {
-      printed[name] += text;
+      output[name] += text;
       return true;
     }),
   );
   for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
   const handlers = process.listenerCount('SIGINT');
   try {
-    const status = await runCommandLine(words);
-    expect(process.listenerCount('SIGINT'), 'handlers of signals are taken back').toBe(handlers);
-    return { status, ...printed };
+    const status = await runCommandLine(args);
+    expect(process.listenerCount('SIGINT'), 'signal handlers are removed').toBe(handlers);
+    return { status, ...output };
   } finally {
     vi.unstubAllEnvs();
     for (const spy of spies) spy.mockRestore();
   }
 }
 
-/** A directory that is gone after `use`. */
+/** Calls `use` with a temporary directory, and then removes it. */
 export async function withDirectory<T>(use: (directory: string) => Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
   try {
@@ -100,7 +107,7 @@ export async function withDirectory<T>(use: (directory: string) => Promise<T>): 
   }
 }
 
-/** Writes files into a folder, by their paths in it. */
+/** Writes files into a directory. The keys are relative paths. */
 export function writeFiles(directory: string, files: Readonly<Record<string, string>>): void {
   for (const [name, text] of Object.entries(files)) {
     mkdirSync(dirname(join(directory, name)), { recursive: true });

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Operation } from '../../src/history/operation.ts';
-import { runHere } from './command-line.ts';
+import { runInProcess } from './command-line.ts';
 
 describe('crash-points', () => {
   let runs: string;
@@ -11,8 +11,20 @@ describe('crash-points', () => {
     runs = mkdtempSync(join(tmpdir(), 'crash-points-'));
   });
   afterEach(() => rmSync(runs, { recursive: true }));
-  const crashPoints = (...words: readonly string[]) =>
-    runHere(['run', 'crash-points', '--backend', 'sim', '--nodes', '1', '--seed', '1', '--runs-dir', runs, ...words]);
+  const crashPoints = (...args: readonly string[]) =>
+    runInProcess([
+      'run',
+      'crash-points',
+      '--backend',
+      'sim',
+      '--nodes',
+      '1',
+      '--seed',
+      '1',
+      '--runs-dir',
+      runs,
+      ...args,
+    ]);
 
   it('reaches each point after an acknowledged write, and ends with the last', async () => {
     const { status, stdout } = await crashPoints('--points', '4', '--json');
@@ -31,15 +43,15 @@ describe('crash-points', () => {
   });
 
   it.each([
-    [['--points', '50', '--time-limit', '2'], /only \d+ of 50 faults came/],
-    [['--points', '3', '--rate', '0.1', '--time-limit', '300'], /of 3 crash points did not come in time/],
-  ])('is unknown if points were not reached: %s', async (words, reason) => {
-    const { status, stdout } = await crashPoints(...words);
+    [['--points', '50', '--time-limit', '2'], /only \d+ of 50 faults were injected/],
+    [['--points', '3', '--rate', '0.1', '--time-limit', '300'], /of 3 crash points were not reached in time/],
+  ])('is unknown if points were not reached: %s', async (args, reason) => {
+    const { status, stdout } = await crashPoints(...args);
     expect(stdout).toMatch(reason);
     expect(status).toBe(2);
   });
 
-  it('refuses other faults', async () => {
+  it('rejects --nemesis', async () => {
     expect((await crashPoints('--nemesis', 'kill')).stderr).toContain('--nemesis does not apply');
   });
 });

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The remains of a run in the engine now; other tests may have theirs there, so it is asked by the run's label. */
+/** The containers, networks and volumes of a run that still exist. Filters by label, because other tests share the engine. */
 export function leftoversOf(runId: string): string[] {
   const filter = ['--filter', `label=raft-chaos.run=${runId}`];
   return [
@@ -12,7 +12,7 @@ export function leftoversOf(runId: string): string[] {
   ].filter((list) => list !== '');
 }
 
-/** The parts of this folder's run that are still in the engine. */
+/** The leftover Docker resources of the run in this folder. */
 export function leftoversIn(folder: string): string[] {
   const { runId } = JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8')) as { runId: string };
   return leftoversOf(runId);

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { runHere, withDirectory } from './command-line.ts';
+import { runInProcess, withDirectory } from './command-line.ts';
 
 const jsonl = [
   '{"index":0,"time":1,"type":"invoke","process":0,"f":"write","key":"x","value":9007199254740993}\n',
@@ -12,7 +12,7 @@ const edn = [
   '{:index 1, :time 2, :type :ok, :process 0, :f :write, :value ["x" 9007199254740993]}\n',
 ].join('');
 
-it('writes a history in the form that is asked for, to standard output or a file, there and back', async () => {
+it('round-trips a history between formats, to standard output or a file', async () => {
   await withDirectory(async (directory) => {
     const [ours, theirs, back] = ['ours', 'theirs', 'back'].map((name) => join(directory, name)) as [
       string,
@@ -20,40 +20,47 @@ it('writes a history in the form that is asked for, to standard output or a file
       string,
     ];
     writeFileSync(ours, jsonl);
-    expect(await runHere(['export', ours, '--format', 'edn'])).toEqual({ status: 0, stdout: edn, stderr: '' });
-    expect(await runHere(['export', ours, '--format', 'edn', '--output', theirs])).toMatchObject({
+    expect(await runInProcess(['export', ours, '--format', 'edn'])).toEqual({ status: 0, stdout: edn, stderr: '' });
+    expect(await runInProcess(['export', ours, '--format', 'edn', '--output', theirs])).toMatchObject({
       status: 0,
       stdout: '',
     });
     expect(readFileSync(theirs, 'utf8')).toBe(edn);
-    expect((await runHere(['export', theirs, '--format', 'jsonl', '--output', back])).status).toBe(0);
+    expect((await runInProcess(['export', theirs, '--format', 'jsonl', '--output', back])).status).toBe(0);
     expect(readFileSync(back, 'utf8')).toBe(jsonl);
   });
 });
 
-it('takes the folder of a run, and warns of what is odd about its history', async () => {
+it('accepts a run folder, and warns of a truncated history', async () => {
   await withDirectory(async (directory) => {
     writeFileSync(join(directory, 'history.jsonl'), `${jsonl}{"index":2,"ty`);
-    const { status, stdout, stderr } = await runHere(['export', directory, '--format', 'edn']);
+    const { status, stdout, stderr } = await runInProcess(['export', directory, '--format', 'edn']);
     expect([status, stdout]).toEqual([0, edn]);
     expect(stderr).toContain('warning:');
     expect(stderr).toContain('truncated last line');
   });
 });
 
-it('says what it cannot do', async () => {
+it('reports missing, malformed and unwritable files', async () => {
   await withDirectory(async (directory) => {
     const file = join(directory, 'history');
-    expect(await runHere(['export', file, '--format', 'edn'])).toMatchObject({
+    expect(await runInProcess(['export', file, '--format', 'edn'])).toMatchObject({
       status: 254,
       stderr: expect.stringContaining('no file or folder'),
     });
     writeFileSync(file, jsonl);
-    expect((await runHere(['export', file])).status).toBe(254);
-    const unwritable = await runHere(['export', file, '--format', 'edn', '--output', join(directory, 'missing', 'x')]);
+    expect((await runInProcess(['export', file])).status).toBe(254);
+    const unwritable = await runInProcess([
+      'export',
+      file,
+      '--format',
+      'edn',
+      '--output',
+      join(directory, 'missing', 'x'),
+    ]);
     expect(unwritable).toMatchObject({ status: 255, stderr: expect.stringContaining('--output') });
     writeFileSync(file, '[{:type :invoke, :process 0, :f :read}\n {:type :ok, :process 0, :f :write}]');
-    const malformed = await runHere(['export', file, '--format', 'jsonl']);
+    const malformed = await runInProcess(['export', file, '--format', 'jsonl']);
     expect(malformed).toMatchObject({ status: 254, stdout: '', stderr: expect.stringContaining('line 2:') });
   });
 });

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { systemOfCompose } from '../../src/cli/compose-system.ts';
+import { generateSystemSource } from '../../src/cli/compose-system.ts';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
@@ -9,7 +9,7 @@ import { run, withDirectory } from './command-line.ts';
 
 const packageDirectory = join(import.meta.dirname, '../..');
 
-it('writes a configuration and a system, and never over what is there', async () => {
+it('writes a configuration and a system, and never overwrites files', async () => {
   await withDirectory(async (directory) => {
     const first = await run(['init'], {}, directory);
     expect(first).toMatchObject({ status: 0, stderr: '' });
@@ -18,7 +18,7 @@ it('writes a configuration and a system, and never over what is there', async ()
     writeFileSync(join(directory, 'system.ts'), 'mine');
     const second = await run(['init'], {}, directory);
     expect(second.status).toBe(254);
-    expect(second.stderr).toContain('already there: raft-chaos.config.ts, system.ts');
+    expect(second.stderr).toContain('refusing to overwrite raft-chaos.config.ts, system.ts');
     expect(readFileSync(join(directory, 'system.ts'), 'utf8')).toBe('mine');
   });
 });
@@ -37,7 +37,7 @@ services:
 networks: { frontend: {}, backend: {} }
 `;
 
-it('writes the system of a compose file, with all that the file tells', async () => {
+it('generates a system definition from a Compose file', async () => {
   await withDirectory(async (directory) => {
     writeFileSync(join(directory, 'docker-compose.yml'), `name: shop${shop}`);
     expect(await run(['init'], {}, directory)).toMatchObject({ status: 0, stderr: '' });
@@ -67,21 +67,21 @@ it.each([
     "dependencies: {\n    'mail': {},\n  }",
   ],
   ['nothing, if all are databases', 'a: { image: redis }, b: { image: redis }', "['a', 'b'] },\n\n  // The port"],
-])('without depends_on, knows a dependency by %s', (_by, services, written) => {
-  expect(systemOfCompose('compose.yaml', `services: { ${services} }`, {})).toContain(written);
+])('without depends_on, detects a dependency by %s', (_by, services, written) => {
+  expect(generateSystemSource('compose.yaml', `services: { ${services} }`, {})).toContain(written);
 });
 
 it.each([
   ['keeps its data in memory', 'image: postgres, tmpfs: /var/lib/postgresql/data'],
-  ['has settings of its own', 'image: postgres, command: -c fsync=off'],
+  ['has custom settings', 'image: postgres, command: -c fsync=off'],
   ['is not durable by default', 'image: redis'],
 ])('does not let faults kill a database that %s', (_why, fields) => {
-  expect(systemOfCompose('compose.yaml', `services: { api: { build: . }, db: { ${fields} } }`, {})).toContain(
+  expect(generateSystemSource('compose.yaml', `services: { api: { build: . }, db: { ${fields} } }`, {})).toContain(
     "'db': {},",
   );
 });
 
-it('names what is wrong with a compose file, and writes nothing', async () => {
+it('reports an invalid Compose file, and writes nothing', async () => {
   await withDirectory(async (directory) => {
     writeFileSync(join(directory, 'compose.yaml'), 'services: [');
     const { status, stderr } = await run(['init'], {}, directory);
@@ -90,7 +90,7 @@ it('names what is wrong with a compose file, and writes nothing', async () => {
   });
 });
 
-it.runIf(isLong && (await needsDocker()))('what it writes is tested by `raft-chaos run` as it is', async () => {
+it.runIf(isLong && (await needsDocker()))('the generated files pass `raft-chaos run` unchanged', async () => {
   await withDirectory(async (directory) => {
     mkdirSync(join(directory, 'node_modules'));
     symlinkSync(packageDirectory, join(directory, 'node_modules', 'raft-chaos'));

@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { runChaos } from '../../src/api/index.ts';
 import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { SwarmRun } from '../../src/controller/swarm/worker.ts';
-import { workloadNamed } from '../../src/workload/workloads.ts';
+import { getWorkload } from '../../src/workload/workloads.ts';
 import { probeProgram } from '../settings/scenario.ts';
-import { run, runHere, start, withDirectory, writeFiles } from './command-line.ts';
+import { run, runInProcess, start, withDirectory, writeFiles } from './command-line.ts';
 
 const simulated = ['run', '--backend', 'sim', '--seed', '1'];
 
@@ -21,8 +21,8 @@ export default defineSystem({ ...{
 function runSystem(fields: string, args = '--nemesis none --time-limit 1') {
   return withDirectory((directory) => {
     writeFiles(directory, { 'system.mjs': system(fields) });
-    const where = ['--system', join(directory, 'system.mjs'), '--runs-dir', join(directory, 'runs')];
-    return runHere([...simulated, ...where, ...args.split(' ')]);
+    const paths = ['--system', join(directory, 'system.mjs'), '--runs-dir', join(directory, 'runs')];
+    return runInProcess([...simulated, ...paths, ...args.split(' ')]);
   });
 }
 
@@ -30,18 +30,18 @@ describe('a run that a signal stops', () => {
   it('is unknown, in its output, its files and a later check', () =>
     withDirectory(async (runs) => {
       const running = start([...simulated, '--nodes', '3', '--time-limit', '1h', '--rate', '10', '--runs-dir', runs]);
-      await running.saying('running');
+      await running.waitForStderr('running');
       running.kill('SIGTERM');
       const { status, stdout } = await running.finished;
       expect([status, stdout]).toEqual([2, expect.stringMatching(/^UNKNOWN/)]);
       expect(readFileSync(join(runs, 'latest/results.json'), 'utf8')).toContain('stopped by a signal');
-      const checked = await runHere(['check', join(runs, 'latest'), '--json']);
+      const checked = await runInProcess(['check', join(runs, 'latest'), '--json']);
       expect([checked.status, checked.stdout]).toEqual([2, expect.stringContaining('stopped by a signal')]);
     }));
 });
 
 describe('a crash during the first start', () => {
-  it('is a finding if the other nodes start', async () => {
+  it('is an anomaly if the other nodes start', async () => {
     const racing = `environment: ({ name }) => (name === 'n2' ? { CRASH: 'at-start' } : {})`;
     const { status, stdout } = await runSystem(racing);
     expect([status, stdout]).toEqual([1, expect.stringMatching(/node-crash.*n2 lost a race/)]);
@@ -59,16 +59,16 @@ it('names the node whose readiness check never settles', async () => {
   expect(stderr).toMatch(/n1 runs, but is not ready: .* 2000 ms/);
 });
 
-it('names a variable of the environment that is undefined', async () => {
+it('names an undefined environment variable', async () => {
   const { status, stderr } = await runSystem("environment: () => ({ A: 'a', B: undefined })");
   expect([status, stderr]).toEqual([254, expect.stringContaining('found undefined for B')]);
 });
 
 it('gives up on a queue that never removes its elements', async () => {
-  const fields = `nodes: 1, promises: () => ({ queue: 'at-least-once' }), clients: { queue: (node) => {
+  const fields = `nodes: 1, guarantees: () => ({ queue: 'at-least-once' }), clients: { queue: (node) => {
     return { enqueue: () => node.get('/id'), dequeue: () => node.get('/id').then(() => 1) } } }`;
   const { status, stdout } = await runSystem(fields, '--workload queue --nemesis none --time-limit 1 --rate 20');
-  expect([status, stdout]).toEqual([2, expect.stringContaining('the queue was not emptied')]);
+  expect([status, stdout]).toEqual([2, expect.stringContaining('the queue was not drained')]);
   expect(Number(/enqueued before \((\d+)\)/.exec(stdout)?.[1])).toBeLessThan(2000);
 });
 
@@ -99,14 +99,14 @@ describe('a bug in a client', () => {
   it.each([
     ['process.exit(0)', 2, /a client called process.exit at \S+system.mjs:7:/],
     ["void Promise.reject(new Error('floating'))", 254, /a client failed at \S+system.mjs:7:.*floating/],
-  ])('that ends the simulated clients names its line: %s', async (code, expected, message) => {
+  ])('that crashes the simulated clients names its line: %s', async (code, expected, message) => {
     const { status, stderr } = await runSystem(client(`add: async () => ${code}`));
     expect([status, stderr]).toEqual([expected, expect.stringMatching(message)]);
   });
 
   it('is not blamed on the system if it shows only later', async () => {
     const late = `add: (key, value) => (value > 9 ? node.gett(key) : node.get('/add/' + key + '/' + value))`;
-    const { status, stderr } = await runSystem(`${client(late)}, promises: () => ({ set: 'eventual' })`);
+    const { status, stderr } = await runSystem(`${client(late)}, guarantees: () => ({ set: 'eventual' })`);
     expect([status, stderr]).toEqual([254, expect.stringContaining('node.gett is not a function')]);
   });
 
@@ -145,7 +145,7 @@ it('gives concurrent calls of runChaos their own workloads, whatever their names
   withDirectory(async (runsDir) => {
     const verdict = async (valid: boolean) => {
       const checkers = { mine: () => ({ valid, reason: `always ${valid}`, anomalies: [] }) };
-      const workload = { ...workloadNamed('unique-ids'), name: 'mine', client: 'unique-ids', checkers };
+      const workload = { ...getWorkload('unique-ids'), name: 'mine', client: 'unique-ids', checkers };
       return (await runChaos({ backend: 'sim', nodes: 3, timeLimit: 1, nemesis: 'none', workload, runsDir })).valid;
     };
     expect(await Promise.all([verdict(false), verdict(true)])).toEqual([false, true]);
@@ -155,8 +155,8 @@ it.each(['module.exports', 'exports.default'])('simulates a system that CommonJS
   withDirectory(async (directory) => {
     const source = system('').replace(/^import (.*) from (.*);/, 'const $1 = require($2);');
     writeFiles(directory, { 'system.cjs': source.replace('export default', `${target} =`) });
-    const where = ['--system', join(directory, 'system.cjs'), '--runs-dir', directory];
-    const { status, stderr } = await runHere([...simulated, ...where, '--nemesis', 'none', '--time-limit', '1']);
+    const paths = ['--system', join(directory, 'system.cjs'), '--runs-dir', directory];
+    const { status, stderr } = await runInProcess([...simulated, ...paths, '--nemesis', 'none', '--time-limit', '1']);
     expect(status, stderr).toBe(0);
   }),
 );

@@ -2,9 +2,9 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { isLong } from '../support/long.ts';
-import { runHere, start, withDirectory } from './command-line.ts';
+import { runInProcess, start, withDirectory } from './command-line.ts';
 
-const check = (...args: string[]) => runHere(['model', 'check', ...args]);
+const check = (...args: string[]) => runInProcess(['model', 'check', ...args]);
 
 describe('model check', () => {
   it('finds no violation up to a depth, and reports examples and coverage', async () => {
@@ -40,7 +40,7 @@ describe('model check', () => {
     expect(stderr).toContain('diagram /nonexistent/x.svg');
   });
 
-  it('exits with 1 for a counterexample whose diagram cannot be written in the end', async () => {
+  it('exits with 1 for a counterexample whose diagram hits a full disk', async () => {
     const { status, stdout, stderr } = await check('--bug', 'forgotten-vote', '--diagram', '/dev/full');
     expect(stdout).toContain('Discovered "Election Safety" counterexample');
     expect(stderr).toContain('diagram /dev/full');
@@ -134,7 +134,7 @@ describe('model check', () => {
 
   it.runIf(isLong).each(['1', '2'])('reports partial results on the first Ctrl-C, with %s workers', async (workers) => {
     const running = start(['model', 'check', '--depth', 'none', '--workers', workers]);
-    await running.saying('Checking.');
+    await running.waitForStderr('Checking.');
     running.kill('SIGINT');
     const { status, stdout } = await running.finished;
     expect(status).toBe(2);

@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { isLong } from '../support/long.ts';
-import { freePort, runHere, start } from './command-line.ts';
+import { freePort, runInProcess, start } from './command-line.ts';
 
 describe('raft-chaos model explore', () => {
   it.each(isLong ? (['SIGINT', 'SIGTERM'] as const) : (['SIGINT'] as const))(
@@ -9,7 +9,7 @@ describe('raft-chaos model explore', () => {
     async (signal) => {
       const port = await freePort();
       const running = start(['model', 'explore', '--model', 'examples/two-phase-commit.ts', '--port', String(port)]);
-      await running.saying('Ctrl-C');
+      await running.waitForStderr('Ctrl-C');
       const model = (await (await fetch(`http://127.0.0.1:${port}/api/model`)).json()) as {
         name: string;
         command: string;
@@ -28,7 +28,7 @@ describe('raft-chaos model explore', () => {
   it.runIf(isLong)('explores Raft with the requested scope, symmetry off', async () => {
     const port = await freePort();
     const running = start(['model', 'explore', '--nodes', '2', '--crashes', '0', '--port', String(port)]);
-    await running.saying('Ctrl-C');
+    await running.waitForStderr('Ctrl-C');
     const response = (await (await fetch(`http://127.0.0.1:${port}/api/state`)).json()) as {
       actions: { description: string }[];
     };
@@ -43,7 +43,7 @@ describe('raft-chaos model explore', () => {
   it('reports a port that is in use: status 255', async () => {
     const port = await freePort();
     const server = createServer().listen(port, '127.0.0.1');
-    const { status, stdout, stderr } = await runHere(['model', 'explore', '--port', String(port)]);
+    const { status, stdout, stderr } = await runInProcess(['model', 'explore', '--port', String(port)]);
     server.close();
     expect(stderr).toContain(`port ${port} on 127.0.0.1 is already in use`);
     expect(stderr).toContain('--port 0');
@@ -59,7 +59,7 @@ describe('raft-chaos model explore', () => {
     [['--memory', 'much'], '--memory'],
     [['--nodes', '0'], '--nodes'],
   ])('rejects %j: status 254', async (args, problem) => {
-    const { status, stderr } = await runHere(['model', 'explore', ...args]);
+    const { status, stderr } = await runInProcess(['model', 'explore', ...args]);
     expect(stderr).toContain(problem);
     expect(status).toBe(254);
   });

@@ -2,16 +2,16 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { captured, linesOfCode, namesIn, pageAt, pagePaths, rowsOf } from '../support/pages.ts';
-import { run, runHere, withDirectory } from './command-line.ts';
+import { run, runInProcess, withDirectory } from './command-line.ts';
 
-/** The help of a command, in which each option and each command has one line. */
-async function helpOf(...words: readonly string[]): Promise<string> {
-  const { status, stdout, stderr } = await runHere([...words, '--help']);
+/** The help text of a command, unwrapped to one line per option and subcommand. */
+async function helpOf(...args: readonly string[]): Promise<string> {
+  const { status, stdout, stderr } = await runInProcess([...args, '--help']);
   expect(status, stderr).toBe(0);
   return stdout.replaceAll(/\n {6,}(?=\S)/g, ' ');
 }
 
-/** The commands of a help, with what they do. */
+/** The commands in a help text, with their summaries. */
 function commandsIn(help: string): (readonly [name: string, summary: string])[] {
   const lines = help.matchAll(/^ {2}([a-z][a-z-]*)(?: [[<][\w.|-]+[\]>])* {2,}(.*)$/gm);
   return [...lines].flatMap(([, name = '', summary = '']) => (name === 'help' ? [] : [[name, summary] as const]));
@@ -30,10 +30,10 @@ async function allCommands(): Promise<ReturnType<typeof commandsIn>> {
   return all;
 }
 
-/** The options of a help, without `--help`. */
+/** The options in a help text, without `--help`. */
 const optionsIn = (help: string): string[] => captured(help, /^ {2}(--[a-z-]+)/gm);
 
-it('explains every command with its options', async () => {
+it('prints help for every command', async () => {
   const commands = commandsIn(await helpOf());
   expect(commands.map(([name]) => name)).toEqual(expect.arrayContaining(['run', 'check', 'model', 'complete']));
   for (const [name] of commands) expect(await helpOf(name)).toMatch(new RegExp(`^Usage: raft-chaos ${name} `));
@@ -47,7 +47,7 @@ it('completes a command line in a shell', async () => {
 describe('docs/command-line.md', () => {
   const page = pageAt('docs/command-line.md');
 
-  it('has all commands, as the program explains them', async () => {
+  it('lists all commands with their help summaries', async () => {
     // These two only group their subcommands.
     const known = (await allCommands()).filter(([name]) => !['model', 'raft'].includes(name));
     const lines = known.map(([name, summary]) => `raft-chaos ${name.padEnd(18)}${summary}\n`);
@@ -57,42 +57,43 @@ describe('docs/command-line.md', () => {
   it.each(['serve'])('has all options of %s, with their defaults', async (command) => {
     const help = await helpOf(command);
     const [, section = ''] = new RegExp(`^## ${command}\n(.*?)^## `, 'ms').exec(page) ?? [];
-    const rows = rowsOf(section, '| option | default |').map(([name = '', byDefault = '']) => [
+    const rows = rowsOf(section, '| option | default |').map(([name = '', defaultValue = '']) => [
       ...namesIn(name),
-      byDefault,
+      defaultValue,
     ]);
     expect(rows.map(([option]) => option).sort()).toEqual(optionsIn(help).sort());
-    for (const [option, byDefault] of rows) {
+    for (const [option, defaultValue] of rows) {
       const [, known] = new RegExp(`^ {2}${option} .*\\(default: "?([\\w.]+)`, 'm').exec(help) ?? [];
-      if (known !== undefined) expect([option, byDefault]).toEqual([option, expect.stringMatching(`^ \`?${known}\\b`)]);
+      if (known !== undefined)
+        expect([option, defaultValue]).toEqual([option, expect.stringMatching(`^ \`?${known}\\b`)]);
     }
   });
 });
 
-it('knows every command and option that the docs use', async () => {
+it('supports every command and option that the docs use', async () => {
   const known = new Map<string, string[]>();
   for (const [name] of await allCommands()) known.set(name, ['--help', ...optionsIn(await helpOf(...name.split(' ')))]);
   const isKnown = (line: string): boolean => {
-    const [, name, words = ''] = /^(?:npx )?(?:raft-chaos|node dist\/cli\/main\.js) ([a-z-]+)([^#]*)/.exec(line) ?? [];
+    const [, name, args = ''] = /^(?:npx )?(?:raft-chaos|node dist\/cli\/main\.js) ([a-z-]+)([^#]*)/.exec(line) ?? [];
     if (name === undefined) return true;
-    const options = known.get(`${name} ${words.split(' ')[1]}`) ?? known.get(name);
-    return options !== undefined && captured(words, / (--[a-z-]+)/g).every((option) => options.includes(option));
+    const options = known.get(`${name} ${args.split(' ')[1]}`) ?? known.get(name);
+    return options !== undefined && captured(args, / (--[a-z-]+)/g).every((option) => options.includes(option));
   };
   const lines = pagePaths.flatMap((path) => [...namesIn(pageAt(path)), ...linesOfCode(pageAt(path))]);
   expect(lines.filter((line) => !isKnown(line))).toEqual([]);
 });
 
-it('tells the options of a command in the configuration from an option with the name of that command', async () => {
+it('distinguishes a configuration section from an option of the same name', async () => {
   await withDirectory(async (directory) => {
     const config = join(directory, 'config.json');
     writeFileSync(config, JSON.stringify({ shrink: { budget: '5s' }, runsDir: directory, seeds: 'none' }));
-    const run = await runHere(['--config', config, 'run', '--backend', 'sim']);
+    const run = await runInProcess(['--config', config, 'run', '--backend', 'sim']);
     expect([run.status, run.stderr]).toEqual([254, expect.stringContaining('--seeds "none"')]);
     writeFileSync(config, JSON.stringify({ shrink: '10s' }));
-    const shrink = await runHere(['--config', config, 'shrink', join(directory, 'none')]);
+    const shrink = await runInProcess(['--config', config, 'shrink', join(directory, 'none')]);
     expect([shrink.status, shrink.stderr]).toEqual([254, expect.not.stringContaining('configuration')]);
     writeFileSync(config, JSON.stringify({ replay: 1 }));
-    const doctor = await runHere(['--config', config, 'doctor']);
+    const doctor = await runInProcess(['--config', config, 'doctor']);
     expect([doctor.status, doctor.stderr]).toEqual([254, expect.stringContaining('Write replay: { system: ... }')]);
   });
 });

@@ -6,7 +6,7 @@ import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { run, withDirectory } from './command-line.ts';
 
-/** Runs a command that makes one Docker run, and checks that its nodes had a thread and wrote traces. */
+/** Runs a command that starts one Docker run, and checks that its nodes had a thread and wrote traces. */
 async function resultsOf(runs: string, args: readonly string[]): Promise<Results> {
   const { stdout, stderr } = await run([...args, '--runs-dir', runs, '--json']);
   const printed = JSON.parse(stdout);

@@ -5,18 +5,18 @@ import type { Results } from '../../src/checker/verdict.ts';
 import { lockClean } from '../support/clean-lock.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
-import { run, runHere, withDirectory } from './command-line.ts';
+import { run, runInProcess, withDirectory } from './command-line.ts';
 import { leftoversIn } from './engine-leftovers.ts';
 
 describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
-  it('partitions, pauses and kills nodes, finds the run valid and keeps everything of it', async () => {
+  it('partitions, pauses and kills nodes, finds the run valid and stores all its files', async () => {
     await withDirectory(async (runs) => {
-      const words = [
+      const args = [
         'run',
         ...['--nemesis', 'partition:at=1:for=2,pause:at=4:for=1,kill:at=6:for=1'],
         ...['--time-limit', '8', '--nodes', '3', '--seed', '7', '--runs-dir', runs],
       ];
-      const { status, stdout, stderr } = await run([...words, '--json']);
+      const { status, stdout, stderr } = await run([...args, '--json']);
       const results = JSON.parse(stdout) as Results & { folder: string };
       expect(results.valid, `${results.summary}\n${stderr}`).toBe(true);
       expect(results.checkers['protocol']?.reason).toMatch(
@@ -25,7 +25,9 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       expect(status).toBe(0);
       expect(results.faults.map(({ nemesis }) => nemesis)).toEqual(['partition', 'pause', 'kill']);
       for (const fault of results.faults) expect(fault.effective, fault.evidence.join('; ')).toBe(true);
-      expect(results.faults[0]?.evidence.join(' ')).toMatch(/probes: none of .*packet counters: [1-9]/);
+      expect(results.faults[0]?.evidence.join(' ')).toMatch(
+        /probes: all \d+ cut links are blocked.*packet counters: [1-9]/,
+      );
       const latest = join(runs, 'latest');
       for (const file of ['test.json', 'history.jsonl', 'results.json', 'report.html', 'junit.xml', 'summary.md']) {
         expect(existsSync(join(latest, file)), file).toBe(true);
@@ -35,64 +37,61 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
         expect(readFileSync(join(latest, 'nodes', node, 'trace.jsonl'), 'utf8')).toContain('"event":"receive"');
       }
       expect(leftoversIn(results.folder)).toEqual([]);
-      const checked = await runHere(['check', latest]);
+      const checked = await runInProcess(['check', latest]);
       expect(checked.status).toBe(0);
     });
   });
 
-  it.runIf(isLong)('lets a failed cluster run on with --keep, until it is cleaned away', async () => {
+  it.runIf(isLong)('keeps a failed cluster running with --keep, until `doctor clean`', async () => {
     await withDirectory(async (runs) => {
       await lockClean();
-      const words = ['run', '--bug', 'lost-ack', '--nodes', '3', '--time-limit', '15', '--keep', '--runs-dir', runs];
-      const { status, stdout, stderr } = await run(words);
+      const args = ['run', '--bug', 'lost-ack', '--nodes', '3', '--time-limit', '15', '--keep', '--runs-dir', runs];
+      const { status, stdout, stderr } = await run(args);
       expect(status, stderr).toBe(1);
       const [, address] = /^ {4}n1 {2}(\S+) {2}raft-chaos-\S+-n1$/m.exec(stdout) ?? [];
       const response = await fetch(`http://${address}/status`);
       expect(await response.json()).toMatchObject({ node: 'n1' });
       const folder = join(runs, 'latest');
       expect(leftoversIn(folder)).not.toEqual([]);
-      expect(stdout).toContain('remove them all: raft-chaos doctor clean');
+      expect(stdout).toContain('remove the cluster: raft-chaos doctor clean');
       expect((await run(['doctor', 'clean'])).status).toBe(0);
       expect(leftoversIn(folder)).toEqual([]);
     });
   });
 
-  it.runIf(isLong)(
-    'partitions and kills a system that a module describes, and finds its keys linearizable',
-    async () => {
-      await withDirectory(async (runs) => {
-        const system = join(import.meta.dirname, '../../examples/redis-kv/system.ts');
-        const words = ['run', '--system', system, '--nemesis', 'partition:every=5:for=2,kill:every=5:for=2'];
-        const { status, stdout, stderr } = await run([
-          ...[...words, '--time-limit', '10', '--seed', '1'],
-          ...['--runs-dir', runs, '--json'],
-        ]);
-        const results = JSON.parse(stdout) as Results & { folder: string };
-        expect(results.valid, `${results.summary}\n${stderr}`).toBe(true);
-        expect(status).toBe(0);
-        expect(new Set(results.faults.map(({ nemesis }) => nemesis)).size).toBe(2);
-        for (const fault of results.faults) expect(fault.effective, fault.evidence.join('; ')).toBe(true);
-        expect(results.checkers['logs']?.reason).toMatch(/^no error patterns in \d+ lines of 10 logs$/);
-        const history = readFileSync(join(runs, 'latest', 'history.jsonl'), 'utf8');
-        for (const f of ['read', 'write', 'cas']) expect(history).toMatch(new RegExp(`"type":"ok".*"f":"${f}"`));
-        expect(leftoversIn(results.folder)).toEqual([]);
-      });
-    },
-  );
+  it.runIf(isLong)('partitions and kills a user-defined system, and finds its keys linearizable', async () => {
+    await withDirectory(async (runs) => {
+      const system = join(import.meta.dirname, '../../examples/redis-kv/system.ts');
+      const args = ['run', '--system', system, '--nemesis', 'partition:every=5:for=2,kill:every=5:for=2'];
+      const { status, stdout, stderr } = await run([
+        ...[...args, '--time-limit', '10', '--seed', '1'],
+        ...['--runs-dir', runs, '--json'],
+      ]);
+      const results = JSON.parse(stdout) as Results & { folder: string };
+      expect(results.valid, `${results.summary}\n${stderr}`).toBe(true);
+      expect(status).toBe(0);
+      expect(new Set(results.faults.map(({ nemesis }) => nemesis)).size).toBe(2);
+      for (const fault of results.faults) expect(fault.effective, fault.evidence.join('; ')).toBe(true);
+      expect(results.checkers['logs']?.reason).toMatch(/^no error patterns in \d+ lines of 10 logs$/);
+      const history = readFileSync(join(runs, 'latest', 'history.jsonl'), 'utf8');
+      for (const f of ['read', 'write', 'cas']) expect(history).toMatch(new RegExp(`"type":"ok".*"f":"${f}"`));
+      expect(leftoversIn(results.folder)).toEqual([]);
+    });
+  });
 
   it.runIf(isLong)('finds lost-ack, and shows the message, the operation and the node', async () => {
     await withDirectory(async (runs) => {
-      const words = ['run', '--bug', 'lost-ack', '--nemesis', 'partition:shape=isolate-leader:every=5:for=3'];
-      const { status, stdout } = await run([...words, '--time-limit', '12', '--seed', '1', '--runs-dir', runs]);
+      const args = ['run', '--bug', 'lost-ack', '--nemesis', 'partition:shape=isolate-leader:every=5:for=3'];
+      const { status, stdout } = await run([...args, '--time-limit', '12', '--seed', '1', '--runs-dir', runs]);
       expect(status).toBe(1);
       expect(stdout).toMatch(/lost: Message "n\d-\d+" was acknowledged by n\d at position \d+ \(operation \d+\)/);
       expect(readFileSync(join(runs, 'latest', 'report.html'), 'utf8')).toContain('was acknowledged by');
     });
   });
 
-  it.runIf(isLong)('names the rule of Raft that forgotten-vote breaks, before its consequences', async () => {
+  it.runIf(isLong)('reports the Raft invariant that forgotten-vote violates, before its consequences', async () => {
     await withDirectory(async (runs) => {
-      const words = [
+      const args = [
         'run',
         '--bug',
         'forgotten-vote',
@@ -104,7 +103,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
         runs,
         '--json',
       ];
-      const { status, stdout, stderr } = await run(words);
+      const { status, stdout, stderr } = await run(args);
       const results = JSON.parse(stdout) as Results;
       expect(status, stderr).toBe(1);
       expect(results.summary).toMatch(/^n\d (votes|had stored its vote) for n\d in term \d+, /);
@@ -113,12 +112,12 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
     });
   });
 
-  it.runIf(isLong)('makes several runs with as many seeds and judges them together', async () => {
+  it.runIf(isLong)('runs once per seed, and combines the verdicts', async () => {
     await withDirectory(async (runs) => {
-      const words = ['run', '--nodes', '3', '--nemesis', 'none', '--time-limit', '2', '--seeds', '2', '--seed', '5'];
-      const { status, stdout } = await run([...words, '--runs-dir', runs, '--json']);
-      const together = JSON.parse(stdout) as { status: number; runs: Results[] };
-      expect(together.runs.map((each) => each.valid)).toEqual([true, true]);
+      const args = ['run', '--nodes', '3', '--nemesis', 'none', '--time-limit', '2', '--seeds', '2', '--seed', '5'];
+      const { status, stdout } = await run([...args, '--runs-dir', runs, '--json']);
+      const combined = JSON.parse(stdout) as { status: number; runs: Results[] };
+      expect(combined.runs.map((result) => result.valid)).toEqual([true, true]);
       expect(status).toBe(0);
     });
   });

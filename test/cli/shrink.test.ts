@@ -4,18 +4,18 @@ import { describe, expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { isLong } from '../support/long.ts';
-import { runHere, withDirectory } from './command-line.ts';
+import { runInProcess, withDirectory } from './command-line.ts';
 
-/** The verdict of the command that a smaller history was printed with. */
-async function again(stdout: string): Promise<Results> {
-  const [, words = ''] = /reproduce: raft-chaos (.*)/.exec(stdout) ?? [];
-  const checked = await runHere([...words.split(' '), '--json']);
+/** Runs the reproduce command printed for a shrunk history, and returns its results. */
+async function recheck(stdout: string): Promise<Results> {
+  const [, args = ''] = /reproduce: raft-chaos (.*)/.exec(stdout) ?? [];
+  const checked = await runInProcess([...args.split(' '), '--json']);
   return JSON.parse(checked.stdout) as Results;
 }
 
 describe.runIf(isLong)('a simulated run', () => {
-  /** Whatever the cluster does, its checker finds something wrong, after so long. */
-  const neverContent = (judgingMs: number): string => `
+  /** A workload whose checker blocks for `checkMs`, and then always reports an anomaly. */
+  const alwaysInvalid = (checkMs: number): string => `
     import { defineWorkload } from 'raft-chaos';
     const read = () => ({ f: 'read' });
     const anomalies = [{ kind: 'discontent', sentence: 'This is not enough.', operations: [] }];
@@ -27,42 +27,42 @@ describe.runIf(isLong)('a simulated run', () => {
       operations: { read: (client) => client.read('x') },
       checkers: {
         discontent: () => {
-          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${judgingMs});
+          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${checkMs});
           return { valid: false, reason: 'always', anomalies };
         },
       },
     });`;
 
-  /** Makes one in this directory, and returns the options that name both. */
-  async function discontentIn(runs: string, judgingMs: number): Promise<readonly string[]> {
+  /** Stores a failing run in `runs`. Returns the arguments for its workload and directory. */
+  async function createFailingRun(runs: string, checkMs: number): Promise<readonly string[]> {
     const workload = join(runs, 'discontent.ts');
-    writeFileSync(workload, neverContent(judgingMs));
-    const same = ['--workload', workload, '--runs-dir', runs];
+    writeFileSync(workload, alwaysInvalid(checkMs));
+    const commonArgs = ['--workload', workload, '--runs-dir', runs];
     const short = ['--time-limit', '1', '--nodes', '2', '--nemesis', 'none', '--rate', '20', '--seed', '1'];
-    expect((await runHere(['run', '--backend', 'sim', ...short, ...same])).status).toBe(1);
-    return same;
+    expect((await runInProcess(['run', '--backend', 'sim', ...short, ...commonArgs])).status).toBe(1);
+    return commonArgs;
   }
 
-  it('is shrunk until it is as small as it gets, and the point of no return is told of', async () => {
+  it('is shrunk until it is minimal, and the point of no return is reported', async () => {
     await withDirectory(async (runs) => {
-      const same = await discontentIn(runs, 0);
-      const shrunk = await runHere(['shrink', join(runs, 'latest'), '--budget', '60', ...same]);
+      const commonArgs = await createFailingRun(runs, 0);
+      const shrunk = await runInProcess(['shrink', join(runs, 'latest'), '--budget', '60', ...commonArgs]);
       expect(shrunk.stdout, shrunk.stderr).toContain('to 0 faults, 0 operations, 1 node and ');
       expect(shrunk.stdout).toContain('Point of no return: the beginning.');
       expect(shrunk.status).toBe(1);
       const smallest = realpathSync(join(runs, 'latest'));
       const before = readdirSync(runs, { recursive: true }).length;
-      const { status, stdout } = await runHere(['shrink', smallest, '--budget', '60', ...same]);
+      const { status, stdout } = await runInProcess(['shrink', smallest, '--budget', '60', ...commonArgs]);
       expect(stdout).toContain('not shrunk: the run is already minimal');
       expect(status).toBe(2);
       expect(readdirSync(runs, { recursive: true })).toHaveLength(before);
     });
   });
 
-  it('has no point of no return if the time runs out, which is told with a remedy', async () => {
+  it('has no point of no return if the time runs out, and prints a remedy', async () => {
     await withDirectory(async (runs) => {
-      const same = await discontentIn(runs, 1000);
-      const { stdout } = await runHere(['shrink', join(runs, 'latest'), '--budget', '8', ...same, '--json']);
+      const commonArgs = await createFailingRun(runs, 1000);
+      const { stdout } = await runInProcess(['shrink', join(runs, 'latest'), '--budget', '8', ...commonArgs, '--json']);
       expect(JSON.parse(stdout)).toMatchObject({
         noReturn: null,
         noReturnSentence: expect.stringMatching(/not found within \d s\. Give the search more time/),
@@ -71,7 +71,7 @@ describe.runIf(isLong)('a simulated run', () => {
   });
 });
 
-describe('a history that cannot be made again', () => {
+describe('a history that cannot be replayed', () => {
   const call = (process: number, f: string, value: string, type = 'ok'): string =>
     `{:type :invoke :process ${process} :f :${f} :value ${f === 'read' ? 'nil' : value}}
      {:type :${type} :process ${process} :f :${f} :value ${value}}\n`;
@@ -81,26 +81,35 @@ describe('a history that cannot be made again', () => {
     ['thin-air-read', early + call(1, 'read', '7') + call(2, 'read', 'nil'), []],
     ['nonlinearizable', early + call(2, 'cas', '[1 2]', 'fail'), ['--failed-cas', 'value-differed']],
     ['stale-read', early, ['--nil-read', 'absent']],
-    // Whatever the format, the get of a key-value store finds nothing if it returns nil.
+    // In every format, a key-value get that returns nil means that the key is absent.
     ['stale-read', call(0, 'put', '["x" 1]') + call(1, 'get', '["x" nil]') + call(1, 'get', '["y" nil]'), []],
-  ])('is printed with a command that shows the same %s', async (kind, text, words) => {
+  ])('is printed with a command that shows the same %s', async (kind, text, args) => {
     await withDirectory(async (directory) => {
       const file = join(directory, 'history.edn');
       writeFileSync(file, text);
-      const whole = JSON.parse((await runHere(['check', file, ...words, '--json'])).stdout) as Results;
-      const { status, stdout, stderr } = await runHere(['shrink', file, ...words]);
+      const whole = JSON.parse((await runInProcess(['check', file, ...args, '--json'])).stdout) as Results;
+      const { status, stdout, stderr } = await runInProcess(['shrink', file, ...args]);
       expect(status, stdout + stderr).toBe(1);
-      const small = await again(stdout);
+      const small = await recheck(stdout);
       expect(whole.anomalies.map((anomaly) => anomaly.kind)).toEqual([kind]);
       expect(small.anomalies.map((anomaly) => anomaly.kind)).toEqual([kind]);
     });
   });
 
-  it('is judged as a run if it is that of a run in Docker', async () => {
+  it('is checked as a run if it comes from a Docker run', async () => {
     await withDirectory(async (runs) => {
-      const words = ['run', '--backend', 'sim', '--bug', 'unanimous-quorum', '--nodes', '3', '--workload', 'register'];
-      const how = ['--nemesis', 'kill:target=one:every=9:for=7', '--time-limit', '10', '--rate', '10', '--seed', '1'];
-      await runHere([...words, ...how, '--runs-dir', runs]);
+      const args = ['run', '--backend', 'sim', '--bug', 'unanimous-quorum', '--nodes', '3', '--workload', 'register'];
+      const faultArgs = [
+        '--nemesis',
+        'kill:target=one:every=9:for=7',
+        '--time-limit',
+        '10',
+        '--rate',
+        '10',
+        '--seed',
+        '1',
+      ];
+      await runInProcess([...args, ...faultArgs, '--runs-dir', runs]);
       const folder = realpathSync(join(runs, 'latest'));
       const path = join(folder, 'test.json');
       const test = JSON.parse(readFileSync(path, 'utf8')) as TestRecord;
@@ -108,10 +117,10 @@ describe('a history that cannot be made again', () => {
         path,
         JSON.stringify({ ...test, options: { ...test.options, backend: 'docker', latencyUs: null } }),
       );
-      const { status, stdout, stderr } = await runHere(['shrink', folder]);
+      const { status, stdout, stderr } = await runInProcess(['shrink', folder]);
       expect(status, stdout + stderr).toBe(1);
       expect(existsSync(join(folder, 'smallest', 'report.html'))).toBe(true);
-      const small = await again(stdout);
+      const small = await recheck(stdout);
       expect(small.anomalies.map(({ kind }) => kind)).toContain('no-progress');
     });
   });

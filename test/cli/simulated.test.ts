@@ -9,7 +9,7 @@ import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { nemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';
 import { specOf } from '../support/spec.ts';
-import { run, runHere, start, withDirectory } from './command-line.ts';
+import { run, runInProcess, start, withDirectory } from './command-line.ts';
 
 /** Fixed, since a swarm would draw up to eight times as many operations. */
 const light = ['--rate', '50', '--concurrency', '2n'];
@@ -22,8 +22,8 @@ interface RunJson extends Results {
 }
 
 interface SwarmJson {
-  readonly asked: number;
-  readonly made: number;
+  readonly requested: number;
+  readonly completed: number;
   readonly firstSeed: number;
   readonly verified: number;
   readonly notValid: readonly { readonly historySha256: string; readonly folder: string | null }[];
@@ -34,9 +34,9 @@ interface SwarmJson {
 }
 
 describe('raft-chaos run without an engine', () => {
-  it('simulates, says so, and keeps all that a run in Docker keeps', async () => {
+  it('falls back to the simulator, logs that, and stores the same files as a Docker run', async () => {
     await withDirectory(async (runs) => {
-      const words = [
+      const args = [
         'run',
         '--nemesis',
         'partition',
@@ -49,8 +49,8 @@ describe('raft-chaos run without an engine', () => {
         '--runs-dir',
         runs,
       ];
-      const { status, stdout, stderr } = await run(words, noEngine);
-      expect(stderr).toContain('simulating the cluster in this process: cannot connect to the Docker engine');
+      const { status, stdout, stderr } = await run(args, noEngine);
+      expect(stderr).toContain('falling back to the simulator: cannot connect to the Docker engine');
       expect(stdout).toMatch(/^VALID/);
       expect(stdout).toMatch(/history: sha256 [0-9a-f]{64}/);
       expect(status).toBe(0);
@@ -60,16 +60,16 @@ describe('raft-chaos run without an engine', () => {
       }
       expect(readFileSync(join(latest, 'nodes', 'n3', 'trace.jsonl'), 'utf8')).toContain('"event":"receive"');
       expect(readFileSync(join(latest, 'nodes', 'n3', 'stdout.log'), 'utf8')).toContain('is ready');
-      expect((await runHere(['check', latest])).status).toBe(0);
+      expect((await runInProcess(['check', latest])).status).toBe(0);
     });
   });
 
   it.runIf(isLong)(
-    'injects every fault there is, each with evidence, and prints a command that runs the same again',
+    'injects every kind of fault with evidence, and prints a command that reproduces the run',
     async () => {
       await withDirectory(async (runs) => {
         const nemeses = nemesisKinds.map(({ name }) => `${name}:every=6:for=3`).join(',');
-        const words = [
+        const args = [
           'run',
           '--backend',
           'sim',
@@ -82,27 +82,27 @@ describe('raft-chaos run without an engine', () => {
           '--seed',
           '1',
         ];
-        const { status, stdout, stderr } = await runHere([...words, '--runs-dir', runs, '--json']);
+        const { status, stdout, stderr } = await runInProcess([...args, '--runs-dir', runs, '--json']);
         const results = JSON.parse(stdout) as RunJson;
         expect(status, `${results.summary}\n${stderr}`).toBe(0);
-        // That each kind takes effect is shown in `in-memory-run.test.ts`: amid so many others not every fault can.
+        // With so many overlapping faults, some have no effect. Other tests check the effect of each kind.
         for (const { name } of nemesisKinds) {
           const faults = results.faults.filter((fault) => fault.nemesis === name);
           expect(faults.length, name).toBeGreaterThan(0);
           for (const { evidence } of faults) expect(evidence.length, name).toBeGreaterThan(0);
         }
         const { command } = JSON.parse(readFileSync(join(results.folder, 'test.json'), 'utf8')) as TestRecord;
-        const again = await runHere([...command.split(' ').slice(1), '--runs-dir', runs, '--json']);
-        expect((JSON.parse(again.stdout) as RunJson).historySha256).toBe(results.historySha256);
+        const rerun = await runInProcess([...command.split(' ').slice(1), '--runs-dir', runs, '--json']);
+        expect((JSON.parse(rerun.stdout) as RunJson).historySha256).toBe(results.historySha256);
       });
     },
   );
 
-  it('says before it starts what Docker cannot inject, and how to get it', async () => {
+  it('fails before starting if Docker cannot inject a fault, and suggests a remedy', async () => {
     await withDirectory(async (runs) => {
-      const words = ['run', '--backend', 'docker', '--nemesis', 'kill,restart:addresses=new', '--runs-dir', runs];
-      const { status, stderr } = await runHere(words, noEngine);
-      expect(stderr).toContain('the backend docker cannot inject: restart:addresses=new');
+      const args = ['run', '--backend', 'docker', '--nemesis', 'kill,restart:addresses=new', '--runs-dir', runs];
+      const { status, stderr } = await runInProcess(args, noEngine);
+      expect(stderr).toContain('the docker backend cannot inject: restart:addresses=new');
       expect(stderr).toContain('--backend sim');
       expect(status).toBe(255);
       expect(readdirSync(runs, { recursive: true }).filter((name) => String(name).endsWith('.json'))).toEqual([]);
@@ -111,37 +111,37 @@ describe('raft-chaos run without an engine', () => {
 });
 
 describe('raft-chaos run --backend sim --seeds', () => {
-  it.runIf(isLong)('draws other runs for other seeds, all valid, and keeps none of them', async () => {
+  it.runIf(isLong)('runs a swarm, and stores no valid runs', async () => {
     await withDirectory(async (runs) => {
-      const words = ['run', '--backend', 'sim', '--seeds', '4', '--seed', '549', '--time-limit', '2', ...light];
-      const { status, stdout, stderr } = await runHere([...words, '--runs-dir', runs]);
+      const args = ['run', '--backend', 'sim', '--seeds', '4', '--seed', '549', '--time-limit', '2', ...light];
+      const { status, stdout, stderr } = await runInProcess([...args, '--runs-dir', runs]);
       expect(stdout, stderr).toMatch(/4 of 4 runs: 4 valid, 0 invalid, 0 unknown; \d+ s simulated/);
-      expect(stdout).toContain('1 were repeated');
+      expect(stdout).toContain('1 passed the determinism check');
       expect(status).toBe(0);
       expect(stderr).toContain('seeds from 549');
       expect(readdirSync(runs)).toEqual([]);
     });
   });
 
-  it.runIf(isLong)('finds a planted bug, keeps the run, shrinks it, and replays both exactly', async () => {
+  it.runIf(isLong)('finds a planted bug, stores the run, shrinks it, and replays both exactly', async () => {
     await withDirectory(async (runs) => {
-      const words = ['run', '--backend', 'sim', '--seeds', '200', '--seed', '1', '--bug', 'lost-ack', '--nodes', '3'];
+      const args = ['run', '--backend', 'sim', '--seeds', '200', '--seed', '1', '--bug', 'lost-ack', '--nodes', '3'];
       const nemesis = 'partition:shape=isolate-leader:every=2:for=1.5';
-      const how = ['--nemesis', nemesis, '--time-limit', '4', '--shrink', '30', '--runs-dir', runs, '--json'];
-      const { status, stdout, stderr } = await runHere([...words, ...how, ...light]);
+      const faultArgs = ['--nemesis', nemesis, '--time-limit', '4', '--shrink', '30', '--runs-dir', runs, '--json'];
+      const { status, stdout, stderr } = await runInProcess([...args, ...faultArgs, ...light]);
       expect(status, stderr).toBe(1);
       const found = JSON.parse(stdout) as SwarmJson;
-      expect(found).toMatchObject({ asked: 200, firstSeed: 1 });
-      expect(found.made).toBeLessThan(200);
+      expect(found).toMatchObject({ requested: 200, firstSeed: 1 });
+      expect(found.completed).toBeLessThan(200);
       expect(found.invalid).toBeGreaterThan(0);
       expect(found.failed).toBe(0);
-      const kept = found.notValid.find((each) => each.folder !== null);
+      const stored = found.notValid.find((entry) => entry.folder !== null);
       const { to, run: small } = found.shrunk;
       expect(to.faults).toBeLessThanOrEqual(3);
       expect(to.operations).toBeLessThanOrEqual(20);
-      for (const each of [kept, small]) {
-        const replayed = await runHere(['replay', each?.folder ?? '', '--runs-dir', runs]);
-        expect(replayed.stdout).toContain(`replayed: 1 of 1 had the same history, sha256 ${each?.historySha256}`);
+      for (const entry of [stored, small]) {
+        const replayed = await runInProcess(['replay', entry?.folder ?? '', '--runs-dir', runs]);
+        expect(replayed.stdout).toContain(`replayed: 1 of 1 had the same history, sha256 ${entry?.historySha256}`);
         expect(replayed.status).toBe(1);
       }
     });
@@ -149,7 +149,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
 
   it.runIf(isLong)('counts failures instead of stopping with --keep-going', async () => {
     await withDirectory(async (runs) => {
-      const words = [
+      const args = [
         'run',
         '--backend',
         'sim',
@@ -164,8 +164,8 @@ describe('raft-chaos run --backend sim --seeds', () => {
         '0',
       ];
       const nemesis = ['--nemesis', 'partition:shape=isolate-leader:every=4:for=2'];
-      const { status, stdout } = await runHere([
-        ...[...words, ...nemesis, ...light],
+      const { status, stdout } = await runInProcess([
+        ...[...args, ...nemesis, ...light],
         ...['--nodes', '3', '--time-limit', '5', '--runs-dir', runs],
       ]);
       const [, invalid] = /2 of 2 runs: \d+ valid, (\d+) invalid/.exec(stdout) ?? [];
@@ -175,14 +175,14 @@ describe('raft-chaos run --backend sim --seeds', () => {
     });
   });
 
-  it('counts the time of its runs alone, not that of shrinking', () => {
+  it('excludes shrinking from the elapsed time', () => {
     vi.useFakeTimers();
     try {
       const tally = new SwarmTally(1, []);
       vi.advanceTimersByTime(2000);
       const options = specOf({ backend: 'sim' }, 1);
       const found = { valid: false, summary: '', anomalies: [], historySha256: '' } as const;
-      tally.add({ options, ...found, fairWindows: 0, virtualNs: 10e9, eventCount: 1, reachedStates: [] });
+      tally.add({ options, ...found, livenessWindows: 0, virtualNs: 10e9, eventCount: 1, reachedStates: [] });
       vi.advanceTimersByTime(60_000);
       expect(describeCounts(tally.counts())).toContain('10 s simulated in 2 s, 5 times real time');
     } finally {
@@ -190,28 +190,28 @@ describe('raft-chaos run --backend sim --seeds', () => {
     }
   });
 
-  it('says at once what does not go together', async () => {
-    const words = ['run', '--backend', 'sim', '--seeds', '50', '--nemesis', 'partition', '--nodes', '1'];
-    const { status, stderr } = await runHere(words);
+  it('rejects incompatible options before the first run', async () => {
+    const args = ['run', '--backend', 'sim', '--seeds', '50', '--nemesis', 'partition', '--nodes', '1'];
+    const { status, stderr } = await runInProcess(args);
     expect(stderr).toContain('needs more than one node');
     expect(status).toBe(254);
   });
 });
 
 describe('a swarm that is interrupted', () => {
-  it.runIf(isLong)('is no success: what was not made was not shown', async () => {
+  it.runIf(isLong)('is not valid, because some runs were skipped', async () => {
     await withDirectory(async (runs) => {
-      const words = ['run', '--backend', 'sim', '--seeds', '100000', '--seed', '1', '--time-limit', '2', ...light];
-      const running = start([...words, '--runs-dir', runs, '--json']);
-      await running.saying('swarm of 100000');
+      const args = ['run', '--backend', 'sim', '--seeds', '100000', '--seed', '1', '--time-limit', '2', ...light];
+      const running = start([...args, '--runs-dir', runs, '--json']);
+      await running.waitForStderr('swarm of 100000');
       await new Promise((resolve) => setTimeout(resolve, 500));
       running.kill('SIGINT');
       const { status, stdout, stderr } = await running.finished;
       expect(stderr).toContain('stopping gracefully');
-      const { made } = JSON.parse(stdout) as SwarmJson;
-      expect(JSON.parse(stdout)).toMatchObject({ interrupted: true, asked: 100_000 });
-      expect(made).toBeLessThan(100_000);
-      expect(status).toBe(made === 0 ? 255 : 2);
+      const { completed } = JSON.parse(stdout) as SwarmJson;
+      expect(JSON.parse(stdout)).toMatchObject({ interrupted: true, requested: 100_000 });
+      expect(completed).toBeLessThan(100_000);
+      expect(status).toBe(completed === 0 ? 255 : 2);
     });
   });
 });
@@ -221,71 +221,77 @@ describe('raft-chaos replay', () => {
   beforeAll(async () => {
     original = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
     const short = ['run', '--backend', 'sim', '--time-limit', '2', '--rate', '20', '--nemesis', 'none', '--seed', '4'];
-    expect((await runHere([...short, '--runs-dir', original])).status).toBe(0);
+    expect((await runInProcess([...short, '--runs-dir', original])).status).toBe(0);
   });
   afterAll(() => rmSync(original, { recursive: true, force: true }));
 
-  /** A copy of a short run, with another `test.json`. */
-  function changed(runs: string, change: (test: Mutable) => void): string {
+  /** Copies a short run, and edits its `test.json`. */
+  function copyRun(runs: string, change: (test: MutableTestRecord) => void): string {
     const folder = join(runs, 'original');
     cpSync(join(original, 'latest'), folder, { recursive: true, dereference: true });
     const path = join(folder, 'test.json');
-    const test = JSON.parse(readFileSync(path, 'utf8')) as Mutable;
+    const test = JSON.parse(readFileSync(path, 'utf8')) as MutableTestRecord;
     change(test);
     writeFileSync(path, JSON.stringify(test));
     return folder;
   }
 
-  interface Mutable {
+  interface MutableTestRecord {
     options: { [option: string]: unknown };
     versions: { [part: string]: string };
     ending?: { historySha256: string; interrupted: boolean };
   }
 
-  it('says where a run is not made again, and from which line on', async () => {
+  it('reports the first line at which a replay diverges', async () => {
     await withDirectory(async (runs) => {
-      // Another state of the program, or a simulation that is not deterministic, would leave such a folder.
-      const folder = changed(runs, (test) => delete test.ending);
+      // A code change or nondeterminism would cause such a difference.
+      const folder = copyRun(runs, (test) => delete test.ending);
       const path = join(folder, 'history.jsonl');
       const lines = readFileSync(path, 'utf8').split('\n');
       lines[9] += ' ';
       writeFileSync(path, lines.join('\n'));
-      const { status, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
+      const { status, stderr } = await runInProcess(['replay', folder, '--runs-dir', runs]);
       expect(stderr).toContain('from line 10 on');
       expect(status).toBe(255);
     });
   });
 
-  /** Another program has made this one, and its history is another than the one that comes now. */
-  function ofAnotherProgram(folder: string): string {
+  /** Makes the run look as if another code version had recorded it, with a different history. */
+  function markAsOtherVersion(folder: string): string {
     const path = join(folder, 'test.json');
-    const { ending: _, ...test } = JSON.parse(readFileSync(path, 'utf8')) as Mutable;
+    const { ending: _, ...test } = JSON.parse(readFileSync(path, 'utf8')) as MutableTestRecord;
     writeFileSync(path, JSON.stringify({ ...test, versions: { ...test.versions, program: 'another' } }));
     const history = join(folder, 'history.jsonl');
     writeFileSync(history, readFileSync(history, 'utf8').trimEnd());
     return folder;
   }
 
-  it('confirms a fix: a failure of another program does not come again', async () => {
+  it('confirms a fix: a failure of another code version does not recur', async () => {
     await withDirectory(async (runs) => {
-      const folder = ofAnotherProgram(changed(runs, () => {}));
+      const folder = markAsOtherVersion(copyRun(runs, () => {}));
       const path = join(folder, 'results.json');
       const anomalies = [{ kind: 'stale-read', sentence: 'A read was stale.', operations: [], checker: 'register' }];
       const results = JSON.parse(readFileSync(path, 'utf8')) as Results;
       writeFileSync(path, JSON.stringify({ ...results, valid: false, anomalies }));
-      const { status, stdout, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
+      const { status, stdout, stderr } = await runInProcess(['replay', folder, '--runs-dir', runs]);
       expect(stdout, stderr).toContain('the code has changed since the original run: the failure did not recur');
       expect(stdout).toMatch(/^VALID/);
       expect(status).toBe(0);
     });
   });
 
-  it('tells that a failure of another program came again', async () => {
+  it('reports that a failure of another code version recurred', async () => {
     await withDirectory(async (runs) => {
       const folder = join(runs, 'stale');
       cpSync(join(import.meta.dirname, '../controller/stored-runs/stale-read'), folder, { recursive: true });
-      const { status, stdout } = await runHere(['replay', ofAnotherProgram(folder), '--runs-dir', runs, '--json']);
-      expect(JSON.parse(stdout)).toMatchObject({ same: 0, byAnotherProgram: true, reproduced: true });
+      const { status, stdout } = await runInProcess([
+        'replay',
+        markAsOtherVersion(folder),
+        '--runs-dir',
+        runs,
+        '--json',
+      ]);
+      expect(JSON.parse(stdout)).toMatchObject({ identical: 0, codeChanged: true, reproduced: true });
       expect(status).toBe(1);
     });
   });
@@ -293,67 +299,67 @@ describe('raft-chaos replay', () => {
   it.each<[string, (history: string) => void]>([
     ['truncated', (history) => writeFileSync(history, readFileSync(history, 'utf8').slice(0, 500))],
     ['removed', (history) => rmSync(history)],
-  ])('needs no history, which may be %s', async (_what, damage) => {
+  ])('needs no history, which may be %s', async (_name, damage) => {
     await withDirectory(async (runs) => {
-      const folder = changed(runs, () => {});
+      const folder = copyRun(runs, () => {});
       damage(join(folder, 'history.jsonl'));
-      const { status, stdout, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
+      const { status, stdout, stderr } = await runInProcess(['replay', folder, '--runs-dir', runs]);
       expect(stderr).toContain('uses only test.json');
       expect(stdout).toContain('replayed: 1 of 1 had the same history');
       expect(status).toBe(0);
     });
   });
 
-  it('says of a damaged replay in Docker that it cannot be made again', async () => {
+  it('rejects a Docker replay whose history is missing', async () => {
     await withDirectory(async (runs) => {
-      const folder = changed(runs, (test) => {
+      const folder = copyRun(runs, (test) => {
         Object.assign(test, { command: 'raft-chaos replay runs/other' });
         Object.assign(test.options, { backend: 'docker', latencyUs: null });
       });
       rmSync(join(folder, 'history.jsonl'));
-      const { status, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
-      expect(stderr).toContain('The run cannot be repeated, because only this file had its faults');
+      const { status, stderr } = await runInProcess(['replay', folder, '--runs-dir', runs]);
+      expect(stderr).toContain('The run cannot be replayed');
       expect(status).toBe(254);
     });
   });
 
-  it('warns of another state of the program', async () => {
+  it('warns if the code version differs', async () => {
     await withDirectory(async (runs) => {
-      const folder = changed(runs, ({ versions }) => {
+      const folder = copyRun(runs, ({ versions }) => {
         versions['program'] = 'another';
       });
-      const { status, stdout, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
+      const { status, stdout, stderr } = await runInProcess(['replay', folder, '--runs-dir', runs]);
       expect(stderr).toContain('warning: the run was recorded by program another');
       expect(stdout).toContain('replayed: 1 of 1');
       expect(status).toBe(0);
     });
   });
 
-  it.each<[string, (test: Mutable) => void, string]>([
-    ['a world that is missing', ({ options }) => delete options['latencyUs'], 'no valid options.latencyUs'],
+  it.each<[string, (test: MutableTestRecord) => void, string]>([
+    ['missing latencies', ({ options }) => delete options['latencyUs'], 'invalid fields: options.latencyUs'],
     [
-      'time-outs that are missing',
+      'missing timeouts',
       ({ options }) => Object.assign(options['system'] as object, { timing: {} }),
-      'no valid options.system',
+      'invalid fields: options.system',
     ],
     [
-      'a nemesis that is not there',
+      'an unknown nemesis',
       ({ options }) => Object.assign(options, { nemeses: [{ name: 'moth', options: {} }] }),
       'no nemesis "moth"',
     ],
-  ])('refuses %s, and makes no run', async (_what, change, problem) => {
+  ])('rejects %s, and starts no run', async (_name, change, problem) => {
     await withDirectory(async (runs) => {
-      const folder = changed(runs, change);
-      const { status, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
+      const folder = copyRun(runs, change);
+      const { status, stderr } = await runInProcess(['replay', folder, '--runs-dir', runs]);
       expect(stderr).toContain(problem);
       expect(status).toBe(254);
       expect(readdirSync(runs)).toEqual(['original']);
     });
   });
 
-  it('refuses what is no run', async () => {
+  it('rejects a folder that is not a run', async () => {
     await withDirectory(async (directory) => {
-      const { status, stderr } = await runHere(['replay', directory]);
+      const { status, stderr } = await runInProcess(['replay', directory]);
       expect(stderr).toContain('cannot be read');
       expect(status).toBe(254);
     });

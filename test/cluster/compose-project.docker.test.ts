@@ -73,7 +73,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     const image = { compose: project, services: nodes };
     return new DockerCluster(
       { runId, nodes, seed: 1 },
-      { log, system: { ...system, image, keep: /^/ }, clockFaultsEnabled: true },
+      { log, system: { ...system, image, keepFiles: /^/ }, clockFaultsEnabled: true },
     );
   };
 

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { nodeHooks } from '../../src/cluster/docker/images/base-image.ts';
 import { podImages } from '../../src/cluster/docker/images/images.ts';
-import { preparedSystem } from '../../src/controller/spec/user-module.ts';
+import { prepareSystem } from '../../src/controller/spec/user-module.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { type ImageSource, imageOf } from '../../src/system/definition.ts';
 import { withDirectory, writeFiles } from '../cli/command-line.ts';
@@ -53,7 +53,7 @@ it.runIf(isLong && (await needsDocker()))('copies programs with their links befo
     chmodSync(join(folder, 'bin/server'), 0o755);
     symlinkSync('server', join(folder, 'bin/alias'));
     const image = { files: { '/usr/local/bin': './bin', '/a text': './text.txt' }, run: ['cp "/a text" /greeting'] };
-    const { definition } = await preparedSystem({ ...system, image: () => image }, 'own', join(folder, 'own.ts'));
+    const { definition } = await prepareSystem({ ...system, image: () => image }, 'own', join(folder, 'own.ts'));
     const { docker } = await connectEngine();
     const { node } = await podImages(docker, { system: definition, environment: process.env, log });
     expect(await printedBy(node?.reference ?? '', 'alias')).toBe('hello');
@@ -63,8 +63,8 @@ it.runIf(isLong && (await needsDocker()))('copies programs with their links befo
 it.each([undefined, { files: { 'usr/bin/server': './server' } }])(
   'rejects %j as the image for an option',
   async (wrong) => {
-    const { definition } = await preparedSystem({ ...system, image: () => wrong as ImageSource }, 'own', null);
-    expect(() => imageOf(definition, {})).toThrow(/the function `image` of a system returned/);
+    const { definition } = await prepareSystem({ ...system, image: () => wrong as ImageSource }, 'own', null);
+    expect(() => imageOf(definition, {})).toThrow(/returned an invalid image/);
   },
 );
 

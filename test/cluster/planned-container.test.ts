@@ -20,16 +20,16 @@ it('calls the system definition for each node, and otherwise uses the defaults o
 });
 
 it.each([
-  [{ command: () => 'serve' }, 'command of the system store, asked for n1: expected a list of texts, found "serve"'],
-  [{ environment: () => ({ PORT: 80 }) }, 'expected texts by name, found {"PORT":80}'],
-  [{ files: () => ({ 'store.conf': '' }) }, 'expected texts by absolute path, found {"store.conf":""}'],
+  [{ command: () => 'serve' }, 'command() failed for n1: expected an array of strings, found "serve"'],
+  [{ environment: () => ({ PORT: 80 }) }, 'expected an object of strings, found {"PORT":80}'],
+  [{ files: () => ({ 'store.conf': '' }) }, 'keyed by absolute path, found {"store.conf":""}'],
   [
     {
       files: () => {
         throw new Error('no such template');
       },
     },
-    'files of the system store, asked for n1: no such template',
+    'files() failed for n1: no such template',
   ],
 ])('reports which function failed, and why', (functions, problem) => {
   expect(() => planned(functions)).toThrow(problem);

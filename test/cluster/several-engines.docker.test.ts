@@ -5,7 +5,7 @@ import type { Results } from '../../src/checker/verdict.ts';
 import { connectEngine, connectEngines, type Engines } from '../../src/cluster/docker/engine.ts';
 import { imageCopier, podImages } from '../../src/cluster/docker/images/images.ts';
 import { raftSystem } from '../../src/node/raft.ts';
-import { type Running, start, withDirectory } from '../cli/command-line.ts';
+import { type RunningCommand, start, withDirectory } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker, needsEngines } from '../support/needs.ts';
 import { type TwoMachines, twoMachines } from '../support/swarm.ts';
@@ -27,7 +27,7 @@ describe.runIf(isLong && (await needsDocker()) && needsEngines())('nodes on two 
   });
   afterAll(() => machines?.remove());
 
-  const begin = (runs: string, ...words: string[]): Running =>
+  const begin = (runs: string, ...words: string[]): RunningCommand =>
     start([
       'run',
       '--engines',
@@ -64,7 +64,7 @@ describe.runIf(isLong && (await needsDocker()) && needsEngines())('nodes on two 
   it.each(['SIGINT', 'SIGKILL'] as const)('are removed from both engines after %s', async (signal) => {
     await withDirectory(async (runs) => {
       const running = begin(runs, '--time-limit', '60');
-      await running.saying('running');
+      await running.waitForStderr('running');
       expect(await left()).toHaveLength(2 * 5 + 2);
       running.kill(signal);
       await running.finished;
@@ -76,7 +76,7 @@ describe.runIf(isLong && (await needsDocker()) && needsEngines())('nodes on two 
     await withDirectory(async (runs) => {
       const running = begin(runs, '--time-limit', '60');
       try {
-        await running.saying('running');
+        await running.waitForStderr('running');
         machines.pauseSecond();
         running.kill('SIGKILL');
         await running.finished;
@@ -95,11 +95,11 @@ describe.runIf(isLong && (await needsDocker()) && needsEngines())('nodes on two 
     await withDirectory(async (runs) => {
       const running = begin(runs, '--time-limit', '10', '--recovery-timeout', '10');
       try {
-        await running.saying('running');
-        machines.plugOut();
-        await running.saying('collecting logs');
+        await running.waitForStderr('running');
+        machines.disconnect();
+        await running.waitForStderr('collecting logs');
       } finally {
-        machines.plugIn();
+        machines.connect();
       }
       const { stdout } = await running.finished;
       const { valid, summary } = JSON.parse(stdout) as Results;

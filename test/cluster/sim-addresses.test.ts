@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { preparedSystem } from '../../src/controller/spec/user-module.ts';
+import { prepareSystem } from '../../src/controller/spec/user-module.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 import { withProgramFiles } from '../support/sim-programs.ts';
 import { specOf } from '../support/spec.ts';
@@ -36,7 +36,7 @@ it('clients and peers reach the intended node after nodes have swapped addresses
         }),
       },
     };
-    const system = await preparedSystem(definition, definition.name, null);
+    const system = await prepareSystem(definition, definition.name, null);
     const nemeses = ['restart:addresses=new:every=2:times=3'];
     const options = specOf({ backend: 'sim', system, nemeses, timeLimitMs: 20_000, rate: 10 }, 1);
     const { results } = await simulateRun(options, { system: system.definition });

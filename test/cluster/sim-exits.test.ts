@@ -33,10 +33,10 @@ function singleNodeCluster() {
     prober,
     {
       traceTime: null,
-      watch: null,
-      reached: null,
+      monitor: null,
+      onRareState: null,
       onFaultsChanged: () => undefined,
-      notTried: () => undefined,
+      warn: () => undefined,
       onUnsupported: () => undefined,
     },
     (crash) => crashes.push(crash),

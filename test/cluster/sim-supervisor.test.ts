@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { preparedSystem } from '../../src/controller/spec/user-module.ts';
+import { prepareSystem } from '../../src/controller/spec/user-module.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 import { withProgramFiles } from '../support/sim-programs.ts';
 import { specOf } from '../support/spec.ts';
@@ -19,7 +19,7 @@ function supervised(code: string, onRequest = '') {
       ...{ name: 'frail', program: join(folder, 'main.js'), port: 80, nodes: 1, restart: 'on-failure' },
       clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
     };
-    const system = await preparedSystem(definition, definition.name, null);
+    const system = await prepareSystem(definition, definition.name, null);
     const options = specOf({ backend: 'sim', system, nemeses: [], timeLimitMs: 9000, rate: 1 }, 1);
     return simulateRun(options, { system: system.definition });
   });

@@ -8,7 +8,7 @@ import { virtualClock } from '../../src/simulator/world/clock.ts';
 async function leadersFound(delaysMs: readonly number[]) {
   const clock = virtualClock();
   const found: (string | null)[] = [];
-  const status = () => sleep(clock, delaysMs[found.length] ?? 0).then(() => ({ leads: true }));
+  const status = () => sleep(clock, delaysMs[found.length] ?? 0).then(() => ({ isLeader: true }));
   const cluster = {
     clock,
     backend: 'docker',

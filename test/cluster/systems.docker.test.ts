@@ -54,7 +54,7 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', () => {
     port: 8080,
     ready: { cluster: async (nodes) => Promise.all(nodes.map((node) => node.get('/'))) },
     version: async (node) => (await node.get<{ GREETING: string }>('/')).GREETING,
-    keep: /\.log$/,
+    keepFiles: /\.log$/,
     clients: { register: () => ({ read: async () => null, write: async () => undefined }) },
   });
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { checkProtocol, type ProtocolRule, type RuleViolation } from '../../src/checker/protocol.ts';
 import { pluralize } from '../../src/checker/verdict.ts';
-import { recordBrokenRules } from '../../src/controller/check/check-traces.ts';
+import { recordRuleViolations } from '../../src/controller/check/check-traces.ts';
 import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
 import { isLong } from '../support/long.ts';
@@ -17,35 +17,38 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(runsDirectory, { recursive: true }));
 
-interface Found {
-  /** The broken rules found by the watch of the simulation. */
+interface Violations {
+  /** The rule violations found by the simulator's observer. */
   readonly seen: readonly RuleViolation[];
   readonly traced: readonly Operation[];
 }
 
-async function found(options: RunSpec): Promise<Found> {
+async function findViolations(options: RunSpec): Promise<Violations> {
   const run = await simulate(options, runsDirectory);
   const recorded: NewOperation[] = [];
-  await recordBrokenRules((operation) => recorded.push(operation), run.folder, run.test, undefined);
+  await recordRuleViolations((operation) => recorded.push(operation), run.folder, run.test, undefined);
   rmSync(run.folder, { recursive: true });
   const traced = recorded.map((operation, index) => ({ index, ...operation }));
-  return { seen: brokenIn(run.operations), traced };
+  return { seen: violationsIn(run.operations), traced };
 }
 
-function brokenIn(operations: readonly Operation[]): RuleViolation[] {
+function violationsIn(operations: readonly Operation[]): RuleViolation[] {
   return operations
     .filter(({ f, type }) => f === 'broken-rule' && type === 'info')
     .map(({ value }) => value as RuleViolation);
 }
 
-const light = specOf({ backend: 'sim', nodeCount: 3, nemeses: ['kill:at=1:for=1'], timeLimitMs: 3000, rate: 20 }, 1);
-const drawn = Array.from({ length: 30 }, (_, seed) => drawnSpecOf({ backend: 'sim', timeLimitMs: 15_000 }, seed));
+const smallSpec = specOf(
+  { backend: 'sim', nodeCount: 3, nemeses: ['kill:at=1:for=1'], timeLimitMs: 3000, rate: 20 },
+  1,
+);
+const randomSpecs = Array.from({ length: 30 }, (_, seed) => drawnSpecOf({ backend: 'sim', timeLimitMs: 15_000 }, seed));
 
-it.each(isLong ? [light, ...drawn] : [light])(
-  'traces of correct nodes show no broken rule (seed $seed)',
+it.each(isLong ? [smallSpec, ...randomSpecs] : [smallSpec])(
+  'traces of correct nodes show no rule violation (seed $seed)',
   async (options) => {
-    const { seen, traced } = await found(options);
-    expect([...seen, ...brokenIn(traced)]).toEqual([]);
+    const { seen, traced } = await findViolations(options);
+    expect([...seen, ...violationsIn(traced)]).toEqual([]);
     const { valid, reason } = checkProtocol(traced);
     expect(valid).toBe(true);
     expect(reason).toBe(
@@ -57,9 +60,9 @@ it.each(isLong ? [light, ...drawn] : [light])(
 it.runIf(isLong).each<[string, ProtocolRule]>([
   ['forgotten-vote', 'one-vote'],
   ['hasty-membership', 'leader-completeness'],
-])('traces name the same broken rule as the simulation with the bug %s', async (bug, rule) => {
-  const { seen, traced } = await found(specOf({ backend: 'sim', bug, timeLimitMs: 20_000 }, 3));
-  const [broken] = brokenIn(traced);
+])('traces show the same rule violation as the simulation with the bug %s', async (bug, rule) => {
+  const { seen, traced } = await findViolations(specOf({ backend: 'sim', bug, timeLimitMs: 20_000 }, 3));
+  const [broken] = violationsIn(traced);
   // The simulation may have found an earlier violation for which the traces lack details.
   const same = seen.find((each) => each.rule === rule);
   expect(same).toBeDefined();

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
-import { judgeHistory } from '../../src/controller/check/check-history.ts';
+import { checkHistory } from '../../src/controller/check/check-history.ts';
 import {
+  type CheckerOptions,
   checkerNames,
-  type JudgeRequest,
-  knownOptions,
   modelNames,
+  supportedOptions,
 } from '../../src/controller/check/named-checkers.ts';
 import type { Operation } from '../../src/history/operation.ts';
 
@@ -19,11 +19,11 @@ function historyOf(...calls: readonly Call[]): Operation[] {
   ]);
 }
 
-type Options = Partial<Omit<JudgeRequest, 'format' | 'checker' | 'model'>>;
+type Options = Partial<Omit<CheckerOptions, 'format' | 'checker' | 'model'>>;
 
 function verdict(name: string | undefined, history: readonly Operation[], options: Options) {
   const model = name === undefined ? {} : { model: name };
-  return judgeHistory(history, { ...model, format: 'jsonl', ...options }).valid;
+  return checkHistory(history, { ...model, format: 'jsonl', ...options }).valid;
 }
 
 /** Each option in the form of a request. */
@@ -67,18 +67,18 @@ const histories: Readonly<Record<string, readonly Operation[]>> = {
   'rw-register': historyOf(['txn', [['w', 'x', 1]]], ['txn', [['r', 'x', 1]]]),
 };
 
-describe('an unsupported option is refused, and the error names checkers that support it', () => {
+describe('an unsupported option is rejected, and the error lists checkers that support it', () => {
   it.each(checkerNames.map(({ name }) => name))('%s', (name) => {
     const history = histories[name] as readonly Operation[];
     const request = { checker: name, format: 'jsonl', logs: [] } as const;
     for (const [option, given] of Object.entries(options)) {
-      const judge = () => judgeHistory(history, { ...request, ...given });
-      if (knownOptions[name]?.includes(option as never)) expect(judge).not.toThrow();
-      else expect(judge, option).toThrow(/ does not know --/);
+      const check = () => checkHistory(history, { ...request, ...given });
+      if (supportedOptions[name]?.includes(option as never)) expect(check).not.toThrow();
+      else expect(check, option).toThrow(/ does not support --/);
     }
   });
 
-  it('an option that makes no sense for a model is refused too', () => {
+  it('an option that a model does not support is rejected too', () => {
     const lock = historyOf(['acquire', null], ['release', null]);
     expect(() => verdict('mutex', lock, options['initial'] as Options)).toThrow(UsageError);
     expect(modelNames.map(({ name }) => name)).toContain('mutex');
@@ -274,7 +274,7 @@ describe('--initial also works if the checker is chosen automatically', () => {
   });
 });
 
-describe('an excerpt', () => {
+describe('a partial history', () => {
   it.each<[string | undefined, readonly Call[]]>([
     [
       'register',
@@ -345,10 +345,10 @@ describe('an excerpt', () => {
         ['txn', [['r', 'x', 1]]],
       ],
     ],
-  ])('is valid though values are older than it: %s', (name, calls) => {
+  ])('is valid even if values predate it: %s', (name, calls) => {
     const history = historyOf(...calls);
     expect(verdict(name, history, {})).toBe(false);
-    const results = judgeHistory(history, {
+    const results = checkHistory(history, {
       ...(name && { model: name }),
       format: 'jsonl',
       partial: true,
@@ -359,12 +359,12 @@ describe('an excerpt', () => {
 
   it('still shows anomalies', () => {
     const stale = historyOf(['read', null, 7], ['write', 1], ['write', 2], ['read', null, 1]);
-    const results = judgeHistory(stale, { format: 'jsonl', partial: true });
+    const results = checkHistory(stale, { format: 'jsonl', partial: true });
     expect(results).toMatchObject({ valid: false, anomalies: [{ kind: 'stale-read' }] });
   });
 });
 
-describe('an unexplained value comes with a possible source', () => {
+describe('a value that was never written gets a hint about its origin', () => {
   it.each<[string, readonly Call[], string]>([
     [
       'register',
@@ -414,9 +414,9 @@ describe('an unexplained value comes with a possible source', () => {
       ],
       'pass --partial',
     ],
-  ])('%s: %j', (model, calls, words) => {
-    const { anomalies } = judgeHistory(historyOf(...calls), { model, format: 'jsonl' });
-    expect(anomalies.map(({ sentence }) => sentence).join(' ')).toContain(words);
+  ])('%s: %j', (model, calls, hint) => {
+    const { anomalies } = checkHistory(historyOf(...calls), { model, format: 'jsonl' });
+    expect(anomalies.map(({ sentence }) => sentence).join(' ')).toContain(hint);
   });
 });
 

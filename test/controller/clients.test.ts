@@ -15,21 +15,21 @@ interface Recorded extends NewOperation {
 }
 
 /** The duration and the result of an operation. */
-type Fate = (invocation: Invocation, node: string) => { readonly afterMs: number; readonly completion: Completion };
+type Outcome = (invocation: Invocation, node: string) => { readonly afterMs: number; readonly completion: Completion };
 
 const seconds = 1e9;
 const okAfter =
-  (afterMs: number): Fate =>
+  (afterMs: number): Outcome =>
   () => ({ afterMs, completion: { type: 'ok' } });
 
-/** The clients of a workload with numbered operations. `fate` decides how each operation ends. */
+/** The clients of a workload with numbered operations. `outcome` decides how each operation ends. */
 class Load {
   readonly clock: VirtualClock = virtualClock();
   readonly recorded: Recorded[] = [];
   readonly clients: Clients;
   underWay = 0;
 
-  constructor(settings: Partial<ClientSettings>, fate: Fate, lateMs = 0, more: Partial<WorkloadRun> = {}) {
+  constructor(settings: Partial<ClientSettings>, outcome: Outcome, lateMs = 0, more: Partial<WorkloadRun> = {}) {
     const { clock } = this;
     let last = 0;
     const workload: WorkloadRun = {
@@ -40,7 +40,7 @@ class Load {
     const open = (node: string): Client => ({
       invoke: (invocation, done) => {
         this.underWay++;
-        const { afterMs, completion } = fate(invocation, node);
+        const { afterMs, completion } = outcome(invocation, node);
         clock.setTimer(afterMs, () => {
           this.underWay--;
           done(completion);
@@ -56,7 +56,7 @@ class Load {
         record: (operation) => void this.recorded.push({ ...operation, atNs: clock.nowNs() }),
         workload,
         workloadRandom: seekableRandom(8),
-        open,
+        openClient: open,
       },
       { nodes: ['n1', 'n2', 'n3'], rate: 100, concurrency: 5, readers: 0, ...settings },
     );
@@ -82,7 +82,7 @@ function byProcess(recorded: readonly Recorded[]): Map<number, Recorded[]> {
 }
 
 /** Every third operation ends with an unknown outcome, every fifth fails, and they take 1 to 90 ms. */
-const mixed: Fate = ({ value }) => {
+const mixed: Outcome = ({ value }) => {
   const number = Number(value);
   const error = { code: 'timeout', message: 'no answer' };
   const afterMs = 1 + ((number * 37) % 90);
@@ -134,45 +134,45 @@ describe('process numbers', () => {
       for (const [place, { type, f, value, node }] of operations.entries()) {
         expect(type === 'invoke', `process ${process}, operation ${place}`).toBe(place % 2 === 0);
         if (type === 'invoke') continue;
-        const begun = present(operations[place - 1], 'an invocation before it');
-        expect({ f, node }).toEqual({ f: begun.f, node: begun.node });
+        const invoked = present(operations[place - 1], 'an invocation before it');
+        expect({ f, node }).toEqual({ f: invoked.f, node: invoked.node });
         // A completion without its own value has the value of the invocation.
-        expect(value).toBe(type === 'ok' ? -Number(begun.value) : begun.value);
+        expect(value).toBe(type === 'ok' ? -Number(invoked.value) : invoked.value);
       }
       expect(operations.length % 2).toBe(0);
     }
   });
 });
 
-describe('an operation that a client still has to perform', () => {
+describe('a cleanup operation', () => {
   /** A workload whose clients must return everything that they have taken. `returned` is the result of doing so. */
   const load = (returned: Completion, settings: Partial<ClientSettings> = {}): Load => {
     const taken = new Set<number>();
-    const owed = (client: number): Invocation | undefined =>
+    const cleanups = (client: number): Invocation | undefined =>
       taken.has(client) ? { f: 'give', value: client } : undefined;
     return new Load(settings, ({ f }) => ({ afterMs: 5, completion: f === 'give' ? returned : { type: 'ok' } }), 0, {
-      next: ({ number }) => owed(number) ?? { f: 'take', value: number },
+      next: ({ number }) => cleanups(number) ?? { f: 'take', value: number },
       completed: ({ f }, { type }, client) => {
         if (f !== 'give') taken.add(client);
         else if (type !== 'fail') taken.delete(client);
       },
-      owed,
+      pendingCleanup: cleanups,
     });
   };
 
   it('is performed on the same node, even after the load', async () => {
-    // Two clients take turns with three nodes.
+    // Two clients rotate through three nodes.
     const each = load({ type: 'ok' }, { concurrency: 2 });
     await each.clock.drive(each.clients.perform('n3', { f: 'probe' }));
     each.clients.start();
     await each.clock.run(seconds);
     await each.stopped();
     for (const operations of byProcess(each.recorded).values()) {
-      const begun = operations.filter(({ type }) => type === 'invoke');
-      expect(begun.length % 2).toBe(0);
-      for (const [place, { f, node }] of begun.entries()) {
+      const invoked = operations.filter(({ type }) => type === 'invoke');
+      expect(invoked.length % 2).toBe(0);
+      for (const [place, { f, node }] of invoked.entries()) {
         expect(f === 'give').toBe(place % 2 === 1);
-        if (f === 'give') expect(node).toBe(begun[place - 1]?.node);
+        if (f === 'give') expect(node).toBe(invoked[place - 1]?.node);
       }
     }
     expect(new Set(each.recorded.map(({ node }) => node)).size).toBe(3);
@@ -198,10 +198,10 @@ describe('the load', () => {
     const load = new Load({ rate: 100, concurrency: 20 }, okAfter(2), lateMs);
     load.clients.start();
     await load.clock.run(100 * seconds);
-    const begun = load.ofType('invoke');
-    expect(begun.length).toBeGreaterThan(9700);
-    expect(begun.length).toBeLessThan(10_300);
-    const gaps = begun.slice(1).map(({ atNs }, place) => (atNs - (begun[place]?.atNs ?? 0)) / 1e6);
+    const invoked = load.ofType('invoke');
+    expect(invoked.length).toBeGreaterThan(9700);
+    expect(invoked.length).toBeLessThan(10_300);
+    const gaps = invoked.slice(1).map(({ atNs }, place) => (atNs - (invoked[place]?.atNs ?? 0)) / 1e6);
     expect(Math.max(...gaps)).toBeLessThanOrEqual(20 + lateMs + 0.001);
     if (lateMs === 0) expect(gaps.filter((gap) => gap < 5).length / gaps.length).toBeCloseTo(0.25, 1);
   });
@@ -227,7 +227,7 @@ describe('the load', () => {
     load.clients.start();
     await load.clock.run(1 * seconds);
     expect(load.underWay).toBeGreaterThan(1);
-    const begun = load.ofType('invoke').length;
+    const invoked = load.ofType('invoke').length;
     let stopped = false;
     const stopping = load.clients.stop().then(() => {
       stopped = true;
@@ -240,8 +240,8 @@ describe('the load', () => {
     expect(load.underWay).toBe(0);
     expect(load.clock.nowNs()).toBe(lastNs);
     await load.clock.run(10 * seconds);
-    expect(load.ofType('invoke')).toHaveLength(begun);
-    expect(load.recorded).toHaveLength(2 * begun);
+    expect(load.ofType('invoke')).toHaveLength(invoked);
+    expect(load.recorded).toHaveLength(2 * invoked);
   });
 
   it('stops immediately without pending operations', async () => {
@@ -283,18 +283,20 @@ describe('a single requested operation', () => {
   });
 });
 
-describe('clients that only read', () => {
+describe('read-only clients', () => {
   const nextRead = () => ({ f: 'read' });
 
   it('keep reading from a node that accepts no writes', async () => {
-    const fate: Fate = ({ f }) => ({ afterMs: f === 'read' ? 2 : 5000, completion: { type: 'ok' } });
-    const load = new Load({ concurrency: 3, readers: 3 }, fate, 0, { nextRead });
+    const outcome: Outcome = ({ f }) => ({ afterMs: f === 'read' ? 2 : 5000, completion: { type: 'ok' } });
+    const load = new Load({ concurrency: 3, readers: 3 }, outcome, 0, { nextRead });
     load.clients.start();
     await load.clock.run(4 * seconds);
-    const begun = load.ofType('invoke');
-    expect(begun.filter(({ f }) => f === 'work')).toHaveLength(3);
+    const invoked = load.ofType('invoke');
+    expect(invoked.filter(({ f }) => f === 'work')).toHaveLength(3);
     for (const node of ['n1', 'n2', 'n3']) {
-      expect(begun.filter((operation) => operation.f === 'read' && operation.node === node).length).toBeGreaterThan(80);
+      expect(invoked.filter((operation) => operation.f === 'read' && operation.node === node).length).toBeGreaterThan(
+        80,
+      );
     }
   });
 
@@ -310,14 +312,14 @@ describe('a node that refuses connections', () => {
   const refused: Completion = { type: 'fail', error: { code: 'ECONNREFUSED', message: 'nobody listens' } };
   /** The node `n1` is dead between 1 s and 6 s. */
   const deadForAWhile =
-    (load: () => Load): Fate =>
+    (load: () => Load): Outcome =>
     (_, node) => {
       const isDead = node === 'n1' && Math.abs(load().clock.nowNs() - 3.5 * seconds) < 2.5 * seconds;
       return { afterMs: 1, completion: isDead ? refused : { type: 'ok' } };
     };
 
   it.each([6, 2])(
-    'is left alone for longer and longer, and asked again soon after its return (%i clients)',
+    'gets exponential backoff, and is retried soon after it recovers (%i clients)',
     async (concurrency) => {
       const load: Load = new Load(
         { concurrency },
@@ -337,15 +339,18 @@ describe('a node that refuses connections', () => {
 
   it.each([
     ['cannot open a client', () => Promise.reject(new Error('the database system is starting up'))],
-    ['says so only in words', () => ({ read: () => Promise.reject(new Refused('Connection refused')) })],
-  ])('is also left alone if the driver %s', async (_, open) => {
+    ['reports it only in the message', () => ({ read: () => Promise.reject(new Refused('Connection refused')) })],
+  ])('also gets backoff if the driver %s', async (_, open) => {
     const clock = virtualClock();
     const recorded: NewOperation[] = [];
     const read = () => ({ f: 'read', key: 'k1' });
     const ports = {
-      ...{ clock, random: seededRandom(7), workloadRandom: seekableRandom(8), workload: { next: read, probe: read } },
+      clock,
+      random: seededRandom(7),
+      workloadRandom: seekableRandom(8),
+      workload: { next: read, probe: read },
       record: (operation: NewOperation) => void recorded.push(operation),
-      open: (node: string) => typedClient(register, { clock, node, timeoutMs: 1000, open }),
+      openClient: (node: string) => typedClient(register, { clock, node, timeoutMs: 1000, open }),
     };
     const clients = new Clients(ports, { nodes: ['n1'], rate: 100, concurrency: 5, readers: 0 });
     clients.start();
@@ -355,7 +360,7 @@ describe('a node that refuses connections', () => {
     expect(failed).toBeLessThan(50);
   });
 
-  it('is different from a node that refuses an operation', async () => {
+  it('is different from a node that rejects an operation', async () => {
     const mismatch: Completion = { type: 'fail', error: { code: 'cas-mismatch', message: 'another value' } };
     const load = new Load({}, () => ({ afterMs: 1, completion: mismatch }));
     load.clients.start();

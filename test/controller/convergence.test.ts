@@ -11,7 +11,7 @@ function run(workload: string, style: string, guarantee?: string, options: Chaos
     port: 3000,
     nodes: 3,
     environment: () => ({ STYLE: style }),
-    promises: () => (guarantee === undefined ? {} : { [workload]: guarantee }),
+    guarantees: () => (guarantee === undefined ? {} : { [workload]: guarantee }),
     clients: {
       set: (node) => ({
         add: (set, element) => node.post('/', ['push', set, element]),
@@ -53,13 +53,13 @@ describe.each([
 ] as const)('%s', (workload, guarantee, lost, stale) => {
   const isChosen = isLong || workload === 'set';
 
-  it('accepts late work, and says how long convergence took', async () => {
+  it('accepts late work, and reports how long convergence took', async () => {
     const { valid, summary } = await run(workload, 'late', guarantee);
     expect(valid, summary).toBe(true);
     expect(summary).toMatch(/converged after [12](\.\d+)? s/);
   });
 
-  it.runIf(isChosen)('does not wait for a prompt system', async () => {
+  it.runIf(isChosen)('does not wait for a system that has already converged', async () => {
     const { valid, summary } = await run(workload, 'prompt', guarantee);
     expect(valid, summary).toBe(true);
     if (workload !== 'queue') expect(summary).toContain('converged by the first final reads');
@@ -85,14 +85,14 @@ describe('the convergence timeout', () => {
     expect(await kindsOf(run('set', 'late', 'eventual', { convergenceTimeout: '300ms' }))).toEqual(['lost']);
   });
 
-  it('restarts while the system catches up, and blames no system that still does', async () => {
+  it('restarts while the system catches up, and does not fail a system that is still progressing', async () => {
     expect((await run('set', 'trickling', 'eventual', { convergenceTimeout: '8s' })).valid).toBe(true);
     const { valid, summary } = await run('set', 'trickling', 'eventual', { convergenceTimeout: '1s' });
     expect(valid).toBe('unknown');
     expect(summary).toContain('still catching up');
   });
 
-  it('is refused by a workload that would ignore it', async () => {
+  it('is rejected by a workload that would ignore it', async () => {
     await expect(run('register', 'prompt', undefined, { convergenceTimeout: '1s' })).rejects.toThrow(
       '--convergence-timeout does not apply to the workload register',
     );

@@ -14,28 +14,30 @@ import { nemesesIn, specOf, type TestRequest } from '../support/spec.ts';
 
 const shop = join(import.meta.dirname, '../support/shop.ts');
 
-function simulated(system: LoadedSystem, seed: number, given: Partial<TestRequest> = {}) {
-  const options = specOf({ backend: 'sim', system, timeLimitMs: 2000, rate: 20, ...given }, seed);
+function simulated(system: LoadedSystem, seed: number, overrides: Partial<TestRequest> = {}) {
+  const options = specOf({ backend: 'sim', system, timeLimitMs: 2000, rate: 20, ...overrides }, seed);
   return simulateRun(options, { system: system.definition });
 }
 
-it('finds orders that a service places twice when answers of its dependency are lost, in the same way again', async () => {
+it('reproducibly finds duplicate orders when responses from a dependency are dropped', async () => {
   const system = await loadSystem(shop);
-  const given: Partial<TestRequest> = { nemeses: ['network:fault=answers:nodes=ledger:at=0.2:for=1.5:percent=50'] };
-  const found = await simulated(system, 1, given);
+  const overrides: Partial<TestRequest> = {
+    nemeses: ['network:fault=drop-responses:nodes=ledger:at=0.2:for=1.5:percent=50'],
+  };
+  const found = await simulated(system, 1, overrides);
   expect(found.results.anomalies.map(({ kind }) => kind)).toContain('duplicated');
-  expect((await simulated(system, 1, given)).historySha256).toBe(found.historySha256);
+  expect((await simulated(system, 1, overrides)).historySha256).toBe(found.historySha256);
 });
 
-it('says that a dependency was never killed', async () => {
+it('warns that a dependency was never killed', async () => {
   const { results } = await simulated(await loadSystem(shop), 1, { nemeses: ['kill:nodes=n1+n2:at=0.5:for=0.2'] });
   expect(results.warnings).toContain('ledger was never killed');
 });
 
-it('kills a dependency only if it promises to survive that, and always cuts it off', async () => {
+it('kills a dependency only if it guarantees durability, and always partitions it', async () => {
   const { definition, module } = await loadSystem(shop);
-  const made = { port: 1, simulate: async () => undefined };
-  const dependencies = { ledger: made, mail: { ...made, survives: ['kill'] } };
+  const runs = { port: 1, simulate: async () => undefined };
+  const dependencies = { ledger: runs, mail: { ...runs, survives: ['kill'] } };
   const system = { module, definition: { ...definition, dependencies } };
   const cluster = createSimulation(specOf({ backend: 'sim', system }, 1), {
     system: system.definition,
@@ -45,17 +47,17 @@ it('kills a dependency only if it promises to survive that, and always cuts it o
   expect(targetNodes(cluster, 'kill')).toEqual(['n1', 'n2', 'mail']);
   expect(targetNodes(cluster, 'partition')).toEqual(cluster.nodes);
   expect(nemesesIn(specOf({ backend: 'sim', system }, 1))).toEqual([
-    'network:fault=answers:nodes=ledger+mail',
+    'network:fault=drop-responses:nodes=ledger+mail',
     'partition',
     'kill',
     'network:fault=delay:nodes=ledger+mail',
     'kill:nodes=mail:at=8500ms:for=1000ms',
   ]);
-  const promising = { module, definition: { ...system.definition, failoverMs: 5000 } };
-  expect(nemesesIn(specOf({ backend: 'sim', system: promising }, 1))[0]).toBe('partition');
+  const guaranteeing = { module, definition: { ...system.definition, failoverMs: 5000 } };
+  expect(nemesesIn(specOf({ backend: 'sim', system: guaranteeing }, 1))[0]).toBe('partition');
 });
 
-/** A dependency that gives out numbers, and nodes that pass them on. They could not start without it. */
+/** A dependency that generates numbers, and nodes that forward them. They could not start without it. */
 const numbers = `
   const served = (server, clock, port, answer) => clock.promise((ready) =>
     server.serve({ host: '0.0.0.0', port }, (_, respond) => answer((body) => respond({ status: 200, body })), ready));
@@ -74,7 +76,7 @@ const numbers = `
     clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
   };`;
 
-it('starts a simulated function as a dependency before the nodes, on a machine of its own', async () => {
+it('starts a simulated function as a dependency before the nodes, on a separate machine', async () => {
   await withDirectory(async (directory) => {
     const file = join(directory, 'ids.js');
     writeFileSync(file, numbers);
@@ -83,7 +85,7 @@ it('starts a simulated function as a dependency before the nodes, on a machine o
   });
 });
 
-it('names what is missing in the description of a dependency', async () => {
+it('reports missing fields in a dependency definition', async () => {
   const { definition, module } = await loadSystem(shop);
   const complete = (backend: 'sim' | 'docker') => () =>
     specOf({ backend, system: { module, definition: { ...definition, dependencies: ['db'] } } }, 1);
@@ -91,7 +93,7 @@ it('names what is missing in the description of a dependency', async () => {
   expect(complete('docker')).toThrow('shop cannot run in Docker: its dependency db has no `image`');
   const wrong = { db: { program: './db.ts' }, mail: { port: 25, ports: 1 } };
   expect(() => defineSystem({ ...definition, dependencies: wrong })).toThrow(
-    /dependencies.db.port is missing; there is no dependencies.mail.ports; did you mean dependencies.mail.port\?/,
+    /dependencies.db.port is missing; unknown field dependencies.mail.ports; did you mean dependencies.mail.port\?/,
   );
 });
 
@@ -107,10 +109,10 @@ it('recommends a simulation only for a system that can be simulated', async () =
     }
   };
   const system = await loadSystem(shop);
-  expect(await remedyFor(system)).toBe('Leave these nemeses out. Or simulate the system: --backend sim.');
+  expect(await remedyFor(system)).toBe('Remove these nemeses. Or simulate the system: --backend sim.');
   const dependencies = { db: { image: 'postgres', port: 5432 } };
   const inDocker = { ...system, definition: { ...system.definition, dependencies } };
-  expect(await remedyFor(inDocker)).toBe('Leave these nemeses out.');
+  expect(await remedyFor(inDocker)).toBe('Remove these nemeses.');
   expect(() => specOf({ backend: 'docker', system: inDocker, latencyUs: { link: [1, 2] } }, 1)).toThrow(
     expect.objectContaining({ remedy: 'Omit it.' }),
   );

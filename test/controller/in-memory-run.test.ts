@@ -12,9 +12,9 @@ import { specOf, type TestRequest } from '../support/spec.ts';
 const briefMs = isLong ? 6000 : 3000;
 
 /** A simulated run of five nodes. A minute of it takes about two seconds. */
-function runInMemory({ seed, ...given }: Partial<TestRequest> & { seed: number }): Promise<SimulatedRun> {
+function runInMemory({ seed, ...overrides }: Partial<TestRequest> & { seed: number }): Promise<SimulatedRun> {
   const timeLimitMs = isLong ? 30_000 : 15_000;
-  return simulateRun(specOf({ backend: 'sim', rate: 50, nemeses: ['partition'], timeLimitMs, ...given }, seed));
+  return simulateRun(specOf({ backend: 'sim', rate: 50, nemeses: ['partition'], timeLimitMs, ...overrides }, seed));
 }
 
 const mixes = [
@@ -26,7 +26,7 @@ const seeds = [1];
 const quicklyFound = ['unanimous-quorum', 'early-writes'];
 
 describe('a run in memory', () => {
-  it('gives the same history twice with one seed, and another with another', async () => {
+  it('produces the same history for the same seed, and a different one for another seed', async () => {
     const [first, second, other] = [
       await runInMemory({ seed: 11, timeLimitMs: briefMs }),
       await runInMemory({ seed: 11, timeLimitMs: briefMs }),
@@ -38,7 +38,7 @@ describe('a run in memory', () => {
     expect(first.operations.length).toBeGreaterThan(briefMs / 15);
   });
 
-  it('reports a rule that was broken during the first election', async () => {
+  it('reports a rule violation during the first election', async () => {
     const options = specOf({ backend: 'sim', rate: 10, nemeses: [], timeLimitMs: 1000 }, 1);
     const onRuleViolation: Cluster['onRuleViolation'] = (listener) =>
       listener({ rule: 'vote-majority', nodes: ['n1'], sentence: 'n1 leads' });
@@ -91,7 +91,9 @@ describe('a run in memory', () => {
 
   it.each(nemesisKinds)('injects faults of the kind $name with evidence', async ({ name }) => {
     const { results } = await runInMemory({
-      ...{ seed: 1, rate: 20, timeLimitMs: 6000 },
+      seed: 1,
+      rate: 20,
+      timeLimitMs: 6000,
       nemeses: [`${name}:every=3:for=1.5`],
     });
     expect(results.valid, results.summary).toBe(true);
@@ -101,7 +103,7 @@ describe('a run in memory', () => {
   });
 
   it.each(plantedBugs.filter(({ name }) => isLong || quicklyFound.includes(name)))(
-    'finds the planted bug $name by its own workload and nemeses',
+    'finds the planted bug $name with its workload and nemeses',
     async (bug) => {
       const { name, workload, nemeses } = bug;
       let results: SimulatedRun['results'] | null = null;
@@ -116,7 +118,7 @@ describe('a run in memory', () => {
         }));
       }
       expect(results?.valid, results?.summary).toBe(false);
-      // The sentence names two operations, or one and the value that replaced it, or the node that broke a rule of Raft.
+      // The sentence names two operations, or one and the value that replaced it, or the node that violated a Raft invariant.
       const [{ kind = '', operations = [], nodes = [] } = {}] = results?.anomalies ?? [];
       expect(isProtocolRule(kind) ? nodes.length + 1 : operations.length).toBeGreaterThanOrEqual(2);
     },
@@ -131,7 +133,7 @@ describe('a run in memory', () => {
   });
 
   it.each(isLong ? [1, 30, 45] : [1])(
-    'gives each fault its full time, and each nemesis one fault or more, in %i s',
+    'runs each fault for its full duration, and at least one fault per nemesis, in %i s',
     async (seconds) => {
       const timeLimitMs = 1000 * seconds;
       const { results } = await runInMemory({
@@ -141,9 +143,9 @@ describe('a run in memory', () => {
         nemeses: ['partition', 'kill', 'pause'],
       });
       expect(new Set(results.faults.map(({ nemesis }) => nemesis)).size).toBe(3);
-      const lastedMs = results.faults.map(({ injectedTime = 0, stopTime = 0 }) => (stopTime - injectedTime) / 1e6);
+      const durationMs = results.faults.map(({ injectedTime = 0, stopTime = 0 }) => (stopTime - injectedTime) / 1e6);
       const fullMs = Math.min(5000, timeLimitMs / 2);
-      for (const duration of lastedMs) {
+      for (const duration of durationMs) {
         expect(duration).toBeGreaterThan(fullMs - 0.01);
         // The fault may last twice as long if it hit the leader and no other node replaced it.
         expect(duration).toBeLessThan(2 * fullMs + 600);
@@ -157,11 +159,11 @@ describe('a run in memory', () => {
         [3, 15],
         [5, 30],
       ] as const) {
-        const given = { seed, rate: 20, nodeCount, timeLimitMs: 1000 * seconds, nemeses: ['partition', 'kill'] };
-        const correct = await runInMemory(given);
+        const overrides = { seed, rate: 20, nodeCount, timeLimitMs: 1000 * seconds, nemeses: ['partition', 'kill'] };
+        const correct = await runInMemory(overrides);
         expect(correct.results.checkers['progress']?.stats?.['healthyWindowsUnderFault']).toBeGreaterThan(0);
         expect(correct.results.valid, correct.results.summary).toBe(true);
-        const { results } = await runInMemory({ ...given, bug: 'unanimous-quorum' });
+        const { results } = await runInMemory({ ...overrides, bug: 'unanimous-quorum' });
         expect(results.anomalies.map(({ kind }) => kind)).toContain('no-progress');
       }
     }

@@ -4,7 +4,7 @@ import { isLong } from '../support/long.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 
 /** Swarm runs that once revealed a bug, with a description of it. Bugs that can be tested without random runs are tested elsewhere. */
-const found: readonly (readonly [what: string, seed: number, given: TestRequest])[] = [
+const regressions: readonly (readonly [what: string, seed: number, given: TestRequest])[] = [
   [
     'a node answered a change twice, and died of it, when the word of the leader was lost and the entry was not',
     77,
@@ -71,8 +71,8 @@ const found: readonly (readonly [what: string, seed: number, given: TestRequest]
   ],
 ];
 
-it.runIf(isLong).each(found)('%s (seed %i)', async (_what, seed, given) => {
-  const { results } = await simulateRun(specOf(given, seed));
+it.runIf(isLong).each(regressions)('%s (seed %i)', async (_description, seed, request) => {
+  const { results } = await simulateRun(specOf(request, seed));
   expect(results.anomalies).toEqual([]);
   expect(results.valid, results.summary).toBe(true);
 });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
-import { isReproduced, rateInterval, reproductionOf } from '../../src/controller/store/replay.ts';
+import { isReproduced, summarizeReplays, wilsonInterval } from '../../src/controller/store/replay.ts';
 
 function results(valid: Results['valid'], kinds: readonly string[] = []): Results {
   const anomalies = kinds.map((kind) => ({ kind, sentence: '', operations: [] }));
@@ -21,7 +21,7 @@ describe('a reproduced failure', () => {
   });
 });
 
-describe('the interval of a rate', () => {
+describe('the confidence interval of a rate', () => {
   // Values of Wilson's score interval without continuity correction, from Newcombe, 1998, table I.
   it.each([
     [81, 263, 0.2553, 0.3662],
@@ -29,7 +29,7 @@ describe('the interval of a rate', () => {
     [0, 20, 0, 0.1611],
     [1, 29, 0.0061, 0.1718],
   ])('%i of %i', (successes, trials, low, high) => {
-    const [lower, upper] = rateInterval(successes, trials);
+    const [lower, upper] = wilsonInterval(successes, trials);
     expect(lower).toBeCloseTo(low, 3);
     expect(upper).toBeCloseTo(high, 3);
   });
@@ -38,7 +38,7 @@ describe('the interval of a rate', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 500 }), fc.nat(), (trials, drawn) => {
         const successes = drawn % (trials + 1);
-        const [low, high] = rateInterval(successes, trials);
+        const [low, high] = wilsonInterval(successes, trials);
         expect(low).toBeGreaterThanOrEqual(0);
         expect(high).toBeLessThanOrEqual(1);
         expect(low).toBeLessThanOrEqual(successes / trials + 1e-12);
@@ -48,15 +48,15 @@ describe('the interval of a rate', () => {
   });
 });
 
-describe('a reproduction', () => {
-  it('has a rate among the judged runs', () => {
+describe('a replay summary', () => {
+  it('computes the rate over the checked runs', () => {
     const lost = results(false, ['lost']);
-    const reproduction = reproductionOf(lost, [lost, results(true), results('unknown'), lost]);
+    const reproduction = summarizeReplays(lost, [lost, results(true), results('unknown'), lost]);
     expect(reproduction).toMatchObject({ times: 4, reproduced: 2, rate: 0.5 });
     expect(reproduction.interval?.[0]).toBeCloseTo(0.15, 2);
   });
 
-  it('has no rate without judged runs', () => {
-    expect(reproductionOf(results(true), [])).toEqual({ times: 0, reproduced: 0, rate: null, interval: null });
+  it('has no rate without checked runs', () => {
+    expect(summarizeReplays(results(true), [])).toEqual({ times: 0, reproduced: 0, rate: null, interval: null });
   });
 });

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, symlinkSync,
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createRunFolder, discardIfEmpty, pointLatest } from '../../src/controller/store/run-folder.ts';
+import { createRunFolder, removeIfEmpty, updateLatestLink } from '../../src/controller/store/run-folder.ts';
 
 let runs: string;
 beforeEach(() => {
@@ -10,7 +10,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(runs, { recursive: true }));
 
-describe('the folder of a run', () => {
+describe('a run folder', () => {
   const startedAt = new Date('2026-01-01T00:00:00Z');
 
   it('is created with its parent directories, and is different for each run', () => {
@@ -29,16 +29,16 @@ describe('the folder of a run', () => {
   });
 });
 
-it('folders of runs without a history are removed, and finally the folder of the test', () => {
+it('is removed if it has no history, as is the test folder once it is empty', () => {
   const [first, second] = [1, 2].map((day) => createRunFolder(runs, 'test', new Date(2026, 0, day)));
-  expect([discardIfEmpty(first ?? ''), readdirSync(runs)]).toEqual([true, ['test']]);
-  expect([discardIfEmpty(second ?? ''), readdirSync(runs)]).toEqual([true, []]);
+  expect([removeIfEmpty(first ?? ''), readdirSync(runs)]).toEqual([true, ['test']]);
+  expect([removeIfEmpty(second ?? ''), readdirSync(runs)]).toEqual([true, []]);
 });
 
 describe('the link to the latest run', () => {
   it('points to the latest run, even if the previous one was removed', () => {
     for (const name of ['one', 'two']) {
-      pointLatest(join(runs, 'test', name));
+      updateLatestLink(join(runs, 'test', name));
       expect(readlinkSync(join(runs, 'latest'))).toBe(join('test', name));
     }
     expect(readdirSync(runs)).toEqual(['latest']);
@@ -50,11 +50,11 @@ describe('the link to the latest run', () => {
   ])('does not replace %s', (_, make) => {
     const latest = join(runs, 'latest');
     make(latest);
-    expect(() => pointLatest(join(runs, 'test/one'))).toThrow(
+    expect(() => updateLatestLink(join(runs, 'test/one'))).toThrow(
       expect.objectContaining({
         code: 'latest-taken',
         message: expect.stringContaining(latest),
-        remedy: expect.stringContaining(`Move ${latest} away`),
+        remedy: expect.stringContaining(`Move ${latest}`),
       }),
     );
     expect(readdirSync(runs)).toEqual(['latest']);

@@ -1,25 +1,25 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { judgeHistory } from '../../src/controller/check/check-history.ts';
-import { judgeRun } from '../../src/controller/check/check-run.ts';
-import { type ScriptedOperation, wholeEnding } from '../../src/controller/script.ts';
-import { shrinkScript } from '../../src/controller/shrink/shrink.ts';
+import { checkHistory } from '../../src/controller/check/check-history.ts';
+import { checkRun } from '../../src/controller/check/check-run.ts';
+import { fullEnding, type ScriptedOperation } from '../../src/controller/script.ts';
+import { minimizeHistory } from '../../src/controller/shrink/minimize-history.ts';
 import {
-  runUpTo,
-  scripted,
-  withChange,
+  removeInterval,
+  toScriptedRun,
+  truncateRun,
   withNodes,
-  withoutTime,
+  withScript,
   withSmallerTargets,
-} from '../../src/controller/shrink/smaller.ts';
-import { smallerHistory } from '../../src/controller/shrink/smaller-history.ts';
-import { asScript } from '../../src/controller/shrink/trial.ts';
-import { type Happened, simulateRun, simulateUnjudged } from '../../src/controller/simulation.ts';
+} from '../../src/controller/shrink/reductions.ts';
+import { shrinkScript } from '../../src/controller/shrink/shrink.ts';
+import { recordScript } from '../../src/controller/shrink/trial.ts';
+import { type SimulationOutput, simulateRun, simulateUnchecked } from '../../src/controller/simulation.ts';
 import { readOriginal } from '../../src/controller/store/replay.ts';
 import { readRunHistory } from '../../src/controller/store/run-folder.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { formatOperation } from '../../src/history/writer.ts';
-import { planOf } from '../../src/nemesis/plan.ts';
+import { extractFaultPlan } from '../../src/nemesis/plan.ts';
 import { isLong } from '../support/long.ts';
 import { requestOf, specOf } from '../support/spec.ts';
 
@@ -29,36 +29,38 @@ const quick = specOf(brief, 4);
 
 describe('a run turned into a script', () => {
   it('has the same operations, even if they depend on earlier ones', async () => {
-    const noted: ScriptedOperation[] = [];
-    const original = await simulateUnjudged(quick, { operationAsked: (operation) => void noted.push(operation) });
-    const run = scripted(quick, { faults: [], operations: noted, ending: wholeEnding });
-    const again = await simulateUnjudged({ ...run, concurrency: quick.concurrency });
-    expect(noted.length).toBeGreaterThan(20);
-    expect(again.operations.map(formatOperation)).toEqual(original.operations.map(formatOperation));
+    const recorded: ScriptedOperation[] = [];
+    const original = await simulateUnchecked(quick, { onNextOperation: (operation) => void recorded.push(operation) });
+    const run = toScriptedRun(quick, { faults: [], operations: recorded, ending: fullEnding });
+    const rerun = await simulateUnchecked({ ...run, concurrency: quick.concurrency });
+    expect(recorded.length).toBeGreaterThan(20);
+    expect(rerun.operations.map(formatOperation)).toEqual(original.operations.map(formatOperation));
   });
 
   it.each(['register', 'lock'])('has the same elections and results for %s, even with faults', async (workload) => {
     const nemeses = ['partition:shape=isolate-leader:every=election', 'partition:every=0.6:for=0.3'];
     const options = specOf({ ...brief, workload, nemeses, timeLimitMs: 4000 }, 4);
-    const noted: ScriptedOperation[] = [];
-    const original = await simulateUnjudged(options, { operationAsked: (operation) => void noted.push(operation) });
-    const faults = planOf(original.operations);
-    const run = scripted(options, { faults, operations: noted, ending: { kind: 'cut-off' } });
-    const again = await simulateUnjudged(run);
-    const early = ({ operations }: Happened): readonly string[] =>
+    const recorded: ScriptedOperation[] = [];
+    const original = await simulateUnchecked(options, {
+      onNextOperation: (operation) => void recorded.push(operation),
+    });
+    const faults = extractFaultPlan(original.operations);
+    const run = toScriptedRun(options, { faults, operations: recorded, ending: { kind: 'cut-off' } });
+    const rerun = await simulateUnchecked(run);
+    const early = ({ operations }: SimulationOutput): readonly string[] =>
       operations.filter(({ time = 0 }) => time < 3000e6).map(formatOperation);
     expect(faults.length).toBeGreaterThan(5);
-    expect(early(again)).toEqual(early(original));
+    expect(early(rerun)).toEqual(early(original));
   });
 
   it.each(['sessions', 'queue', 'lock', 'set'])(
-    'invents no anomaly if operations of the workload %s are left out',
+    'reports no false anomaly if operations of the workload %s are removed',
     async (workload) => {
       const options = specOf({ ...brief, workload }, 4);
-      const noted: ScriptedOperation[] = [];
-      await simulateUnjudged(options, { operationAsked: (operation) => void noted.push(operation) });
-      const operations = noted.filter((_, place) => place % 3 !== 0);
-      const { results } = await simulateRun(scripted(options, { faults: [], operations, ending: wholeEnding }));
+      const recorded: ScriptedOperation[] = [];
+      await simulateUnchecked(options, { onNextOperation: (operation) => void recorded.push(operation) });
+      const operations = recorded.filter((_, index) => index % 3 !== 0);
+      const { results } = await simulateRun(toScriptedRun(options, { faults: [], operations, ending: fullEnding }));
       expect(results.valid, results.summary).toBe(true);
     },
   );
@@ -66,18 +68,18 @@ describe('a run turned into a script', () => {
 
 describe('smaller runs', () => {
   const operation = (atMs: number, node: string): ScriptedOperation => {
-    return { atNs: atMs * 1e6, client: 0, node, onlyReads: false, random: [1, 2, 3, 4] };
+    return { atNs: atMs * 1e6, client: 0, node, isReadOnly: false, random: [1, 2, 3, 4] };
   };
   const groups = { shape: 'halves', groups: [['n3'], ['n1', 'n2']] };
   const fault = { name: 'a', nemesis: 'partition', target: groups, startNs: 300e6, stopNs: 700e6 };
-  const run = scripted(quick, {
+  const run = toScriptedRun(quick, {
     faults: [fault],
     operations: [operation(100, 'n1'), operation(600, 'n3')],
     ending: { kind: 'cut-off' },
   });
 
   it('have a period removed, so that later events move forward', () => {
-    const { script, timeLimitMs } = withoutTime(run, 200, 500);
+    const { script, timeLimitMs } = removeInterval(run, 200, 500);
     expect(script.operations.map(({ atNs }) => atNs / 1e6)).toEqual([100, 300]);
     expect(script.faults).toMatchObject([{ startNs: 200e6, stopNs: 400e6 }]);
     expect(timeLimitMs).toBe(700);
@@ -100,13 +102,13 @@ describe('smaller runs', () => {
     ['a membership without voters', { stages: [{ voters: ['n3'], learners: [] }] }, false],
     ['a membership without a node that stays', { stages: [{ voters: ['n2', 'n3'], learners: [] }] }, true],
   ])('without a node, %s: %j stays only if it has an effect: %j', (_what, target, stays) => {
-    const { script } = withNodes(withChange(run, { faults: [{ ...fault, target }] }), ['n1', 'n2']);
+    const { script } = withNodes(withScript(run, { faults: [{ ...fault, target }] }), ['n1', 'n2']);
     expect(script.faults).toHaveLength(stays ? 1 : 0);
   });
 
-  it('have faults that hit one node fewer', () => {
+  it('have faults that target one node fewer', () => {
     const targetsFor = (target: Readonly<Record<string, unknown>>) =>
-      withSmallerTargets(withChange(run, { faults: [{ ...fault, target }] })).map(
+      withSmallerTargets(withScript(run, { faults: [{ ...fault, target }] })).map(
         ({ script }) => script.faults[0]?.target,
       );
     expect(targetsFor({ nodes: ['n1', 'n3'], changes: [{ rate: 2 }, { rate: 3 }] })).toEqual([
@@ -123,8 +125,11 @@ describe('smaller runs', () => {
   });
 
   it('end at the failure if the run is cut off at its time limit', () => {
-    expect(runUpTo(run, 250)).toMatchObject({ timeLimitMs: 251, script: { faults: [], operations: [{ node: 'n1' }] } });
-    expect(runUpTo(withChange(run, { ending: wholeEnding }), 250)).toMatchObject({ timeLimitMs: 1000 });
+    expect(truncateRun(run, 250)).toMatchObject({
+      timeLimitMs: 251,
+      script: { faults: [], operations: [{ node: 'n1' }] },
+    });
+    expect(truncateRun(withScript(run, { ending: fullEnding }), 250)).toMatchObject({ timeLimitMs: 1000 });
   });
 });
 
@@ -141,34 +146,34 @@ describe('shrinking a history', () => {
     async (name, most) => {
       const { test, results } = readOriginal(storedRun(name));
       const { operations } = readRunHistory(storedRun(name));
-      const judge = (history: readonly Operation[]) => judgeRun(test.options, history);
-      const small = await smallerHistory(operations, judge, () => false);
-      expect(small?.results.anomalies[0]?.kind).toBe(results.anomalies[0]?.kind);
-      expect(small?.count).toBeLessThanOrEqual(most);
+      const check = (history: readonly Operation[]) => checkRun(test.options, history);
+      const shrunk = await minimizeHistory(operations, check, () => false);
+      expect(shrunk?.results.anomalies[0]?.kind).toBe(results.anomalies[0]?.kind);
+      expect(shrunk?.count).toBeLessThanOrEqual(most);
       const kinds = new Set(results.anomalies.map(({ kind }) => kind));
-      expect(small?.results.anomalies.filter(({ kind }) => !kinds.has(kind))).toEqual([]);
+      expect(shrunk?.results.anomalies.filter(({ kind }) => !kinds.has(kind))).toEqual([]);
     },
   );
 
-  it('keeps operations that show the consequences of a broken rule', async () => {
+  it('keeps operations that show the consequences of an invariant violation', async () => {
     const { test, results } = readOriginal(storedRun('stale-read'));
     const { operations } = readRunHistory(storedRun('stale-read'));
-    const broken = { rule: 'election-safety', nodes: ['n1', 'n2'], sentence: 'n1 and n2 are both leader of term 2' };
-    const told = { process: 'nemesis', f: 'broken-rule', time: operations.at(-1)?.time ?? 0 } as const;
+    const violation = { rule: 'election-safety', nodes: ['n1', 'n2'], sentence: 'n1 and n2 are both leader of term 2' };
+    const nemesisOp = { process: 'nemesis', f: 'broken-rule', time: operations.at(-1)?.time ?? 0 } as const;
     const history: readonly Operation[] = [
       ...operations,
-      { ...told, index: operations.length, type: 'invoke', value: { rule: broken.rule } },
-      { ...told, index: operations.length + 1, type: 'info', value: broken },
+      { ...nemesisOp, index: operations.length, type: 'invoke', value: { rule: violation.rule } },
+      { ...nemesisOp, index: operations.length + 1, type: 'info', value: violation },
     ];
-    const judge = (part: readonly Operation[]) => judgeRun({ ...test.options, watched: true }, part);
-    const small = await smallerHistory(history, judge, () => false);
+    const check = (candidate: readonly Operation[]) => checkRun({ ...test.options, watched: true }, candidate);
+    const shrunk = await minimizeHistory(history, check, () => false);
     const kinds = results.anomalies.map(({ kind }) => kind);
-    expect(new Set(small?.results.anomalies.map(({ kind }) => kind))).toEqual(new Set(['election-safety', ...kinds]));
-    expect(small?.count).toBeGreaterThan(0);
+    expect(new Set(shrunk?.results.anomalies.map(({ kind }) => kind))).toEqual(new Set(['election-safety', ...kinds]));
+    expect(shrunk?.count).toBeGreaterThan(0);
   });
 
   it('keeps a write that a kept read returned', async () => {
-    const at = (index: number, type: Operation['type'], f: string, value: unknown, process = 0): Operation => {
+    const operationAt = (index: number, type: Operation['type'], f: string, value: unknown, process = 0): Operation => {
       return { index, time: index, type, process, f, value, key: 'x' };
     };
     const calls = [
@@ -177,13 +182,13 @@ describe('shrinking a history', () => {
       ['read', 2],
       ['read', 1],
     ] as const;
-    const history = calls.flatMap(([f, value], place) => [
-      at(2 * place, 'invoke', f, value),
-      at(2 * place + 1, 'ok', f, value),
+    const history = calls.flatMap(([f, value], index) => [
+      operationAt(2 * index, 'invoke', f, value),
+      operationAt(2 * index + 1, 'ok', f, value),
     ]);
-    const judge = (part: readonly Operation[]) => judgeHistory(part, { format: 'jsonl', model: 'register' });
-    const small = await smallerHistory(history, judge, () => false);
-    expect(small?.operations.filter(({ type }) => type === 'ok').map(({ f, value }) => `${f} ${value}`)).toContain(
+    const check = (candidate: readonly Operation[]) => checkHistory(candidate, { format: 'jsonl', model: 'register' });
+    const shrunk = await minimizeHistory(history, check, () => false);
+    expect(shrunk?.operations.filter(({ type }) => type === 'ok').map(({ f, value }) => `${f} ${value}`)).toContain(
       'write 1',
     );
   });
@@ -192,20 +197,20 @@ describe('shrinking a history', () => {
 describe('shrinking', () => {
   it.runIf(isLong)('finds a run of one fault and a few operations, the same with any number of threads', async () => {
     const { test, results } = readOriginal(storedRun('stale-read'));
-    const original = await asScript(test.options, results, readRunHistory(storedRun('stale-read')).operations);
+    const original = await recordScript(test.options, results, readRunHistory(storedRun('stale-read')).operations);
     if (original === null) throw new Error('the stored run is not the same again');
     const request = {
       ...original,
       code: requestOf({ backend: 'sim' }),
-      isOver: () => false,
-      progress: () => {},
+      shouldStop: () => false,
+      onProgress: () => {},
     };
     const { smallest, isMinimal } = await shrinkScript(request);
     expect(isMinimal).toBe(true);
     expect(smallest?.size).toMatchObject({ faults: 1, nodes: 3 });
     expect(smallest?.size.operations).toBeLessThanOrEqual(10);
-    const again = smallest === null ? null : await simulateRun(smallest.run);
-    expect(again?.results.anomalies.map(({ kind }) => kind)).toContain('stale-read');
+    const rerun = smallest === null ? null : await simulateRun(smallest.run);
+    expect(rerun?.results.anomalies.map(({ kind }) => kind)).toContain('stale-read');
     expect((await shrinkScript({ ...request, threads: 1 })).smallest).toEqual(smallest);
   });
 });

@@ -15,19 +15,19 @@ const example = join(root, 'examples/register.ts');
 const gossip = join(root, 'test/support/gossip.ts');
 const lastWriterWins = join(root, 'test/support/last-writer-wins.ts');
 
-function simulated(system: LoadedSystem, seed: number, given: Partial<TestRequest> = {}) {
-  const options = specOf({ backend: 'sim', system, nodeCount: 3, timeLimitMs: 5000, ...given }, seed);
+function simulated(system: LoadedSystem, seed: number, overrides: Partial<TestRequest> = {}) {
+  const options = specOf({ backend: 'sim', system, nodeCount: 3, timeLimitMs: 5000, ...overrides }, seed);
   return simulateRun(options, { system: system.definition });
 }
 
-it('a register on the Raft library keeps its promise, and breaks it without the barrier before reads', async () => {
-  const sound = await simulated(await loadSystem(example), 1);
-  expect(sound.results.valid, sound.results.summary).toBe(true);
+it('a register on the Raft library is linearizable, but not without the read barrier', async () => {
+  const correct = await simulated(await loadSystem(example), 1);
+  expect(correct.results.valid, correct.results.summary).toBe(true);
   await withDirectory(async (directory) => {
     const text = readFileSync(example, 'utf8');
-    const hasty = text.replace('await raft.read();', '');
-    expect(hasty).not.toBe(text);
-    writeFileSync(join(directory, 'register.ts'), hasty);
+    const withoutBarrier = text.replace('await raft.read();', '');
+    expect(withoutBarrier).not.toBe(text);
+    writeFileSync(join(directory, 'register.ts'), withoutBarrier);
     const system = await loadSystem(join(directory, 'register.ts'));
     const broken = await simulated(system, 1);
     expect(broken.results.anomalies.map(({ kind }) => kind)).toContain('stale-read');
@@ -62,37 +62,37 @@ const ids = `
     clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
   };`;
 
-it('a simulated function has the time, the random numbers and the end of a program of its own', async () => {
+it('a simulated function has its own clock, random numbers and exit', async () => {
   await withDirectory(async (directory) => {
-    const made = async (then: string) => {
+    const runWith = async (then: string) => {
       const file = join(directory, `ids-${then.length}.js`);
       writeFileSync(file, ids.replace('THEN', then));
       const system = await loadSystem(file);
       return simulated(system, 1, { nodeCount: 1, timeLimitMs: 2000, nemeses: [] });
     };
-    const sound = await made('');
-    expect(sound.results.valid, sound.results.summary).toBe(true);
-    expect((await made('')).historySha256).toBe(sound.historySha256);
-    const crashed = await made("if (last > 50) void Promise.reject(new Error('too much'));");
+    const correct = await runWith('');
+    expect(correct.results.valid, correct.results.summary).toBe(true);
+    expect((await runWith('')).historySha256).toBe(correct.historySha256);
+    const crashed = await runWith("if (last > 50) void Promise.reject(new Error('too much'));");
     const crash = crashed.results.anomalies.find(({ kind }) => kind === 'node-crash');
     expect(crash?.sentence).toContain('too much');
   });
 });
 
-it('sees that a restarted Node.js service serves again', async () => {
-  const given = { nemeses: ['restart:every=0.5'], timeLimitMs: 1500, rate: 5 };
-  const history = JSON.stringify((await simulated(await loadSystem(gossip), 1, given)).operations);
-  expect(history).toContain('a connection is accepted, serves again');
-  expect(history).not.toContain('does not serve');
+it('detects that a restarted Node.js service has recovered', async () => {
+  const overrides = { nemeses: ['restart:every=0.5'], timeLimitMs: 1500, rate: 5 };
+  const history = JSON.stringify((await simulated(await loadSystem(gossip), 1, overrides)).operations);
+  expect(history).toContain('connection accepted, ready');
+  expect(history).not.toContain('not ready within');
 });
 
-it('finds stale reads in an unmodified Node.js service, in the same way again', async () => {
+it('reproducibly finds stale reads in an unmodified Node.js service', async () => {
   const system = await loadSystem(gossip);
-  const given: Partial<TestRequest> = { nemeses: ['partition:every=2:for=1.5'] };
-  const found = await simulated(system, 1, given);
+  const overrides: Partial<TestRequest> = { nemeses: ['partition:every=2:for=1.5'] };
+  const found = await simulated(system, 1, overrides);
   expect(found.results.anomalies.map(({ kind }) => kind)).toContain('stale-read');
-  expect((await simulated(system, 1, given)).historySha256).toBe(found.historySha256);
-  expect((await simulated(system, 2, given)).historySha256).not.toBe(found.historySha256);
+  expect((await simulated(system, 1, overrides)).historySha256).toBe(found.historySha256);
+  expect((await simulated(system, 2, overrides)).historySha256).not.toBe(found.historySha256);
   // A swarm repeats the options of runs that have executed rare code.
   expect(found.reachedStates).toContain('gossip-server.ts:22');
 });
@@ -105,7 +105,7 @@ it.each([
   ],
   ['createServer(() => undefined).listen(4000)', 'node-not-up', 'does not listen on port 3000, but on 4000'],
   ['createServer(); throw new Error("no database")', 'node-not-up', 'no database'],
-])('blames no system for what prevents its simulation: %s', async (code, error, reason) => {
+])('does not report a simulator limitation as an anomaly: %s', async (code, error, reason) => {
   await withProgramFiles({ 'server.cjs': `const { createServer } = require("http"); ${code}` }, async (folder) => {
     const { definition } = await loadSystem(gossip);
     const system = simulatedSystem({ ...definition, program: join(folder, 'server.cjs') }, null);
@@ -125,7 +125,7 @@ it.each([
     50,
   ],
   ['ignores the signal', 'process.on("SIGTERM", () => undefined)', 'killed', 10_000],
-])('SIGTERM ends a program that %s, and that is no crash', async (_, code, detail, afterMs) => {
+])('SIGTERM terminates a program that %s, which does not count as a crash', async (_, code, detail, afterMs) => {
   const server = `require("http").createServer(() => undefined).listen(3000); ${code}`;
   await withProgramFiles({ 'server.cjs': server }, async (folder) => {
     const { definition } = await loadSystem(gossip);
@@ -138,8 +138,8 @@ it.each([
       await cluster.start();
       const beginNs = cluster.clock.nowNs();
       await cluster.terminate('n1');
-      const tookMs = (cluster.clock.nowNs() - beginNs) / 1e6;
-      return { tookMs, ...(await cluster.observe('n1')) };
+      const durationMs = (cluster.clock.nowNs() - beginNs) / 1e6;
+      return { tookMs: durationMs, ...(await cluster.observe('n1')) };
     };
     const seen = await cluster.drive(terminated());
     expect(seen).toMatchObject({ state: 'dead', detail });
@@ -148,11 +148,11 @@ it.each([
   });
 });
 
-it('tells the messages between services that came before an anomaly', async () => {
+it('reports the messages between services that preceded an anomaly', async () => {
   await withDirectory(async (directory) => {
-    const words = ['--backend', 'sim', '--seed', '1', '--time-limit', '5', '--nemesis', 'partition:every=2:for=1.5'];
-    const made = await run(['run', '--system', gossip, ...words, '--runs-dir', directory]);
-    expect(made.status, made.stderr).toBe(1);
+    const args = ['--backend', 'sim', '--seed', '1', '--time-limit', '5', '--nemesis', 'partition:every=2:for=1.5'];
+    const result = await run(['run', '--system', gossip, ...args, '--runs-dir', directory]);
+    expect(result.status, result.stderr).toBe(1);
     const report = readFileSync(join(directory, 'latest/report.html'), 'utf8');
     expect(report).toMatch(/n\d sends n\d POST \/k\d+\?copy \d+/);
   });
@@ -168,42 +168,39 @@ const observed = `
     }, ready)),
     observer: { traces: {
       parse: (line) => JSON.parse(line),
-      explain: (focus, [node], isExact, tell) => ({
-        take: (timeNs, { forgot }) => tell({ timeNs, kind: 'event', nodes: [node], words: node + ' has forgotten ' + forgot, weight: 1 }),
-        objectionTo: () => '',
+      explain: (focus, [node], isExact, emit) => ({
+        addEvent: (timeNs, { forgot }) => emit({ timeNs, kind: 'event', nodes: [node], text: node + ' has forgotten ' + forgot, priority: 1 }),
+        describeConflict: () => '',
         finish: () => {},
       }),
     } },
     clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
   };`;
 
-it('reports what the observer of a system knows', async () => {
+it('reports the findings of a system observer', async () => {
   await withDirectory(async (directory) => {
     const file = join(directory, 'ids.js');
     writeFileSync(file, observed);
-    const words = ['--backend', 'sim', '--seed', '1', '--time-limit', '2', '--nemesis', 'none'];
-    const made = await run(['run', '--system', file, ...words, '--runs-dir', directory]);
-    expect(made.status, made.stderr).toBe(1);
+    const args = ['--backend', 'sim', '--seed', '1', '--time-limit', '2', '--nemesis', 'none'];
+    const result = await run(['run', '--system', file, ...args, '--runs-dir', directory]);
+    expect(result.status, result.stderr).toBe(1);
     expect(readFileSync(join(directory, 'latest/report.html'), 'utf8')).toContain('n1 has forgotten the last id');
   });
 });
 
-it.runIf(isLong)(
-  'a swarm finds the mistake of a naive store and shrinks it, and its run is replayed exactly',
-  async () => {
-    await withDirectory(async (directory) => {
-      const words = ['--system', lastWriterWins, '--runs-dir', join(directory, 'runs'), '--json'];
-      const swarm = await run(['run', '--workload', 'register', '--seeds', '20', '--shrink', '2m', ...words]);
-      const { notValid, shrunk } = JSON.parse(swarm.stdout);
-      expect(swarm.status, swarm.stderr).toBe(1);
-      expect(notValid[0].valid).toBe(false);
-      expect(shrunk.to.faults).toBeLessThanOrEqual(1);
-      expect(shrunk.to.operations).toBeLessThanOrEqual(4);
-      const replayed = await run(['replay', shrunk.run.folder, ...words]);
-      expect(JSON.parse(replayed.stdout)).toMatchObject({ status: 1, same: 1 });
-      // A folder may come from a stranger, so it does not say which module is loaded.
-      const refused = await run(['replay', shrunk.run.folder]);
-      expect(refused).toMatchObject({ status: 254, stderr: expect.stringContaining('Name its module with --system') });
-    });
-  },
-);
+it.runIf(isLong)('a swarm finds the bug in a naive store and shrinks it, and its run is replayed exactly', async () => {
+  await withDirectory(async (directory) => {
+    const args = ['--system', lastWriterWins, '--runs-dir', join(directory, 'runs'), '--json'];
+    const swarm = await run(['run', '--workload', 'register', '--seeds', '20', '--shrink', '2m', ...args]);
+    const { notValid, shrunk } = JSON.parse(swarm.stdout);
+    expect(swarm.status, swarm.stderr).toBe(1);
+    expect(notValid[0].valid).toBe(false);
+    expect(shrunk.to.faults).toBeLessThanOrEqual(1);
+    expect(shrunk.to.operations).toBeLessThanOrEqual(4);
+    const replayed = await run(['replay', shrunk.run.folder, ...args]);
+    expect(JSON.parse(replayed.stdout)).toMatchObject({ status: 1, identical: 1 });
+    // A run folder may be untrusted, so it does not determine which module is loaded.
+    const refused = await run(['replay', shrunk.run.folder]);
+    expect(refused).toMatchObject({ status: 254, stderr: expect.stringContaining('pass it with --system') });
+  });
+});

@@ -6,7 +6,7 @@ import { plantedBugs } from '../../src/node/program/bugs.ts';
 import { raft } from '../../src/node/raft.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { stepKinds } from '../../src/system/observer.ts';
-import { workloadsOf } from '../../src/workload/workloads.ts';
+import { supportedWorkloads } from '../../src/workload/workloads.ts';
 import { isLong } from '../support/long.ts';
 import { drawnSpecOf, nemesesIn } from '../support/spec.ts';
 
@@ -20,7 +20,7 @@ it('always gives the same options for a seed', () => {
 it('covers every size, workload and kind of fault, and every pair of faults', () => {
   expect(new Set(drawn.map(({ nodes }) => nodes.length))).toEqual(new Set([1, 2, 3, 4, 5, 7]));
   expect(new Set(drawn.map(({ workload }) => workload.name))).toEqual(
-    new Set(workloadsOf(raft).map(({ name }) => name)),
+    new Set(supportedWorkloads(raft).map(({ name }) => name)),
   );
   const mixes = drawn.map(({ nemeses }) => nemeses.map(({ name }) => name));
   // Simulations cannot upgrade nodes.
@@ -36,7 +36,7 @@ it('covers every size, workload and kind of fault, and every pair of faults', ()
   expect(drawn.every(({ nemeses }) => nemeses.length > 0)).toBe(true);
 });
 
-it('draws only what a system of users has and promises to survive', () => {
+it('draws only workloads and faults that a user-defined system supports', () => {
   const definition = defineSystem({
     name: 'store',
     port: 80,
@@ -61,29 +61,31 @@ it('makes runs with a single kind of fault longer than others', () => {
   expect(drawnSpecOf({ backend: 'sim', timeLimitMs: 7000 }, 1).timeLimitMs).toBe(7000);
 });
 
-it('hits every new leader in about a quarter of the runs', () => {
-  const ofLeaders = drawn.map(nemesesIn).filter((nemeses) => nemeses.some((spec) => spec.endsWith(':every=election')));
-  expect(ofLeaders.length).toBeGreaterThan(drawn.length / 6);
-  expect(ofLeaders.length).toBeLessThan(drawn.length / 3);
-  expect(ofLeaders.every(([first = '']) => /leader:every=election$/.test(first))).toBe(true);
+it('targets every new leader in about a quarter of the runs', () => {
+  const leaderTargeted = drawn
+    .map(nemesesIn)
+    .filter((nemeses) => nemeses.some((spec) => spec.endsWith(':every=election')));
+  expect(leaderTargeted.length).toBeGreaterThan(drawn.length / 6);
+  expect(leaderTargeted.length).toBeLessThan(drawn.length / 3);
+  expect(leaderTargeted.every(([first = '']) => /leader:every=election$/.test(first))).toBe(true);
 });
 
-it('lets faults begin at each other step too, and causes such steps', () => {
+it('triggers faults at every other kind of step, and provokes those steps', () => {
   for (const step of stepKinds) {
     const atStep = drawn.map(nemesesIn).filter((nemeses) => nemeses.some((spec) => spec.includes(`:every=${step}:`)));
     expect(atStep.length).toBeGreaterThan(2);
     expect(atStep.length).toBeLessThan(drawn.length / 10);
-    if (step === 'change') expect(atStep.every(([, other = '']) => other.startsWith('membership'))).toBe(true);
+    if (step === 'config-change') expect(atStep.every(([, other = '']) => other.startsWith('membership'))).toBe(true);
   }
 });
 
 it('chooses latencies and heartbeats that are short compared with elections', () => {
   for (const { system, latencyUs } of drawn) {
     const { electionTimeoutMs, heartbeatIntervalMs } = present(system.timing, 'our own node has its time-outs');
-    const [shortestMs, longestMs] = electionTimeoutMs;
-    expect(10 * (latencyUs?.link[1] ?? 0)).toBeLessThanOrEqual(shortestMs * 1000);
-    expect(shortestMs).toBeGreaterThanOrEqual(3 * heartbeatIntervalMs);
-    expect(longestMs).toBeGreaterThan(shortestMs);
+    const [minMs, maxMs] = electionTimeoutMs;
+    expect(10 * (latencyUs?.link[1] ?? 0)).toBeLessThanOrEqual(minMs * 1000);
+    expect(minMs).toBeGreaterThanOrEqual(3 * heartbeatIntervalMs);
+    expect(maxMs).toBeGreaterThan(minMs);
   }
 });
 
@@ -106,19 +108,19 @@ it('only chooses sizes that the given nemeses support', () => {
 it('keeps the other options when one is given', () => {
   for (const seed of seeds.slice(0, 50)) {
     const { rate, ...others } = drawnSpecOf({ backend: 'sim' }, seed);
-    const given = drawnSpecOf({ backend: 'sim', rate: rate + 1 }, seed);
-    expect(given).toEqual({ ...others, rate: rate + 1 });
+    const overridden = drawnSpecOf({ backend: 'sim', rate: rate + 1 }, seed);
+    expect(overridden).toEqual({ ...others, rate: rate + 1 });
   }
 });
 
-it.each(plantedBugs.filter((_, place) => isLong || place % 5 === 0))(
+it.each(plantedBugs.filter((_, index) => isLong || index % 5 === 0))(
   'draws the faults that show $name in every other run',
   ({ name, nemeses }) => {
-    const own = seeds.filter(
+    const matching = seeds.filter(
       (seed) => nemesesIn(drawnSpecOf({ backend: 'sim', bug: name }, seed)).join() === nemeses.join(),
     );
-    expect(own.length).toBeGreaterThan(seeds.length / 3);
-    expect(own.length).toBeLessThan((2 * seeds.length) / 3);
+    expect(matching.length).toBeGreaterThan(seeds.length / 3);
+    expect(matching.length).toBeLessThan((2 * seeds.length) / 3);
   },
 );
 
@@ -139,15 +141,22 @@ it('draws options that a run accepts, for every size of a system with and withou
   }
 });
 
-it('often loses responses of dependencies, unless the system says what it survives', () => {
+it('often loses responses of dependencies, unless the system sets `survives`', () => {
   const program = { simulate: async () => undefined, port: 80 };
   const clients = { 'unique-ids': () => ({ generate: async () => 1 }) };
-  const runsLosingResponses = (more: object) => {
-    const definition = { ...program, name: 'small', clients, dependencies: { db: program, mail: program }, ...more };
+  const runsLosingResponses = (overrides: object) => {
+    const definition = {
+      ...program,
+      name: 'small',
+      clients,
+      dependencies: { db: program, mail: program },
+      ...overrides,
+    };
     return seeds
       .map((seed) => drawnSpecOf({ backend: 'sim', system: { module: './small.ts', definition } }, seed))
-      .filter((options) => nemesesIn(options).some((spec) => spec.startsWith('network:fault=answers:nodes=db+mail')))
-      .length;
+      .filter((options) =>
+        nemesesIn(options).some((spec) => spec.startsWith('network:fault=drop-responses:nodes=db+mail')),
+      ).length;
   };
   expect(runsLosingResponses({})).toBeGreaterThan(seeds.length / 5);
   expect(runsLosingResponses({ survives: ['kill'] })).toBe(0);

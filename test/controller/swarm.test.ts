@@ -11,19 +11,19 @@ import { requestOf } from '../support/spec.ts';
 async function runsOf(
   count: number,
   keepGoing: boolean,
-  { firstSeed = 1, ...limit }: { readonly firstSeed?: number; readonly runLimitMs?: number } = {},
+  { firstSeed = 1, ...limit }: { readonly firstSeed?: number; readonly runTimeoutMs?: number } = {},
 ): Promise<{ runs: readonly SwarmRun[]; ended: readonly SwarmRun[]; verified: number }> {
   const runs: SwarmRun[] = [];
   let verified = 0;
   await swarm({
-    given: requestOf({ backend: 'sim' }),
+    runRequest: requestOf({ backend: 'sim' }),
     firstSeed,
     ...limit,
     count,
     keepGoing,
     interrupt: new Interrupt(),
-    ended: (run) => void runs.push(run),
-    verified: () => {
+    onRun: (run) => void runs.push(run),
+    onVerified: () => {
       verified++;
     },
     worker: new URL('./swarm-worker.mjs', import.meta.url),
@@ -40,35 +40,35 @@ describe('a swarm', () => {
     expect(verified).toBe(1);
   });
 
-  it('stops at the first failure unless told otherwise', async () => {
+  it('stops at the first failure unless keepGoing is set', async () => {
     const { runs } = await runsOf(1000, false);
     expect(runs.some(({ valid }) => valid !== true)).toBe(true);
     expect(runs.length).toBeLessThan(50);
   });
 
-  it('makes the cheapest runs first', async () => {
+  it('executes the cheapest runs first', async () => {
     const { ended } = await runsOf(50, true, { firstSeed: 100 });
     const operations = ended.map(({ options }) => (options.rate * options.timeLimitMs) / 1000);
     const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);
     expect(2 * sum(operations.slice(0, 25))).toBeLessThan(sum(operations.slice(25)));
   });
 
-  it('fails a run whose repetition differs', async () => {
+  it('fails a run whose rerun differs', async () => {
     const { runs } = await runsOf(51, true);
     expect(runs[50]?.valid).toBe(null);
     expect(runs[50]?.summary).toMatch(
-      /^its repetition had a different history. Two more repetitions first differ in operation 1: {"f":"read","value":"51 /,
+      /^nondeterministic run: .* first differ at operation 1: {"f":"read","value":"51 /,
     );
   });
 
-  it('tells where a repetition goes on that is only longer', async () => {
+  it('reports the first extra operation of a longer rerun', async () => {
     const { runs } = await runsOf(1, true, { firstSeed: 151 });
     expect(runs[0]?.summary).toMatch(
-      /first differ in operation \d+: (none and \{"f":"read"\}|\{"f":"read"\} and none)$/,
+      /first differ at operation \d+: (none and \{"f":"read"\}|\{"f":"read"\} and none)$/,
     );
   });
 
-  it('does not compare a repetition that did not end', async () => {
+  it('does not compare a rerun that did not finish', async () => {
     const { runs, verified } = await runsOf(1, true, { firstSeed: 2001 });
     expect(runs).toMatchObject([{ valid: null, summary: expect.stringContaining('out of luck') }]);
     expect(verified).toBe(0);
@@ -77,17 +77,17 @@ describe('a swarm', () => {
   it('gives every second run the options of one that reached a rare state', async () => {
     const { runs } = await runsOf(400, true, { firstSeed: 100 });
     // The fake worker reports a rare state for clusters of seven nodes, one of twelve possible sizes.
-    const ofLarge = ({ options }: SwarmRun): boolean => options.nodes.length === 7;
-    expect(runs.slice(0, 50).filter(ofLarge).length).toBeLessThan(12);
+    const isLargeCluster = ({ options }: SwarmRun): boolean => options.nodes.length === 7;
+    expect(runs.slice(0, 50).filter(isLargeCluster).length).toBeLessThan(12);
     const later = runs.slice(200);
-    expect(later.filter(ofLarge).length).toBeGreaterThan(later.length / 3);
-    expect(later.filter(ofLarge).length).toBeLessThan((2 * later.length) / 3);
-    const { runs: again } = await runsOf(400, true, { firstSeed: 100 });
-    expect(again.map(({ options }) => options.nodes.length)).toEqual(runs.map(({ options }) => options.nodes.length));
+    expect(later.filter(isLargeCluster).length).toBeGreaterThan(later.length / 3);
+    expect(later.filter(isLargeCluster).length).toBeLessThan((2 * later.length) / 3);
+    const { runs: reruns } = await runsOf(400, true, { firstSeed: 100 });
+    expect(reruns.map(({ options }) => options.nodes.length)).toEqual(runs.map(({ options }) => options.nodes.length));
   });
 
-  it('ends a process in an endless loop', async () => {
-    const { runs } = await runsOf(1, true, { firstSeed: 2000, runLimitMs: 100 });
-    expect(runs).toMatchObject([{ valid: null, summary: 'the run took too long' }]);
+  it('kills a process that is in an infinite loop', async () => {
+    const { runs } = await runsOf(1, true, { firstSeed: 2000, runTimeoutMs: 100 });
+    expect(runs).toMatchObject([{ valid: null, summary: 'the run timed out' }]);
   });
 });

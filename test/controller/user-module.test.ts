@@ -2,12 +2,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';
-import type { ClusterPlan, PlannedNode } from '../../src/system/definition.ts';
+import type { ClusterInfo, NodeDescriptor } from '../../src/system/definition.ts';
 import { isRefused, type TestedNode } from '../../src/system/tested-node.ts';
 import { withDirectory, writeFiles } from '../cli/command-line.ts';
 
 /** Loads a system from files outside this package, without an installation. */
-async function loaded(files: Readonly<Record<string, string>>, module = 'system.ts') {
+async function loadFromFiles(files: Readonly<Record<string, string>>, module = 'system.ts') {
   return withDirectory(async (directory) => {
     writeFiles(directory, files);
     return { directory, ...(await loadSystem(join(directory, module))) };
@@ -17,7 +17,7 @@ async function loaded(files: Readonly<Record<string, string>>, module = 'system.
 const clients = `clients: { register: () => ({ read: async () => null, write: async () => undefined }) }`;
 
 it('loads TypeScript files that import each other, without an installation', async () => {
-  const { definition, directory } = await loaded({
+  const { definition, directory } = await loadFromFiles({
     'system.ts': `
       import { defineSystem } from 'raft-chaos';
       import { checkSet } from 'raft-chaos/checker';
@@ -40,14 +40,14 @@ it('loads TypeScript files that import each other, without an installation', asy
     port: 1234,
     image: { dockerfile: join(directory, 'image/Dockerfile'), context: { app: join(directory, 'parts') } },
   });
-  const open = async () => definition.clients.register?.({} as TestedNode, {} as ClusterPlan);
+  const open = async () => definition.clients.register?.({} as TestedNode, {} as ClusterInfo);
   const refusal = await open().catch((error: unknown) => error);
   expect(isRefused(refusal)).toBe(true);
 });
 
 it('finds the program of a system by its path from the module', async () => {
   const text = `export default { name: 'shop', program: '../server.ts', port: 80, ${clients} };`;
-  const { definition, directory } = await loaded({ 'test/system.ts': text, 'server.ts': '' }, 'test/system.ts');
+  const { definition, directory } = await loadFromFiles({ 'test/system.ts': text, 'server.ts': '' }, 'test/system.ts');
   expect(definition).toMatchObject({ program: join(directory, 'server.ts') });
 });
 
@@ -62,12 +62,9 @@ it.each([
   ],
   [
     `export default { name: 'a', image: 'x', port: 80, comand: () => [], ${clients} };`,
-    /no comand; did you mean command\?/,
+    /unknown field comand; did you mean command\?/,
   ],
-  [
-    `export default { name: 'a', program: 80, port: 80, ${clients} };`,
-    /program: expected the path of a file.* found 80/,
-  ],
+  [`export default { name: 'a', program: 80, port: 80, ${clients} };`, /program: expected the path of .* found 80/],
   [
     `export default { name: 'a', program: './a.js', port: 80, ${clients} };`,
     /program of .*: there is no file .*a\.js$/,
@@ -82,13 +79,13 @@ it.each([
     /ready.nodeTimeoutMs: expected/,
   ],
 ])('says what is wrong with %s', async (text, problem) => {
-  await expect(loaded({ 'system.ts': text })).rejects.toMatchObject({
+  await expect(loadFromFiles({ 'system.ts': text })).rejects.toMatchObject({
     name: 'UsageError',
     message: expect.stringMatching(problem),
   });
 });
 
-/** The first module of TypeScript on a page. */
+/** The first TypeScript example in a documentation page. */
 function exampleIn(page: string): string {
   return /```ts\n(.*?)```/s.exec(readFileSync(join(import.meta.dirname, '../..', page), 'utf8'))?.[1] ?? '';
 }
@@ -97,14 +94,14 @@ it.each([
   ['README.md', 'orders'],
   ['docs/services.md', 'prices'],
 ])('loads the service that %s describes', async (page, name) => {
-  const { definition, directory } = await loaded({ 'system.ts': exampleIn(page), 'server.js': '' });
+  const { definition, directory } = await loadFromFiles({ 'system.ts': exampleIn(page), 'server.js': '' });
   expect(definition).toMatchObject({ name, program: join(directory, 'server.js') });
 });
 
 it('loads the example in docs/your-own-system.md', async () => {
-  const { definition } = await loaded({ 'system.ts': exampleIn('docs/your-own-system.md') });
-  const nodes = [1, 2].map((place) => ({ name: `n${place}`, host: `10.0.0.${place}` }));
-  const command = definition.command?.(nodes[0] as PlannedNode, {
+  const { definition } = await loadFromFiles({ 'system.ts': exampleIn('docs/your-own-system.md') });
+  const nodes = [1, 2].map((index) => ({ name: `n${index}`, host: `10.0.0.${index}` }));
+  const command = definition.command?.(nodes[0] as NodeDescriptor, {
     id: 'one',
     nodes,
     seed: 1,

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { loadStoredCode } from '../../src/api/stored-code.ts';
 import type { UsageError } from '../../src/base/errors.ts';
 import { Interrupt } from '../../src/base/interrupt.ts';
-import { judgeRun } from '../../src/controller/check/check-run.ts';
+import { checkRun } from '../../src/controller/check/check-run.ts';
 import { commandOf } from '../../src/controller/spec/command.ts';
 import { runSpecSchema } from '../../src/controller/spec/run-spec.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
@@ -17,15 +17,15 @@ const database = defineSystem({
   port: 5432,
   nodes: 1,
   options: { isolation: { summary: 'of transactions', default: 'snapshot', values: ['snapshot', 'serializable'] } },
-  promises: ({ isolation }) => ({ append: isolation === 'snapshot' ? 'snapshot-isolation' : 'serializable' }),
+  guarantees: ({ isolation }) => ({ append: isolation === 'snapshot' ? 'snapshot-isolation' : 'serializable' }),
   survives: ['kill', 'pause'],
   clients: { append: () => ({ transact: async (operations) => operations }) },
 });
 
-const given: TestRequest = { backend: 'docker', system: { module: "./the database's.ts", definition: database } };
+const request: TestRequest = { backend: 'docker', system: { module: "./the database's.ts", definition: database } };
 
-it('takes nodes, faults and promise from the definition of the system', () => {
-  const options = specOf(given, 1);
+it('takes nodes, faults and guarantee from the system definition', () => {
+  const options = specOf(request, 1);
   expect(options).toMatchObject({ nodes: ['n1'], workload: { name: 'append' } });
   expect(nemesesIn(options)).toEqual(['kill', 'pause']);
   expect(options.system).toEqual({
@@ -43,8 +43,8 @@ it('takes nodes, faults and promise from the definition of the system', () => {
   expect(v.parse(runSpecSchema, JSON.parse(JSON.stringify(options)))).toEqual(options);
 });
 
-it('replays with the default of an option that the module has gained since', async () => {
-  const stored = specOf({ ...given, systemOptions: { isolation: 'serializable' } }, 1);
+it('replays with the default of an option that was added to the module later', async () => {
+  const stored = specOf({ ...request, systemOptions: { isolation: 'serializable' } }, 1);
   const newer = { ...database, options: { ...database.options, version: { summary: 'of the server', default: '2' } } };
   const context = { interrupt: new Interrupt(), emit: () => {} };
   const { spec } = await loadStoredCode({ options: stored } as TestRecord, { system: newer }, context);
@@ -52,7 +52,7 @@ it('replays with the default of an option that the module has gained since', asy
 });
 
 it('prints a command with the module and its options', () => {
-  const options = specOf({ ...given, systemOptions: { isolation: 'serializable' } }, 1);
+  const options = specOf({ ...request, systemOptions: { isolation: 'serializable' } }, 1);
   expect(options.system.guarantee).toBe('serializable');
   expect(commandOf(options)).toContain(`--system './the database'\\''s.ts' --workload append`);
   expect(commandOf(options)).toContain(' --option isolation=serializable ');
@@ -62,38 +62,38 @@ it('prints a command with the module and its options', () => {
 it.each([
   [{ isolaton: 'serializable' }, 'there is no --option of', 'Did you mean isolation?'],
   [{ isolation: 'none' }, '--option isolation with the value "none"', 'snapshot, serializable'],
-])('refuses the options %j', (systemOptions, problem, remedy) => {
-  expect(refusal({ ...given, systemOptions })).toMatchObject({
+])('rejects the options %j', (systemOptions, problem, remedy) => {
+  expect(usageErrorOf({ ...request, systemOptions })).toMatchObject({
     message: expect.stringContaining(problem),
     remedy: expect.stringContaining(remedy),
   });
 });
 
-it('leaves out the faults that need several nodes if there is only one', () => {
+it('omits the faults that need several nodes if there is only one', () => {
   const definition = { ...database, survives: ['partition', 'kill'] };
   const nemesesOn = (nodeCount: number) =>
-    nemesesIn(specOf({ ...given, nodeCount, system: { module: './x.ts', definition } }, 1));
+    nemesesIn(specOf({ ...request, nodeCount, system: { module: './x.ts', definition } }, 1));
   expect([nemesesOn(1), nemesesOn(3)]).toEqual([['kill'], ['partition', 'kill']]);
 });
 
-it('refuses a promise that no checker supports', () => {
-  const promising = (promise: string) => ({
-    ...given,
-    system: { module: './x.ts', definition: { ...database, promises: () => ({ append: promise }) } },
+it('rejects a guarantee that no checker supports', () => {
+  const guaranteeing = (promise: string) => ({
+    ...request,
+    system: { module: './x.ts', definition: { ...database, guarantees: () => ({ append: promise }) } },
   });
-  expect(refusal(promising('snapshots'))?.message).toContain('has no model snapshots');
-  expect(refusal(promising('serializable'))).toBeNull();
+  expect(usageErrorOf(guaranteeing('snapshots'))?.message).toContain('has no model snapshots');
+  expect(usageErrorOf(guaranteeing('serializable'))).toBeNull();
 });
 
-it('refuses a system whose clients fit no workload', () => {
+it('rejects a system whose clients match no workload', () => {
   const definition = { ...database, clients: { regster: () => ({}) } };
-  expect(refusal({ ...given, system: { module: './x.ts', definition } })).toMatchObject({
+  expect(usageErrorOf({ ...request, system: { module: './x.ts', definition } })).toMatchObject({
     message: 'there is no workload for the clients of database: regster',
     remedy: expect.stringContaining('Did you mean register?'),
   });
 });
 
-function refusal(wrong: TestRequest): UsageError | null {
+function usageErrorOf(wrong: TestRequest): UsageError | null {
   try {
     specOf(wrong, 1);
     return null;
@@ -157,13 +157,13 @@ const writeSkew = [
 it.each([
   ['snapshot', true],
   ['serializable', false],
-])('holds a system that promises %s isolation to that, also without its module', (isolation, valid) => {
-  const options = specOf({ ...given, nemeses: [], systemOptions: { isolation } }, 1);
-  expect(judgeRun(options, writeSkew).checkers['list-append']?.valid).toBe(valid);
+])('checks a system against its %s isolation guarantee, even without its module', (isolation, valid) => {
+  const options = specOf({ ...request, nemeses: [], systemOptions: { isolation } }, 1);
+  expect(checkRun(options, writeSkew).checkers['list-append']?.valid).toBe(valid);
 });
 
-it("fails a run if a node's output shows a crash, and reports errors of drivers", () => {
-  const options = specOf({ ...given, nemeses: [] }, 1);
+it("fails a run if a node's output shows a crash, and reports driver errors", () => {
+  const options = specOf({ ...request, nemeses: [] }, 1);
   const failing = [{ kind: 'crash', node: 'n1', source: 'stderr.log', line: 3, text: 'PANIC:  no space left' }];
   const ofNemesis = [
     { f: 'driver-error', value: { node: 'n1', code: 'ECONNRESET', message: 'read ECONNRESET' } },
@@ -172,7 +172,7 @@ it("fails a run if a node's output shows a crash, and reports errors of drivers"
     const index = writeSkew.length + place;
     return { type: 'info', process: 'nemesis', index, time: index, ...operation } as Operation;
   });
-  const { valid, checkers } = judgeRun(options, [...writeSkew, ...ofNemesis]);
+  const { valid, checkers } = checkRun(options, [...writeSkew, ...ofNemesis]);
   expect(checkers['logs']?.anomalies[0]?.sentence).toBe('n1 logged at line 3 of stderr.log: PANIC:  no space left');
   expect(checkers['drivers']?.reason).toBe('drivers raised 1 error outside of operations (1 ECONNRESET)');
   expect(valid).toBe(false);
@@ -191,8 +191,8 @@ it("requires progress within the system's own time limit", () => {
   });
   const kinds = (failoverMs: number) => {
     const definition = { ...database, failoverMs };
-    const options = specOf({ ...given, system: { module: 'database.ts', definition } }, 1);
-    return judgeRun(options, history).anomalies.map(({ kind }) => kind);
+    const options = specOf({ ...request, system: { module: 'database.ts', definition } }, 1);
+    return checkRun(options, history).anomalies.map(({ kind }) => kind);
   };
   expect(kinds(4000)).toContain('no-progress');
   expect(kinds(8000)).not.toContain('no-progress');

@@ -2,9 +2,9 @@ import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import { checkRecovery } from '../../src/checker/health/recovery.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
-import { CrashWatch } from '../../src/controller/crash-watch.ts';
+import { CrashMonitor } from '../../src/controller/crash-monitor.ts';
 import { awaitRecovery, requireWorkingClients } from '../../src/controller/recovery.ts';
-import { RunTally } from '../../src/controller/run-tally.ts';
+import { RunCounters } from '../../src/controller/run-counters.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 import type { Completion, Invocation } from '../../src/system/tested-node.ts';
@@ -13,15 +13,15 @@ import { finishWorkload } from '../../src/workload/final-reads.ts';
 import type { WorkloadRun } from '../../src/workload/workload.ts';
 
 /** None of these nodes crashes. */
-const crashes = new CrashWatch({ onCrash: () => undefined } as unknown as Cluster);
+const crashes = new CrashMonitor({ onCrash: () => undefined } as unknown as Cluster);
 
-/** Checks the clients of two healthy nodes. The second node returns these answers, one per attempt. */
-async function ofTwo(answer: (attempt: number) => Completion): Promise<void> {
+/** Checks the clients of two healthy nodes. The second node returns these responses, one per attempt. */
+async function checkTwoNodes(respond: (attempt: number) => Completion): Promise<void> {
   const clock = virtualClock();
   const cluster = { nodes: ['n1', 'n2'], clock, system: {} } as unknown as Cluster;
   const workload = { probe: () => ({ f: 'write', key: 'k1', value: 1 }) } as unknown as WorkloadRun;
   let attempts = 0;
-  const perform = async (node: string): Promise<Completion> => (node === 'n1' ? { type: 'ok' } : answer(++attempts));
+  const perform = async (node: string): Promise<Completion> => (node === 'n1' ? { type: 'ok' } : respond(++attempts));
   await clock.drive(
     requireWorkingClients(cluster, workload, perform, { isExpired: () => clock.nowNs() > 5e9 }, crashes),
   );
@@ -29,19 +29,21 @@ async function ofTwo(answer: (attempt: number) => Completion): Promise<void> {
 
 it('waits until each node has completed an operation', async () => {
   const error = { code: 'starting', message: 'not yet' };
-  await expect(ofTwo((attempt) => (attempt < 5 ? { type: 'fail', error } : { type: 'ok' }))).resolves.toBeUndefined();
+  await expect(
+    checkTwoNodes((attempt) => (attempt < 5 ? { type: 'fail', error } : { type: 'ok' })),
+  ).resolves.toBeUndefined();
 });
 
-it('names the node that completes no operation, with its last error', async () => {
+it('names the node on which no operation succeeds, with its last error', async () => {
   const error = { code: 'READONLY', message: "You can't write against a read only replica." };
-  await expect(ofTwo(() => ({ type: 'info', error }))).rejects.toMatchObject({
+  await expect(checkTwoNodes(() => ({ type: 'info', error }))).rejects.toMatchObject({
     code: 'no-operation-succeeds',
-    message: expect.stringMatching(/^n2 completes no operation.*read only replica.*READONLY/),
+    message: expect.stringMatching(/^no operation succeeded on n2 .*read only replica.*READONLY/),
   });
 });
 
-it('keeps the last error of a client for the status line, while its next call is under way', () => {
-  const tally = new RunTally();
+it('keeps the last error of a client for the status line, while its next call is in flight', () => {
+  const tally = new RunCounters();
   tally.count({ type: 'info', process: 0, f: 'read', error: { code: 'client-error', message: 'status 401' } });
   tally.count({ type: 'invoke', process: 1, f: 'read' });
   expect(tally.lastError).toBe('status 401');
@@ -50,7 +52,7 @@ it('keeps the last error of a client for the status line, while its next call is
 it.each([
   ['before the nodes could recover', [false, true]],
   ['at the end', [true, false]],
-])('blames no node if the network between its machines was broken %s', async (_, passes) => {
+])('does not report a node failure if the network between the hosts was down %s', async (_, passes) => {
   const clock = virtualClock();
   const back = { from: 'n2', to: 'n1' };
   const cluster = {
@@ -75,30 +77,33 @@ it.each([
   });
 });
 
-it('leaves out nodes that did not recover from the final reads', async () => {
+it('skips the final reads on nodes that did not recover', async () => {
   const clock = virtualClock();
   const cluster = {
-    ...{ nodes: ['n1', 'n2', 'n3'], hosts: [['n1', 'n2', 'n3']], clock, system: {} },
+    nodes: ['n1', 'n2', 'n3'],
+    hosts: [['n1', 'n2', 'n3']],
+    clock,
+    system: {},
     lastOutput: async () => '',
   } as unknown as Cluster;
-  const asked: string[] = [];
+  const requests: string[] = [];
   const perform = async (node: string, { f }: Invocation): Promise<Completion> => {
-    asked.push(node);
+    requests.push(node);
     return node === 'n2' ? { type: 'info' } : { type: 'ok', ...(f === 'dequeue' ? { value: null } : {}) };
   };
   const run = queue.start({ keyPrefix: '', nodes: cluster.nodes, clock, random: seededRandom(1), options: {} });
   const isOver = (): boolean => clock.nowNs() > 1e9;
   const request = { timeoutMs: 1000, deadline: { isExpired: isOver }, restoresMembership: false, crashes };
   const nodes = await clock.drive(awaitRecovery(cluster, run, perform, () => undefined, request));
-  asked.length = 0;
+  requests.length = 0;
   await clock.drive(finishWorkload(run, { nodes, clock }, perform, { isExpired: () => false }));
-  expect(asked).toEqual(['n1', 'n3']);
+  expect(requests).toEqual(['n1', 'n3']);
 });
 
 it.each([
   ['declined', 'unknown', /^n1 declined every operation/],
   ['refused', false, /^n1 did not .*Refused\(reason, 'declined'\)/],
-])('judges a node that answers each operation after the faults with %s as %s', async (code, valid, words) => {
+])('if a node fails every operation after the faults with %s, valid is %s', async (code, valid, message) => {
   const clock = virtualClock();
   const cluster = {
     nodes: ['n1'],
@@ -121,5 +126,5 @@ it.each([
   );
   const result = checkRecovery(history);
   expect(result.valid).toBe(valid);
-  expect(result.anomalies[0]?.sentence ?? result.reason).toMatch(words);
+  expect(result.anomalies[0]?.sentence ?? result.reason).toMatch(message);
 });

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { commandOf } from '../../src/controller/spec/command.ts';
 import { nemesisKinds } from '../../src/nemesis/spec.ts';
-import { runHere, withDirectory } from '../cli/command-line.ts';
+import { runInProcess, withDirectory } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';
 import { needsNode } from '../support/needs.ts';
 import { drawnSpecOf, specOf } from '../support/spec.ts';
@@ -37,7 +37,7 @@ let localHashes: Promise<readonly (string | undefined)[]> | null = null;
 const localHistories = () =>
   withDirectory(async (runs) => {
     let printed = '';
-    for (const args of toArgs(runs)) printed += (await runHere(args)).stdout;
+    for (const args of toArgs(runs)) printed += (await runInProcess(args)).stdout;
     return historiesIn(printed, '');
   });
 

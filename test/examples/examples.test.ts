@@ -16,7 +16,7 @@ it('dinner: three guests agree', () => {
   expect(status).toBe(0);
 });
 
-it.runIf(isLong)('kv: the store outlives its leader, which comes back by a snapshot', () => {
+it.runIf(isLong)('kv: the store survives a leader restart, and the old leader catches up from a snapshot', () => {
   const { status, stdout, stderr } = run('kv.js');
   expect(stderr).toBe('');
   expect(stdout).toContain('500 increments were applied, each exactly once');
@@ -24,7 +24,7 @@ it.runIf(isLong)('kv: the store outlives its leader, which comes back by a snaps
   expect(status).toBe(0);
 });
 
-it('redis-kv says how it is called', () => {
+it('redis-kv prints its usage', () => {
   const { status, stderr } = run('redis-kv/server.js');
   expect(stderr).toContain('--id is missing');
   expect(stderr).toContain('usage: server.js --id NAME');

@@ -10,7 +10,7 @@ const vitest = join(import.meta.dirname, '../../node_modules/vitest/vitest.mjs')
 
 interface Finished {
   readonly status: string | number | null | undefined;
-  readonly printed: string;
+  readonly output: string;
 }
 
 function runVitest(project: string): Promise<Finished> {
@@ -18,15 +18,15 @@ function runVitest(project: string): Promise<Finished> {
   const options = { cwd: project, env: { ...process.env, NO_COLOR: '1', GITHUB_ACTIONS: '' } };
   return new Promise((resolve) => {
     execFile(process.execPath, [vitest, 'run'], options, (error, stdout, stderr) =>
-      resolve({ status: error === null ? 0 : error.code, printed: stdout + stderr }),
+      resolve({ status: error === null ? 0 : error.code, output: stdout + stderr }),
     );
   });
 }
 
-it.runIf(isLong && (await needsDocker()))('a test of vitest that fails on Redis says what was lost', async () => {
+it.runIf(isLong && (await needsDocker()))('a failing vitest test of Redis reports the lost writes', async () => {
   await withDirectory(async (folder) => {
     const project = userProject(folder, ['examples/redis.test.ts', 'systems/redis.ts']);
-    const { status, printed } = await runVitest(project);
+    const { status, output } = await runVitest(project);
     const lines = [
       String.raw`ChaosError: \d+ % of the acknowledged writes were lost \(\d+ of \d+\)\..* Key "k\d+": Element \d+ was acknowledged .*`,
       String.raw`Active faults: partition n1 \| n2 n3 n4 n5`,
@@ -34,8 +34,8 @@ it.runIf(isLong && (await needsDocker()))('a test of vitest that fails on Redis 
       'Reproduce: .*',
       String.raw` . examples/redis\.test\.ts:\d+:\d+`,
     ];
-    expect(printed).toMatch(new RegExp(lines.join('\n')));
-    expect(printed.match(/acknowledged writes were lost/g)).toHaveLength(1);
+    expect(output).toMatch(new RegExp(lines.join('\n')));
+    expect(output.match(/acknowledged writes were lost/g)).toHaveLength(1);
     expect(status).toBe(1);
   });
 });

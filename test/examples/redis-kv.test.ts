@@ -6,7 +6,7 @@ import { isLong } from '../support/long.ts';
 import { needsRedisTools } from '../support/needs.ts';
 import { type Name, RedisNodes } from './redis-nodes.ts';
 
-/** Of each kind, sent to each node. */
+/** The number of requests per command and node. */
 const requests = 1600;
 
 let nodes: RedisNodes;
@@ -15,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(() => nodes?.stop());
 
-it('answers what is sent together in order, however it is cut', async () => {
+it('replies to pipelined commands in order, however they are chunked', async () => {
   const commands = [
     ['SET', 'pipe', '1'],
     ['GET', 'pipe'],
@@ -44,17 +44,17 @@ it('answers what is sent together in order, however it is cut', async () => {
   ].join('');
   const stream = commands.map(request).join('');
   expect(await nodes.exchange('n2', [stream], replies.length)).toBe(replies);
-  const pieces = stream.match(/[\s\S]{1,7}/g) ?? [];
-  expect(await nodes.exchange('n3', pieces, replies.length)).toBe(replies);
+  const chunks = stream.match(/[\s\S]{1,7}/g) ?? [];
+  expect(await nodes.exchange('n3', chunks, replies.length)).toBe(replies);
 });
 
-it('says what is no request and ends the connection', async () => {
+it('reports a protocol error and closes the connection', async () => {
   const reply = await nodes.exchange('n1', ['PING\r\n*1\r\n:1\r\n'], 10_000);
   expect(reply).toBe("+PONG\r\n-ERR Protocol error: expected '$', got ':'\r\n");
 });
 
 it.each(['POST / HTTP/1.1', 'GET / HTTP/1.1\r\nHost: localhost:6381'])(
-  'ends the connection of a page in a browser before it executes anything: %j',
+  'closes an HTTP connection without executing anything: %j',
   async (head) => {
     await nodes.exchange('n1', [`${head}\r\n\r\nSET page was-here\r\n`], 10_000);
     expect(await nodes.exchange('n1', ['GET page\r\n'], 5)).toBe('$-1\r\n');
@@ -62,9 +62,9 @@ it.each(['POST / HTTP/1.1', 'GET / HTTP/1.1\r\nHost: localhost:6381'])(
 );
 
 describe.skipIf(!isLong || !needsRedisTools())('with redis-cli and redis-benchmark', () => {
-  const everywhere = (...words: string[]) => Promise.all(nodes.names.map((name) => nodes.cli(name, ...words)));
+  const everywhere = (...args: string[]) => Promise.all(nodes.names.map((name) => nodes.cli(name, ...args)));
 
-  it('is one store, whichever node is asked', async () => {
+  it('serves the same data from every node', async () => {
     expect(await nodes.cli('n1', 'MSET', 'a', '1', 'b', 'two words')).toBe('OK');
     expect(await everywhere('MGET', 'a', 'b')).toEqual(Array(3).fill('1\ntwo words'));
     expect(await nodes.cli('n2', 'INCRBY', 'a', '41')).toBe('42');
@@ -75,7 +75,7 @@ describe.skipIf(!isLong || !needsRedisTools())('with redis-cli and redis-benchma
     expect(await everywhere('EXISTS', 'a', 'b')).toEqual(['0', '0', '0']);
   });
 
-  it('shows no key whose time is over, and forgets it without being asked', async () => {
+  it('never returns an expired key, and deletes it in the background', async () => {
     const size = Number(await nodes.cli('n1', 'DBSIZE'));
     await nodes.cli('n1', 'SET', 'short', 'x', 'PX', '300');
     await nodes.cli('n1', 'SET', 'shorter', 'x', 'PX', '200');
@@ -89,21 +89,21 @@ describe.skipIf(!isLong || !needsRedisTools())('with redis-cli and redis-benchma
     expect(await everywhere('TTL', 'long')).toEqual(['-1', '-1', '-1']);
   });
 
-  it('bears redis-benchmark on every node, pipelined or not', async () => {
+  it('handles redis-benchmark on every node, pipelined or not', async () => {
     for (const [name, pipelined] of [
       ['n1', '1'],
       ['n2', '16'],
       ['n3', '4'],
     ] as const) {
-      const words = ['-n', `${requests}`, '-P', pipelined, '-t', 'ping,set,get,incr,mset', '--csv'];
-      const printed = await nodes.benchmark(name, ...words);
+      const args = ['-n', `${requests}`, '-P', pipelined, '-t', 'ping,set,get,incr,mset', '--csv'];
+      const printed = await nodes.benchmark(name, ...args);
       for (const test of ['SET', 'GET', 'INCR', 'MSET (10 keys)']) expect(printed).toContain(`"${test}"`);
     }
     expect(await everywhere('GET', 'counter:__rand_int__')).toEqual(Array(3).fill(`${3 * requests}`));
     expect(new Set(await everywhere('DBSIZE')).size).toBe(1);
   });
 
-  it('goes on without its leader, which catches up when it comes back', async () => {
+  it('fails over, and the old leader catches up after a restart', async () => {
     const leader = await nodes.leader();
     const one = present(
       nodes.names.find((name) => name !== leader),
@@ -119,7 +119,7 @@ describe.skipIf(!isLong || !needsRedisTools())('with redis-cli and redis-benchma
     };
     await count(one, 10);
     const counting = Promise.all([count(one, 40), count(one, 40)]);
-    await nodes.end(leader, 'SIGKILL');
+    await nodes.kill(leader, 'SIGKILL');
     await counting;
     await nodes.benchmark(one, '-n', '1000', '-t', 'set', '-q');
     await nodes.start(leader);
@@ -133,11 +133,11 @@ describe.skipIf(!isLong || !needsRedisTools())('with redis-cli and redis-benchma
     );
   });
 
-  it('says what was certainly not done without a majority, and ends when it is told to', async () => {
-    await Promise.all([nodes.end('n1', 'SIGKILL'), nodes.end('n2', 'SIGKILL')]);
+  it('returns a definite error without a quorum, and exits on request', async () => {
+    await Promise.all([nodes.kill('n1', 'SIGKILL'), nodes.kill('n2', 'SIGKILL')]);
     expect(await nodes.cli('n3', 'GET', 'a')).toMatch(/^CLUSTERDOWN the command was not executed/);
-    // By now it leads nobody, and knows it.
+    // By now it has stepped down.
     expect(await nodes.cli('n3', 'SET', 'a', 'never')).toMatch(/^CLUSTERDOWN the command was not executed/);
-    expect(await nodes.end('n3', 'SIGTERM')).toBe(0);
+    expect(await nodes.kill('n3', 'SIGTERM')).toBe(0);
   });
 });

@@ -10,7 +10,7 @@ export const dist = join(import.meta.dirname, '../../dist');
 const names = ['n1', 'n2', 'n3'] as const;
 export type Name = (typeof names)[number];
 
-/** Three nodes of examples/redis-kv, each a process of its own with a directory of its own. */
+/** Three nodes of examples/redis-kv, each with its own process and directory. */
 export class RedisNodes {
   readonly names = names;
   readonly #directory = mkdtempSync(join(tmpdir(), 'redis-kv-test-'));
@@ -36,28 +36,28 @@ export class RedisNodes {
   }
 
   async start(name: Name): Promise<void> {
-    const words = [
+    const args = [
       ...['--id', name, '--data', join(this.#directory, name), '--listen', this.#clients[names.indexOf(name)] ?? ''],
-      ...['--peers', names.map((peer, place) => `${peer}=${this.#peers[place]}`).join(',')],
+      ...['--peers', names.map((peer, index) => `${peer}=${this.#peers[index]}`).join(',')],
       ...['--snapshot-every', '300', '--command-timeout', '4000'],
-      // Longer than usual: a busy machine must not make a leader out of two.
+      // Longer than usual: a busy machine must not trigger spurious elections.
       ...['--election-timeout', '1000..2000', '--heartbeat', '200'],
     ];
-    const child = spawn(process.execPath, [join(dist, 'examples/redis-kv/server.js'), ...words], {
+    const child = spawn(process.execPath, [join(dist, 'examples/redis-kv/server.js'), ...args], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     this.#processes.set(name, child);
     await new Promise<void>((resolve, reject) => {
-      let said = '';
+      let output = '';
       child.stdout?.on('data', (chunk: Buffer) => {
-        said += chunk;
-        if (said.includes('is ready')) resolve();
+        output += chunk;
+        if (output.includes('is ready')) resolve();
       });
-      child.on('exit', () => reject(new Error(`${name} ended: ${said}`)));
+      child.on('exit', () => reject(new Error(`${name} ended: ${output}`)));
     });
   }
 
-  async end(name: Name, signal: NodeJS.Signals): Promise<number | null> {
+  async kill(name: Name, signal: NodeJS.Signals): Promise<number | null> {
     const child = this.#processes.get(name);
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return null;
     child.kill(signal);
@@ -69,21 +69,21 @@ export class RedisNodes {
   }
 
   /** The output of redis-cli for one command. */
-  cli(name: Name, ...words: string[]): Promise<string> {
-    return tool('redis-cli', ['-p', String(this.port(name)), ...words]);
+  cli(name: Name, ...args: string[]): Promise<string> {
+    return runTool('redis-cli', ['-p', String(this.port(name)), ...args]);
   }
 
-  benchmark(name: Name, ...words: string[]): Promise<string> {
-    return tool('redis-benchmark', ['-p', String(this.port(name)), ...words]);
+  benchmark(name: Name, ...args: string[]): Promise<string> {
+    return runTool('redis-benchmark', ['-p', String(this.port(name)), ...args]);
   }
 
-  /** All that a node answers to these pieces, which are sent one after the other, until as many bytes have come. */
-  exchange(name: Name, pieces: readonly string[], replyBytes: number): Promise<string> {
+  /** Sends the chunks one by one, and resolves to the node's reply once `replyBytes` bytes have arrived. */
+  exchange(name: Name, chunks: readonly string[], replyBytes: number): Promise<string> {
     return new Promise((resolve, reject) => {
       let reply = '';
       const socket = connect({ port: this.port(name), host: '127.0.0.1' }, async () => {
-        for (const piece of pieces) {
-          socket.write(piece, 'latin1');
+        for (const chunk of chunks) {
+          socket.write(chunk, 'latin1');
           await sleep(1);
         }
       });
@@ -107,16 +107,16 @@ export class RedisNodes {
   }
 
   async stop(): Promise<void> {
-    await Promise.all(names.map((name) => this.end(name, 'SIGKILL')));
+    await Promise.all(names.map((name) => this.kill(name, 'SIGKILL')));
     rmSync(this.#directory, { recursive: true, force: true });
   }
 }
 
-function tool(program: string, words: readonly string[]): Promise<string> {
+function runTool(program: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
-    execFile(program, words, (error, stdout, stderr) => {
+    execFile(program, args, (error, stdout, stderr) => {
       if (error === null) resolve(stdout.trimEnd());
-      else reject(new Error(`${program} ${words.join(' ')}: ${stderr || error.message}`));
+      else reject(new Error(`${program} ${args.join(' ')}: ${stderr || error.message}`));
     });
   });
 }

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { StoreMachine } from '../../examples/redis-kv/machine.ts';
 import { Replica } from '../../examples/redis-kv/replica.ts';
 
-/** A node alone, which applies messages at once, or fails as the test says. */
+/** A fake single node that applies messages immediately, or fails with a configured error. */
 class LoneRaft {
   readonly machine = new StoreMachine();
   role = 'follower';
@@ -26,7 +26,7 @@ class LoneRaft {
   }
 }
 
-describe('a node between its clients and Raft', () => {
+describe('Replica', () => {
   let raft: LoneRaft;
   let replica: Replica;
   beforeEach(() => {
@@ -41,20 +41,20 @@ describe('a node between its clients and Raft', () => {
   ];
   const passes = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-  it('answers each command with the reply of the state machine', async () => {
+  it('returns the reply of the state machine to each command', async () => {
     expect(await replica.write(twice)).toBe(':1\r\n:2\r\n');
     expect(await replica.read([{ type: 'get', key: 'n' }, { type: 'size' }])).toBe('$1\r\n2\r\n:1\r\n');
   });
 
-  it('tells for each command whether it certainly was not executed', async () => {
-    raft.error = new RaftError('no-leader', 'nobody leads', true);
-    expect(await replica.write(twice)).toBe('-CLUSTERDOWN the command was not executed: nobody leads\r\n'.repeat(2));
+  it('distinguishes definite from indefinite errors for each command', async () => {
+    raft.error = new RaftError('no-leader', 'no leader', true);
+    expect(await replica.write(twice)).toBe('-CLUSTERDOWN the command was not executed: no leader\r\n'.repeat(2));
     raft.error = new RaftError('leadership-lost', 'deposed', false);
     expect(await replica.write(twice)).toBe('-UNKNOWN whether the command is executed: deposed\r\n'.repeat(2));
     expect(await replica.read([{ type: 'size' }])).toBe('-CLUSTERDOWN the command was not executed: deposed\r\n');
   });
 
-  it('makes a key expire before it would show it', async () => {
+  it('expires an overdue key before serving a read', async () => {
     await replica.write([['SET', 'short', 'x', 'PX', '20']]);
     while (Date.now() < raft.machine.store.timeMs + 20) await passes(1);
     expect(raft.machine.store.size).toBe(1);
@@ -62,7 +62,7 @@ describe('a node between its clients and Raft', () => {
     expect(raft.machine.store.size).toBe(0);
   });
 
-  it('tells the time while it leads and something can expire', async () => {
+  it('replicates the time while it is leader and keys can expire', async () => {
     await replica.write([['SET', 'short', 'x', 'PX', '30']]);
     await passes(50);
     expect(raft.applied).toBe(1);

@@ -5,8 +5,8 @@ import { StoreMachine } from '../../examples/redis-kv/machine.ts';
 import { encodeMessage } from '../../examples/redis-kv/message.ts';
 import { Store } from '../../examples/redis-kv/store.ts';
 
-/** The reply to a line, as a store gives it whose time is `timeMs` if that is later than before. */
-function ask(store: Store, line: string, timeMs = 0): string {
+/** Advances the store's clock to `timeMs`, and returns its reply to a command line. */
+function execute(store: Store, line: string, timeMs = 0): string {
   store.advance(timeMs);
   const command = parseCommand(line.split(' '));
   if (command.kind === 'write') return store.execute(command.write).slice(0, -2);
@@ -75,7 +75,7 @@ describe('the commands', () => {
       ],
     ],
     [
-      'what is no counter',
+      'non-integer values',
       [
         ['SET a x', '+OK'],
         ['INCR a', '-ERR value is not an integer or out of range'],
@@ -102,7 +102,7 @@ describe('the commands', () => {
       ],
     ],
     [
-      'what is not well formed',
+      'malformed commands',
       [
         ['SET a', "-ERR wrong number of arguments for 'set' command"],
         ['MSET a 1 b', "-ERR wrong number of arguments for 'mset' command"],
@@ -117,7 +117,7 @@ describe('the commands', () => {
       ],
     ],
     [
-      'around the data',
+      'connection and server commands',
       [
         ['PING', '+PONG'],
         ['ECHO x', value('x')],
@@ -130,54 +130,58 @@ describe('the commands', () => {
     ],
   ])('%s', (_, lines) => {
     const store = new Store();
-    expect(lines.map(([line]) => [line, ask(store, line)])).toEqual(lines);
+    expect(lines.map(([line]) => [line, execute(store, line)])).toEqual(lines);
   });
 });
 
-describe('times to live', () => {
-  it('are over when the time has come, and are told on the way', () => {
+describe('TTLs', () => {
+  it('count down and expire at the deadline', () => {
     const store = new Store();
-    expect(ask(store, 'SET a 1 PX 1500', 1000)).toBe('+OK');
-    expect(ask(store, 'PTTL a', 1000)).toBe(':1500');
-    expect(ask(store, 'TTL a', 2000)).toBe(':1');
-    expect(ask(store, 'GET a', 2499)).toBe(value('1'));
-    expect(ask(store, 'GET a', 2500)).toBe(nil);
-    expect(ask(store, 'TTL a', 2500)).toBe(':-2');
+    expect(execute(store, 'SET a 1 PX 1500', 1000)).toBe('+OK');
+    expect(execute(store, 'PTTL a', 1000)).toBe(':1500');
+    expect(execute(store, 'TTL a', 2000)).toBe(':1');
+    expect(execute(store, 'GET a', 2499)).toBe(value('1'));
+    expect(execute(store, 'GET a', 2500)).toBe(nil);
+    expect(execute(store, 'TTL a', 2500)).toBe(':-2');
     expect(store.size).toBe(0);
   });
 
-  it('end with a new value, unless it keeps them; a counter always does', () => {
+  it('are cleared by SET without KEEPTTL, but kept by counters', () => {
     const store = new Store();
-    ask(store, 'MSET a 1 b 1 c 1', 1000);
-    for (const key of ['a', 'b', 'c']) expect(ask(store, `EXPIRE ${key} 10`)).toBe(':1');
-    ask(store, 'SET a 2');
-    ask(store, 'SET b 2 KEEPTTL');
-    ask(store, 'INCR c');
-    expect(['a', 'b', 'c'].map((key) => ask(store, `TTL ${key}`))).toEqual([':-1', ':10', ':10']);
-    expect([ask(store, 'PERSIST b'), ask(store, 'PERSIST b'), ask(store, 'TTL b')]).toEqual([':1', ':0', ':-1']);
-    expect(ask(store, 'EXPIRE x 1')).toBe(':0');
-  });
-
-  it('that are over already delete the key', () => {
-    const store = new Store();
-    ask(store, 'MSET a 1 b 1', 5000);
-    expect([ask(store, 'SET a 2 PXAT 4000'), ask(store, 'EXPIRE b -1'), ask(store, 'EXAT'), store.size]).toEqual([
-      '+OK',
+    execute(store, 'MSET a 1 b 1 c 1', 1000);
+    for (const key of ['a', 'b', 'c']) expect(execute(store, `EXPIRE ${key} 10`)).toBe(':1');
+    execute(store, 'SET a 2');
+    execute(store, 'SET b 2 KEEPTTL');
+    execute(store, 'INCR c');
+    expect(['a', 'b', 'c'].map((key) => execute(store, `TTL ${key}`))).toEqual([':-1', ':10', ':10']);
+    expect([execute(store, 'PERSIST b'), execute(store, 'PERSIST b'), execute(store, 'TTL b')]).toEqual([
       ':1',
-      "-ERR unknown command 'EXAT', with args beginning with: ",
-      0,
+      ':0',
+      ':-1',
     ]);
+    expect(execute(store, 'EXPIRE x 1')).toBe(':0');
   });
 
-  it('do not go back with the time', () => {
+  it('in the past delete the key', () => {
     const store = new Store();
-    ask(store, 'SET a 1 PX 10', 1000);
+    execute(store, 'MSET a 1 b 1', 5000);
+    expect([
+      execute(store, 'SET a 2 PXAT 4000'),
+      execute(store, 'EXPIRE b -1'),
+      execute(store, 'EXAT'),
+      store.size,
+    ]).toEqual(['+OK', ':1', "-ERR unknown command 'EXAT', with args beginning with: ", 0]);
+  });
+
+  it('are unaffected by a clock that goes backwards', () => {
+    const store = new Store();
+    execute(store, 'SET a 1 PX 10', 1000);
     store.advance(500);
-    expect(ask(store, 'PTTL a')).toBe(':10');
+    expect(execute(store, 'PTTL a')).toBe(':10');
   });
 });
 
-/** Lines that meet each other: few keys, short times. */
+/** Commands that are likely to conflict: few keys, short TTLs. */
 const key = fc.constantFrom('a', 'b', 'c');
 const line = fc.oneof(
   fc
@@ -194,7 +198,7 @@ describe('the state machine', () => {
   const apply = (machine: StoreMachine, position: number, line: string, wallMs: number) =>
     machine.apply({ position, payload: encodeMessage({ wallMs, commands: [line.split(' ')] }) });
 
-  it('shows each key until its deadline as a plain model does', () => {
+  it('expires keys like a reference model', () => {
     fc.assert(
       fc.property(steps, (all) => {
         const store = new Store();
@@ -203,10 +207,10 @@ describe('the state machine', () => {
         for (const { line, passedMs } of all) {
           nowMs += passedMs;
           for (const [name, { deadlineMs }] of model) if (deadlineMs <= nowMs) model.delete(name);
-          ask(store, line, nowMs);
-          modelled(model, line, nowMs);
-          const shown = Object.fromEntries([...store.entries()].map(([name, text, ms]) => [name, [text, ms]]));
-          expect(shown).toEqual(
+          execute(store, line, nowMs);
+          applyToModel(model, line, nowMs);
+          const actual = Object.fromEntries([...store.entries()].map(([name, text, ms]) => [name, [text, ms]]));
+          expect(actual).toEqual(
             Object.fromEntries(
               [...model].map(([name, { value, deadlineMs }]) => [
                 name,
@@ -220,28 +224,28 @@ describe('the state machine', () => {
     );
   });
 
-  it('goes on from a snapshot as if it had been there from the start, with the same replies', () => {
+  it('gives the same replies after restoring a snapshot', () => {
     fc.assert(
       fc.property(steps, fc.nat(60), (all, cut) => {
-        const whole = new StoreMachine();
-        const late = new StoreMachine();
+        const original = new StoreMachine();
+        const restored = new StoreMachine();
         let wallMs = 0;
-        for (const [place, { line, passedMs }] of all.entries()) {
-          if (place === cut) late.restore(whole.snapshot());
+        for (const [index, { line, passedMs }] of all.entries()) {
+          if (index === cut) restored.restore(original.snapshot());
           wallMs += passedMs;
-          const replies = apply(whole, place + 1, line, wallMs);
-          if (place >= cut) expect(apply(late, place + 1, line, wallMs)).toBe(replies);
+          const replies = apply(original, index + 1, line, wallMs);
+          if (index >= cut) expect(apply(restored, index + 1, line, wallMs)).toBe(replies);
         }
-        if (cut >= all.length) late.restore(whole.snapshot());
-        expect([...late.store.entries()]).toEqual([...whole.store.entries()]);
-        expect(late.store.timeMs).toBe(whole.store.timeMs);
-        expect(Buffer.from(late.snapshot())).toEqual(Buffer.from(whole.snapshot()));
+        if (cut >= all.length) restored.restore(original.snapshot());
+        expect([...restored.store.entries()]).toEqual([...original.store.entries()]);
+        expect(restored.store.timeMs).toBe(original.store.timeMs);
+        expect(Buffer.from(restored.snapshot())).toEqual(Buffer.from(original.snapshot()));
       }),
     );
   });
 });
 
-function modelled(model: Map<string, { value: string; deadlineMs: number }>, line: string, nowMs: number): void {
+function applyToModel(model: Map<string, { value: string; deadlineMs: number }>, line: string, nowMs: number): void {
   const [name = '', key = '', text = '', option = '', time = ''] = line.split(' ');
   const found = model.get(key);
   const put = (value: string, deadlineMs: number) => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { judgeHistory } from '../../src/controller/check/check-history.ts';
+import { checkHistory } from '../../src/controller/check/check-history.ts';
 import { JsonlParser } from '../../src/history/formats/jsonl.ts';
 
 type Line = Readonly<Record<string, unknown>>;
@@ -106,7 +106,7 @@ describe('--rename entries', () => {
       { type: 'invoke', process: 2, f: 'get', key: 'x' },
       { type: 'ok', process: 2, f: 'get', key: 'x', value: 5 },
     ]);
-    expect(judgeHistory(operations, { format: 'jsonl' }).valid).toBe(true);
+    expect(checkHistory(operations, { format: 'jsonl' }).valid).toBe(true);
   });
 
   it('can drop a field, and warn if they match nothing', () => {

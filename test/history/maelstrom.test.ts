@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { judgeHistory } from '../../src/controller/check/check-history.ts';
+import { checkHistory } from '../../src/controller/check/check-history.ts';
 import { EdnHistoryParser } from '../../src/history/formats/edn-history.ts';
 import { detectFormat } from '../../src/history/formats/format.ts';
 
@@ -12,7 +12,7 @@ function read(...lines: readonly string[]) {
   return parser.end().operations;
 }
 
-const verdictOn = (...lines: readonly string[]) => judgeHistory(read(...lines), { format: 'edn' });
+const verdictOn = (...lines: readonly string[]) => checkHistory(read(...lines), { format: 'edn' });
 
 describe("Maelstrom's histories", () => {
   it('of broadcast are checked as a set', () => {

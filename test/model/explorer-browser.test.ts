@@ -5,7 +5,7 @@ import type { LoopbackServer } from '../../src/base/real/loopback-server.ts';
 import { serveExplorer } from '../../src/model/explorer/server.ts';
 import { raftModel } from '../../src/model/raft/raft-model.ts';
 import { defaultScope } from '../../src/model/raft/scope.ts';
-import { OnePage, type Opened, type View } from '../support/browser.ts';
+import { type OpenedPage, SharedPage, type ViewOptions } from '../support/browser.ts';
 import { isLong } from '../support/long.ts';
 import { needsChromium } from '../support/needs.ts';
 import { ballGame } from './ball-game.ts';
@@ -14,7 +14,7 @@ const chromiumPath = needsChromium();
 const bounds = { depth: 7, timeMs: 30_000, memoryBytes: 2 ** 28 };
 
 describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', () => {
-  let browser: OnePage;
+  let browser: SharedPage;
   const explorers: Record<'raft' | 'commit' | 'ball' | 'starts', LoopbackServer | null> = {
     raft: null,
     commit: null,
@@ -23,7 +23,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
   };
 
   beforeAll(async () => {
-    browser = await OnePage.launch(chromiumPath);
+    browser = await SharedPage.launch(chromiumPath);
     explorers.raft = await serveExplorer(raftModel({ ...defaultScope, symmetry: false }), {
       port: 0,
       bounds,
@@ -53,9 +53,9 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
 
   const addressOf = (name: keyof typeof explorers): string => explorers[name]?.url ?? '';
 
-  async function open(name: keyof typeof explorers, { hash = '', ...view }: View & { hash?: string } = {}) {
+  async function open(name: keyof typeof explorers, { hash = '', ...view }: ViewOptions & { hash?: string } = {}) {
     const address = addressOf(name);
-    const opened: Opened = await browser.open(address + hash, view, address);
+    const opened: OpenedPage = await browser.open(address + hash, view, address);
     await opened.page.locator('#now .step').waitFor();
     return opened;
   }
@@ -77,7 +77,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
   }
 
   it('elects a leader, step by step, and shows what each node knows', async () => {
-    const { page, troubles: pageErrors } = await open('raft');
+    const { page, errors: pageErrors } = await open('raft');
     expect(await now(page)).toBe('Initial state.');
     expect(await page.locator('.card').count()).toBe(3);
     await electN2(page);
@@ -99,7 +99,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
 
   it('extends the sequence diagram with each step', async () => {
     const { page } = await open('raft');
-    expect(await page.locator('#drawn').isVisible()).toBe(false);
+    expect(await page.locator('#diagram-panel').isVisible()).toBe(false);
     const rows: number[] = [];
     for (const label of ['election timeout', 'its disk has synced']) {
       await act(page, 'n2', label);
@@ -115,7 +115,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
   });
 
   it('supports undo, jumping to a step, restarting and browser history', async () => {
-    const { page, troubles: pageErrors } = await open('raft');
+    const { page, errors: pageErrors } = await open('raft');
     await electN2(page);
     const all = await steps(page);
     await page.click('#undo');
@@ -145,8 +145,8 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
   });
 
   it('searches in the background, reports hitting a limit, and jumps to an example', async () => {
-    const { page, troubles: pageErrors } = await open('raft');
-    await expect.poll(() => page.locator('#search-words').textContent()).toContain('Stopped at depth 7');
+    const { page, errors: pageErrors } = await open('raft');
+    await expect.poll(() => page.locator('#search-status').textContent()).toContain('Stopped at depth 7');
     expect(await page.locator('#search').textContent()).toMatch(/states[\d,]+unique[\d,]+depth7seconds\d+/);
     const liveness = page.locator('#properties li', { hasText: 'Election Liveness' });
     expect(await liveness.textContent()).toContain('holds after 5 steps');
@@ -161,7 +161,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
 
   it('marks decided properties after a complete search', async () => {
     const { page } = await open('ball');
-    await expect.poll(() => page.locator('#search-words').textContent()).toContain('Done');
+    await expect.poll(() => page.locator('#search-status').textContent()).toContain('Done');
     const tones = await page.evaluate(`[...document.querySelectorAll('#properties li')].map((item) =>
       [item.querySelector('strong').textContent, item.className, item.querySelector('.verdict').textContent])`);
     expect(tones).toEqual([
@@ -173,7 +173,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
   });
 
   it('jumps to a counterexample, and marks states outside the boundary', async () => {
-    const { page, troubles: pageErrors } = await open('ball');
+    const { page, errors: pageErrors } = await open('ball');
     const broken = page.locator('#properties li', { hasText: 'No Second Pass' });
     await expect.poll(() => broken.textContent()).toContain('violated after 4 steps');
     await broken.locator('a').click();
@@ -187,7 +187,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
   });
 
   it('works with the keyboard alone', async () => {
-    const { page, troubles: pageErrors } = await open('raft');
+    const { page, errors: pageErrors } = await open('raft');
     const focused = (): Promise<unknown> => page.evaluate('document.activeElement.textContent.trim()');
     await page.keyboard.press('Tab');
     expect(await focused()).toBe('Skip to actions');
@@ -240,7 +240,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
   it.each(['raft', 'commit', 'ball', 'starts'] as const)(
     'does not scroll sideways at 390 pixels (%s)',
     async (name) => {
-      const { page, troubles: pageErrors } = await open(name, { width: 390 });
+      const { page, errors: pageErrors } = await open(name, { width: 390 });
       for (let step = 0; step < 4; step++) {
         expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(390);
         await page.locator('#actions button').first().click();

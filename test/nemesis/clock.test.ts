@@ -6,14 +6,14 @@ import type { ClockFaults, Cluster } from '../../src/cluster/cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { Fault } from '../../src/nemesis/nemesis.ts';
-import { createNemesis, kindNamed, parseNemesis } from '../../src/nemesis/spec.ts';
+import { createNemesis, getNemesisKind, parseNemesis } from '../../src/nemesis/spec.ts';
 import { specOf } from '../support/spec.ts';
-import { withParts } from './with-parts.ts';
+import { withOverrides } from './with-overrides.ts';
 
 type Change = Parameters<ClockFaults['set']>[1];
 
 /** Injects a clock fault into a cluster of one node. `clocks` replaces the cluster's own clock faults. */
-async function hurt(
+async function withFault(
   changes: readonly Change[],
   scenario: (fault: Fault, cluster: Cluster) => Promise<void>,
   clocks?: ClockFaults,
@@ -23,52 +23,54 @@ async function hurt(
   const simulation = createSimulation(options, {
     traced: false,
   });
-  const cluster = withParts(simulation, clocks === undefined ? {} : { clocks });
+  const cluster = withOverrides(simulation, clocks === undefined ? {} : { clocks });
   await simulation.drive(simulation.start());
-  await simulation.drive(scenario(kindNamed('clock').aim({ nodes: ['n1'], changes }, cluster), simulation));
+  await simulation.drive(
+    scenario(getNemesisKind('clock').createFault({ nodes: ['n1'], changes }, cluster), simulation),
+  );
 }
 
 /** Accepts every change and does nothing. */
-const idle: ClockFaults = { set: async () => {}, read: () => Promise.resolve({ nowNs: 0, wallMs: 0 }) };
+const noop: ClockFaults = { set: async () => {}, read: () => Promise.resolve({ nowNs: 0, wallMs: 0 }) };
 const smallest: readonly Change[] = [{ rate: 1.05 }, { rate: 1 / 1.05 }, { jumpMs: 100 }, { jumpMs: -100 }];
 
-describe('a wrong clock', () => {
+describe('a clock fault', () => {
   it.each([...smallest, { rate: 2 }, { jumpMs: 3_600_000 }])('%j is detected', (change) =>
-    hurt([change], async (fault) => {
+    withFault([change], async (fault) => {
       expect(await fault.inject('fault')).toMatchObject({ effective: true });
       expect(await fault.heal('fault')).toMatchObject({ effective: false });
     }),
   );
 
   it.each(smallest)('%j is not reported if the clock did not change', (change) =>
-    hurt([change], async (fault) => expect(await fault.inject('fault')).toMatchObject({ effective: false }), idle),
+    withFault([change], async (fault) => expect(await fault.inject('fault')).toMatchObject({ effective: false }), noop),
   );
 
   it.each([{ rate: 1 }, { rate: 1.001 }, { jumpMs: 0 }, { jumpMs: 1 }, {}])(
-    '%j is no effect, though it is as asked',
+    '%j is ineffective although it matches the request',
     (change) =>
-      hurt([change], async (fault) => expect(await fault.inject('fault')).toMatchObject({ effective: false })),
+      withFault([change], async (fault) => expect(await fault.inject('fault')).toMatchObject({ effective: false })),
   );
 
   it('is detected later if the network was too slow at first', () =>
-    hurt(
+    withFault(
       [{ rate: 1.05 }],
       async (fault, cluster) => {
-        const seen: string[] = [];
+        const outcomes: string[] = [];
         for (let time = 0; time < 20; time++) {
-          const { effective: atOnce } = await fault.inject('fault');
+          const { effective: atInjection } = await fault.inject('fault');
           await sleep(cluster.clock, 5000);
-          const { effective: inTheEnd } = await fault.heal('fault');
-          seen.push(atOnce ? 'at once' : inTheEnd ? 'in the end' : 'never');
+          const { effective: atHeal } = await fault.heal('fault');
+          outcomes.push(atInjection ? 'at injection' : atHeal ? 'at heal' : 'never');
         }
-        expect(new Set(seen)).toEqual(new Set(['at once', 'in the end']));
+        expect(new Set(outcomes)).toEqual(new Set(['at injection', 'at heal']));
       },
       undefined,
       [100, 20_000],
     ));
 
-  it('jumps back by exactly as much', () =>
-    hurt([{ jumpMs: 123 }], async (fault, cluster) => {
+  it('reverts a jump exactly', () =>
+    withFault([{ jumpMs: 123 }], async (fault, cluster) => {
       const aheadMs = async (): Promise<number> => {
         const status = await nodeStatus(cluster, 'n1', 1000);
         return (status?.wallMs ?? 0) - Math.floor((status?.nowNs ?? 0) / 1e6);
@@ -84,11 +86,11 @@ describe('a wrong clock', () => {
 it.each(['jump=0', 'jump=1ms', 'jump=99ms', 'rate=1', 'rate=1.04'])(
   'refuses %s, which is too small to be detected',
   (option) => {
-    const make = () => createNemesis(parseNemesis(`clock:${option}`), { random: seededRandom(1), nodes: ['n1'] });
-    expect(make).toThrow(UsageError);
+    const create = () => createNemesis(parseNemesis(`clock:${option}`), { random: seededRandom(1), nodes: ['n1'] });
+    expect(create).toThrow(UsageError);
   },
 );
 
-it.each(['jump=100ms', 'rate=1.05'])('takes %s', (option) => {
+it.each(['jump=100ms', 'rate=1.05'])('accepts %s', (option) => {
   expect(createNemesis(parseNemesis(`clock:${option}`), { random: seededRandom(1), nodes: ['n1'] }).name).toBe('clock');
 });

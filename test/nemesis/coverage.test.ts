@@ -2,17 +2,17 @@ import { beforeAll, expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import { findLeader } from '../../src/cluster/status.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
-import { type FaultPorts, nemesisRounds } from '../../src/nemesis/rounds.ts';
+import { type FaultPorts, scheduleNemesis } from '../../src/nemesis/rounds.ts';
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 import { raft } from '../../src/node/raft.ts';
 import type { NodeStatus } from '../../src/system/definition.ts';
 import type { TestedNode } from '../../src/system/tested-node.ts';
 import { isLong } from '../support/long.ts';
 import { specOf } from '../support/spec.ts';
-import { withParts } from './with-parts.ts';
+import { withOverrides } from './with-overrides.ts';
 
 it.each(isLong ? [1, 2, 3] : [1])(
-  'a default run cuts off and kills the leader within the first two thirds (seed %i)',
+  'a default run isolates and kills the leader within the first two thirds (seed %i)',
   async (seed) => {
     const { results } = await simulateRun(specOf({ backend: 'sim', rate: 10 }, seed));
     for (const nemesis of ['partition', 'kill']) {
@@ -31,9 +31,9 @@ it.each(['kill:target=leader', 'partition:shape=isolate-leader'])(
     const { results } = await simulateRun(specOf({ backend: 'sim', rate: 20, timeLimitMs: 10_000, nemeses }, 1));
     expect(results.valid).toBe(true);
     expect(results.faults.length).toBeGreaterThan(10);
-    for (const [place, { hit, leader, startTime, stopTime }] of results.faults.entries()) {
+    for (const [index, { hit, leader, startTime, stopTime }] of results.faults.entries()) {
       expect(hit).toEqual([leader]);
-      expect(leader).not.toBe(results.faults[place - 1]?.leader);
+      expect(leader).not.toBe(results.faults[index - 1]?.leader);
       expect(Number(stopTime) - startTime).toBeLessThan(2e9);
     }
   },
@@ -42,7 +42,7 @@ it.each(['kill:target=leader', 'partition:shape=isolate-leader'])(
 it('refuses a duration of zero for faults at elections', () => {
   const create = () =>
     createNemesis(parseNemesis('kill:every=election:for=0'), { random: seededRandom(1), nodes: ['n1'] });
-  expect(create).toThrow('a fault must last longer than 0');
+  expect(create).toThrow('for= must be greater than 0');
 });
 
 const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 5 }, 1), { traced: false });
@@ -51,7 +51,7 @@ beforeAll(() => cluster.drive(cluster.start()));
 
 function withStatus(status?: (node: TestedNode) => Promise<NodeStatus>) {
   const { status: _, ...system } = cluster.system;
-  return withParts(cluster, { inspectLeader: null, system: status === undefined ? system : { ...system, status } });
+  return withOverrides(cluster, { inspectLeader: null, system: status === undefined ? system : { ...system, status } });
 }
 
 it('a nemesis hits every node once before it hits any twice', async () => {
@@ -68,7 +68,7 @@ it('a nemesis hits every node once before it hits any twice', async () => {
 
 it('every second fault on a majority spares the leader', async () => {
   let leader = 'n1';
-  const system = withStatus(async ({ name }) => ({ leads: name === leader }));
+  const system = withStatus(async ({ name }) => ({ isLeader: name === leader }));
   const nemesis = createNemesis(parseNemesis('kill:target=majority'), {
     random: seededRandom(5),
     nodes: cluster.nodes,
@@ -83,18 +83,18 @@ it('every second fault on a majority spares the leader', async () => {
   expect(isLeaderHit).toContain(true);
 });
 
-it('a fault aimed at the leader hits another node if the leader is unknown, and says so', async () => {
+it('a fault that targets the leader falls back to another node if the leader is unknown, and reports that', async () => {
   for (const spec of ['kill:target=leader', 'partition:shape=isolate-leader']) {
     const nemesis = createNemesis(parseNemesis(spec), { random: seededRandom(5), nodes: cluster.nodes });
-    expect((await cluster.drive(nemesis.choose(withStatus(async () => ({ leads: false }))))).target).toMatchObject({
-      note: 'no node says that it leads',
+    expect((await cluster.drive(nemesis.choose(withStatus(async () => ({ isLeader: false }))))).target).toMatchObject({
+      note: 'no leader found',
     });
   }
 });
 
-it('if two nodes claim to lead, the one elected last counts', async () => {
+it('if two nodes claim leadership, the one elected last is the leader', async () => {
   const leading = new Set(['n4']);
-  const system = withStatus(async ({ name }) => ({ leads: leading.has(name) }));
+  const system = withStatus(async ({ name }) => ({ isLeader: leading.has(name) }));
   const leader = () => cluster.drive(findLeader(system, 1000));
   expect(await leader()).toBe('n4');
   cluster.clock.setTimer(1, () => void leading.add('n2'));
@@ -102,21 +102,21 @@ it('if two nodes claim to lead, the one elected last counts', async () => {
   expect(await leader()).toBe('n2');
   leading.delete('n2');
   expect(await leader()).toBe('n4');
-  const byTerm = withStatus(async ({ name }) => ({ leads: true, term: name === 'n3' ? 7 : 6 }));
+  const byTerm = withStatus(async ({ name }) => ({ isLeader: true, term: name === 'n3' ? 7 : 6 }));
   expect(await cluster.drive(findLeader(byTerm, 1000))).toBe('n3');
 });
 
-it('an isolated leader returns only after it was replaced, or after twice the time', async () => {
-  const lasted = async (electedAfterMs: number): Promise<number> => {
+it('an isolated leader is reconnected only after a failover, or after twice the duration', async () => {
+  const faultDuration = async (electedAfterMs: number): Promise<number> => {
     const simulation = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 1), { traced: false });
     await simulation.drive(simulation.start());
     const beginNs = simulation.clock.nowNs();
     // Makes the nodes report a new leader late, like a system with slow elections.
     const leads = (name: string) =>
       name === 'n1' || (name === 'n2' && simulation.clock.nowNs() - beginNs > electedAfterMs * 1e6);
-    const slow = withParts(simulation, {
+    const slow = withOverrides(simulation, {
       inspectLeader: null,
-      system: { ...raft, status: async ({ name }) => ({ leads: leads(name), term: name === 'n2' ? 2 : 1 }) },
+      system: { ...raft, status: async ({ name }) => ({ isLeader: leads(name), term: name === 'n2' ? 2 : 1 }) },
     });
     const times: number[] = [];
     const ports: FaultPorts = { cluster: slow, record: () => times.push(simulation.clock.nowNs()) };
@@ -125,11 +125,11 @@ it('an isolated leader returns only after it was replaced, or after twice the ti
       random,
       nodes: simulation.nodes,
     });
-    const time = { random, beginNs, endNs: beginNs + 10e9, opens: false };
-    await simulation.drive(nemesisRounds('partition-1', nemesis, ports, time).run());
+    const time = { random, beginNs, endNs: beginNs + 10e9, injectsFirst: false };
+    await simulation.drive(scheduleNemesis('partition-1', nemesis, ports, time).run());
     return ((times[2] ?? 0) - (times[1] ?? 0)) / 1e9;
   };
-  expect(await lasted(2000)).toBeCloseTo(2, 1);
-  expect(await lasted(5500)).toBeGreaterThan(2.3);
-  expect(await lasted(60_000)).toBeLessThan(4.7);
+  expect(await faultDuration(2000)).toBeCloseTo(2, 1);
+  expect(await faultDuration(5500)).toBeGreaterThan(2.3);
+  expect(await faultDuration(60_000)).toBeLessThan(4.7);
 });

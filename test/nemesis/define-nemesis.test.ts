@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { loadCode } from '../../src/controller/spec/user-module.ts';
-import { defineNemesis, type NemesisDefinition, nemesisKindOf } from '../../src/nemesis/define-nemesis.ts';
+import { defineNemesis, type NemesisDefinition, toNemesisKind } from '../../src/nemesis/define-nemesis.ts';
 import { specOf } from '../support/spec.ts';
 
 interface Status {
@@ -11,8 +11,8 @@ interface Status {
 /** A nemesis that kills nodes and restarts them at once. */
 const restarts: NemesisDefinition<number> = {
   name: 'restarts',
-  summary: 'starts nodes anew',
-  options: { kills: { summary: 'how often', default: '2' } },
+  summary: 'restarts nodes',
+  options: { kills: { summary: 'number of kills', default: '2' } },
   inject: async ({ nodes, options, cluster }) => {
     for (const { name } of nodes) {
       for (let time = 0; time < Number(options['kills']); time++) {
@@ -25,33 +25,33 @@ const restarts: NemesisDefinition<number> = {
   hasEffect: (before, during) => during !== null && during > before,
 };
 
-async function faultOf(definition: NemesisDefinition<number>, options = '') {
-  const userNemeses = new Map([['./its.ts', nemesisKindOf(defineNemesis(definition))]]);
+async function runWithNemesis(definition: NemesisDefinition<number>, options = '') {
+  const userNemeses = new Map([['./its.ts', toNemesisKind(defineNemesis(definition))]]);
   const nemeses = [`./its.ts${options}:nodes=n2:at=1:for=3`];
   const spec = specOf({ backend: 'sim', nemeses, userNemeses, timeLimitMs: 5000, rate: 10 }, 1);
   const { results } = await simulateRun(spec, { userNemeses });
   return { results, fault: results.faults[0] };
 }
 
-it("a user's nemesis hits nodes, and its effect is observed independently", async () => {
-  const { results, fault } = await faultOf(restarts, ':kills=3');
+it('a user-defined nemesis hits nodes, and its effect is observed independently', async () => {
+  const { results, fault } = await runWithNemesis(restarts, ':kills=3');
   expect(results.valid, results.summary).toBe(true);
   expect(fault).toMatchObject({ nemesis: 'restarts', hit: ['n2'], effective: true });
-  expect(fault?.evidence).toContain('n2: before, 1');
-  expect(fault?.evidence.at(-1)).toMatch(/^n2: before its end, [234]$/);
+  expect(fault?.evidence).toContain('n2: before the fault, 1');
+  expect(fault?.evidence.at(-1)).toMatch(/^n2: before healing, [234]$/);
 });
 
-it('a fault that does nothing, or fails, has no effect, and the run says so', async () => {
-  const idle = await faultOf({ ...restarts, inject: async () => undefined });
+it('a fault that does nothing, or fails, is reported as ineffective', async () => {
+  const idle = await runWithNemesis({ ...restarts, inject: async () => undefined });
   expect(idle.fault?.effective).toBe(false);
   expect(idle.results.valid).toBe('unknown');
-  const failing = await faultOf({ ...restarts, inject: () => Promise.reject(new Error('no right to do that')) });
+  const failing = await runWithNemesis({ ...restarts, inject: () => Promise.reject(new Error('permission denied')) });
   expect(failing.fault?.effective).toBe(false);
-  expect(failing.fault?.evidence).toContain('inject failed: no right to do that');
+  expect(failing.fault?.evidence).toContain('inject failed: permission denied');
 });
 
-it('all nodes that it has stopped run again after the fault', async () => {
-  const { results, fault } = await faultOf({
+it('nodes that it stopped are restarted when the fault heals', async () => {
+  const { results, fault } = await runWithNemesis({
     ...restarts,
     inject: ({ cluster }) => cluster.kill('n3'),
     hasEffect: () => true,
@@ -61,11 +61,11 @@ it('all nodes that it has stopped run again after the fault', async () => {
 });
 
 it('refuses a definition without functions, and a name that is already used', async () => {
-  expect(() => defineNemesis({ name: 'x' } as NemesisDefinition)).toThrow('without inject, observe, hasEffect');
+  expect(() => defineNemesis({ name: 'x' } as NemesisDefinition)).toThrow('missing inject, observe, hasEffect');
   expect(() => defineNemesis({ ...restarts, name: 'a b' })).toThrow('"a b"');
-  const options = { times: { summary: 'how often', default: '2' } };
-  expect(() => nemesisKindOf({ ...restarts, options })).toThrow('has the option times already');
+  const options = { times: { summary: 'number of kills', default: '2' } };
+  expect(() => toNemesisKind({ ...restarts, options })).toThrow('times is reserved');
   await expect(loadCode({ nemeses: [defineNemesis({ ...restarts, name: 'kill' })] })).rejects.toThrow(
-    'another nemesis kill',
+    'kill already exists',
   );
 });

@@ -3,16 +3,19 @@ import { sleep } from '../../src/base/ports/clock.ts';
 import type { DiskFaults } from '../../src/cluster/cluster.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { Evidence } from '../../src/nemesis/nemesis.ts';
-import { kindNamed } from '../../src/nemesis/spec.ts';
+import { getNemesisKind } from '../../src/nemesis/spec.ts';
 import { untilBroadcast } from '../cluster/conformance-steps.ts';
 import { specOf } from '../support/spec.ts';
-import { withParts } from './with-parts.ts';
+import { withOverrides } from './with-overrides.ts';
 
 /** Injects a disk fault on n1 and returns the evidence at its end. */
-async function endOf(fault: string, disks: (real: DiskFaults) => DiskFaults = (real) => real): Promise<Evidence> {
+async function healEvidence(
+  fault: string,
+  disks: (real: DiskFaults) => DiskFaults = (real) => real,
+): Promise<Evidence> {
   const simulation = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
-  const cluster = withParts(simulation, { disks: disks(simulation.disks) });
-  const { inject, heal } = kindNamed('disk').aim({ nodes: ['n1'], fault, delayMs: 50 }, cluster);
+  const cluster = withOverrides(simulation, { disks: disks(simulation.disks) });
+  const { inject, heal } = getNemesisKind('disk').createFault({ nodes: ['n1'], fault, delayMs: 50 }, cluster);
   const scenario = async (): Promise<Evidence> => {
     await simulation.start();
     await untilBroadcast(simulation, 'n2', 'before');
@@ -28,14 +31,14 @@ async function endOf(fault: string, disks: (real: DiskFaults) => DiskFaults = (r
 
 it.each([
   ['slow', /ms for each of [1-9]\d* syncs/],
-  ['full', /last words: .*ENOSPC/],
-  ['eio', /last words: .*EIO/],
-] as const)('a disk that is %s is seen by what it did to the node', async (fault, words) => {
-  const { effective, evidence } = await endOf(fault);
-  expect([effective, evidence.join()]).toEqual([true, expect.stringMatching(words)]);
+  ['full', /last output: .*ENOSPC/],
+  ['eio', /last output: .*EIO/],
+] as const)('the disk fault %s is detected from its effect on the node', async (fault, pattern) => {
+  const { effective, evidence } = await healEvidence(fault);
+  expect([effective, evidence.join()]).toEqual([true, expect.stringMatching(pattern)]);
 });
 
 it.each(['slow', 'full', 'eio'])('a healthy disk is not reported as %s', async (fault) => {
-  const idle = (real: DiskFaults): DiskFaults => ({ ...real, impair: async () => {}, heal: async () => {} });
-  expect(await endOf(fault, idle)).toMatchObject({ effective: false });
+  const noop = (real: DiskFaults): DiskFaults => ({ ...real, impair: async () => {}, heal: async () => {} });
+  expect(await healEvidence(fault, noop)).toMatchObject({ effective: false });
 });

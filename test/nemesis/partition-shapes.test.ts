@@ -3,10 +3,10 @@ import { seededRandom } from '../../src/base/random.ts';
 import type { Cluster, Link } from '../../src/cluster/cluster.ts';
 import { nodesByEngine } from '../../src/cluster/cluster.ts';
 import {
-  type Cutting,
+  type Connectivity,
+  connectivity,
   cutLinks,
-  cutting,
-  describe as inWords,
+  describePartition,
   type PartitionShape,
 } from '../../src/nemesis/faults/partition-shapes.ts';
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
@@ -14,14 +14,14 @@ import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'];
 
 /** The nodes whose messages each node still receives, such as `n1: n2 n3`. */
-function hears(cut: readonly Link[]): string[] {
+function reachability(cut: readonly Link[]): string[] {
   return nodes.map((to) => {
-    const from = nodes.filter((each) => each !== to && !cut.some((link) => link.from === each && link.to === to));
+    const from = nodes.filter((node) => node !== to && !cut.some((link) => link.from === node && link.to === to));
     return `${to}: ${from.join(' ')}`;
   });
 }
 
-it.each<[PartitionShape, readonly (readonly string[])[], readonly string[], Cutting, string]>([
+it.each<[PartitionShape, readonly (readonly string[])[], readonly string[], Connectivity, string]>([
   [
     'halves',
     [
@@ -29,42 +29,42 @@ it.each<[PartitionShape, readonly (readonly string[])[], readonly string[], Cutt
       ['n3', 'n4', 'n5'],
     ],
     ['n1: n2', 'n2: n1', 'n3: n4 n5', 'n4: n3 n5', 'n5: n3 n4'],
-    { off: ['n1', 'n2'], hub: null },
+    { isolated: ['n1', 'n2'], hub: null },
     'n1 n2 | n3 n4 n5',
   ],
   [
     'one-way',
     [['n1'], ['n2', 'n3', 'n4', 'n5']],
     ['n1: n2 n3 n4 n5', 'n2: n3 n4 n5', 'n3: n2 n4 n5', 'n4: n2 n3 n5', 'n5: n2 n3 n4'],
-    { off: ['n1'], hub: null },
+    { isolated: ['n1'], hub: null },
     'n1 ↛ n2 n3 n4 n5',
   ],
   [
     'bridge',
     [['n1', 'n2'], ['n3'], ['n4', 'n5']],
     ['n1: n2 n3', 'n2: n1 n3', 'n3: n1 n2 n4 n5', 'n4: n3 n5', 'n5: n3 n4'],
-    { off: [], hub: 'n3' },
+    { isolated: [], hub: 'n3' },
     'n1 n2 | n4 n5, bridged by n3',
   ],
   [
     'ring',
     [['n1', 'n3', 'n5', 'n2', 'n4']],
     ['n1: n3 n4', 'n2: n4 n5', 'n3: n1 n5', 'n4: n1 n2', 'n5: n2 n3'],
-    { off: ['n2', 'n5'], hub: 'n1' },
+    { isolated: ['n2', 'n5'], hub: 'n1' },
     'ring n1 n3 n5 n2 n4',
   ],
   [
     'hosts',
     [['n1', 'n4'], ['n2', 'n5'], ['n3']],
     ['n1: n4', 'n2: n5', 'n3: ', 'n4: n1', 'n5: n2'],
-    { off: ['n2', 'n3', 'n5'], hub: null },
+    { isolated: ['n2', 'n3', 'n5'], hub: null },
     'n1 n4 | n2 n5 | n3',
   ],
-])('%s', (shape, groups, heard, leaves, words) => {
+])('%s', (shape, groups, reachable, expected, description) => {
   const cut = cutLinks(shape, groups);
-  expect(hears(cut)).toEqual(heard);
-  expect(cutting(nodes, cut)).toEqual(leaves);
-  expect(inWords(shape, groups)).toBe(words);
+  expect(reachability(cut)).toEqual(reachable);
+  expect(connectivity(nodes, cut)).toEqual(expected);
+  expect(describePartition(shape, groups)).toBe(description);
 });
 
 it('first partitions machines if there are several, and refuses to if there is one', async () => {
@@ -85,10 +85,12 @@ it('first partitions machines if there are several, and refuses to if there is o
 
 it('lets every node of a ring reach a different majority', () => {
   for (const count of [4, 5, 6, 7, 9]) {
-    const ring = Array.from({ length: count }, (_, place) => `n${place + 1}`);
+    const ring = Array.from({ length: count }, (_, index) => `n${index + 1}`);
     const cut = cutLinks('ring', [ring]);
-    const seen = ring.map((to) => ring.filter((from) => !cut.some((link) => link.from === from && link.to === to)));
-    for (const each of seen) expect(each.length).toBeGreaterThan(count / 2);
-    expect(new Set(seen.map((each) => each.join(' '))).size).toBe(count);
+    const majorities = ring.map((to) =>
+      ring.filter((from) => !cut.some((link) => link.from === from && link.to === to)),
+    );
+    for (const node of majorities) expect(node.length).toBeGreaterThan(count / 2);
+    expect(new Set(majorities.map((node) => node.join(' '))).size).toBe(count);
   }
 });

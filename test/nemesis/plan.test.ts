@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import type { Operation } from '../../src/history/operation.ts';
-import { type PlannedFault, plannedFaults, planOf } from '../../src/nemesis/plan.ts';
+import { extractFaultPlan, type PlannedFault, replayFaults } from '../../src/nemesis/plan.ts';
 import type { FaultPorts } from '../../src/nemesis/rounds.ts';
 import { nemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';
@@ -13,15 +13,15 @@ const timeLimitMs = isLong ? 30_000 : 10_000;
 it('reads the faults with their targets and times from a history', async () => {
   const options = specOf({ backend: 'sim', rate: 10, nemeses, timeLimitMs }, 5);
   const { operations, results } = await simulateRun(options);
-  const plan = planOf(operations);
+  const plan = extractFaultPlan(operations);
   expect(plan.map(({ nemesis }) => nemesis)).toEqual(results.faults.map(({ nemesis }) => nemesis));
   expect(plan.map(({ startNs }) => startNs)).toEqual(results.faults.map(({ startTime }) => startTime));
   for (const { startNs, stopNs } of plan) expect(stopNs).toBeGreaterThan(startNs);
 });
 
-it.runIf(isLong)('repeats the same faults on the same nodes at the same times', async () => {
+it.runIf(isLong)('replays the same faults on the same nodes at the same times', async () => {
   const options = specOf({ backend: 'sim', nemeses, timeLimitMs }, 6);
-  const plan = planOf((await simulateRun(options)).operations);
+  const plan = extractFaultPlan((await simulateRun(options)).operations);
   const cluster = createSimulation(options, { traced: false });
   const recorded: Operation[] = [];
   await cluster.drive(cluster.start());
@@ -30,14 +30,14 @@ it.runIf(isLong)('repeats the same faults on the same nodes at the same times', 
     const time = cluster.clock.nowNs() - originNs;
     recorded.push({ index: recorded.length, time, process: 'nemesis', ...operation });
   };
-  await cluster.drive(plannedFaults(plan, { cluster, record }, originNs).run());
-  const again = planOf(recorded);
-  const what = ({ name, nemesis, target }: PlannedFault) => ({ name, nemesis, target });
-  expect(again.map(what)).toEqual(plan.map(what));
-  expect(again.map(({ startNs }) => startNs)).toEqual(plan.map(({ startNs }) => startNs));
+  await cluster.drive(replayFaults(plan, { cluster, record }, originNs).run());
+  const replayed = extractFaultPlan(recorded);
+  const identity = ({ name, nemesis, target }: PlannedFault) => ({ name, nemesis, target });
+  expect(replayed.map(identity)).toEqual(plan.map(identity));
+  expect(replayed.map(({ startNs }) => startNs)).toEqual(plan.map(({ startNs }) => startNs));
 });
 
 it('refuses a history without details of the faults', () => {
   const start: Operation = { index: 0, time: 1, type: 'invoke', process: 'nemesis', f: 'start-kill', value: {} };
-  expect(() => planOf([start])).toThrow('operation 0 lacks the fault, its target or its time');
+  expect(() => extractFaultPlan([start])).toThrow('operation 0 is missing the fault');
 });

@@ -4,13 +4,13 @@ import { seededRandom } from '../../src/base/random.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { findLeader, nodeStatus } from '../../src/cluster/status.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
-import { createNemesis, isInjectable, kindNamed, parseNemesis } from '../../src/nemesis/spec.ts';
+import { createNemesis, getNemesisKind, isInjectable, parseNemesis } from '../../src/nemesis/spec.ts';
 import { untilBroadcast, untilDelivered } from '../cluster/conformance-steps.ts';
 import { isLong } from '../support/long.ts';
 import { specOf } from '../support/spec.ts';
-import { withParts } from './with-parts.ts';
+import { withOverrides } from './with-overrides.ts';
 
-async function hurt(scenario: (cluster: SimCluster) => Promise<void>): Promise<void> {
+async function withCluster(scenario: (cluster: SimCluster) => Promise<void>): Promise<void> {
   const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
   const run = async (): Promise<void> => {
     await cluster.start();
@@ -20,10 +20,11 @@ async function hurt(scenario: (cluster: SimCluster) => Promise<void>): Promise<v
   await cluster.drive(run());
 }
 
-const restarting = (cluster: SimCluster, target: object) => kindNamed('restart').aim({ ...target }, cluster);
+const restartFault = (cluster: SimCluster, target: object) =>
+  getNemesisKind('restart').createFault({ signal: 'kill', ...target }, cluster);
 
 it('restarts the leader last, every second time at new addresses', () =>
-  hurt(async (cluster) => {
+  withCluster(async (cluster) => {
     const nemesis = createNemesis(parseNemesis('restart'), { random: seededRandom(1), nodes: cluster.nodes });
     const targets = [(await nemesis.choose(cluster)).target, (await nemesis.choose(cluster)).target];
     expect(targets.map(({ addresses }) => addresses).sort()).toEqual(['new', 'same']);
@@ -33,10 +34,10 @@ it('restarts the leader last, every second time at new addresses', () =>
 it.runIf(isLong)(
   'waits for each node, and the cluster works at the new addresses, even after a membership change',
   () =>
-    hurt(async (cluster) => {
+    withCluster(async (cluster) => {
       const { nodes } = cluster;
-      await kindNamed('membership')
-        .aim(
+      await getNemesisKind('membership')
+        .createFault(
           {
             shape: 'remove',
             stages: [
@@ -48,10 +49,11 @@ it.runIf(isLong)(
         )
         .inject('members');
       for (const round of [1, 2]) {
-        const { effective, evidence } = await restarting(cluster, { nodes, addresses: 'new' }).inject(`round ${round}`);
+        const { effective, evidence } = await restartFault(cluster, { nodes, addresses: 'new' }).inject(
+          `round ${round}`,
+        );
         expect([effective, evidence.length]).toEqual([true, 3]);
-        for (const sentence of evidence)
-          expect(sentence).toMatch(/a connection is accepted, serves again, at \S+ instead of/);
+        for (const sentence of evidence) expect(sentence).toMatch(/connection accepted, ready, at \S+ instead of/);
       }
       expect(cluster.plan.nodes.map(({ host }) => host)).not.toEqual(nodes);
       expect(new Set(cluster.plan.nodes.map(({ host }) => host)).size).toBe(3);
@@ -63,31 +65,33 @@ it.runIf(isLong)(
     }),
 );
 
-it('waits for a limited time for a node with another fault, and not at all for a node that is no member', () =>
-  hurt(async (cluster) => {
-    await kindNamed('membership')
-      .aim({ shape: 'remove', stages: [{ voters: ['n1', 'n2'], learners: [] }] }, cluster)
+it('times out on a node with another fault, and does not wait for a non-member', () =>
+  withCluster(async (cluster) => {
+    await getNemesisKind('membership')
+      .createFault({ shape: 'remove', stages: [{ voters: ['n1', 'n2'], learners: [] }] }, cluster)
       .inject('members');
-    const sentenceOf = async (node: string) =>
-      (await restarting(cluster, { nodes: [node], addresses: 'same' }).inject(node)).evidence[0];
-    expect(await sentenceOf('n3')).toContain('serves again');
+    const restartEvidence = async (node: string) =>
+      (await restartFault(cluster, { nodes: [node], addresses: 'same' }).inject(node)).evidence[0];
+    expect(await restartEvidence('n3')).toContain(', ready');
     await cluster.partitions.cut('cut', [
       { from: 'n1', to: 'n2' },
       { from: 'n2', to: 'n1' },
     ]);
-    expect(await sentenceOf('n2')).toContain('does not serve within 15 s');
+    expect(await restartEvidence('n2')).toContain('not ready within 15 s');
   }));
 
 it('refuses new addresses if the backend does not support them', () =>
-  hurt(async (cluster) => {
-    const fixed = withParts(cluster, { addresses: null });
+  withCluster(async (cluster) => {
+    const fixed = withOverrides(cluster, { addresses: null });
     expect(['restart:addresses=new', 'restart'].map((spec) => isInjectable(parseNemesis(spec), fixed))).toEqual([
       false,
       true,
     ]);
     const nemesis = createNemesis(parseNemesis('restart'), { random: seededRandom(1), nodes: cluster.nodes });
     for (const _ of [1, 2]) expect((await nemesis.choose(fixed)).target).toMatchObject({ addresses: 'same' });
-    expect(() => kindNamed('restart').aim({ nodes: ['n1'], addresses: 'new' }, fixed)).toThrow(UsageError);
+    expect(() =>
+      getNemesisKind('restart').createFault({ nodes: ['n1'], addresses: 'new', signal: 'kill' }, fixed),
+    ).toThrow(UsageError);
   }));
 
 it.runIf(isLong)('finds nodes that keep using old addresses, which normal restarts do not', async () => {

@@ -4,13 +4,13 @@ import { seededRandom } from '../../src/base/random.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { findLeader } from '../../src/cluster/status.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
-import { type FaultPorts, nemesisRounds } from '../../src/nemesis/rounds.ts';
-import { createNemesis, kindNamed, parseNemesis } from '../../src/nemesis/spec.ts';
-import { untilStep } from '../../src/nemesis/steps.ts';
-import { type StepKind, stepKinds, type TakenStep } from '../../src/system/observer.ts';
+import { type FaultPorts, scheduleNemesis } from '../../src/nemesis/rounds.ts';
+import { createNemesis, getNemesisKind, parseNemesis } from '../../src/nemesis/spec.ts';
+import { waitForStep } from '../../src/nemesis/steps.ts';
+import { type StepKind, stepKinds, type TriggerStep } from '../../src/system/observer.ts';
 import { callNode, untilBroadcast } from '../cluster/conformance-steps.ts';
 import { specOf } from '../support/spec.ts';
-import { withParts } from './with-parts.ts';
+import { withOverrides } from './with-overrides.ts';
 
 it.each(stepKinds)('faults with every=%s hit the node that has just taken such a step', async (kind) => {
   const cluster = createSimulation(
@@ -20,24 +20,24 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
     },
   );
   const { clock } = cluster;
-  const steps: (TakenStep & { readonly atNs: number })[] = [];
+  const steps: (TriggerStep & { readonly atNs: number })[] = [];
   const faults: { readonly node: string; readonly atNs: number }[] = [];
   cluster.onStep?.((step) => void steps.push({ ...step, atNs: clock.nowNs() }));
   const record: FaultPorts['record'] = ({ type, f, value }) => {
     const { hit: [node = ''] = [] } = value as { readonly hit?: readonly string[] };
     if (type === 'invoke' && f === 'start-kill') faults.push({ node, atNs: clock.nowNs() });
   };
-  const hurt = (spec: string) => {
+  const runNemesis = (spec: string) => {
     const context = { random: seededRandom(1), nodes: cluster.nodes };
-    const time = { beginNs: clock.nowNs(), endNs: clock.nowNs() + 8e9, opens: false, random: seededRandom(2) };
-    return nemesisRounds(spec, createNemesis(parseNemesis(spec), context), { cluster, record }, time).run();
+    const time = { beginNs: clock.nowNs(), endNs: clock.nowNs() + 8e9, injectsFirst: false, random: seededRandom(2) };
+    return scheduleNemesis(spec, createNemesis(parseNemesis(spec), context), { cluster, record }, time).run();
   };
   const run = async () => {
     await cluster.start();
     await untilBroadcast(cluster, 'n1', 'first');
-    let isOver = false;
+    let isDone = false;
     const load = async () => {
-      for (let message = 0; !isOver; message++) {
+      for (let message = 0; !isDone; message++) {
         await callNode(
           cluster,
           'n1',
@@ -48,10 +48,10 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
       }
     };
     const loaded = load();
-    const away = 'partition:shape=isolate-one:every=2.5:for=2';
-    const causes = kind === 'catch-up' ? [away] : ['membership:every=2:for=1', 'power:target=one:every=2:for=0.5'];
-    await Promise.all([`kill:target=one:every=${kind}:for=0.2`, ...causes].map(hurt));
-    isOver = true;
+    const isolate = 'partition:shape=isolate-one:every=2.5:for=2';
+    const causes = kind === 'catch-up' ? [isolate] : ['membership:every=2:for=1', 'power:target=one:every=2:for=0.5'];
+    await Promise.all([`kill:target=one:every=${kind}:for=0.2`, ...causes].map(runNemesis));
+    isDone = true;
     await loaded;
   };
   await cluster.drive(run());
@@ -78,24 +78,24 @@ const causes: Readonly<Record<StepKind, (cluster: SimCluster) => Promise<unknown
     await cluster.kill('n2');
     await cluster.restart('n2');
   },
-  change: (cluster) =>
-    kindNamed('membership')
-      .aim({ shape: 'absent', stages: [{ voters: ['n1', 'n2'], learners: [] }] }, cluster)
+  'config-change': (cluster) =>
+    getNemesisKind('membership')
+      .createFault({ shape: 'offline', stages: [{ voters: ['n1', 'n2'], learners: [] }] }, cluster)
       .inject('members'),
 };
 
-it.each(stepKinds)('a step of the kind %s also shows in the statuses of nodes that are not watched', async (kind) => {
+it.each(stepKinds)('a %s step is detected by polling if the cluster does not report steps', async (kind) => {
   const options = specOf({ backend: 'sim', nodeCount: 3, systemOptions: { 'snapshot-every': '10' } }, 5);
   const cluster = createSimulation(options, { traced: false });
-  const unwatched = withParts(cluster, { onStep: null });
+  const unwatched = withOverrides(cluster, { onStep: null });
   const run = async () => {
     await cluster.start();
     await untilBroadcast(cluster, 'n1', 'first');
-    const calm = await untilStep(unwatched, kind, cancellableSleep(cluster.clock), 500);
-    const seen = untilStep(unwatched, kind, cancellableSleep(cluster.clock), 20_000);
+    const idleResult = await waitForStep(unwatched, kind, cancellableSleep(cluster.clock), 500);
+    const detected = waitForStep(unwatched, kind, cancellableSleep(cluster.clock), 20_000);
     await sleep(cluster.clock, 50);
     await causes[kind](cluster);
-    return [calm, await seen];
+    return [idleResult, await detected];
   };
   expect(await cluster.drive(run())).toEqual([null, expect.stringMatching(/^n[123]$/)]);
 });

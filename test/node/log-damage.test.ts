@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ChaosError } from '../../src/base/errors.ts';
-import { logDamage, simulatedDirectory } from '../../src/node/simulated-log.ts';
+import { logCorruption, simulatedDirectory } from '../../src/node/simulated-log.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { appending, message, StorageIncarnation } from '../raft/storage-incarnation.ts';
@@ -39,40 +39,42 @@ describe('a bit flipped anywhere in a log', () => {
     const { disk, refusal: startupError } = await deadNode();
     const paths = new Set<string>();
     for (let fraction = 0; fraction <= 100; fraction++) {
-      const location = logDamage.placeIn(disk, fraction / 100);
+      const location = logCorruption.chooseByte(disk, fraction / 100);
       if (location === null) return expect.unreachable();
       paths.add(location.path);
       const flip = { ...location, bit: fraction % 8 };
       disk.flipBit(flip.path, flip.byte, flip.bit);
       const error = await startupError();
-      expect(logDamage.explains(error, [flip], [flip], disk), error.message).toBe(true);
+      expect(logCorruption.isExpectedError(error, [flip], [flip], disk), error.message).toBe(true);
       // The bit is flipped back after the log was read.
       disk.flipBit(flip.path, flip.byte, flip.bit);
-      expect(logDamage.explains(error, [flip], [], disk)).toBe(true);
+      expect(logCorruption.isExpectedError(error, [flip], [], disk)).toBe(true);
       // The flipped bit is somewhere else, or was never read.
-      expect(logDamage.explains(error, [{ ...flip, byte: (flip.byte + 512) % 1536 }], [], disk)).toBe(false);
-      expect(logDamage.explains(error, [{ ...flip, path: `${simulatedDirectory}/other` }], [], disk)).toBe(false);
-      expect(logDamage.explains(error, [], [], disk)).toBe(false);
+      expect(logCorruption.isExpectedError(error, [{ ...flip, byte: (flip.byte + 512) % 1536 }], [], disk)).toBe(false);
+      expect(logCorruption.isExpectedError(error, [{ ...flip, path: `${simulatedDirectory}/other` }], [], disk)).toBe(
+        false,
+      );
+      expect(logCorruption.isExpectedError(error, [], [], disk)).toBe(false);
     }
     expect(paths.size).toBeGreaterThan(3);
   });
 
   it('does not explain damage elsewhere or other errors', async () => {
     const { disk, refusal: startupError } = await deadNode();
-    const location = logDamage.placeIn(disk, 0.3);
-    const other = logDamage.placeIn(disk, 0.8);
+    const location = logCorruption.chooseByte(disk, 0.3);
+    const other = logCorruption.chooseByte(disk, 0.8);
     if (location === null || other === null) return expect.unreachable();
     const flip = { ...location, bit: 1 };
     disk.flipBit(flip.path, flip.byte, flip.bit);
     const error = await startupError();
-    expect(logDamage.explains(new ChaosError('EIO', error.message), [flip], [flip], disk)).toBe(false);
+    expect(logCorruption.isExpectedError(new ChaosError('EIO', error.message), [flip], [flip], disk)).toBe(false);
     disk.flipBit(other.path, other.byte, 3);
-    expect(logDamage.explains(error, [flip], [flip], disk)).toBe(false);
+    expect(logCorruption.isExpectedError(error, [flip], [flip], disk)).toBe(false);
     disk.flipBit(other.path, other.byte, 3);
-    expect(logDamage.explains(error, [flip], [flip], disk)).toBe(true);
+    expect(logCorruption.isExpectedError(error, [flip], [flip], disk)).toBe(true);
   });
 
   it('is only possible if there is a log', () => {
-    expect(logDamage.placeIn(memoryWorld(1).host('n').disk, 0.5)).toBeNull();
+    expect(logCorruption.chooseByte(memoryWorld(1).host('n').disk, 0.5)).toBeNull();
   });
 });

@@ -58,7 +58,7 @@ class Traces {
 function violationsIn(events: readonly TraceEvent[]): RuleViolation[] {
   const reported: RuleViolation[] = [];
   const monitor = new TraceMonitor((violations) => reported.push(violations));
-  for (const event of events) monitor.take(event);
+  for (const event of events) monitor.addEvent(event);
   return reported;
 }
 
@@ -133,7 +133,7 @@ it.each<[string, ProtocolRule, RegExp]>([
 });
 
 const line = { time: 0, node: 'n1', boot: 1 };
-const noop = { term: 1, what: 'no-op' };
+const noop = { term: 1, summary: 'no-op' };
 const members = ['n1', 'n2', 'n3'].map((id) => ({ id, role: 'voter' }));
 const log = { index: 0, lastTerm: 0, snapshot: 0, terms: [[0, 0]], configurations: [{ index: 0, members }] } as const;
 const recovered: TraceEvent = { ...line, event: 'recovered', term: 1, votedFor: null, ...log };
@@ -183,16 +183,16 @@ it('reports a node that votes for two candidates', () => {
 it('reports gaps in traces, but not incomplete last lines of killed nodes', () => {
   const monitor = new TraceMonitor(() => {});
   const step: TraceEvent = { ...line, event: 'durable', index: 0 };
-  monitor.take(recovered);
-  monitor.missed('n1', false);
-  monitor.take({ ...recovered, boot: 2 });
-  expect([...monitor.incomplete]).toEqual([]);
-  monitor.missed('n1', false);
-  monitor.take({ ...step, boot: 2 });
-  expect([...monitor.incomplete]).toEqual(['n1']);
+  monitor.addEvent(recovered);
+  monitor.markGap('n1', false);
+  monitor.addEvent({ ...recovered, boot: 2 });
+  expect([...monitor.incompleteNodes]).toEqual([]);
+  monitor.markGap('n1', false);
+  monitor.addEvent({ ...step, boot: 2 });
+  expect([...monitor.incompleteNodes]).toEqual(['n1']);
   // The trace was cut off here because it is too long.
-  monitor.missed('n2', true);
-  expect([...monitor.incomplete]).toEqual(['n1', 'n2']);
+  monitor.markGap('n2', true);
+  expect([...monitor.incompleteNodes]).toEqual(['n1', 'n2']);
 });
 
 it('reports a follower that acknowledges missing entries, or removes acknowledged ones', () => {
@@ -213,11 +213,11 @@ it('ignores a node after missing lines until it restarts', () => {
   const events: RuleViolation[] = [];
   const monitor = new TraceMonitor((violations) => events.push(violations));
   const answer: TraceEvent = { ...line, event: 'send', from: 'n1', to: 'n2', ...accepted, index: 1 };
-  monitor.take(recovered);
-  monitor.missed('n1', false);
-  monitor.take(answer);
+  monitor.addEvent(recovered);
+  monitor.markGap('n1', false);
+  monitor.addEvent(answer);
   expect(events).toEqual([]);
-  monitor.take({ ...recovered, boot: 2 });
-  monitor.take({ ...answer, boot: 2 });
+  monitor.addEvent({ ...recovered, boot: 2 });
+  monitor.addEvent({ ...answer, boot: 2 });
   expect(events).toMatchObject([{ rule: 'follower-progress' }]);
 });

@@ -54,8 +54,8 @@ describe('a peer that is removed', () => {
     const { a, b } = await pair(world);
     b.transport.setPeers([], 1);
     await pass(world, 60_000);
-    expect(a.noticed).toEqual(['is refused by b at b:7000, as "a, which was removed from the members"']);
-    expect(b.noticed).toEqual(['refused a, which was removed from the members']);
+    expect(a.noticed).toEqual(['was rejected by b at b:7000: "a was removed from the cluster"']);
+    expect(b.noticed).toEqual(['rejected connection: a was removed from the cluster']);
     const { length } = connects;
     await pass(world, 60_000);
     const attempts = connects.slice(length);
@@ -127,11 +127,12 @@ describe('unknown nodes', () => {
     const world = memoryWorld(9);
     const reported: [string, string, number][] = [];
     const notices = new NoticeFilter(world.clock, (...notice) => void reported.push(notice));
-    for (const number of range(1, 200)) notices.report(`refused x${number}, which is no member`, 'unknown-node');
-    expect(reported).toEqual([['refused x1, which is no member', 'unknown-node', 1]]);
+    for (const number of range(1, 200))
+      notices.report(`rejected connection: x${number} is not a cluster member`, 'unknown-node');
+    expect(reported).toEqual([['rejected connection: x1 is not a cluster member', 'unknown-node', 1]]);
     await pass(world, 60_000);
-    notices.report('refused x201, which is no member', 'unknown-node');
-    const description = 'refused x201, which is no member (199 similar notices suppressed)';
+    notices.report('rejected connection: x201 is not a cluster member', 'unknown-node');
+    const description = 'rejected connection: x201 is not a cluster member (199 similar notices suppressed)';
     expect(reported.slice(1)).toEqual([[description, 'unknown-node', 200]]);
   });
 });

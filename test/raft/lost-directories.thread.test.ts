@@ -22,7 +22,7 @@ function stopAll(rafts: readonly (Raft | undefined)[]): Promise<unknown> {
   return Promise.all(rafts.map((raft) => raft?.stop({ graceful: false })));
 }
 
-const lost = /another directory than before: if it has lost its directory, let it join under a new name/;
+const lost = /a different data directory than before\. Rejoin \w+ under a new name/;
 
 it.runIf(isLong)(
   'a member that has lost its directory cannot make the cluster lose acknowledged messages',

@@ -84,7 +84,7 @@ describe('a message', () => {
     await pass(world, 5);
     expect(numbersOf(b)).toEqual([1, 4]);
     expect(dropped).toEqual(['a.1.2', 'a.1.3']);
-    expect(noticed).toEqual([`dropped a forward to b that is longer than ${maxFrameBytes} bytes`]);
+    expect(noticed).toEqual([`dropped forward message to b: exceeds ${maxFrameBytes} bytes`]);
   });
 });
 
@@ -120,7 +120,7 @@ describe('an inbound connection', () => {
     expect(visit.open).toBe(true);
     await pass(world, 200);
     expect(visit.open).toBe(false);
-    expect(b.noticed).toEqual(['refused a connection that did not complete the handshake']);
+    expect(b.noticed).toEqual(['rejected connection: handshake timed out']);
   });
 
   it('must send a short hello', async () => {
@@ -129,7 +129,9 @@ describe('an inbound connection', () => {
     const visit = probe(world)({ ...hello, address: 'a'.repeat(9000) });
     await pass(world, 100);
     expect(visit.open).toBe(false);
-    expect(b.noticed).toEqual([expect.stringMatching(/^refused a malformed frame: invalid frame length \d+$/)]);
+    expect(b.noticed).toEqual([
+      expect.stringMatching(/^rejected connection: malformed frame: invalid frame length \d+$/),
+    ]);
   });
 
   it('is closed for a later one if too many of its host have sent no hello', async () => {
@@ -177,7 +179,7 @@ describe('an inbound connection', () => {
     await pass(world, 600);
     world.network.cut('b', 'elsewhere');
     await pass(world, 2000);
-    expect(b.noticed).toEqual(['refused a, which does not read its replies']);
+    expect(b.noticed).toEqual(['rejected connection: a is not reading its replies']);
     world.network.heal('b', 'elsewhere');
     await pass(world, 10_000);
     expect(visit.open).toBe(false);

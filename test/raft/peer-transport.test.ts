@@ -152,16 +152,16 @@ describe('the transport accepts', () => {
   });
 
   it.each([
-    ['who says that it is this node', bytesOf({ ...hello, from: 'b' }, word), /another node that says it is b/],
+    ['a node that claims to be this one', bytesOf({ ...hello, from: 'b' }, word), /another node claims to be b/],
     [
       'an unknown node that knows no newer configuration',
       bytesOf({ ...hello, from: 'x' }, word),
-      /x, which is no member/,
+      /x is not a cluster member/,
     ],
     ['a node of another cluster', bytesOf({ ...hello, clusterId: 'other' }, word), /another cluster, other/],
-    ['who looks for another node', bytesOf({ ...hello, to: 'c' }, word), /looks for c/],
-    ['who says no hello', bytesOf(word), /message before hello/],
-    ['who sends no frames', new TextEncoder().encode('GET / HTTP/1.1\r\n\r\n'), /malformed frame/],
+    ['a node that is trying to reach another one', bytesOf({ ...hello, to: 'c' }, word), /trying to reach c/],
+    ['a node that sends no hello', bytesOf(word), /message frame before hello/],
+    ['a client that sends no frames', new TextEncoder().encode('GET / HTTP/1.1\r\n\r\n'), /malformed frame/],
   ])('not %s', async (_who, bytes, noticed) => {
     const world = memoryWorld(7);
     const b = start(world, 'b', ['a']);

@@ -37,7 +37,7 @@ describe('peers over bad links', () => {
     await pass(world, 1000);
     expect(numbersOf(b)).toEqual(range(1, 500));
     expect(traffic().duplicated).toBeGreaterThan(200);
-    expect(b.noticed).toEqual([expect.stringMatching(/^dropped a\.1\.\d+, which is a duplicate/)]);
+    expect(b.noticed).toEqual([expect.stringMatching(/^dropped message a\.1\.\d+: duplicate/)]);
   });
 
   it.each(SEEDS)('receive each message, although frames are reordered; seed %i', async (seed) => {
@@ -125,8 +125,8 @@ describe('a peer that reconnects', () => {
     await visit(world, hello, word(5000), word(4), word(5));
     expect(numbersOf(b)).toEqual([3, 1, 2, 4, 5000]);
     expect(b.noticed).toEqual([
-      'dropped a.1.1, which is a duplicate or too old',
-      'dropped a.1.4, which is a duplicate or too old',
+      'dropped message a.1.1: duplicate or too old',
+      'dropped message a.1.4: duplicate or too old',
     ]);
   });
 
@@ -137,7 +137,7 @@ describe('a peer that reconnects', () => {
     expect(await visit(world, { ...hello, boot: 3 }, word(1))).toBe(true);
     expect(await visit(world, { ...hello, boot: 2 }, word(3))).toBe(false);
     expect(b.received.map(({ id }) => id)).toEqual(['a.2.1', 'a.2.2', 'a.3.1']);
-    expect(b.noticed).toEqual(['refused an earlier life of a']);
+    expect(b.noticed).toEqual(['rejected connection: stale incarnation of a']);
   });
 
   it('is accepted again soon after another program has claimed a later start', async () => {

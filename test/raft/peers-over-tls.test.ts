@@ -97,7 +97,7 @@ describe.skipIf(!openssl)('peers over TLS', () => {
   it('reject a certificate of another authority, on either side', async () => {
     const a = await start('a', tlsNetwork(makeAuthority().member('a')));
     const b = await start('b', tlsNetwork(proofOfB));
-    await talk(a, b, () => reports(a, /^refuses to connect to b /) && reports(b, /^refuses to connect to a /));
+    await talk(a, b, () => reports(a, /^closed its connection to b /) && reports(b, /^closed its connection to a /));
     expect([a.received, b.received]).toEqual([[], []]);
     expect([a.noticed.length, b.noticed.length], 'told once').toEqual([1, 1]);
   });
@@ -105,11 +105,11 @@ describe.skipIf(!openssl)('peers over TLS', () => {
   it('reject a node with the certificate of another node', async () => {
     const a = await start('a', tlsNetwork(authority.member('x')));
     const b = await start('b', tlsNetwork(proofOfB));
-    await talk(a, b, () => reports(a, /^is refused by b /) && b.noticed.length === 2);
+    await talk(a, b, () => reports(a, /^was rejected by b /) && b.noticed.length === 2);
     expect([a.received, b.received]).toEqual([[], []]);
     expect(b.noticed.toSorted()).toEqual([
-      'refused a, whose certificate is of x',
-      `refuses to connect to a at ${a.address}, whose certificate was issued to x`,
+      `closed its connection to a at ${a.address}: the certificate was issued to x`,
+      'rejected connection: a presented a certificate issued to x',
     ]);
   });
 
@@ -119,14 +119,14 @@ describe.skipIf(!openssl)('peers over TLS', () => {
     b.transport.setPeers([{ id: 'a', address: '127.0.0.1:1' }], 5);
     x.transport.setPeers([b], 1_000_000);
     x.transport.send('b', { kind: 'timeout-now', term: 1 });
-    while (!reports(x, /^is refused by b /)) await sleep(clock, 10);
-    expect([b.received, b.noticed]).toEqual([[], ['refused x, which is no member']]);
+    while (!reports(x, /^was rejected by b /)) await sleep(clock, 10);
+    expect([b.received, b.noticed]).toEqual([[], ['rejected connection: x is not a cluster member']]);
   });
 
   it('do not communicate with a node without TLS', async () => {
     const a = await start('a', tcpNetwork());
     const b = await start('b', tlsNetwork(proofOfB));
-    await talk(a, b, () => reports(a, /^refused a malformed frame/));
+    await talk(a, b, () => reports(a, /^rejected connection: malformed frame/));
     expect([a.received, b.received]).toEqual([[], []]);
   });
 
@@ -163,7 +163,7 @@ describe.skipIf(!openssl)('peers over TLS', () => {
       while (open > 0) await sleep(clock, 10);
       expect(b.noticed).toEqual([
         `closed a connection from 127.0.0.1: more than ${maxPendingHandshakes} handshakes are pending`,
-        'refused a connection that did not complete the handshake',
+        'rejected connection: handshake timed out',
       ]);
       for (const socket of sockets) socket.destroy();
       const a = await start('a', tlsNetwork(proofOfA));

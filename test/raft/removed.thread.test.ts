@@ -42,5 +42,5 @@ it.runIf(isLong)('a node that has lost its directory is told why its old name is
   const reasons = notices['n3']
     ?.filter(({ code }) => code === 'directory-mismatch')
     .map(({ what: description }) => description);
-  expect(reasons?.join()).toContain('let n3 join under a new name');
+  expect(reasons?.join()).toContain('Rejoin n3 under a new name');
 });

@@ -147,7 +147,7 @@ describe('the version of a connection', () => {
     const a = start(world, 'a', ['b']);
     await pass(world, 1000);
     expect(a.noticed).toEqual([
-      `cannot connect to b at b:7000, whose protocol version is too old: upgrade it first to a release that supports version ${protocolVersion}`,
+      `cannot connect to b at b:7000: its protocol version is too old. Upgrade it to a release that supports version ${protocolVersion}`,
     ]);
   });
 });

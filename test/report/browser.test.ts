@@ -14,7 +14,7 @@ import { renderNightlyJunit } from '../../src/report/nightly/junit.ts';
 import { renderNightlyReport } from '../../src/report/nightly/page.ts';
 import { renderReport } from '../../src/report/page.ts';
 import { ok, recorded } from '../checker/linearizability/histories.ts';
-import { OnePage, type Opened } from '../support/browser.ts';
+import { type OpenedPage, SharedPage } from '../support/browser.ts';
 import { isLong } from '../support/long.ts';
 import { needsChromium } from '../support/needs.ts';
 import { reportInput } from './fixture-input.ts';
@@ -31,8 +31,12 @@ const PAGES = {
   hostile: renderReport(reportInput(hostileRun(HOSTILE))),
   stale: renderHistoryReport(staleHistory()),
   empty: renderReport(reportInput(emptyRun(), { traces: new Map(), files: [] })),
-  night: renderNightlyReport(failingNightly(), pastNightlyRuns(), 'nights/1'),
-  hostileNight: renderNightlyReport(hostileNightly(HOSTILE), pastNightlyRuns(hostileNightly(HOSTILE)), 'nights/1'),
+  nightly: renderNightlyReport(failingNightly(), pastNightlyRuns(), 'nightly-runs/1'),
+  hostileNightly: renderNightlyReport(
+    hostileNightly(HOSTILE),
+    pastNightlyRuns(hostileNightly(HOSTILE)),
+    'nightly-runs/1',
+  ),
 };
 
 /** One of fifty clients reads a value that was replaced long before. */
@@ -44,13 +48,13 @@ function staleHistory(): ImportedHistory {
 }
 
 describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', () => {
-  let browser: OnePage;
+  let browser: SharedPage;
   let folder = '';
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'report-page-'));
     for (const [name, text] of Object.entries(PAGES)) await writeFile(join(folder, `${name}.html`), text);
-    browser = await OnePage.launch(chromiumPath);
+    browser = await SharedPage.launch(chromiumPath);
   });
 
   afterAll(async () => {
@@ -58,13 +62,13 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
     await rm(folder, { recursive: true });
   });
 
-  function open(name: keyof typeof PAGES, width: number, colorScheme: 'light' | 'dark' = 'light'): Promise<Opened> {
+  function open(name: keyof typeof PAGES, width: number, colorScheme: 'light' | 'dark' = 'light'): Promise<OpenedPage> {
     return browser.open(pathToFileURL(join(folder, `${name}.html`)).href, { width, colorScheme });
   }
 
   for (const name of Object.keys(PAGES) as (keyof typeof PAGES)[]) {
     it.each([1280, 390])(`opens (${name}) without errors at a width of %d pixels`, async (width) => {
-      const { page, troubles } = await open(name, width);
+      const { page, errors: troubles } = await open(name, width);
       expect(troubles).toEqual([]);
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
     });
@@ -77,15 +81,15 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
   });
 
   it('draws the trends of recent nightly runs', async () => {
-    const { page } = await open('night', 1440, 'dark');
+    const { page } = await open('nightly', 1440, 'dark');
     for (const id of ['verdicts', 'recovery', 'kind-0']) expect(await distinctColours(page, id)).toBeGreaterThan(10);
   });
 
   it.each([
     ['invalid', 1280, 'light'],
     ['stale', 390, 'dark'],
-    ['night', 390, 'dark'],
-    ['night', 1440, 'light'],
+    ['nightly', 390, 'dark'],
+    ['nightly', 1440, 'light'],
   ] as const)('shuts nobody out (%s, %d pixels, %s)', async (name, width, scheme) => {
     const { page } = await open(name, width, scheme);
     await page.evaluate(axe.source);
@@ -94,7 +98,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
     expect(await page.evaluate(found)).toEqual([]);
   });
 
-  it.each(['hostile', 'hostileNight'] as const)('escapes malicious strings (%s)', async (name) => {
+  it.each(['hostile', 'hostileNightly'] as const)('escapes malicious strings (%s)', async (name) => {
     const { page } = await open(name, 1280);
     expect(await page.title()).toContain('INVALID');
     expect(await page.evaluate('document.images.length')).toBe(0);
@@ -116,7 +120,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
   });
 
   it('zooms to an anomaly in charts and lanes on click', async () => {
-    const { page, troubles } = await open('invalid', 1280);
+    const { page, errors: troubles } = await open('invalid', 1280);
     await page.click('#A1 a[data-range]');
     const shown = '(({ min, max }) => [min, max])(raftChaos.charts.latency.scales.x)';
     const [from, to] = (await page.evaluate(shown)) as [number, number];

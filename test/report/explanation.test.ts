@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Anomaly } from '../../src/checker/verdict.ts';
-import type { NoReturn } from '../../src/controller/shrink/no-return.ts';
+import type { PointOfNoReturn } from '../../src/controller/shrink/no-return.ts';
 import { clientPairs, type Pair } from '../../src/history/operation.ts';
 import { ClusterView } from '../../src/node/explanation/cluster-view.ts';
 import { RaftExplainer } from '../../src/node/explanation/raft-explainer.ts';
@@ -12,7 +12,7 @@ import { ExplanationBuilder } from '../../src/report/explanation/explanation-bui
 import { explanationSection } from '../../src/report/explanation/explanation-section.ts';
 import { chooseSteps, maxSteps, readExplanation, readSteps } from '../../src/report/explanation/read-explanation.ts';
 import { html } from '../../src/report/html.ts';
-import type { Focus, StoryStep } from '../../src/system/story.ts';
+import type { AnomalyFocus, ExplanationStep } from '../../src/system/explanation.ts';
 import { isLong } from '../support/long.ts';
 import { simulate } from '../support/simulate.ts';
 import { drawnSpecOf, specOf } from '../support/spec.ts';
@@ -23,9 +23,9 @@ type TimedEvent = readonly [ms: number, node: string, event: Untimed<TraceEvent>
 const nodes = ['n1', 'n2', 'n3'];
 const anomaly: Anomaly = { kind: 'lost', sentence: 'A message was lost.', operations: [0, 1] };
 
-const emptyFocus: Focus = { anomaly, fromNs: 0, untilNs: 0, rule: null, operations: [], cited: new Set() };
+const emptyFocus: AnomalyFocus = { anomaly, fromNs: 0, untilNs: 0, rule: null, operations: [], cited: new Set() };
 
-function builderFor(focus: Focus): ExplanationBuilder {
+function builderFor(focus: AnomalyFocus): ExplanationBuilder {
   return new ExplanationBuilder(focus, (tell) => new RaftExplainer(new ClusterView(nodes, true), 300, focus, tell));
 }
 
@@ -39,9 +39,13 @@ function writing(fromMs: number, toMs: number): Pair {
 }
 
 /** The explanation steps for these events and the end of the operation. */
-function told(events: readonly TimedEvent[], operation: Pair, more: Partial<Focus> = {}): readonly StoryStep[] {
+function told(
+  events: readonly TimedEvent[],
+  operation: Pair,
+  more: Partial<AnomalyFocus> = {},
+): readonly ExplanationStep[] {
   const untilNs = operation.completion?.time ?? 0;
-  const focus: Focus = {
+  const focus: AnomalyFocus = {
     anomaly,
     fromNs: 0,
     untilNs,
@@ -78,24 +82,24 @@ function recovered(ms: number, node: string, more: Partial<Untimed<RecoveredTrac
   return [ms, node, { event: 'recovered', ...empty, ...more }];
 }
 
-function wrongSteps(steps: readonly StoryStep[]): string[] {
-  return steps.filter(({ isWrong }) => isWrong).map(({ words }) => words);
+function wrongSteps(steps: readonly ExplanationStep[]): string[] {
+  return steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
 }
 
-const write: TimedEvent = [10, 'n1', { event: 'append', index: 7, entries: [{ term: 2, what: 'write "x" 5' }] }];
+const write: TimedEvent = [10, 'n1', { event: 'append', index: 7, entries: [{ term: 2, summary: 'write "x" 5' }] }];
 
 describe('an explanation', () => {
   it('finds the log entry of an operation, and reports which nodes had it when it was acknowledged', () => {
     const stored: TimedEvent = [11, 'n1', { event: 'durable', index: 7 }];
     const steps = told([...elected(1, 'n1', 2), write, stored], writing(9, 12));
-    expect(steps.map(({ words }) => words)).toEqual([
+    expect(steps.map(({ text }) => text)).toEqual([
       'n1 becomes the leader of term 2 with 2 of 3 votes',
       'Client 4 sends to n1: write x 5',
       'n1 appends entry 7 of term 2 (write "x" 5)',
       'n1 syncs entry 7 to disk',
       'n1 responds to client 4: ok, although only n1 has entry 7 on disk',
     ]);
-    expect(steps.map(({ isWrong = false }) => isWrong)).toEqual([false, false, false, false, true]);
+    expect(steps.map(({ isViolation = false }) => isViolation)).toEqual([false, false, false, false, true]);
   });
 
   it('does not flag an entry that a majority has', () => {
@@ -105,8 +109,8 @@ describe('an explanation', () => {
     ]);
     const committed: TimedEvent = [12, 'n1', { event: 'commit', term: 2, commitIndex: 7, position: 0 }];
     const steps = told([...elected(1, 'n1', 2), ...onBoth, committed], writing(9, 13));
-    expect(steps.filter(({ isWrong }) => isWrong)).toEqual([]);
-    expect(steps.map(({ words }) => words)).toContain('n1 commits entry 7 of term 2 (write "x" 5)');
+    expect(steps.filter(({ isViolation }) => isViolation)).toEqual([]);
+    expect(steps.map(({ text }) => text)).toContain('n1 commits entry 7 of term 2 (write "x" 5)');
   });
 
   it('flags a double vote, two leaders in a term, and the loss of acknowledged entries', () => {
@@ -115,7 +119,7 @@ describe('an explanation', () => {
       [[1, 'n3', voteFor('n1')], ...elected(2, 'n1', 2), write, [11, 'n3', voteFor('n2')], ...elected(13, 'n2', 2)],
       writing(9, 14),
     );
-    const wrong = steps.filter(({ isWrong }) => isWrong).map(({ words }) => words);
+    const wrong = steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
     expect(wrong).toEqual([
       'n3 votes for n2 in term 2, although it already voted for n1 in that term',
       'n2 becomes the leader of term 2 with 2 of 3 votes, although n1 is also leader of that term',
@@ -126,8 +130,8 @@ describe('an explanation', () => {
   it('flags a leader without a majority', () => {
     const steps = told(elected(1, 'n1', 2, []), writing(9, 12));
     expect(steps[0]).toMatchObject({
-      isWrong: true,
-      words: 'n1 becomes the leader of term 2 with 1 of 3 votes, although that is not a majority',
+      isViolation: true,
+      text: 'n1 becomes the leader of term 2 with 1 of 3 votes, although that is not a majority',
     });
   });
 
@@ -139,10 +143,11 @@ describe('an explanation', () => {
     ];
     const stands: TimedEvent = [3, 'n1', { event: 'role', role: 'candidate', term: 2, leader: null }];
     const later: TimedEvent = [900, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n3' })];
-    const wrong = (events: readonly TimedEvent[]) => told(events, writing(9, 1000)).filter(({ isWrong }) => isWrong);
+    const wrong = (events: readonly TimedEvent[]) =>
+      told(events, writing(9, 1000)).filter(({ isViolation }) => isViolation);
     expect(wrong([...willing(1), stands, later])).toEqual([]);
     expect(wrong([...willing(1), later])).toMatchObject([
-      { words: expect.stringContaining('n1 does not start an election in term 2, although n2 granted it a pre-vote') },
+      { text: expect.stringContaining('n1 does not start an election in term 2, although n2 granted it a pre-vote') },
     ]);
   });
 
@@ -164,7 +169,7 @@ describe('an explanation', () => {
   });
 
   it('resets a restarted node to its persisted state', () => {
-    const ofTerm = (term: number) => ({ event: 'append', index: 4, entries: [{ term, what: 'no-op' }] }) as const;
+    const ofTerm = (term: number) => ({ event: 'append', index: 4, entries: [{ term, summary: 'no-op' }] }) as const;
     const steps = told(
       [
         // Neither its vote for itself nor the second entry 4 is stored on disk.
@@ -190,7 +195,7 @@ describe('an explanation', () => {
       writing(9, 14),
     );
     expect(wrongSteps(steps.filter(({ nodes }) => nodes[0] === 'n3'))).toEqual([]);
-    expect(steps.map(({ words }) => words)).toContain('n3 truncates entry 4, due to a conflict with the leader');
+    expect(steps.map(({ text }) => text)).toContain('n3 truncates entry 4, due to a conflict with the leader');
   });
 
   it('flags a double vote across a restart', () => {
@@ -217,7 +222,7 @@ describe('an explanation', () => {
         ],
         writing(9, 14),
       );
-      return steps.filter(({ from, isWrong }) => from === 'n2' && isWrong);
+      return steps.filter(({ from, isViolation }) => from === 'n2' && isViolation);
     };
     const stored: TimedEvent = [12, 'n2', { event: 'durable', index: 7 }];
 
@@ -230,12 +235,12 @@ describe('an explanation', () => {
       [
         'it has entry 7 of term 1 instead of term 2',
         7,
-        [[10, 'n2', { event: 'append', index: 7, entries: [{ term: 1, what: 'no-op' }] }], stored],
+        [[10, 'n2', { event: 'append', index: 7, entries: [{ term: 1, summary: 'no-op' }] }], stored],
       ],
       ['its log is durable only up to entry 0', 7, [[10, 'n2', write[2]]]],
     ])('more than it has is flagged: %s', (why, index, events) => {
-      const words = `n2 acknowledges entries up to ${index} to n1, although ${why}`;
-      expect(acknowledged(index, ...events)).toMatchObject([{ weight: 1, words }]);
+      const text = `n2 acknowledges entries up to ${index} to n1, although ${why}`;
+      expect(acknowledged(index, ...events)).toMatchObject([{ priority: 1, text }]);
     });
   });
 
@@ -259,7 +264,7 @@ describe('an explanation', () => {
     const steps = told([taken, ...all], writing(1, 500));
     const answer = 'n2 acknowledges entries up to 11 to n1, in response to the snapshot up to 12';
     expect(
-      chooseSteps(steps, emptyFocus).steps.flatMap(({ from, words }) => (from === undefined ? [] : [words])),
+      chooseSteps(steps, emptyFocus).steps.flatMap(({ from, text }) => (from === undefined ? [] : [text])),
     ).toEqual([
       'n1 sends n2 a snapshot up to entry 12',
       answer,
@@ -276,7 +281,7 @@ describe('an explanation', () => {
     ];
     const changes = [change(2, nodes), change(3, ['n1', 'n2']), change(4, nodes)];
     const steps = told([...elected(1, 'n1', 2), ...changes], writing(9, 14));
-    expect(steps.flatMap(({ words, weight }) => (words.includes('new configuration') ? [weight] : []))).toEqual([
+    expect(steps.flatMap(({ text, priority }) => (text.includes('new configuration') ? [priority] : []))).toEqual([
       2, 2, 2,
     ]);
   });
@@ -295,11 +300,11 @@ describe('an explanation', () => {
       builder.addTraceEvent(ms * 1e6, { ...event, time: ms * 1e6, node, boot: 1 } as TraceEvent);
     builder.addCrash(crash, 11e6);
     const steps = builder.finish();
-    expect(steps.map(({ weight }) => weight)).toEqual([6, 6, 1, 1, 1, 1]);
+    expect(steps.map(({ priority }) => priority)).toEqual([6, 6, 1, 1, 1, 1]);
     expect(steps.at(-1)).toMatchObject({
       kind: 'crash',
-      words: 'n2 crashes: stopped: a broken invariant',
-      isWrong: true,
+      text: 'n2 crashes: stopped: a broken invariant',
+      isViolation: true,
     });
   });
 
@@ -318,13 +323,13 @@ describe('an explanation', () => {
       ],
       writing(9, 13),
     );
-    const at = steps.findIndex(({ words }) => words === 'n2 truncates entry 7, despite no conflict with leader n1');
-    expect(steps[at]).toMatchObject({ isWrong: true });
-    expect(steps[at - 1]).toMatchObject({ words: 'n1 sends n2 a heartbeat', weight: 1 });
+    const at = steps.findIndex(({ text }) => text === 'n2 truncates entry 7, despite no conflict with leader n1');
+    expect(steps[at]).toMatchObject({ isViolation: true });
+    expect(steps[at - 1]).toMatchObject({ text: 'n1 sends n2 a heartbeat', priority: 1 });
   });
 
   it('explains why a follower rejects entries', () => {
-    const other: TimedEvent = [10, 'n2', { event: 'append', index: 7, entries: [{ term: 1, what: 'no-op' }] }];
+    const other: TimedEvent = [10, 'n2', { event: 'append', index: 7, entries: [{ term: 1, summary: 'no-op' }] }];
     const refusal = (ms: number, index: number, term: number): TimedEvent[] => {
       const refused = { index, term, from: 'n2', to: 'n1' };
       return [
@@ -334,7 +339,7 @@ describe('an explanation', () => {
     };
     const refusals = [...refusal(11, 7, 2), ...refusal(12, 9, 2), ...refusal(13, 7, 3)];
     const steps = told([...elected(1, 'n1', 2), write, other, ...refusals], writing(9, 20));
-    expect(steps.flatMap(({ words }) => (words.startsWith('n2 rejects') ? [words] : []))).toEqual([
+    expect(steps.flatMap(({ text }) => (text.startsWith('n2 rejects') ? [text] : []))).toEqual([
       'n2 rejects entries from n1: it has entry 7 of term 1 instead of term 2',
       'n2 rejects entries from n1: it does not have entry 9, because its log ends at 7',
       'n2 rejects entries from n1: it is already in term 3',
@@ -353,15 +358,19 @@ describe('an explanation', () => {
       writing(9, 3000),
     );
     expect(steps.filter(({ from }) => from === 'n1')).toMatchObject([
-      { kind: 'lost', nodes: ['n3'], words: 'n1 sends n3 entry 7: message lost' },
-      { kind: 'message', nodes: ['n2'], sentNs: 11e6, words: 'n1 sends n2 entry 7: delayed by 489 ms' },
+      { kind: 'lost', nodes: ['n3'], text: 'n1 sends n3 entry 7: message lost' },
+      { kind: 'message', nodes: ['n2'], sentNs: 11e6, text: 'n1 sends n2 entry 7: delayed by 489 ms' },
     ]);
   });
 
   it('ends with the violated invariant', () => {
     const rule = { rule: 'commit-majority', nodes: ['n1'], sentence: 'n1 commits entry 7 alone', entry: 7 } as const;
     const steps = told([write], writing(9, 12), { rule });
-    expect(steps.at(-1)).toMatchObject({ nodes: ['n1'], isWrong: true, words: expect.stringContaining(rule.sentence) });
+    expect(steps.at(-1)).toMatchObject({
+      nodes: ['n1'],
+      isViolation: true,
+      text: expect.stringContaining(rule.sentence),
+    });
   });
 });
 
@@ -379,24 +388,24 @@ it('tracks the highest entry that a follower has acknowledged in a term, althoug
 });
 
 describe('the steps that are shown', () => {
-  const focus: Focus = { ...emptyFocus, fromNs: 900, untilNs: 1000 };
-  const step = (timeNs: number, more: Partial<StoryStep> = {}): StoryStep => {
-    return { timeNs, kind: 'event', nodes: ['n1'], words: `at ${timeNs}`, weight: 2, ...more };
+  const focus: AnomalyFocus = { ...emptyFocus, fromNs: 900, untilNs: 1000 };
+  const step = (timeNs: number, more: Partial<ExplanationStep> = {}): ExplanationStep => {
+    return { timeNs, kind: 'event', nodes: ['n1'], text: `at ${timeNs}`, priority: 2, ...more };
   };
 
   it('are all steps of a short explanation', () => {
-    const few = [step(1), step(2, { weight: 6 })];
-    expect(chooseSteps(few, focus)).toEqual({ steps: few, leftOut: { messages: 0, others: 0 } });
+    const few = [step(1), step(2, { priority: 6 })];
+    expect(chooseSteps(few, focus)).toEqual({ steps: few, omitted: { messages: 0, others: 0 } });
   });
 
   it('are the most important and recent of a long one, with a count of the omitted ones', () => {
-    const all = Array.from({ length: 1001 }, (_, at) => step(at, at % 2 === 0 ? {} : { weight: 6, kind: 'message' }));
-    const first = step(0, { weight: 1 });
-    const { steps, leftOut } = chooseSteps([first, ...all], focus);
+    const all = Array.from({ length: 1001 }, (_, at) => step(at, at % 2 === 0 ? {} : { priority: 6, kind: 'message' }));
+    const first = step(0, { priority: 1 });
+    const { steps, omitted } = chooseSteps([first, ...all], focus);
     expect(steps).toHaveLength(maxSteps);
     expect(steps[0]).toBe(first);
     expect(steps[1]?.timeNs).toBeGreaterThan(850);
-    expect(leftOut).toEqual({ messages: 500, others: 1002 - 500 - maxSteps });
+    expect(omitted).toEqual({ messages: 500, others: 1002 - 500 - maxSteps });
   });
 
   it('begin with the election before the anomaly, and with the faults that were active', () => {
@@ -405,7 +414,7 @@ describe('the steps that are shown', () => {
       step(2, { fault: 1 }),
       step(3, { fault: 1 }),
       step(4, { isCited: true }),
-      step(100, { election: 'begun' }),
+      step(100, { election: 'started' }),
       step(101, { election: 'won' }),
       step(950),
     ];
@@ -413,29 +422,29 @@ describe('the steps that are shown', () => {
   });
 
   it('exclude pre-votes before an election, but count them as omitted', () => {
-    const asked = step(950, { kind: 'message', election: 'considered' });
-    const stands = step(951, { election: 'begun' });
-    expect(chooseSteps([asked, stands], focus)).toEqual({ steps: [stands], leftOut: { messages: 1, others: 0 } });
+    const asked = step(950, { kind: 'message', election: 'pre-vote' });
+    const stands = step(951, { election: 'started' });
+    expect(chooseSteps([asked, stands], focus)).toEqual({ steps: [stands], omitted: { messages: 1, others: 0 } });
   });
 
   it('collapse repetitions', () => {
-    const again = Array.from({ length: 99 }, (_, at) => step(at + 800, { alike: 'election of n1' }));
-    const { steps, leftOut } = chooseSteps(again, focus);
-    expect(steps.map(({ words }) => words)).toEqual(['at 800', 'at 898 (the last of 99 times)']);
-    expect(leftOut).toEqual({ messages: 0, others: 97 });
+    const again = Array.from({ length: 99 }, (_, at) => step(at + 800, { groupKey: 'election of n1' }));
+    const { steps, omitted } = chooseSteps(again, focus);
+    expect(steps.map(({ text }) => text)).toEqual(['at 800', 'at 898 (the last of 99 times)']);
+    expect(omitted).toEqual({ messages: 0, others: 97 });
   });
 });
 
 describe('the point of no return', () => {
   const steps = [
-    { timeNs: 5e6, kind: 'event', nodes: ['n1'], words: 'a heartbeat', weight: 6 },
-    { timeNs: 7.5e6, kind: 'event', nodes: ['n1'], words: 'a heartbeat', weight: 6 },
-    { timeNs: 7.6e6, kind: 'event', nodes: ['n1'], words: 'n1 is cut off', weight: 2 },
-    { timeNs: 9e6, kind: 'event', nodes: ['n1'], words: 'a write is lost', weight: 1 },
+    { timeNs: 5e6, kind: 'event', nodes: ['n1'], text: 'a heartbeat', priority: 6 },
+    { timeNs: 7.5e6, kind: 'event', nodes: ['n1'], text: 'a heartbeat', priority: 6 },
+    { timeNs: 7.6e6, kind: 'event', nodes: ['n1'], text: 'n1 is cut off', priority: 2 },
+    { timeNs: 9e6, kind: 'event', nodes: ['n1'], text: 'a write is lost', priority: 1 },
   ] as const;
   const after = { fromMs: 8, count: 20, failed: 19 };
-  const pageOf = (noReturn: NoReturn | null): string =>
-    html`${explanationSection({ steps, leftOut: { messages: 0, others: 0 } }, ['n1'], 'A1', noReturn)}`.text;
+  const pageOf = (noReturn: PointOfNoReturn | null): string =>
+    html`${explanationSection({ steps, omitted: { messages: 0, others: 0 } }, ['n1'], 'A1', noReturn)}`.text;
 
   it('is described with its decisive step, and drawn as a line in the diagram', () => {
     const page = pageOf({ after, before: { fromMs: 7, count: 20, failed: 3 } });
@@ -485,7 +494,7 @@ describe('of a simulated run', () => {
       );
       const explanation = await readExplanation(run.folder, run);
       expect(explanation?.steps.length).toBeLessThanOrEqual(maxSteps);
-      const wrong = explanation?.steps.filter(({ isWrong }) => isWrong).map(({ words }) => words);
+      const wrong = explanation?.steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
       expect(wrong?.join('\n')).toMatch(cause);
     },
   );
@@ -503,7 +512,7 @@ describe('of a simulated run', () => {
       const untilNs = run.operations.at(-1)?.time ?? 0;
       const steps = await readSteps(run.folder, run, { anomaly, fromNs: 0, untilNs, rule: null, operations, cited });
       expect(steps?.length).toBeGreaterThan(operations.length);
-      expect(steps?.filter(({ isWrong }) => isWrong)).toEqual([]);
+      expect(steps?.filter(({ isViolation }) => isViolation)).toEqual([]);
     },
   );
 });

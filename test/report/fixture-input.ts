@@ -1,22 +1,22 @@
 import type { ReportInput, RunData } from '../../src/report/input.ts';
-import type { Story } from '../../src/system/story.ts';
+import type { Explanation } from '../../src/system/explanation.ts';
 import { nodeTraces } from './fixture-traces.ts';
 
 /** Creates an explanation with every kind of step, including malicious strings. Null for a run without an anomaly. */
-function explain({ results, test }: RunData): Story | null {
+function explain({ results, test }: RunData): Explanation | null {
   const [anomaly] = results.anomalies;
   const [node = '', other = ''] = test.options.nodes;
   if (anomaly === undefined) return null;
-  const at = (seconds: number) => ({ timeNs: seconds * 1e9, nodes: [node], weight: 1 as const });
+  const at = (seconds: number) => ({ timeNs: seconds * 1e9, nodes: [node], priority: 1 as const });
   return {
     steps: [
-      { ...at(8), kind: 'crash', words: `Fault F2 begins: kill ${node}`, fault: 1 },
-      { ...at(8.5), kind: 'start', words: `${node} starts again in term 3` },
-      { ...at(8.6), kind: 'message', from: other, sentNs: 8.1e9, words: `${other} votes for ${node} in term 4` },
-      { ...at(8.7), kind: 'lost', from: other, words: `${other} sends ${node} entry 7: message lost` },
-      { ...at(8.8), kind: 'event', words: anomaly.sentence, isWrong: true, operation: anomaly.operations[0] ?? 0 },
+      { ...at(8), kind: 'crash', text: `Fault F2 begins: kill ${node}`, fault: 1 },
+      { ...at(8.5), kind: 'start', text: `${node} starts again in term 3` },
+      { ...at(8.6), kind: 'message', from: other, sentNs: 8.1e9, text: `${other} votes for ${node} in term 4` },
+      { ...at(8.7), kind: 'lost', from: other, text: `${other} sends ${node} entry 7: message lost` },
+      { ...at(8.8), kind: 'event', text: anomaly.sentence, isViolation: true, operation: anomaly.operations[0] ?? 0 },
     ],
-    leftOut: { messages: 1234, others: 1 },
+    omitted: { messages: 1234, others: 1 },
   };
 }
 

@@ -21,5 +21,5 @@ it('shows the leaders that the controller observed', () => {
     [0, 'leader', 3],
     [50, 'follower', 4],
   ]);
-  expect(traces.get('n1')?.silences).toEqual([{ from: 20, to: 50, restarted: true }]);
+  expect(traces.get('n1')?.gaps).toEqual([{ from: 20, to: 50, restarted: true }]);
 });

@@ -19,8 +19,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LoopbackServer } from '../../src/base/real/loopback-server.ts';
 import { findRuns } from '../../src/controller/store/run-list.ts';
 import { serveRuns } from '../../src/report/serve/server.ts';
-import { runHere } from '../cli/command-line.ts';
-import { OnePage } from '../support/browser.ts';
+import { runInProcess } from '../cli/command-line.ts';
+import { SharedPage } from '../support/browser.ts';
 import { get } from '../support/get.ts';
 import { isLong } from '../support/long.ts';
 import { needsChromium } from '../support/needs.ts';
@@ -50,13 +50,15 @@ beforeAll(async () => {
     '--runs-dir',
     runs,
   ];
-  expect((await runHere([...common, '--seed', '1'])).status).toBe(0);
-  expect((await runHere([...common, '--seed', '2', '--workload', 'register', '--bug', 'stale-read'])).status).toBe(1);
+  expect((await runInProcess([...common, '--seed', '1'])).status).toBe(0);
+  expect((await runInProcess([...common, '--seed', '2', '--workload', 'register', '--bug', 'stale-read'])).status).toBe(
+    1,
+  );
   [valid = '', invalid = ''] = findRuns(runs, 2).map((path) => `runs/${path}`);
   const nightly = pastNightlyRuns().slice(-1);
-  mkdirSync(join(root, 'nights', failingNightly().id), { recursive: true });
-  writeFileSync(join(root, 'nights/history.jsonl'), nightly.map((past) => `${JSON.stringify(past)}\n`).join(''));
-  server = await serveRuns(0, { runs, nights: join(root, 'nights') });
+  mkdirSync(join(root, 'nightly', failingNightly().id), { recursive: true });
+  writeFileSync(join(root, 'nightly/history.jsonl'), nightly.map((past) => `${JSON.stringify(past)}\n`).join(''));
+  server = await serveRuns(0, { runs, nightly: join(root, 'nightly') });
 });
 
 afterAll(async () => {
@@ -136,7 +138,7 @@ describe('served files', () => {
     }
   });
 
-  it('serves nothing outside the folders of runs and nights', async () => {
+  it('serves nothing outside the folders of runs and nightly runs', async () => {
     writeFileSync(join(root, 'secret'), 'secret');
     symlinkSync(join(root, 'secret'), join(root, valid, 'link'));
     const paths = [
@@ -145,7 +147,7 @@ describe('served files', () => {
       `${valid}/link`,
       valid,
       'runs/',
-      'nights/..%2fsecret',
+      'nightly/..%2fsecret',
       'secret',
       '%',
     ];
@@ -219,10 +221,10 @@ it('shows a run without a history as starting', async () => {
 const chromiumPath = needsChromium();
 
 describe.skipIf(!isLong || chromiumPath === false)('in a browser', () => {
-  let browser: OnePage;
+  let browser: SharedPage;
 
   beforeAll(async () => {
-    browser = await OnePage.launch(chromiumPath);
+    browser = await SharedPage.launch(chromiumPath);
   });
   afterAll(() => browser.close());
 

@@ -58,9 +58,9 @@ describe('reading traces', () => {
     await store('n2', '');
     const traces = await readTraces(folder, NODES, summarize);
     expect([...traces.keys()]).toEqual(['n1', 'n2']);
-    expect(traces.get('n1')).toMatchObject({ lines: lines.length, badLines: 1, cutAt: null });
+    expect(traces.get('n1')).toMatchObject({ lines: lines.length, malformedLines: 1, truncatedAt: null });
     expect(traces.get('n1')?.roles).toEqual(nodeTraces().get('n1')?.roles);
-    expect(traces.get('n2')).toMatchObject({ lines: 0, badLines: 0 });
+    expect(traces.get('n2')).toMatchObject({ lines: 0, malformedLines: 0 });
   });
 
   it('stops at the size limit, and records the time', async () => {
@@ -68,7 +68,7 @@ describe('reading traces', () => {
     await store('n1', lines.join('\n'));
     const trace = present((await readTraces(folder, ['n1'], summarize, 20_000)).get('n1'), 'a trace');
     expect(trace.lines).toBeLessThan(lines.length);
-    expect(trace.cutAt).not.toBeNull();
+    expect(trace.truncatedAt).not.toBeNull();
     const last = roleSegments(trace, -traceStart(0), END).at(-1);
     expect(last?.toNs).toBeLessThan(END);
   });
@@ -77,7 +77,7 @@ describe('reading traces', () => {
     await store('n1', `${JSON.stringify(traceEvents('n1')[0])}\n${'x'.repeat(3_000_000)}`);
     const trace = (await readTraces(folder, ['n1'], summarize)).get('n1');
     expect(trace).toMatchObject({ lines: 1 });
-    expect(trace?.cutAt).not.toBeNull();
+    expect(trace?.truncatedAt).not.toBeNull();
   });
 });
 

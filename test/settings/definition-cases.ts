@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import type { Administration, Dependency, Readiness, SystemDefinition } from '../../src/system/definition.ts';
 import {
   type Case,
-  expectRefused,
+  expectUsageError,
   expectVerdict,
   invocations,
   type Outcome,
@@ -10,21 +10,21 @@ import {
   type Runner,
 } from './scenario.ts';
 
-/** One run that shows every field whose effect does not change the verdict. */
-const everything = ({ probe }: Runner) =>
+/** One run that exercises every field whose effect does not change the verdict. */
+const fullRun = ({ probe }: Runner) =>
   expectVerdict(
     probe(
-      `name: 'named', port: 3100, nodes: 2, keep: /kept/,
+      `name: 'named', port: 3100, nodes: 2, keepFiles: /kept/,
       options: { greeting: { summary: 'a word', default: 'hello' } },
       command: ({ name }) => ['--id', name],
       environment: (_, { options }) => ({ GREETING: options.greeting, PRINT: 'INVARIANT holds' }),
       files: ({ name }) => ({ '/etc/probe.conf': 'of ' + name }),
-      harmlessLines: [/holds/],
+      ignorePatterns: [/holds/],
       version: async () => '4.5.6',
-      status: async (node) => (await node.get('/note/status'), { leads: node.name === 'n2' }),
+      status: async (node) => (await node.get('/note/status'), { isLeader: node.name === 'n2' }),
       ready: { node: (node) => node.get('/note/ready'), cluster: ([first]) => first.get('/note/cluster') },
       dependencies: { db: {
-        program: ${probeProgram}, port: 4000, keep: /dropped/, command: () => ['db'],
+        program: ${probeProgram}, port: 4000, keepFiles: /dropped/, command: () => ['db'],
         environment: () => ({ GREETING: 'of db' }), files: () => ({ '/etc/probe.conf': 'for db' }),
         ready: { node: (node) => node.get('/note/ready') },
       } }`,
@@ -38,7 +38,7 @@ const output = ({ file }: Outcome, node: string) => file(`nodes/${node}/stdout.l
 const prints =
   (node: string, text: string): Case =>
   async (runner) =>
-    expect(output(await everything(runner), node)).toContain(text);
+    expect(output(await fullRun(runner), node)).toContain(text);
 
 const kinds = ({ json }: Outcome) => json.anomalies.map(({ kind }) => kind);
 const faults = ({ json }: Outcome) => [...new Set(json.faults.map(({ nemesis }) => nemesis))];
@@ -64,42 +64,43 @@ async function expectTimeout(outcome: Promise<Outcome>): Promise<void> {
 
 /** The type makes a new field without a test fail the build. */
 export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
-  name: async (runner) => expect((await everything(runner)).json['folder']).toContain('named-unique-ids'),
+  name: async (runner) => expect((await fullRun(runner)).json['folder']).toContain('named-unique-ids'),
   options: async (runner) => {
-    expect(output(await everything(runner), 'n1')).toContain('greeting moin');
-    await expectRefused(runner.probe(`options: { a: { summary: '', default: '', value: [] } }`), 'options.a.value');
+    expect(output(await fullRun(runner), 'n1')).toContain('greeting moin');
+    await expectUsageError(runner.probe(`options: { a: { summary: '', default: '', value: [] } }`), 'options.a.value');
   },
   program: prints('n1', 'args'),
   image: {
     sim: async ({ probe }) => {
-      await expectRefused(probe(shellImage), 'cannot be simulated');
-      await expectRefused(probe(`image: { dockerfile: 'Dockerfile', run: ['true'] }`), 'image.run');
-      await expectRefused(probe(`image: { conda: ['a'], packages: ['b'] }`), 'image.packages');
+      await expectUsageError(probe(shellImage), 'cannot be simulated');
+      await expectUsageError(probe(`image: { dockerfile: 'Dockerfile', run: ['true'] }`), 'image.run');
+      await expectUsageError(probe(`image: { conda: ['a'], packages: ['b'] }`), 'image.packages');
     },
     docker: async ({ probe }) => {
       expect(output(await expectVerdict(probe(shellImage), true), 'n1')).toContain('from-image');
       const compose = `program: undefined, image: { compose: 'compose.yml', services: ['a', 'b'] }`;
-      await expectRefused(probe(`${compose}, environment: () => ({})`), 'environment would have no effect');
-      await expectRefused(probe(`${compose}, nodes: 3`), 'nodes of');
+      await expectUsageError(probe(`${compose}, environment: () => ({})`), 'environment would have no effect');
+      await expectUsageError(probe(`${compose}, nodes: 3`), 'nodes of');
     },
   },
   command: prints('n2', 'args --id,n2;'),
   environment: {
     sim: async (runner) => {
-      expect(output(await everything(runner), 'n1')).toContain('greeting moin');
+      expect(output(await fullRun(runner), 'n1')).toContain('greeting moin');
       for (const variable of ["NODE_OPTIONS: '--import ./preload.js'", "NODE_PATH: '/lib'"])
-        await expectRefused(runner.probe(`environment: () => ({ ${variable} })`), variable.replace(/:.*/, ''));
+        await expectUsageError(runner.probe(`environment: () => ({ ${variable} })`), variable.replace(/:.*/, ''));
     },
-    docker: async (runner) => expect(output(await everything(runner), 'n1')).toContain('greeting moin'),
+    docker: async (runner) => expect(output(await fullRun(runner), 'n1')).toContain('greeting moin'),
   },
   files: async (runner) => {
-    expect(output(await everything(runner), 'n2')).toContain('file of n2;');
-    await expectRefused(runner.probe(`${simulated}, files: () => ({})`), 'files would have no effect');
-    if (runner.backend === 'sim') await expectRefused(runner.probe(`files: () => ({ '/app/a.json': '' })`), 'files:');
+    expect(output(await fullRun(runner), 'n2')).toContain('file of n2;');
+    await expectUsageError(runner.probe(`${simulated}, files: () => ({})`), 'files would have no effect');
+    if (runner.backend === 'sim')
+      await expectUsageError(runner.probe(`files: () => ({ '/app/a.json': '' })`), 'files:');
   },
   port: prints('n1', 'port 3100'),
   nodes: async (runner) =>
-    expect(new Set(invocations(await everything(runner)).map(({ node }) => node))).toEqual(new Set(['n1', 'n2'])),
+    expect(new Set(invocations(await fullRun(runner)).map(({ node }) => node))).toEqual(new Set(['n1', 'n2'])),
   dependencies: prints('db', 'args db'),
   restart: async ({ probe }) => {
     const crashing = `environment: () => ({ CRASH: 'once' })`;
@@ -108,39 +109,39 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
   },
   ready: prints('n1', 'note ready'),
   status: async (runner) => {
-    const roles = (await everything(runner)).history().filter(({ f }) => f === 'node-role');
+    const roles = (await fullRun(runner)).history().filter(({ f }) => f === 'node-role');
     expect(roles.map(({ value }) => value)).toContainEqual(expect.objectContaining({ node: 'n2', role: 'leader' }));
   },
-  version: async (runner) => expect((await everything(runner)).file('report.html')).toContain('named 4.5.6'),
-  keep: async (runner) => {
-    const { file } = await everything(runner);
+  version: async (runner) => expect((await fullRun(runner)).file('report.html')).toContain('named 4.5.6'),
+  keepFiles: async (runner) => {
+    const { file } = await fullRun(runner);
     expect([file('nodes/n1/data/kept.txt'), file('nodes/n1/data/dropped.txt')]).toEqual(['kept.txt', null]);
   },
-  failingLines: async ({ probe, backend }) => {
-    const fields = `environment: () => ({ PRINT: 'sum is off' }), failingLines: [/is off/]`;
+  failurePatterns: async ({ probe, backend }) => {
+    const fields = `environment: () => ({ PRINT: 'sum is off' }), failurePatterns: [/is off/]`;
     expect(kinds(await probe(fields))).toEqual(['failing-line']);
     if (backend === 'sim') expect((await probe(fields, '--seeds 2 --shrink 0')).status).toBe(1);
   },
-  harmlessLines: async (runner) => {
-    expect(output(await everything(runner), 'n1')).toContain('INVARIANT holds');
+  ignorePatterns: async (runner) => {
+    expect(output(await fullRun(runner), 'n1')).toContain('INVARIANT holds');
     expect(kinds(await runner.probe(`environment: () => ({ PRINT: 'INVARIANT holds' })`))).toEqual(['assertion']);
   },
   administration: ({ probe }) =>
-    expectRefused(probe('administration: { transfer: () => {} }'), 'administration.transfer'),
+    expectUsageError(probe('administration: { transfer: () => {} }'), 'administration.transfer'),
   simulate: {
     sim: async ({ probe }) => {
       const outcome = await expectVerdict(probe(`${simulated}, ready: { node: (node) => node.get('/') }`), true);
       expect(output(outcome, 'n1')).toContain('simulated');
       await expectTimeout(probe(`${simulated}, ready: { node: ${neverReady}, nodeTimeoutMs: 500 }`));
-      await expectRefused(probe('simulate: async () => {}'), 'simulate: a simulation runs program');
+      await expectUsageError(probe('simulate: async () => {}'), 'simulate cannot be combined with program');
     },
-    docker: ({ probe }) => expectRefused(probe(simulated), 'cannot run in Docker'),
+    docker: ({ probe }) => expectUsageError(probe(simulated), 'cannot run in Docker'),
   },
-  simulateClients: ({ probe }) => expectRefused(probe('simulateClients: async () => ({})'), 'simulateClients'),
+  simulateClients: ({ probe }) => expectUsageError(probe('simulateClients: async () => ({})'), 'simulateClients'),
   observer: async ({ probe, raft }) => {
-    // The built-in node is described like any other system. Its observer checks the rules of Raft.
+    // The built-in node is described like any other system. Its observer checks Raft's invariants.
     expect((await raft('')).json.checkers['protocol']?.valid).toBe(true);
-    await expectRefused(probe('observer: { trace: {} }'), 'observer.trace');
+    await expectUsageError(probe('observer: { trace: {} }'), 'observer.trace');
   },
   tuning: async ({ probe }) => {
     const fields = `options: { bug: { summary: '', default: 'none' } },
@@ -155,30 +156,30 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
       concurrency: 3,
       opTimeoutMs: [1000, 1000],
     });
-    await expectRefused(probe('tuning: { default: {} }'), 'tuning.default');
+    await expectUsageError(probe('tuning: { default: {} }'), 'tuning.default');
   },
-  promises: async ({ probe }) => {
+  guarantees: async ({ probe }) => {
     // An element appears 200 ms after its acknowledgement.
     const lagging = `clients: { set: (node) => ({
       add: (key, value) => node.get('/add/' + key + '/' + value), read: (key) => node.get('/set/' + key) }) }`;
     await expectVerdict(probe(lagging), false);
-    await expectVerdict(probe(`${lagging}, promises: () => ({ set: 'eventual' })`), true);
-    await expectRefused(probe(`promises: () => ({ request: 'eventual' })`), 'Did you mean requests?');
-    await expectRefused(probe(`promises: () => ({ orders: 'eventual' })`), 'no workload orders');
-    await expectRefused(probe(`promises: () => ({ set: 'evntual' })`), 'no model evntual');
+    await expectVerdict(probe(`${lagging}, guarantees: () => ({ set: 'eventual' })`), true);
+    await expectUsageError(probe(`guarantees: () => ({ request: 'eventual' })`), 'Did you mean requests?');
+    await expectUsageError(probe(`guarantees: () => ({ orders: 'eventual' })`), 'no workload orders');
+    await expectUsageError(probe(`guarantees: () => ({ set: 'evntual' })`), 'no model evntual');
   },
   survives: async ({ probe, backend }) => {
     expect(faults(await probe(`survives: ['pause']`, 'no--nemesis --time-limit 4'))).toEqual(['pause']);
     for (const args of ['', 'no--nemesis', 'no--nemesis --seeds 3']) {
-      await expectRefused(probe(`survives: ['kil']`, args), 'no nemesis "kil"');
-      await expectRefused(probe(`survives: ['kill:taget=one']`, args), 'taget');
-      await expectRefused(probe(`survives: ['transfer'], nodes: 3`, args), 'administration.transferLeadership');
+      await expectUsageError(probe(`survives: ['kil']`, args), 'no nemesis "kil"');
+      await expectUsageError(probe(`survives: ['kill:taget=one']`, args), 'taget');
+      await expectUsageError(probe(`survives: ['transfer'], nodes: 3`, args), 'administration.transferLeadership');
     }
     if (backend === 'docker') return;
-    const forgetful = `environment: () => ({ HANG: 'after-restart' })`;
+    const hangsAfterRestart = `environment: () => ({ HANG: 'after-restart' })`;
     const swarm = 'no--nemesis --seeds 3 --shrink 0 --recovery-timeout 2';
-    expect((await probe(`${forgetful}, survives: ['pause']`, swarm)).status).toBe(0);
-    expect((await probe(`${forgetful}, survives: ['kill']`, swarm)).status).toBe(1);
+    expect((await probe(`${hangsAfterRestart}, survives: ['pause']`, swarm)).status).toBe(0);
+    expect((await probe(`${hangsAfterRestart}, survives: ['kill']`, swarm)).status).toBe(1);
   },
   failoverMs: async ({ probe }) => {
     // Every client goes through n1, so nothing fails over.
@@ -189,9 +190,9 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     expect(kinds(await probe(`${fields}, failoverMs: 2000`, args))).toContain('no-progress');
   },
   clients: async (runner) => {
-    expect(invocations(await everything(runner)).map(({ f }) => f)).toContain('generate');
+    expect(invocations(await fullRun(runner)).map(({ f }) => f)).toContain('generate');
     const typo = `clients: { 'unique-ids': () => ({}), regster: () => ({}) }`;
-    await expectRefused(runner.probe(typo), 'Did you mean register?');
+    await expectUsageError(runner.probe(typo), 'Did you mean register?');
   },
 };
 
@@ -202,8 +203,8 @@ export const readyCases: Readonly<Record<keyof Readiness, Case>> = {
   clusterTimeoutMs: ({ probe }) => expectTimeout(probe(`ready: { cluster: ${neverReady}, clusterTimeoutMs: 500 }`)),
 };
 
-const administered = `nodes: 3,
-  status: async ({ name }) => ({ leads: name === 'n1', members: ['n1', 'n2', 'n3'].map((id) => ({ id, role: 'voter' })) }),
+const withAdministration = `nodes: 3,
+  status: async ({ name }) => ({ isLeader: name === 'n1', members: ['n1', 'n2', 'n3'].map((id) => ({ id, role: 'voter' })) }),
   administration: {
     changeMembers: (node) => node.get('/note/members'),
     transferLeadership: (node) => node.get('/note/transfer'),
@@ -212,13 +213,13 @@ const administered = `nodes: 3,
 
 export const administrationCases: Readonly<Record<keyof Administration, Case>> = {
   changeMembers: async ({ probe }) =>
-    expect(output(await probe(administered, '--nemesis membership'), 'n1')).toContain('note members'),
+    expect(output(await probe(withAdministration, '--nemesis membership'), 'n1')).toContain('note members'),
   transferLeadership: async ({ probe }) =>
-    expect(output(await probe(administered, '--nemesis transfer'), 'n1')).toContain('note transfer'),
+    expect(output(await probe(withAdministration, '--nemesis transfer'), 'n1')).toContain('note transfer'),
   upgradeTo: {
-    sim: ({ probe }) => expectRefused(probe(administered, '--nemesis upgrade'), 'administration.upgradeTo'),
+    sim: ({ probe }) => expectUsageError(probe(withAdministration, '--nemesis upgrade'), 'administration.upgradeTo'),
     docker: async ({ probe }) =>
-      expect(output(await probe(`${administered}, ${shellImage}`, '--nemesis upgrade'), 'n1')).toContain(
+      expect(output(await probe(`${withAdministration}, ${shellImage}`, '--nemesis upgrade'), 'n1')).toContain(
         'file upgraded',
       ),
   },
@@ -227,7 +228,7 @@ export const administrationCases: Readonly<Record<keyof Administration, Case>> =
 export const dependencyCases: Readonly<Record<keyof Dependency, Case>> = {
   program: prints('db', 'args'),
   image: {
-    sim: ({ probe }) => expectRefused(probe(withDb(shellImage)), 'its dependency db'),
+    sim: ({ probe }) => expectUsageError(probe(withDb(shellImage)), 'its dependency db'),
     docker: async ({ probe }) =>
       expect(output(await probe(withDb(`${shellImage}, port: 3000`)), 'db')).toContain('from-image'),
   },
@@ -236,22 +237,22 @@ export const dependencyCases: Readonly<Record<keyof Dependency, Case>> = {
   files: prints('db', 'file for db;'),
   port: prints('db', 'port 4000'),
   ready: async (runner) => {
-    expect(output(await everything(runner), 'db')).toContain('note ready');
-    await expectRefused(runner.probe(withDb('ready: { cluster: async () => {} }')), 'dependencies.db.ready.cluster');
+    expect(output(await fullRun(runner), 'db')).toContain('note ready');
+    await expectUsageError(runner.probe(withDb('ready: { cluster: async () => {} }')), 'dependencies.db.ready.cluster');
   },
-  keep: async (runner) => {
-    const { file } = await everything(runner);
+  keepFiles: async (runner) => {
+    const { file } = await fullRun(runner);
     expect([file('nodes/db/data/kept.txt'), file('nodes/db/data/dropped.txt')]).toEqual([null, 'dropped.txt']);
   },
   simulate: {
     sim: async ({ probe }) => expect(output(await probe(withDb(simulated)), 'db')).toContain('simulated'),
-    docker: ({ probe }) => expectRefused(probe(withDb(simulated)), 'its dependency db'),
+    docker: ({ probe }) => expectUsageError(probe(withDb(simulated)), 'its dependency db'),
   },
   survives: async ({ probe }) => {
-    const hit = async (fields: string) =>
+    const targets = async (fields: string) =>
       (await probe(withDb(fields), '--nemesis pause:target=all')).json.faults.flatMap((fault) => fault.hit ?? []);
-    expect(await hit(`survives: ['pause']`)).toContain('db');
-    expect(await hit('')).toEqual(['n1']);
-    await expectRefused(probe(withDb(`survives: ['kil']`)), 'dependencies.db.survives');
+    expect(await targets(`survives: ['pause']`)).toContain('db');
+    expect(await targets('')).toEqual(['n1']);
+    await expectUsageError(probe(withDb(`survives: ['kil']`)), 'dependencies.db.survives');
   },
 };

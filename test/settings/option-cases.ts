@@ -5,7 +5,7 @@ import type { Latencies } from '../../src/controller/spec/run-options.ts';
 import type { raftOptions } from '../../src/node/options.ts';
 import { run } from '../cli/command-line.ts';
 import { lockClean } from '../support/clean-lock.ts';
-import { type Case, expectRefused, expectVerdict, invocations, type Outcome, type Runner } from './scenario.ts';
+import { type Case, expectUsageError, expectVerdict, invocations, type Outcome, type Runner } from './scenario.ts';
 
 interface TraceEvent {
   readonly time: number;
@@ -21,41 +21,44 @@ function trace({ file }: Outcome, nodes = ['n1', 'n2', 'n3']): readonly TraceEve
 }
 
 const count = (outcome: Outcome, event: string, kind?: string) =>
-  trace(outcome).filter((each) => each.event === event && (kind === undefined || each.kind === kind)).length;
+  trace(outcome).filter((item) => item.event === event && (kind === undefined || item.kind === kind)).length;
 
 const seconds = ({ history }: Outcome, f: string, type = 'invoke') =>
-  (history().findLast((each) => each.f === f && each.type === type)?.time ?? Number.NaN) / 1e9;
+  (history().findLast((item) => item.f === f && item.type === type)?.time ?? Number.NaN) / 1e9;
 
 /** The mean time from an invocation to its successful completion, in milliseconds. */
 function latencyMs({ history }: Outcome): number {
-  const all = history().filter(({ process }) => process !== 'nemesis');
-  const latencies = all.flatMap(({ type, process, time = 0 }, index) =>
-    type === 'ok' ? [time - (all.slice(0, index).findLast((each) => each.process === process)?.time ?? 0)] : [],
+  const operations = history().filter(({ process }) => process !== 'nemesis');
+  const latencies = operations.flatMap(({ type, process, time = 0 }, index) =>
+    type === 'ok' ? [time - (operations.slice(0, index).findLast((item) => item.process === process)?.time ?? 0)] : [],
   );
-  return latencies.reduce((sum, each) => sum + each, 0) / latencies.length / 1e6;
+  return latencies.reduce((sum, item) => sum + item, 0) / latencies.length / 1e6;
 }
 
-const plain = ({ raft }: Runner) => expectVerdict(raft(''), true);
+const defaultRun = ({ raft }: Runner) => expectVerdict(raft(''), true);
 
-/** One run that shows every option of the load. */
-const loaded = ({ raft }: Runner) =>
+/** One run that exercises every workload option. */
+const loadedRun = ({ raft }: Runner) =>
   expectVerdict(
     raft('--nodes 2 --workload set --rate 80 --time-limit 3 --concurrency 3 --readers 2 --quiet-time 2'),
     true,
   );
 
-/** An option of the built-in node, which a user's system refuses. */
-const ofNode =
+/** An option of the built-in node, which a user-defined system rejects. */
+const nodeOptionCase =
   (args: string, check: (outcome: Outcome, runner: Runner) => Promise<void> | void): Case =>
   async (runner) => {
-    await expectRefused(runner.probe('', args), args.replace(/(?<!^--option) .*/, ''));
+    await expectUsageError(runner.probe('', args), args.replace(/(?<!^--option) .*/, ''));
     await check(await runner.raft(args), runner);
   };
 
-/** An option of the simulator, which Docker refuses. */
-const ofSimulator = (args: string, check: (outcome: Outcome, runner: Runner) => Promise<void> | void): Case => ({
+/** An option of the simulator, which Docker rejects. */
+const simulatorOptionCase = (
+  args: string,
+  check: (outcome: Outcome, runner: Runner) => Promise<void> | void,
+): Case => ({
   sim: async (runner) => check(await runner.raft(args), runner),
-  docker: ({ raft }) => expectRefused(raft(args), args.replace(/ .*/, '')),
+  docker: ({ raft }) => expectUsageError(raft(args), args.replace(/ .*/, '')),
 });
 
 /** A node misses entries, and gets them in batches whose size depends on that of the entries. */
@@ -70,38 +73,40 @@ const failing = `environment: () => ({ PRINT: 'INVARIANT broken' })`;
 /** The options of `raft-chaos run`. A test compares these names with those that the command has. */
 export const optionCases: Readonly<Record<string, Case>> = {
   '--backend': async (runner) => {
-    const { cluster } = JSON.parse((await plain(runner)).file('test.json') ?? '');
+    const { cluster } = JSON.parse((await defaultRun(runner)).file('test.json') ?? '');
     expect(cluster).toHaveProperty(runner.backend === 'sim' ? 'simulated' : 'engine');
   },
   '--system': async ({ probe }) => expect((await probe('')).file('nodes/n1/stdout.log')).toContain('greeting'),
   '--option': async ({ probe, raft }) => {
     const fields = `options: { a: { summary: '', default: '1' } }, environment: (_, { options }) => ({ GREETING: options.a })`;
     expect((await probe(fields, '--option a=2')).file('nodes/n1/stdout.log')).toContain('greeting 2');
-    await expectRefused(probe(fields, '--option a=2 --option a=3'), '--option a is given twice');
-    await expectRefused(raft('--option a=2'), '--option');
+    await expectUsageError(probe(fields, '--option a=2 --option a=3'), '--option a is given twice');
+    await expectUsageError(raft('--option a=2'), '--option');
   },
   '--nodes': async (runner) =>
-    expect(new Set(invocations(await loaded(runner)).map(({ node }) => node))).toEqual(new Set(['n1', 'n2'])),
+    expect(new Set(invocations(await loadedRun(runner)).map(({ node }) => node))).toEqual(new Set(['n1', 'n2'])),
   '--workload': async (runner) => {
-    expect(new Set(invocations(await loaded(runner)).map(({ f }) => f))).toEqual(new Set(['add', 'read']));
-    await expectRefused(runner.raft('--workload set --workload bank'), '--workload is given twice');
-    await expectRefused(runner.raft('--workload append:keys=2:keys=3'), 'keys is given twice');
+    expect(new Set(invocations(await loadedRun(runner)).map(({ f }) => f))).toEqual(new Set(['add', 'read']));
+    await expectUsageError(runner.raft('--workload set --workload bank'), '--workload is given twice');
+    await expectUsageError(runner.raft('--workload append:keys=2:keys=3'), 'keys is given twice');
   },
   '--nemesis': async ({ raft }) => {
     const { json } = await raft('--nemesis pause:at=0.5:for=0.5 --nemesis kill:at=1.2:for=0.5');
     expect(json.faults.map(({ nemesis }) => nemesis)).toEqual(['pause', 'kill']);
-    await expectRefused(raft('--nemesis kill:for=1:for=2'), 'for is given twice');
+    await expectUsageError(raft('--nemesis kill:for=1:for=2'), 'for is given twice');
   },
-  '--time-limit': async (runner) => expect(seconds(await loaded(runner), 'recovery')).toBeCloseTo(3, 0),
+  '--time-limit': async (runner) => expect(seconds(await loadedRun(runner), 'recovery')).toBeCloseTo(3, 0),
   '--rate': async (runner) =>
-    expect(invocations(await loaded(runner)).length).toBeGreaterThan(2 * invocations(await plain(runner)).length),
+    expect(invocations(await loadedRun(runner)).length).toBeGreaterThan(
+      2 * invocations(await defaultRun(runner)).length,
+    ),
   '--concurrency': async (runner) => {
-    const outcome = await loaded(runner);
+    const outcome = await loadedRun(runner);
     const early = invocations(outcome).filter(({ time = 0 }) => time < 2.9e9);
     expect(new Set(early.filter(({ f }) => f === 'add').map(({ process }) => process)).size).toBe(3);
   },
   '--readers': async (runner) => {
-    const early = invocations(await loaded(runner)).filter(({ time = 0 }) => time < 2.9e9);
+    const early = invocations(await loadedRun(runner)).filter(({ time = 0 }) => time < 2.9e9);
     expect(new Set(early.map(({ process }) => process)).size).toBe(3 + 2);
   },
   '--op-timeout': async ({ probe }) =>
@@ -115,28 +120,28 @@ export const optionCases: Readonly<Record<string, Case>> = {
   },
   '--convergence-timeout': async ({ probe }) => {
     // The nodes do not replicate, so they never converge.
-    const fields = `nodes: 2, promises: () => ({ set: 'eventual' }), clients: { set: (node) => ({
+    const fields = `nodes: 2, guarantees: () => ({ set: 'eventual' }), clients: { set: (node) => ({
       add: (key, value) => node.get('/add/' + key + '/' + value), read: (key) => node.get('/set/' + key) }) }`;
     const outcome = await expectVerdict(probe(fields, '--convergence-timeout 2'), false);
     const waitedS = seconds(outcome, 'read') - seconds(outcome, 'recovery', 'info');
     expect([waitedS >= 1.5, waitedS < 15]).toEqual([true, true]);
-    await expectRefused(probe('', '--convergence-timeout 2'), '--convergence-timeout');
+    await expectUsageError(probe('', '--convergence-timeout 2'), '--convergence-timeout');
   },
   '--quiet-time': async (runner) => {
-    const outcome = await loaded(runner);
+    const outcome = await loadedRun(runner);
     expect(seconds(outcome, 'read') - seconds(outcome, 'recovery', 'info')).toBeGreaterThan(1.9);
   },
-  '--latency': ofSimulator('--latency link=10ms..11ms,sync=30ms..31ms', async (outcome, { raft }) => {
+  '--latency': simulatorOptionCase('--latency link=10ms..11ms,sync=30ms..31ms', async (outcome, { raft }) => {
     expect(latencyMs(outcome)).toBeGreaterThan(20 + 30);
-    await expectRefused(raft('--latency lnik=1ms'), 'lnik');
+    await expectUsageError(raft('--latency lnik=1ms'), 'lnik');
   }),
   '--engines': {
-    sim: ({ raft }) => expectRefused(raft('--engines unix:///a.sock'), '--engines'),
+    sim: ({ raft }) => expectUsageError(raft('--engines unix:///a.sock'), '--engines'),
     docker: async ({ raft }) =>
       expect((await raft('--engines unix:///no/such.sock')).stderr).toContain('/no/such.sock'),
   },
   '--client-addresses': {
-    sim: ({ raft }) => expectRefused(raft('--client-addresses loopback'), '--client-addresses'),
+    sim: ({ raft }) => expectUsageError(raft('--client-addresses loopback'), '--client-addresses'),
     docker: async ({ probe }) => {
       const fields = `clients: { 'unique-ids': (node) => ({ generate: async () => node.host + (await node.get('/id')) }) }`;
       expect((await probe(fields, '--client-addresses loopback')).file('history.jsonl')).toContain('127.0.0.1n1-');
@@ -148,28 +153,28 @@ export const optionCases: Readonly<Record<string, Case>> = {
     expect(await target('--seed 2')).not.toEqual(await target('--seed 3'));
     expect(await target('--seed 2')).toEqual(await target('--seed 2 --rate 31'));
   },
-  '--bug': ofNode(`--bug lost-ack ${isolatingLeaders}`, ({ status }) => expect(status).toBe(1)),
+  '--bug': nodeOptionCase(`--bug lost-ack ${isolatingLeaders}`, ({ status }) => expect(status).toBe(1)),
   '--seeds': {
-    sim: async ({ probe }) => expect((await probe('', '--seeds 2')).json['made']).toBe(2),
+    sim: async ({ probe }) => expect((await probe('', '--seeds 2')).json['completed']).toBe(2),
     docker: async ({ probe }) => expect((await probe('', '--seeds 2')).json['runs']).toHaveLength(2),
   },
   '--keep-going': {
     sim: async ({ probe }) => {
-      expect((await probe(failing, '--seeds 12 --shrink 0 --keep-going')).json['made']).toBe(12);
-      expect((await probe(failing, '--seeds 200 --shrink 0')).json['made']).toBeLessThan(200);
+      expect((await probe(failing, '--seeds 12 --shrink 0 --keep-going')).json['completed']).toBe(12);
+      expect((await probe(failing, '--seeds 200 --shrink 0')).json['completed']).toBeLessThan(200);
     },
     docker: async ({ probe }) => expect((await probe(failing, '--seeds 2 --keep-going')).json['runs']).toHaveLength(2),
   },
   '--shrink': async ({ probe, raft, backend }) => {
-    await expectRefused(raft('--shrink 10'), '--shrink');
+    await expectUsageError(raft('--shrink 10'), '--shrink');
     if (backend === 'docker') return;
     expect((await probe(failing, '--seeds 200 --shrink 0')).json['shrunk']).toBeNull();
     expect((await probe(failing, '--seeds 2 --shrink 5')).json['shrunk']).not.toBeNull();
   },
   '--keep': {
     sim: async ({ raft }) => {
-      await expectRefused(raft('--keep'), '--keep');
-      await expectRefused(raft('--keep --seeds 2'), '--keep');
+      await expectUsageError(raft('--keep'), '--keep');
+      await expectUsageError(raft('--keep --seeds 2'), '--keep');
     },
     docker: async ({ probe }) => {
       await lockClean();
@@ -179,62 +184,63 @@ export const optionCases: Readonly<Record<string, Case>> = {
     },
   },
   '--runs-dir': async (runner) => {
-    await plain(runner);
+    await defaultRun(runner);
     expect(existsSync(join(runner.directory, 'runs/latest/results.json'))).toBe(true);
   },
-  '--json': async (runner) => expect(JSON.parse((await plain(runner)).stdout)).toMatchObject({ status: 0 }),
+  '--json': async (runner) => expect(JSON.parse((await defaultRun(runner)).stdout)).toMatchObject({ status: 0 }),
 };
 
 /** The options of the built-in node. */
 export const raftOptionCases: Readonly<Record<keyof typeof raftOptions, Case>> = {
-  'election-timeout': ofNode('--option election-timeout=1.5..2', (outcome) => {
+  'election-timeout': nodeOptionCase('--option election-timeout=1.5..2', (outcome) => {
     const waits = ['n1', 'n2', 'n3'].map((node) => {
       const events = trace(outcome, [node]);
       return (events.find(({ role }) => role === 'pre-candidate')?.time ?? Infinity) - (events[0]?.time ?? 0);
     });
     expect(Math.min(...waits)).toBeGreaterThan(1.4e9);
   }),
-  heartbeat: ofNode('--option heartbeat=10ms', async (outcome, runner) =>
-    expect(count(outcome, 'send')).toBeGreaterThan(1.5 * count(await plain(runner), 'send')),
+  heartbeat: nodeOptionCase('--option heartbeat=10ms', async (outcome, runner) =>
+    expect(count(outcome, 'send')).toBeGreaterThan(1.5 * count(await defaultRun(runner), 'send')),
   ),
-  'lease-clock-drift': ofNode('--option lease-clock-drift=0.1 --workload unique-ids', async (_, { raft }) => {
+  'lease-clock-drift': nodeOptionCase('--option lease-clock-drift=0.1 --workload unique-ids', async (_, { raft }) => {
     // A leader with a lease serves reads without a round of messages.
     const args = '--workload register --rate 200';
     const [leased, other] = [await raft(`${args} --option lease-clock-drift=0.1`), await raft(args)];
     const perOperation = (outcome: Outcome) => count(outcome, 'send') / invocations(outcome).length;
     expect(perOperation(leased)).toBeLessThan(0.85 * perOperation(other));
   }),
-  'snapshot-every': ofNode('--option snapshot-every=10', async (outcome, runner) =>
-    expect([count(outcome, 'snapshot') > 0, count(await plain(runner), 'snapshot')]).toEqual([true, 0]),
+  'snapshot-every': nodeOptionCase('--option snapshot-every=10', async (outcome, runner) =>
+    expect([count(outcome, 'snapshot') > 0, count(await defaultRun(runner), 'snapshot')]).toEqual([true, 0]),
   ),
-  limits: ofNode(
+  limits: nodeOptionCase(
     '--option limits=maxEntriesPerMessage=1 --nemesis kill:nodes=n1:at=0.2:for=1.5',
     async (outcome, { raft }) => {
       expect(new Set(batchSizes(outcome))).toEqual(new Set([1]));
-      await expectRefused(raft('--option limits=maxSessions=1,maxSessions=2'), 'maxSessions is given twice');
+      await expectUsageError(raft('--option limits=maxSessions=1,maxSessions=2'), 'maxSessions is given twice');
     },
   ),
-  application: ofNode('--option application=disk', async (outcome, runner) => {
+  application: nodeOptionCase('--option application=disk', async (outcome, runner) => {
     // Only this application opens sessions for its broadcasts.
-    const hasSessions = ({ file }: Outcome) => /"what":"[^"]*session/.test(file('nodes/n1/trace.jsonl') ?? '');
-    expect([hasSessions(outcome), hasSessions(await plain(runner))]).toEqual([true, false]);
+    const hasSessions = ({ file }: Outcome) => /"summary":"[^"]*session/.test(file('nodes/n1/trace.jsonl') ?? '');
+    expect([hasSessions(outcome), hasSessions(await defaultRun(runner))]).toEqual([true, false]);
   }),
-  padding: ofNode(`--option padding=100000 ${catchingUp}`, async (outcome, { raft }) =>
+  padding: nodeOptionCase(`--option padding=100000 ${catchingUp}`, async (outcome, { raft }) =>
     expect(Math.max(...batchSizes(outcome))).toBeLessThan(Math.max(...batchSizes(await raft(catchingUp))) / 2),
   ),
   thread: {
-    sim: ({ raft }) => expectRefused(raft('--option thread=true'), 'thread=true'),
+    sim: ({ raft }) => expectUsageError(raft('--option thread=true'), 'thread=true'),
     docker: async ({ raft }) =>
       expect((await raft('--option thread=true')).file('nodes/n1/stdout.log')).toContain('with a thread'),
   },
-  bug: ofNode(`--option bug=lost-ack ${isolatingLeaders}`, ({ status }) => expect(status).toBe(1)),
+  bug: nodeOptionCase(`--option bug=lost-ack ${isolatingLeaders}`, ({ status }) => expect(status).toBe(1)),
 };
 
 export const latencyCases: Readonly<Record<keyof Latencies, Case>> = {
-  link: ofSimulator('--latency link=10ms..11ms', (outcome) => expect(latencyMs(outcome)).toBeGreaterThan(20)),
-  sync: ofSimulator('--latency sync=30ms..31ms', (outcome) => expect(latencyMs(outcome)).toBeGreaterThan(15)),
-  read: ofSimulator(`--latency read=100ms..101ms ${catchingUp}`, async (outcome, { raft }) => {
-    const recoveredNs = (of: Outcome) => trace(of, ['n1']).findLast(({ event }) => event === 'recovered')?.time ?? 0;
+  link: simulatorOptionCase('--latency link=10ms..11ms', (outcome) => expect(latencyMs(outcome)).toBeGreaterThan(20)),
+  sync: simulatorOptionCase('--latency sync=30ms..31ms', (outcome) => expect(latencyMs(outcome)).toBeGreaterThan(15)),
+  read: simulatorOptionCase(`--latency read=100ms..101ms ${catchingUp}`, async (outcome, { raft }) => {
+    const recoveredNs = (result: Outcome) =>
+      trace(result, ['n1']).findLast(({ event }) => event === 'recovered')?.time ?? 0;
     expect(recoveredNs(outcome) - recoveredNs(await raft(catchingUp))).toBeGreaterThan(100e6);
   }),
 };

@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
-import { type Finished, run, runHere } from '../cli/command-line.ts';
+import { type CommandResult, run, runInProcess } from '../cli/command-line.ts';
 
 export type Backend = 'sim' | 'docker';
 
 /** The result of one `raft-chaos run --json`. */
-export interface Outcome extends Finished {
+export interface Outcome extends CommandResult {
   readonly json: Results & Readonly<Record<string, unknown>>;
   readonly history: () => readonly Operation[];
   /** Reads a file of the run's folder. Returns null if it is missing. */
@@ -19,21 +19,21 @@ export interface Outcome extends Finished {
 export interface Runner {
   readonly backend: Backend;
   readonly directory: string;
-  /** Runs the built-in node. Equal calls share one run. */
+  /** Runs the built-in node. Identical calls share one run. */
   raft(args: string): Promise<Outcome>;
-  /** Runs `app/probe.js`. `fields` is source code that adds to its definition or overrides it. Equal calls share one run. */
+  /** Runs `app/probe.js`. `fields` is source code that adds to its definition or overrides it. Identical calls share one run. */
   probe(fields: string, args?: string): Promise<Outcome>;
 }
 
 type Check = (runner: Runner) => Promise<void>;
 
-/** Shows that a setting has its effect or is refused, on both backends or on each in its own way. */
+/** Checks that a setting takes effect or is rejected. The check is either shared by both backends or given per backend. */
 export type Case = Check | Readonly<Record<Backend, Check>>;
 
 export const probeProgram = JSON.stringify(join(import.meta.dirname, 'app/probe.js'));
 
 /** Expects exit status 254 and a message that names the setting. */
-export async function expectRefused(outcome: Promise<Outcome>, name: string): Promise<void> {
+export async function expectUsageError(outcome: Promise<Outcome>, name: string): Promise<void> {
   const { status, stderr } = await outcome;
   expect(stderr).toContain(name);
   expect(status, stderr).toBe(254);
@@ -58,12 +58,12 @@ export function describeSettings(
 ): void {
   const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
-  const runner = runnerOf(backend, directory);
+  const runner = createRunner(backend, directory);
   for (const [title, cases] of Object.entries(tables)) {
-    describe(`${title} on the backend ${backend}`, () => {
+    describe(`${title} on the ${backend} backend`, () => {
       for (const [name, check] of Object.entries(cases)) {
-        const isWanted = quick === undefined || quick.includes(`${title} ${name}`);
-        it.runIf(isWanted)(`${name} is honoured or refused`, () =>
+        const isSelected = quick === undefined || quick.includes(`${title} ${name}`);
+        it.runIf(isSelected)(`${name} takes effect or is rejected`, () =>
           (typeof check === 'function' ? check : check[backend])(runner),
         );
       }
@@ -71,24 +71,28 @@ export function describeSettings(
   }
 }
 
-function runnerOf(backend: Backend, directory: string): Runner {
+function createRunner(backend: Backend, directory: string): Runner {
   const outcomes = new Map<string, Promise<Outcome>>();
-  const once = (args: string, fields: string | null): Promise<Outcome> => {
+  const memoized = (args: string, fields: string | null): Promise<Outcome> => {
     const key = `${args} ${fields}`;
     const outcome = outcomes.get(key) ?? execute(args, fields, `system-${outcomes.size}.mjs`);
     outcomes.set(key, outcome);
     return outcome;
   };
   const execute = async (args: string, fields: string | null, module: string): Promise<Outcome> => {
-    const given = args.split(' ').filter((arg) => arg !== '');
+    const explicit = args.split(' ').filter((arg) => arg !== '');
     const defaults = Object.entries({
-      ...{ '--backend': backend, '--seed': '1', '--nemesis': 'none', '--time-limit': '2', '--rate': '30' },
+      '--backend': backend,
+      '--seed': '1',
+      '--nemesis': 'none',
+      '--time-limit': '2',
+      '--rate': '30',
       '--runs-dir': join(directory, 'runs'),
       ...(fields === null ? { '--nodes': '3' } : { '--system': join(directory, module) }),
-    }).filter(([flag]) => !given.includes(flag) && !given.includes(`no${flag}`));
-    if (fields !== null) writeFileSync(join(directory, module), moduleOf(fields));
-    const all = ['run', ...defaults.flat(), ...given.filter((arg) => !arg.startsWith('no--')), '--json'];
-    const finished = await (backend === 'sim' ? runHere(all) : run(all));
+    }).filter(([flag]) => !explicit.includes(flag) && !explicit.includes(`no${flag}`));
+    if (fields !== null) writeFileSync(join(directory, module), systemSource(fields));
+    const argv = ['run', ...defaults.flat(), ...explicit.filter((arg) => !arg.startsWith('no--')), '--json'];
+    const finished = await (backend === 'sim' ? runInProcess(argv) : run(argv));
     const json = JSON.parse(finished.stdout);
     const file = (path: string) =>
       existsSync(join(json.folder, path)) ? readFileSync(join(json.folder, path), 'utf8') : null;
@@ -99,10 +103,15 @@ function runnerOf(backend: Backend, directory: string): Runner {
         .map((line) => JSON.parse(line));
     return { ...finished, json, file, history };
   };
-  return { backend, directory, raft: (args) => once(args, null), probe: (fields, args = '') => once(args, fields) };
+  return {
+    backend,
+    directory,
+    raft: (args) => memoized(args, null),
+    probe: (fields, args = '') => memoized(args, fields),
+  };
 }
 
-function moduleOf(fields: string): string {
+function systemSource(fields: string): string {
   return `import { defineSystem } from 'raft-chaos';
 export default defineSystem({ ...{
   name: 'probe', program: ${probeProgram}, port: 3000, nodes: 1,

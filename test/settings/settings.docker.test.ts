@@ -6,7 +6,7 @@ import { latencyCases, optionCases, raftOptionCases } from './option-cases.ts';
 import { describeSettings } from './scenario.ts';
 
 /** These share one run, so they fit into the short form. */
-const quick = ['name', 'command', 'environment', 'port', 'nodes', 'status', 'version', 'keep'];
+const quick = ['name', 'command', 'environment', 'port', 'nodes', 'status', 'version', 'keepFiles'];
 
 describe.skipIf(!(await needsDocker()))('settings', () => {
   const tables = {

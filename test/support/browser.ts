@@ -1,20 +1,21 @@
 import { type Browser, chromium, type Page } from 'playwright-core';
 
-const quiet = '--disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update';
+const quietFlags =
+  '--disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update';
 
-export interface View {
+export interface ViewOptions {
   readonly width?: number;
   readonly colorScheme?: 'light' | 'dark';
 }
 
-export interface Opened {
+export interface OpenedPage {
   readonly page: Page;
   /** Errors, console messages, and requests to other addresses. */
-  readonly troubles: string[];
+  readonly errors: string[];
 }
 
 /** A browser with a single page that all tests share, because opening a new page takes longer than most tests. */
-export class OnePage {
+export class SharedPage {
   readonly browser: Browser;
   readonly #page: Page;
 
@@ -23,28 +24,32 @@ export class OnePage {
     this.#page = page;
   }
 
-  static async launch(executablePath: string | false): Promise<OnePage> {
-    const args = ['--headless', '--no-sandbox', '--disable-sync', ...quiet.split(' ')];
+  static async launch(executablePath: string | false): Promise<SharedPage> {
+    const args = ['--headless', '--no-sandbox', '--disable-sync', ...quietFlags.split(' ')];
     const browser = await chromium.launch({ executablePath: String(executablePath), args });
-    return new OnePage(browser, await browser.newPage());
+    return new SharedPage(browser, await browser.newPage());
   }
 
   /** Opens an address, without any traces of the previous one. */
-  async open(address: string, { width = 1280, colorScheme = 'light' }: View = {}, own = address): Promise<Opened> {
+  async open(
+    address: string,
+    { width = 1280, colorScheme = 'light' }: ViewOptions = {},
+    allowedPrefix = address,
+  ): Promise<OpenedPage> {
     const page = this.#page;
     for (const event of ['console', 'pageerror', 'request'] as const) page.removeAllListeners(event);
     // Otherwise an address that only differs in its fragment would not be loaded again.
     await page.goto('about:blank');
     await page.setViewportSize({ width, height: 900 });
     await page.emulateMedia({ colorScheme });
-    const troubles: string[] = [];
-    page.on('console', (message) => troubles.push(`console: ${message.text()}`));
-    page.on('pageerror', (error) => troubles.push(`error: ${error.message}`));
+    const errors: string[] = [];
+    page.on('console', (message) => errors.push(`console: ${message.text()}`));
+    page.on('pageerror', (error) => errors.push(`error: ${error.message}`));
     page.on('request', (request) => {
-      if (!request.url().startsWith(own)) troubles.push(`request: ${request.url()}`);
+      if (!request.url().startsWith(allowedPrefix)) errors.push(`request: ${request.url()}`);
     });
     await page.goto(address);
-    return { page, troubles };
+    return { page, errors };
   }
 
   close(): Promise<void> {

@@ -14,12 +14,12 @@ export async function buildProgram(): Promise<void> {
   await run(compiler, '--build', 'examples');
 }
 
-function run(...words: readonly string[]): Promise<void> {
+function run(...args: readonly string[]): Promise<void> {
   return new Promise((resolve, reject) => {
-    execFile(process.execPath, words, { cwd: root }, (error, stdout, stderr) => {
+    execFile(process.execPath, args, { cwd: root }, (error, stdout, stderr) => {
       // The compiler's status 2 means that there are type errors, but all files were written. Another check reports the errors.
       if (error === null || error.code === 2) resolve();
-      else reject(new Error(`${words.join(' ')} failed: ${stdout || stderr}`));
+      else reject(new Error(`${args.join(' ')} failed: ${stdout || stderr}`));
     });
   });
 }

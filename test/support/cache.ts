@@ -2,7 +2,7 @@ import { Redis } from 'ioredis';
 import { redis } from '../../src/simulator/databases/redis.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 
-/** One Redis server that keeps everything. */
+/** A single Redis server that syncs every write. */
 export default defineSystem({
   name: 'cache',
   ...redis({ appendonly: 'yes', appendfsync: 'always' }),

@@ -11,13 +11,13 @@ export interface Authority {
 
 /** Creates a certificate authority with openssl. */
 export function makeAuthority(): Authority {
-  return inFolder((openssl, read) => {
+  return withTempFolder((openssl, read) => {
     const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
     openssl('req', '-x509', ...curve, '-keyout', 'key', '-out', 'certificate', '-days', '1', '-subj', '/CN=authority');
     const [authority, authorityKey] = [read('certificate'), read('key')];
     return {
       member: (name, naming = 'alternative') =>
-        inFolder((run, readMade, write) => {
+        withTempFolder((run, readOutput, write) => {
           write('authority', authority);
           write('authority-key', authorityKey);
           write('extensions', naming === 'alternative' ? `subjectAltName=DNS:${name}` : 'basicConstraints=CA:FALSE');
@@ -25,23 +25,23 @@ export function makeAuthority(): Authority {
           run('req', ...curve, '-keyout', 'key', '-out', 'request', '-subj', subject);
           const signed = ['-CA', 'authority', '-CAkey', 'authority-key', '-CAcreateserial', '-days', '1'];
           run('x509', '-req', '-in', 'request', ...signed, '-extfile', 'extensions', '-out', 'certificate');
-          return { certificate: readMade('certificate'), key: readMade('key'), authority };
+          return { certificate: readOutput('certificate'), key: readOutput('key'), authority };
         }),
     };
   });
 }
 
-function inFolder<T>(
-  make: (
-    openssl: (...words: string[]) => void,
+function withTempFolder<T>(
+  use: (
+    openssl: (...args: string[]) => void,
     read: (file: string) => string,
     write: (file: string, text: string) => void,
   ) => T,
 ): T {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-certificates-'));
   try {
-    return make(
-      (...words) => void execFileSync('openssl', words, { cwd: folder, stdio: 'pipe' }),
+    return use(
+      (...args) => void execFileSync('openssl', args, { cwd: folder, stdio: 'pipe' }),
       (file) => readFileSync(join(folder, file), 'utf8'),
       (file, text) => writeFileSync(join(folder, file), text),
     );

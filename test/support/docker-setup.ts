@@ -13,15 +13,15 @@ export default async function setup(): Promise<void> {
 
 const project = 'com.docker.compose.project';
 /** Older containers cannot belong to a running test. */
-const mostSeconds = 30 * 60;
+const maxAgeSeconds = 30 * 60;
 
 /** Removes the docker-compose projects of tests that were killed. */
 async function removeLeftovers(docker: Docker): Promise<void> {
-  const isOld = (created: number): boolean => created < Date.now() / 1000 - mostSeconds;
-  const isOfTest = (labels: Readonly<Record<string, string>> | undefined): boolean =>
+  const isOld = (created: number): boolean => created < Date.now() / 1000 - maxAgeSeconds;
+  const isTestResource = (labels: Readonly<Record<string, string>> | undefined): boolean =>
     /^test-[0-9a-f]{8}$/.test(labels?.[project] ?? '');
   for (const { Id, Created, Labels } of await docker.listContainers({ all: true }))
-    if (isOfTest(Labels) && isOld(Created)) await docker.getContainer(Id).remove({ force: true, v: true });
+    if (isTestResource(Labels) && isOld(Created)) await docker.getContainer(Id).remove({ force: true, v: true });
   for (const { Id, Created, Labels } of await docker.listNetworks())
-    if (isOfTest(Labels) && isOld(Date.parse(Created) / 1000)) await docker.getNetwork(Id).remove();
+    if (isTestResource(Labels) && isOld(Date.parse(Created) / 1000)) await docker.getNetwork(Id).remove();
 }

@@ -9,13 +9,13 @@ interface Reply {
 /** Sends an HTTP request. Unlike `fetch`, it lets tests set the `host` header. */
 export function get(url: string, headers: Record<string, string> = {}, method = 'GET'): Promise<Reply> {
   return new Promise((resolve, reject) => {
-    const asked = request(url, { headers, method }, (response) => {
+    const outgoing = request(url, { headers, method }, (response) => {
       let body = '';
       response.setEncoding('utf8').on('data', (text: string) => {
         body += text;
       });
       response.on('end', () => resolve({ status: response.statusCode ?? 0, headers: response.headers, body }));
     });
-    asked.on('error', reject).end();
+    outgoing.on('error', reject).end();
   });
 }

@@ -1,7 +1,7 @@
 import { createServer, request } from 'node:http';
 
 /**
- * A naive replicated store, as people write it at first: a node keeps values in memory, and sends each new one to the others without waiting
+ * A naive replicated store: a node keeps values in memory, and sends each new one to the others without waiting
  * for all of them.
  */
 const { NODES = '', NODE_NAME, PORT } = process.env;
@@ -10,9 +10,9 @@ const values = new Map<string, unknown>();
 
 createServer((incoming, response) => {
   const { pathname: key, searchParams } = new URL(incoming.url ?? '/', 'http://store');
-  const answer = (value: unknown) => response.end(JSON.stringify(value ?? null));
+  const respond = (value: unknown) => response.end(JSON.stringify(value ?? null));
   if (incoming.method === 'GET') {
-    answer(values.get(key));
+    respond(values.get(key));
     return;
   }
   let body = '';
@@ -25,6 +25,6 @@ createServer((incoming, response) => {
           .on('error', () => undefined)
           .end(body);
     }
-    answer('written');
+    respond('written');
   });
 }).listen(PORT);

@@ -12,7 +12,7 @@ export default defineSystem({
   port: 80,
   simulate: async ({ node, cluster, clock, server, client }) => {
     const store = new Map<string, Entry>();
-    const keep = (key: string, entry: Entry): void => {
+    const merge = (key: string, entry: Entry): void => {
       const { at, by } = store.get(key) ?? { at: 0, by: '' };
       if (entry.at > at || (entry.at === at && entry.by > by)) store.set(key, entry);
     };
@@ -30,7 +30,7 @@ export default defineSystem({
             readonly key: string;
             readonly entry?: Entry;
           };
-          keep(key, entry);
+          merge(key, entry);
           const copy = { method: 'POST', path: '/copy', body: { key, entry } } as const;
           const receivers = path === '/copy' ? [] : others;
           await Promise.all(

@@ -37,13 +37,13 @@ export function importedFiles(file: string): string[] {
 }
 
 /**
- * The given files and everything that they import, directly or indirectly. Files in `beyond` are left out, together with their own
+ * The given files and everything that they import, directly or indirectly. Files in `excluded` are left out, together with their own
  * imports.
  */
-export function reachableFrom(files: readonly string[], beyond: readonly string[] = []): string[] {
+export function reachableFrom(files: readonly string[], excluded: readonly string[] = []): string[] {
   const reached = new Set<string>();
   const visit = (file: string): void => {
-    if (reached.has(file) || beyond.includes(file)) return;
+    if (reached.has(file) || excluded.includes(file)) return;
     reached.add(file);
     for (const imported of importedFiles(file)) visit(imported);
   };

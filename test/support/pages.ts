@@ -56,13 +56,13 @@ export function between(begin: string, end: string): Listing {
 /** Those of the given names that appear anywhere on the page. */
 export function among(names: readonly string[]): Listing {
   return (page) => {
-    const words = namesIn(page).flatMap((code) => code.split(/[^\w-]+/));
-    return names.filter((name) => words.includes(name));
+    const tokens = namesIn(page).flatMap((code) => code.split(/[^\w-]+/));
+    return names.filter((name) => tokens.includes(name));
   };
 }
 
 function after(page: string, phrase: string): string {
-  const at = page.indexOf(phrase);
-  if (at < 0) throw new Error(`the page does not have ${JSON.stringify(phrase)}`);
-  return page.slice(at + phrase.length);
+  const index = page.indexOf(phrase);
+  if (index < 0) throw new Error(`the page does not have ${JSON.stringify(phrase)}`);
+  return page.slice(index + phrase.length);
 }

@@ -14,43 +14,56 @@ export interface PostgresRun extends PostgresOptions {
 }
 
 /** Runs programs beside a PostgreSQL server. Resolves to the lines that they print, without their times. */
-export async function besidePostgres(file: string, run: PostgresRun = {}): Promise<readonly string[]> {
+export async function runWithPostgres(file: string, run: PostgresRun = {}): Promise<readonly string[]> {
   const { seed = 7, timeMs = 20_000, clients = 1, ends = [], ...options } = run;
   const world = memoryWorld(seed);
   const random = seededRandom(seed);
-  const programs = Array.from({ length: clients }, (_, place) => `n${place + 1}`);
+  const programs = Array.from({ length: clients }, (_, index) => `n${index + 1}`);
   const cluster = {
-    ...{ id: 'test', seed, options: {}, nodes: programs.map((name) => ({ name, host: name })) },
+    id: 'test',
+    seed,
+    options: {},
+    nodes: programs.map((name) => ({ name, host: name })),
     dependencies: [{ name: 'db', host: 'db' }],
   };
   const lines: string[] = [];
   const exit = (node: string) => (error: Error) => void lines.push(`${node} has ended: ${error.message}`);
   const host = world.host('db');
-  let kept: { readonly value: unknown; discard(): void } | undefined;
-  const forRun = <Kept>(make: () => Kept, discard: (value: Kept) => void): Kept => {
-    const value = kept === undefined ? make() : (kept.value as Kept);
-    kept = { value, discard: () => discard(value) };
+  let cached: { readonly value: unknown; discard(): void } | undefined;
+  const runScoped = <Value>(create: () => Value, discard: (value: Value) => void): Value => {
+    const value = cached === undefined ? create() : (cached.value as Value);
+    cached = { value, discard: () => discard(value) };
     return value;
   };
   const start = (count: number): Promise<unknown> => {
     const ports = host.start();
     const { requestServer: server, requestClient: client } = ports;
     const rest = {
-      forRun,
+      runScoped,
       trace: null,
-      watch: null,
-      reached: null,
+      nodeObserver: null,
+      onRareState: null,
       onTerminate: () => undefined,
-      notTried: () => undefined,
+      warn: () => undefined,
       log: () => undefined,
     };
-    const machine = { node: 'db', start: count, cluster, random, ...ports, server, client, ...rest, exit: exit('db') };
+    const machine = {
+      node: 'db',
+      incarnation: count,
+      cluster,
+      random,
+      ...ports,
+      server,
+      client,
+      ...rest,
+      exit: exit('db'),
+    };
     return postgres(options).simulate(machine);
   };
   let starts = 1;
-  for (const [atMs, how] of ends) {
+  for (const [atMs, kind] of ends) {
     world.clock.schedule(atMs * 1e6, () => {
-      host[how]();
+      host[kind]();
       starts += 1;
       void start(starts);
     });
@@ -66,7 +79,7 @@ export async function besidePostgres(file: string, run: PostgresRun = {}): Promi
     await Promise.all([world.clock.run(timeMs * 1e6), started]);
   } finally {
     host.crash();
-    kept?.discard();
+    cached?.discard();
   }
   return lines;
 }

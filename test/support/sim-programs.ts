@@ -13,9 +13,9 @@ export interface SimRunOptions {
   /** When each program starts. By default at 0. */
   readonly startMs?: Readonly<Record<string, number>>;
   readonly environment?: Readonly<Record<string, string>>;
-  /** Whether a program ends when nothing is left that it waits for. */
+  /** Whether a program exits when its event loop is empty. */
   readonly exitsWhenIdle?: boolean;
-  /** The state of a machine's disk. */
+  /** Disk faults, by machine. */
   readonly impairments?: Readonly<Record<string, DiskFault>>;
   /** When the process of a machine is killed, or its power is cut. The program is started again at once. */
   readonly endsMs?: Readonly<Record<string, readonly [atMs: number, how: 'crash' | 'powerLoss']>>;
@@ -23,7 +23,7 @@ export interface SimRunOptions {
   readonly traced?: (line: string) => void;
 }
 
-/** A program that does not run yet, on a machine of its own. */
+/** Creates a program on its own machine, without starting it. */
 export function createSimProgram({ file }: { readonly file: string }): Program {
   const ports = memoryWorld(7).host('n1').start();
   const cluster = { nodes: [{ name: 'n1', host: 'n1' }], dependencies: [] };
@@ -56,7 +56,7 @@ export async function runSimulated(
   const trace = traced === undefined ? null : { nowNs: () => world.clock.nowNs(), append: traced };
   for (const [node, file] of Object.entries(programs)) {
     const host = world.host(node);
-    const begin = (start: number): void => {
+    const startProgram = (start: number): void => {
       const log = (line: string): void => void lines.push(`${(world.clock.nowNs() / 1e6).toFixed(3)} ${node}: ${line}`);
       const exit = (error: Error): void => {
         log(`ended: ${error.message}`);
@@ -68,14 +68,14 @@ export async function runSimulated(
       );
       void program.run();
     };
-    world.clock.schedule((startMs[node] ?? 0) * 1e6, () => begin(1));
+    world.clock.schedule((startMs[node] ?? 0) * 1e6, () => startProgram(1));
     const impairment = impairments[node];
     if (impairment !== undefined) host.disk.impair('test', impairment);
     const end = endsMs[node];
     if (end === undefined) continue;
     world.clock.schedule(end[0] * 1e6, () => {
       host[end[1]]();
-      begin(2);
+      startProgram(2);
     });
   }
   await world.clock.run(timeMs * 1e6);

@@ -1,10 +1,10 @@
-import { namedSystems } from '../../src/controller/spec/definitions.ts';
+import { builtInSystems } from '../../src/controller/spec/definitions.ts';
 import { type RunRequest, resolveSpec } from '../../src/controller/spec/resolve.ts';
 import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import type { LoadedWorkload } from '../../src/controller/spec/user-module.ts';
 import { drawSpec } from '../../src/controller/swarm/draw.ts';
 import { formatNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
-import { workloadNamed } from '../../src/workload/workloads.ts';
+import { getWorkload } from '../../src/workload/workloads.ts';
 
 /** A request in which the system may be omitted, and the workload and the nemeses may be written as on the command line. */
 export interface TestRequest extends Omit<RunRequest, 'system' | 'workload' | 'nemeses'> {
@@ -16,10 +16,10 @@ export interface TestRequest extends Omit<RunRequest, 'system' | 'workload' | 'n
 export function requestOf({ system, workload, nemeses, ...others }: TestRequest): RunRequest {
   return {
     ...others,
-    system: system ?? { module: null, definition: namedSystems[0] },
+    system: system ?? { module: null, definition: builtInSystems[0] },
     ...(typeof workload === 'object' && { workload }),
     ...(typeof workload === 'string' && {
-      workload: { module: null, definition: workloadNamed(workload), options: {} },
+      workload: { module: null, definition: getWorkload(workload), options: {} },
     }),
     ...(nemeses && { nemeses: nemeses.map(parseNemesis) }),
   };

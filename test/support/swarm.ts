@@ -11,45 +11,45 @@ import { connectEngine } from '../../src/cluster/docker/engine.ts';
 export interface TwoMachines {
   /** The addresses of the engines, in the format of DOCKER_HOST. */
   readonly addresses: readonly string[];
-  plugOut(): void;
-  plugIn(): void;
-  /** Suspends the second engine. It still accepts connections, but does not answer. */
+  disconnect(): void;
+  connect(): void;
+  /** Suspends the second engine. It still accepts connections, but does not respond. */
   pauseSecond(): void;
   resumeSecond(): void;
   /** Removes the engines and the namespaces. */
   remove(): Promise<void>;
 }
 
-const startMs = 60_000;
-const endMs = 20_000;
+const startTimeoutMs = 60_000;
+const stopTimeoutMs = 20_000;
 
 /** The folder for the machines of the test process with this id. */
 const folderOf = (pid: number) => join(tmpdir(), `raft-chaos-swarm-${pid}`);
 const machineNames = (pid: number) => [1, 2].map((number) => `rc${pid}-${number}`);
 
 export async function twoMachines(): Promise<TwoMachines> {
-  removeThoseOfTheDead();
-  const machines = machineNames(process.pid).map((name, place) => {
-    return { name, ip: `10.99.0.${place + 1}`, directory: join(folderOf(process.pid), name) };
+  removeOrphans();
+  const machines = machineNames(process.pid).map((name, index) => {
+    return { name, ip: `10.99.0.${index + 1}`, directory: join(folderOf(process.pid), name) };
   });
   const engines: ReturnType<typeof startEngine>[] = [];
   const [first, second] = machines as [(typeof machines)[0], (typeof machines)[0]];
-  const plugIn = () => {
-    inside(first.name, `ip link set eth0 up && ip route add default via ${second.ip}`);
+  const connect = () => {
+    execInNamespace(first.name, `ip link set eth0 up && ip route add default via ${second.ip}`);
   };
   const remove = async () => {
     await Promise.all(engines.map((engine) => engine.end()));
-    removeThoseOf(process.pid);
+    removeMachines(process.pid);
   };
   try {
     for (const { name } of machines) shell(`ip netns add ${name}`);
     shell(`ip link add eth0 netns ${first.name} type veth peer name eth0 netns ${second.name}`);
-    for (const { name, ip } of machines) inside(name, `ip link set lo up && ip addr add ${ip}/24 dev eth0`);
-    inside(second.name, `ip link set eth0 up && ip route add default via ${first.ip}`);
-    plugIn();
+    for (const { name, ip } of machines) execInNamespace(name, `ip link set lo up && ip addr add ${ip}/24 dev eth0`);
+    execInNamespace(second.name, `ip link set eth0 up && ip route add default via ${first.ip}`);
+    connect();
     for (const machine of machines) engines.push(startEngine(machine));
-    const manager = await answering(first);
-    const worker = await answering(second);
+    const manager = await waitForEngine(first);
+    const worker = await waitForEngine(second);
     await manager.swarmInit({ AdvertiseAddr: first.ip, ListenAddr: `${first.ip}:2377` });
     const { JoinTokens } = (await manager.swarmInspect()) as { JoinTokens: { Worker: string } };
     await worker.swarmJoin({
@@ -60,8 +60,8 @@ export async function twoMachines(): Promise<TwoMachines> {
     });
     return {
       addresses: machines.map(addressOf),
-      plugIn,
-      plugOut: () => inside(first.name, 'ip link set eth0 down'),
+      connect,
+      disconnect: () => execInNamespace(first.name, 'ip link set eth0 down'),
       pauseSecond: () => engines[1]?.signal('SIGSTOP'),
       resumeSecond: () => engines[1]?.signal('SIGCONT'),
       remove,
@@ -73,19 +73,19 @@ export async function twoMachines(): Promise<TwoMachines> {
 }
 
 /** Removes the machines of a process, including whatever is left of engines that had to be killed. */
-function removeThoseOf(pid: number): void {
+function removeMachines(pid: number): void {
   const folder = folderOf(pid);
-  for (const name of machineNames(pid)) tolerant(`ip netns pids ${name} | xargs -r kill -9; ip netns del ${name}`);
+  for (const name of machineNames(pid)) tryShell(`ip netns pids ${name} | xargs -r kill -9; ip netns del ${name}`);
   const mounts = readFileSync('/proc/mounts', 'utf8').split('\n');
   for (const mount of mounts.map((line) => line.split(' ')[1] ?? ''))
-    if (mount.startsWith(`${folder}/`)) tolerant(`umount -l '${mount}'`);
+    if (mount.startsWith(`${folder}/`)) tryShell(`umount -l '${mount}'`);
   rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 }
 
 /** Removes the machines of earlier tests that were killed. */
-function removeThoseOfTheDead(): void {
+function removeOrphans(): void {
   const pids = readdirSync(tmpdir()).flatMap((name) => /^raft-chaos-swarm-(\d+)$/.exec(name)?.[1] ?? []);
-  for (const pid of pids.map(Number)) if (pid === process.pid || !existsSync(`/proc/${pid}`)) removeThoseOf(pid);
+  for (const pid of pids.map(Number)) if (pid === process.pid || !existsSync(`/proc/${pid}`)) removeMachines(pid);
 }
 
 interface Machine {
@@ -102,8 +102,8 @@ const outputOf = ({ directory }: Machine) => join(directory, 'output');
  */
 function startEngine(machine: Machine) {
   const { name, directory } = machine;
-  const at = (file: string) => join(directory, file);
-  const options = `--data-root ${at('data')} --exec-root ${at('exec')} --pidfile ${at('pid')} -H ${addressOf(machine)}`;
+  const pathOf = (file: string) => join(directory, file);
+  const options = `--data-root ${pathOf('data')} --exec-root ${pathOf('exec')} --pidfile ${pathOf('pid')} -H ${addressOf(machine)}`;
   const hidden = ['/run/docker', '/run/containerd'].map((path) => `mkdir -p ${path} && mount -t tmpfs tmpfs ${path}`);
   const command = [...hidden, `exec dockerd ${options}`].join(' && ');
   mkdirSync(directory, { recursive: true });
@@ -117,15 +117,15 @@ function startEngine(machine: Machine) {
     signal: (signal: 'SIGSTOP' | 'SIGCONT') => void engine.kill(signal),
     end: async () => {
       engine.kill();
-      const timeout = setTimeout(() => engine.kill('SIGKILL'), endMs);
+      const timeout = setTimeout(() => engine.kill('SIGKILL'), stopTimeoutMs);
       await ended;
       clearTimeout(timeout);
     },
   };
 }
 
-async function answering(machine: Machine) {
-  for (const deadline = Date.now() + startMs; ; await new Promise((resolve) => setTimeout(resolve, 100))) {
+async function waitForEngine(machine: Machine) {
+  for (const deadline = Date.now() + startTimeoutMs; ; await new Promise((resolve) => setTimeout(resolve, 100))) {
     try {
       return (await connectEngine(addressOf(machine))).docker;
     } catch (thrown) {
@@ -140,7 +140,7 @@ function shell(command: string): void {
   execFileSync('sh', ['-c', command], { stdio: ['ignore', 'ignore', 'pipe'] });
 }
 
-function tolerant(command: string): void {
+function tryShell(command: string): void {
   try {
     shell(command);
   } catch {
@@ -148,7 +148,7 @@ function tolerant(command: string): void {
   }
 }
 
-function inside(machine: string, command: string): void {
+function execInNamespace(machine: string, command: string): void {
   execFileSync('nsenter', [`--net=/run/netns/${machine}`, 'sh', '-c', command], {
     stdio: ['ignore', 'ignore', 'pipe'],
   });

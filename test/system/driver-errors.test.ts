@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 
 const compiled = join(import.meta.dirname, '../../dist/system/driver-errors.js');
 
-/** A driver that raises errors in all the ways in which nobody can catch them, and a call that works in spite of them. */
+/** A driver that causes uncaught exceptions and unhandled rejections, and a call that succeeds despite them. */
 const script = `
   import { EventEmitter } from 'node:events';
   import { setTimeout as sleep } from 'node:timers/promises';
@@ -33,7 +33,7 @@ const script = `
   await sleep(1000);
   console.log('not reached');`;
 
-it('errors of drivers outside of calls are told and end nothing; those of our own code end the process', () => {
+it('reports uncaught driver errors without exiting, but exits on uncaught harness errors', () => {
   const { stdout, stderr, status } = spawnSync(process.execPath, ['--input-type=module', '-e', script], {
     encoding: 'utf8',
   });

@@ -18,26 +18,33 @@ import { needsDocker, needsProgram } from '../support/needs.ts';
 
 const canRun = isLong && needsProgram('python3', '--version') && needsProgram('go', 'version') && (await needsDocker());
 
-describe.runIf(canRun)('clients of etcd in TypeScript, Python and Go', () => {
+describe.runIf(canRun)('etcd clients in TypeScript, Python and Go', () => {
   beforeAll(() => {
     const cwd = join(import.meta.dirname, '../../examples/clients');
     execFileSync('go', ['build', '-o', 'etcd-client', 'etcd.go'], { cwd });
   });
 
-  it('find in the same run that registers are linearizable', async () => {
+  it('all find that registers are linearizable', async () => {
     await withDirectory(async (runsDir) => {
       const runs = [inTypeScript, inPython, inGo].map((system) =>
         runChaos({
-          ...{ system, workload: 'register', nemesis: 'partition:nodes=n1:at=1:for=5', timeLimit: '7s', seed: 5 },
-          ...{ nodes: 3, concurrency: 3, opTimeout: '5s', runsDir },
+          system,
+          workload: 'register',
+          nemesis: 'partition:nodes=n1:at=1:for=5',
+          timeLimit: '7s',
+          seed: 5,
+          nodes: 3,
+          concurrency: 3,
+          opTimeout: '5s',
+          runsDir,
         }),
       );
       for (const result of await Promise.all(runs)) result.assertValid();
     });
   });
 
-  it('find the same stale read if a node that is cut off answers by itself', async () => {
-    // TypeScript takes the types of the package and those of its sources for different ones.
+  it('all find a stale read when a partitioned node serves reads locally', async () => {
+    // TypeScript treats the package's types and those of its sources as distinct.
     const systems = [inTypeScript, inPython, inGo] as unknown as [SystemDefinition, ...SystemDefinition[]];
     const cluster = new DockerCluster(
       { runId: newRunId(), nodes: ['n1', 'n2', 'n3'], seed: 1 },
@@ -51,21 +58,21 @@ describe.runIf(canRun)('clients of etcd in TypeScript, Python and Go', () => {
       return present(client, 'etcd has registers');
     };
     const pairs = await Promise.all(
-      systems.map(async (system) => ({ alone: await open(system, 'n1'), other: await open(system, 'n2') })),
+      systems.map(async (system) => ({ isolated: await open(system, 'n1'), other: await open(system, 'n2') })),
     );
 
-    await Promise.all(pairs.map(({ alone }, key) => alone.write(`k${key}`, 1)));
+    await Promise.all(pairs.map(({ isolated }, key) => isolated.write(`k${key}`, 1)));
     const links = ['n2', 'n3'].flatMap((node) => [
       { from: 'n1', to: node },
       { from: node, to: 'n1' },
     ]);
     await cluster.partitions.cut('alone', links);
-    const verdicts = pairs.map(async ({ alone, other }, key) => {
+    const verdicts = pairs.map(async ({ isolated, other }, key) => {
       await until('a write without n1', 30_000, () => other.write(`k${key}`, 2).then(() => true));
       const history = historyOf([
         ['write', 1],
         ['write', 2],
-        ['read', await alone.read(`k${key}`)],
+        ['read', await isolated.read(`k${key}`)],
       ]);
       return checkRegister(history).anomalies.map(({ kind }) => kind);
     });
@@ -73,10 +80,10 @@ describe.runIf(canRun)('clients of etcd in TypeScript, Python and Go', () => {
   });
 });
 
-/** Operations on one register, one after the other. */
+/** Builds a sequential history of one register. */
 function historyOf(operations: readonly (readonly [f: string, value: number | null])[]): Operation[] {
-  return operations.flatMap(([f, value], place) => [
-    { index: 2 * place, type: 'invoke', process: 0, f, key: 'k', value: f === 'read' ? null : value },
-    { index: 2 * place + 1, type: 'ok', process: 0, f, key: 'k', value },
+  return operations.flatMap(([f, value], index) => [
+    { index: 2 * index, type: 'invoke', process: 0, f, key: 'k', value: f === 'read' ? null : value },
+    { index: 2 * index + 1, type: 'ok', process: 0, f, key: 'k', value },
   ]);
 }

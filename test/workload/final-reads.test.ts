@@ -12,7 +12,7 @@ import { finishWorkload } from '../../src/workload/final-reads.ts';
 const nodes = ['n1', 'n2', 'n3'];
 
 /** A cluster with a single log, which `n3` delivers late. */
-class Slow {
+class LaggingCluster {
   readonly clock = virtualClock();
   readonly history: Operation[] = [];
   readonly #log: string[] = [];
@@ -26,8 +26,8 @@ class Slow {
     return this.clock.nowNs() / 1e6;
   }
 
-  /** Returns null if the node never answers. */
-  #answer(node: string, { f, value }: Invocation): unknown {
+  /** Returns null if the node never responds. */
+  #respond(node: string, { f, value }: Invocation): unknown {
     const { lateMs, acknowledgesUntilMs } = this.#options;
     if (f === 'broadcast') {
       if (this.#nowMs > acknowledgesUntilMs) return null;
@@ -38,22 +38,22 @@ class Slow {
     return { node, boot: 1, from, messages: delivered.slice(from - 1) };
   }
 
-  /** Broadcasts ten messages, and makes the final reads one second later. */
+  /** Broadcasts ten messages, and performs the final reads one second later. */
   async run(deadlineMs: number): Promise<Operation[]> {
     const { clock } = this;
     const workload = broadcast.start({ keyPrefix: '', nodes, clock, random: seededRandom(1), options: {} });
     const record = (operation: Omit<Operation, 'index'>): void => {
       this.history.push({ index: this.history.length, time: clock.nowNs(), ...operation });
     };
-    const open = (node: string): Client => ({
+    const openClient = (node: string): Client => ({
       invoke: (invocation, done) => {
-        const value = this.#answer(node, invocation);
+        const value = this.#respond(node, invocation);
         if (value !== null) clock.setTimer(1, () => done({ type: 'ok', value }));
-        else clock.setTimer(1000, () => done({ type: 'info', error: { code: 'timeout', message: 'no answer' } }));
+        else clock.setTimer(1000, () => done({ type: 'info', error: { code: 'timeout', message: 'no response' } }));
       },
       close: () => {},
     });
-    const ports = { clock, random: seededRandom(2), record, workload, workloadRandom: seekableRandom(3), open };
+    const ports = { clock, random: seededRandom(2), record, workload, workloadRandom: seekableRandom(3), openClient };
     const clients = new Clients(ports, { nodes, rate: 1, concurrency: 6, readers: 0 });
     const deadline: Deadline = { isExpired: () => this.#nowMs > deadlineMs };
     await this.clock.drive(
@@ -68,18 +68,22 @@ class Slow {
 }
 
 test('final reads wait until a slow node has delivered everything', async () => {
-  const history = await new Slow({ lateMs: 20_000, acknowledgesUntilMs: Number.POSITIVE_INFINITY }).run(30_000);
+  const history = await new LaggingCluster({ lateMs: 20_000, acknowledgesUntilMs: Number.POSITIVE_INFINITY }).run(
+    30_000,
+  );
   expect(checkTotalOrder(history)).toMatchObject({ valid: true });
 });
 
 test('messages not delivered before the deadline are unknown, not lost', async () => {
-  const history = await new Slow({ lateMs: 60_000, acknowledgesUntilMs: Number.POSITIVE_INFINITY }).run(30_000);
+  const history = await new LaggingCluster({ lateMs: 60_000, acknowledgesUntilMs: Number.POSITIVE_INFINITY }).run(
+    30_000,
+  );
   const { valid, reason } = checkTotalOrder(history);
   expect(valid).toBe('unknown');
   expect(reason).toContain('no read shows what n3 delivered');
 });
 
-test('no message is called lost if no final broadcast succeeded', async () => {
-  const history = await new Slow({ lateMs: 60_000, acknowledgesUntilMs: 500 }).run(30_000);
+test('no message is reported as lost if no final broadcast succeeded', async () => {
+  const history = await new LaggingCluster({ lateMs: 60_000, acknowledgesUntilMs: 500 }).run(30_000);
   expect(checkTotalOrder(history).valid).toBe('unknown');
 });

@@ -2,7 +2,7 @@ import { sleep } from '../../src/base/ports/clock.ts';
 import { type Random, seekableRandom } from '../../src/base/random.ts';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
 import type { Results } from '../../src/checker/verdict.ts';
-import { checkersOf } from '../../src/controller/check/named-checkers.ts';
+import { workloadCheckers } from '../../src/controller/check/named-checkers.ts';
 import { Clients } from '../../src/controller/clients.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
 import { type VirtualClock, virtualClock } from '../../src/simulator/world/clock.ts';
@@ -13,31 +13,31 @@ import type { Workload } from '../../src/workload/workload.ts';
 const nodes = ['n1', 'n2', 'n3'];
 
 /** The environment of clients that run in memory. */
-export interface Memory {
+export interface InMemoryEnvironment {
   readonly clock: VirtualClock;
   readonly random: Random;
   /** Simulates a message, which takes up to 10 ms and is sometimes lost. */
-  travel(): Promise<void>;
+  networkDelay(): Promise<void>;
 }
 
 /**
  * Runs a workload for ten seconds with clients that keep everything in memory. Some messages are lost, so that operations with unknown
- * outcomes occur. `open` creates the client of a node.
+ * outcomes occur. `createSystem` returns a function that creates the client of a node.
  */
 export async function runInMemory<Typed extends object>(
   workload: Workload<Typed>,
   seed: number,
-  createSystem: (memory: Memory) => (node: string) => Typed,
+  createSystem: (memory: InMemoryEnvironment) => (node: string) => Typed,
 ): Promise<Results & { readonly history: readonly Operation[] }> {
   const clock = virtualClock();
   const random = seekableRandom(seed);
-  const own = random.fork('system');
+  const systemRandom = random.fork('system');
   let isLossy = true;
-  const travel = (): Promise<void> => {
-    const isLost = isLossy && own.fraction() < 0.01;
-    return sleep(clock, isLost ? 1e6 : own.integer(0, 10));
+  const networkDelay = (): Promise<void> => {
+    const isLost = isLossy && systemRandom.fraction() < 0.01;
+    return sleep(clock, isLost ? 1e6 : systemRandom.integer(0, 10));
   };
-  const openTyped = createSystem({ clock, random: own, travel });
+  const openTyped = createSystem({ clock, random: systemRandom, networkDelay });
   const workloadRandom = random.fork('workload');
   const run = workload.start({ keyPrefix: '', nodes, clock, random: workloadRandom, options: workload.options ?? {} });
   const history: Operation[] = [];
@@ -50,7 +50,7 @@ export async function runInMemory<Typed extends object>(
       record,
       workload: run,
       workloadRandom,
-      open: (node) => typedClient(workload, { clock, node, timeoutMs: 500, open: () => openTyped(node) }),
+      openClient: (node) => typedClient(workload, { clock, node, timeoutMs: 500, open: () => openTyped(node) }),
     },
     { nodes, rate: 100, concurrency: 9, readers: 0 },
   );
@@ -68,5 +68,5 @@ export async function runInMemory<Typed extends object>(
     clients.close();
   };
   await clock.drive(body());
-  return { ...analyzeHistory(history, checkersOf(workload, {})), history };
+  return { ...analyzeHistory(history, workloadCheckers(workload, {})), history };
 }

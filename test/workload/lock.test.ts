@@ -2,14 +2,14 @@ import { describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
-import { checkersOf } from '../../src/controller/check/named-checkers.ts';
+import { workloadCheckers } from '../../src/controller/check/named-checkers.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 import type { Completion, Invocation } from '../../src/system/tested-node.ts';
 import type { LockClient } from '../../src/system/typed-clients.ts';
 import { lock } from '../../src/workload/catalog/lock.ts';
 import { lockSet } from '../../src/workload/catalog/lock-set.ts';
-import { type Memory, runInMemory } from './in-memory.ts';
+import { type InMemoryEnvironment, runInMemory } from './in-memory.ts';
 
 it('clients always have locks to use, although each lock is replaced after some time', () => {
   const random = seededRandom(1);
@@ -17,26 +17,26 @@ it('clients always have locks to use, although each lock is replaced after some 
   const clock = { ...virtualClock(), nowNs: () => turn * 50e6 };
   const run = lock.start({ keyPrefix: '', nodes: ['n1'], clock, random, options: lock.options ?? {} });
   const holders = new Map<unknown, unknown>();
-  const answer = ({ f, key, value }: Invocation): Completion['type'] => {
+  const respond = ({ f, key, value }: Invocation): Completion['type'] => {
     if (random.fraction() < 0.01) return 'info';
     if (f === 'acquire' && holders.has(key)) return 'fail';
     if (f === 'acquire') holders.set(key, value);
     else holders.delete(key);
     return 'ok';
   };
-  const underWay = new Map<number, Invocation>();
+  const inFlight = new Map<number, Invocation>();
   let acquired = 0;
   for (; turn < 20_000; turn++) {
     if (turn === 15_000) acquired = 0;
     const number = random.integer(0, 4);
-    const invocation = underWay.get(number);
+    const invocation = inFlight.get(number);
     if (invocation === undefined) {
-      const next = run.next({ number, node: 'n1', busyClients: underWay.size, elapsedMs: turn, random });
-      if (typeof next === 'object') underWay.set(number, next);
+      const next = run.next({ number, node: 'n1', busyClients: inFlight.size, elapsedMs: turn, random });
+      if (typeof next === 'object') inFlight.set(number, next);
       continue;
     }
-    underWay.delete(number);
-    const type = answer(invocation);
+    inFlight.delete(number);
+    const type = respond(invocation);
     if (type === 'ok' && invocation.f === 'acquire') acquired++;
     run.completed?.(invocation, { type }, number);
   }
@@ -44,28 +44,31 @@ it('clients always have locks to use, although each lock is replaced after some 
 });
 
 /** A lock service in which clients queue for a lock. A lock is released some time after its client was closed. */
-function sessionLocks({ clock, random, travel }: Memory, hasSecondOwners: boolean): () => LockClient {
+function sessionLocks(
+  { clock, random, networkDelay }: InMemoryEnvironment,
+  hasSecondOwners: boolean,
+): () => LockClient {
   const holders = new Map<string, object>();
   return () => {
-    const session = { isOver: false };
+    const session = { isClosed: false };
     const isTaken = (name: string): boolean => holders.has(name) && !(hasSecondOwners && random.fraction() < 0.01);
     return {
       acquire: async (name) => {
-        await travel();
-        while (isTaken(name) && !session.isOver) await sleep(clock, 5);
-        if (session.isOver) throw new Error('the session is over');
+        await networkDelay();
+        while (isTaken(name) && !session.isClosed) await sleep(clock, 5);
+        if (session.isClosed) throw new Error('session closed');
         holders.set(name, session);
-        await travel();
+        await networkDelay();
         return true;
       },
       release: async (name) => {
-        await travel();
-        if (holders.get(name) !== session && !hasSecondOwners) throw new Error('another has it');
+        await networkDelay();
+        if (holders.get(name) !== session && !hasSecondOwners) throw new Error('held by another owner');
         holders.delete(name);
-        await travel();
+        await networkDelay();
       },
       close: () => {
-        session.isOver = true;
+        session.isClosed = true;
         clock.setTimer(random.integer(0, 1000), () => {
           for (const [name, holder] of holders) if (holder === session) holders.delete(name);
         });
@@ -74,11 +77,11 @@ function sessionLocks({ clock, random, travel }: Memory, hasSecondOwners: boolea
   };
 }
 
-describe.each([lock, lockSet])('locks of sessions, by the workload $name', (workload) => {
-  it('are accepted if clients are closed after lost answers', async () => {
+describe.each([lock, lockSet])('session locks in the workload $name', (workload) => {
+  it('are accepted if clients are closed after lost responses', async () => {
     const { valid, summary, history } = await runInMemory(workload, 1, (memory) => sessionLocks(memory, false));
     expect(valid, summary).toBe(true);
-    expect(history.filter(({ error }) => error?.message === 'another has it')).toEqual([]);
+    expect(history.filter(({ error }) => error?.message === 'held by another owner')).toEqual([]);
   });
 
   it('are rejected if one has two owners', async () => {
@@ -90,8 +93,8 @@ describe.each([lock, lockSet])('locks of sessions, by the workload $name', (work
   });
 });
 
-describe('a lock service is not blamed', () => {
-  /** Judges operations written as `2 acquire fail held`: the process, the call, its result and the error code. */
+describe('no anomaly is reported', () => {
+  /** Checks operations written as `2 acquire fail held`: the process, the call, its result and the error code. */
   const verdict = (...operations: readonly string[]) => {
     const history = operations.map((text, index): Operation => {
       const [process, f = '', type = 'invoke', code] = text.split(' ');
@@ -106,17 +109,17 @@ describe('a lock service is not blamed', () => {
         ...error,
       };
     });
-    return analyzeHistory(history, checkersOf(lock, {})).checkers['linearizability']?.valid;
+    return analyzeHistory(history, workloadCheckers(lock, {})).checkers['linearizability']?.valid;
   };
   const acquired = ['1 acquire', '1 acquire ok'];
   const free = [...acquired, '1 release', '1 release ok'];
 
-  it('for refusing simultaneous clients, but for refusing a single one', () => {
+  it('for refusing concurrent clients, unlike for refusing a single one', () => {
     expect(verdict(...free, '2 acquire', '3 acquire', '2 acquire fail held', '3 acquire fail held')).toBe(true);
     expect(verdict(...free, '2 acquire', '2 acquire fail held')).toBe(false);
   });
 
-  it('for refusing a client after another one got no answer', () => {
+  it('for refusing a client after another one got no response', () => {
     expect(verdict(...free, '2 acquire', '2 acquire info timeout', '3 acquire', '3 acquire fail held')).toBe(true);
   });
 

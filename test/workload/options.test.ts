@@ -9,8 +9,8 @@ import { specOf } from '../support/spec.ts';
 
 async function specWith(text: string) {
   const workload = await loadWorkload(parseOption('--workload', codeOptions.workload.type, text));
-  const given = { backend: 'sim', nodeCount: 1, nemeses: [], timeLimitMs: 500 } as const;
-  return specOf({ ...given, readers: { count: 0 }, workload }, 1);
+  const request = { backend: 'sim', nodeCount: 1, nemeses: [], timeLimitMs: 500 } as const;
+  return specOf({ ...request, readers: { count: 0 }, workload }, 1);
 }
 
 async function invocationsOf(workload: string) {
@@ -33,17 +33,17 @@ it('limits the writes of a key and the length of a transaction', async () => {
   expect(appended.slice(0, 7)).toEqual([1, 2, 3, 1, 2, 3, 1]);
 });
 
-it('replaces an independent key after so many operations', async () => {
+it('replaces an independent key after the configured number of operations', async () => {
   const keys = (await invocationsOf('set:keys=1:operations=2')).map(({ key }) => key);
   expect(keys.slice(keys.indexOf('k2')).slice(0, 5)).toEqual(['k2', 'k2', 'k3', 'k3', 'k4']);
 });
 
 it.each([
-  ['append:kyes=2', 'it has no option kyes'],
+  ['append:kyes=2', 'unknown option kyes'],
   ['append:keys', 'expected NAME=VALUE'],
-  ['append:keys=0', 'keys must be a whole number'],
-  ['append:keys=1.5', 'keys must be a whole number'],
-  ['queue:keys=2', 'it has no option keys'],
-])('refuses --workload %s', async (asked, problem) => {
-  await expect(specWith(asked)).rejects.toThrow(problem);
+  ['append:keys=0', 'keys must be an integer'],
+  ['append:keys=1.5', 'keys must be an integer'],
+  ['queue:keys=2', 'unknown option keys'],
+])('refuses --workload %s', async (argument, problem) => {
+  await expect(specWith(argument)).rejects.toThrow(problem);
 });

@@ -4,16 +4,16 @@ import { virtualClock } from '../../src/simulator/world/clock.ts';
 import type { Completion, Invocation } from '../../src/system/tested-node.ts';
 import { guardedRun } from '../../src/workload/guarded-run.ts';
 import { typedClient } from '../../src/workload/typed-client.ts';
-import { workloadNamed } from '../../src/workload/workloads.ts';
+import { getWorkload } from '../../src/workload/workloads.ts';
 
 /** Performs an operation with a client whose methods all return the same result. */
-function completionBy(workload: string, invocation: Invocation, result: unknown): Promise<Completion> {
+function invokeReturning(workload: string, invocation: Invocation, result: unknown): Promise<Completion> {
   const clock = virtualClock();
   const method = async () => result;
   const typed = Object.fromEntries(
     ['read', 'cas', 'transact', 'dequeue', 'generate', 'acquire', 'broadcast'].map((name) => [name, method]),
   );
-  const client = typedClient(workloadNamed(workload), { clock, node: 'n1', timeoutMs: 1000, open: () => typed });
+  const client = typedClient(getWorkload(workload), { clock, node: 'n1', timeoutMs: 1000, open: () => typed });
   return clock.drive(clock.promise((resolve) => client.invoke({ key: 'k1', ...invocation }, resolve)));
 }
 
@@ -22,25 +22,30 @@ const transaction = [
   ['r', 'k1', null],
 ];
 
-describe('a run ends if a client returns', () => {
+describe('a run is aborted if a client returns', () => {
   it.each([
-    ['register', { f: 'read' }, '5', 'read returned "5", but a number or null is expected'],
+    ['register', { f: 'read' }, '5', 'read returned "5", expected a number or null'],
     ['register', { f: 'read' }, Number.NaN, 'read returned NaN'],
     [
       'register',
       { f: 'read' },
       undefined,
-      'read returned undefined, but a number or null is expected; is a `return` missing?',
+      'read returned undefined, expected a number or null; is a `return` missing?',
     ],
     ['set', { f: 'read' }, undefined, 'read returned undefined'],
     ['queue', { f: 'dequeue', value: { attempt: '1' } }, undefined, 'dequeue returned undefined'],
-    ['register', { f: 'cas', value: [1, 2] }, { swapped: false }, 'cas returned {"swapped":false}, but true or false'],
-    ['set', { f: 'read' }, ['1', '2'], 'read returned ["1","2"], but a list of numbers'],
-    ['counter', { f: 'read' }, '12', 'read returned "12", but a number'],
+    [
+      'register',
+      { f: 'cas', value: [1, 2] },
+      { swapped: false },
+      'cas returned {"swapped":false}, expected true or false',
+    ],
+    ['set', { f: 'read' }, ['1', '2'], 'read returned ["1","2"], expected a list of numbers'],
+    ['counter', { f: 'read' }, '12', 'read returned "12", expected a number'],
     ['queue', { f: 'dequeue', value: { attempt: '1' } }, '7', 'dequeue returned "7"'],
-    ['bank', { f: 'read' }, { a1: '5' }, 'read returned {"a1":"5"}, but numbers by account'],
+    ['bank', { f: 'read' }, { a1: '5' }, 'read returned {"a1":"5"}, expected numbers by account'],
     ['unique-ids', { f: 'generate' }, undefined, 'generate returned undefined'],
-    ['lock', { f: 'acquire', value: 'o1' }, 'OK', 'acquire returned "OK", but true or false'],
+    ['lock', { f: 'acquire', value: 'o1' }, 'OK', 'acquire returned "OK", expected true or false'],
     ['broadcast', { f: 'broadcast', value: 'm1' }, undefined, 'broadcast returned undefined'],
     [
       'append',
@@ -51,7 +56,7 @@ describe('a run ends if a client returns', () => {
     ['append', { f: 'txn', value: transaction }, [[2]], 'transact returned [[2]]'],
     ['rw-register', { f: 'txn', value: [['r', 'k1', null]] }, [['r', 'k1', '4']], 'with a number or null'],
   ])('%s: %j with %j', async (name, invocation, result, message) => {
-    const completion = await completionBy(name, invocation, result);
+    const completion = await invokeReturning(name, invocation, result);
     expect(completion).toMatchObject({ type: 'info', error: { code: 'wrong-result' } });
     expect(completion.error?.message).toContain(message);
 
@@ -63,19 +68,19 @@ describe('a run ends if a client returns', () => {
       random: seededRandom(1),
       options: { keys: 2, operations: 100 },
     };
-    guardedRun(workloadNamed(name), context, failed).completed?.({ key: 'k1', ...invocation }, completion, 0);
+    guardedRun(getWorkload(name), context, failed).completed?.({ key: 'k1', ...invocation }, completion, 0);
     expect(failed).toHaveBeenCalledWith(expect.objectContaining({ code: 'wrong-result' }));
   });
 });
 
 it('a missing value in a transaction is read as null', async () => {
   const read = [['r', 'k1', undefined]];
-  expect(await completionBy('append', { f: 'txn', value: [['r', 'k1', null]] }, read)).toMatchObject({ type: 'ok' });
+  expect(await invokeReturning('append', { f: 'txn', value: [['r', 'k1', null]] }, read)).toMatchObject({ type: 'ok' });
 });
 
 it('no compare-and-set is tried after a client did not support it', () => {
   const random = seededRandom(1);
-  const run = workloadNamed('register').start({
+  const run = getWorkload('register').start({
     keyPrefix: '',
     nodes: ['n1'],
     clock: virtualClock(),
@@ -83,12 +88,12 @@ it('no compare-and-set is tried after a client did not support it', () => {
     options: { keys: 5, operations: 200 },
   });
   const client = { number: 0, node: 'n1', busyClients: 0, elapsedMs: 0, random };
-  const drawn = () => {
+  const generatedNames = () => {
     const operations = Array.from({ length: 200 }, () => run.next(client));
-    return new Set(operations.map((each) => (typeof each === 'string' ? each : each.f)));
+    return new Set(operations.map((next) => (typeof next === 'string' ? next : next.f)));
   };
-  expect(drawn()).toEqual(new Set(['read', 'write', 'cas']));
-  const error = { code: 'not-offered', message: 'the client has no cas' };
+  expect(generatedNames()).toEqual(new Set(['read', 'write', 'cas']));
+  const error = { code: 'not-supported', message: 'the client does not support cas' };
   run.completed?.({ f: 'cas', key: 'k1', value: [1, 2] }, { type: 'fail', error }, 0);
-  expect(drawn()).toEqual(new Set(['read', 'write']));
+  expect(generatedNames()).toEqual(new Set(['read', 'write']));
 });

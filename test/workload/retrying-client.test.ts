@@ -5,7 +5,7 @@ import { type Completion, type LoggedRequest, Refused, TestedNode } from '../../
 import { requests as workload } from '../../src/workload/requests.ts';
 import { typedClient } from '../../src/workload/typed-client.ts';
 
-/** Performs operations that each send one request per response, an HTTP status or an error code. The client calls status 429 a refusal. */
+/** Performs operations that each send one request per response, an HTTP status or an error code. The client treats status 429 as a refusal. */
 async function outcomes(...operations: readonly (readonly (number | string)[])[]): Promise<string[]> {
   const clock = virtualClock();
   const responses = operations.flat();
@@ -47,6 +47,6 @@ it.each([
   [[500, 'connection-refused'], 'info'],
   [[200, 'connection-refused'], 'info'],
   [['timeout', 429], 'info'],
-])('a client that gets %j has the outcome %s, and its next operation starts afresh', async (responses, type) => {
+])('a client that gets %j has the outcome %s, and its next operation is unaffected', async (responses, type) => {
   expect(await outcomes(responses, ['connection-refused'])).toEqual([type, 'fail']);
 });

@@ -7,10 +7,10 @@ import { register } from '../../src/workload/catalog/register.ts';
 import { type TypedClientPorts, typedClient } from '../../src/workload/typed-client.ts';
 
 const read: Invocation = { f: 'read', key: 'k1' };
-const works: RegisterClient = { read: async () => 7, write: async () => {}, cas: async () => true };
+const workingClient: RegisterClient = { read: async () => 7, write: async () => {}, cas: async () => true };
 
-/** A client of the register workload with a time limit of 1000 ms, as the controller uses it. */
-function driven(
+/** A client of the register workload with a timeout of 1000 ms, as the controller uses it. */
+function createClient(
   open: () => RegisterClient | Promise<RegisterClient>,
   clock = virtualClock(),
   ports: Partial<TypedClientPorts> = {},
@@ -21,7 +21,7 @@ function driven(
   return { client, invoke };
 }
 
-const ends: readonly (readonly [string, RegisterClient['read'], object])[] = [
+const completions: readonly (readonly [string, RegisterClient['read'], object])[] = [
   ['a result', async () => 7, { type: 'ok', value: 7 }],
   ['Refused', async () => Promise.reject(new Refused('try later', 'busy')), { type: 'fail', error: { code: 'busy' } }],
   [
@@ -36,19 +36,19 @@ const ends: readonly (readonly [string, RegisterClient['read'], object])[] = [
     },
     { type: 'info', error: { code: 'client-error' } },
   ],
-  ['no answer', () => new Promise<never>(() => {}), { type: 'info', error: { code: 'timeout' } }],
+  ['no response', () => new Promise<never>(() => {}), { type: 'info', error: { code: 'timeout' } }],
 ];
 
 describe('an operation of a typed client', () => {
-  it.each(ends)('by %s', async (_, answer, completion) => {
-    expect(await driven(() => ({ ...works, read: answer })).invoke(read)).toMatchObject(completion);
+  it.each(completions)('completes after %s', async (_, respond, completion) => {
+    expect(await createClient(() => ({ ...workingClient, read: respond })).invoke(read)).toMatchObject(completion);
   });
 
   it('fails if the client cannot be opened, and the next operation tries again', async () => {
     let attempts = 0;
-    const { invoke } = driven(async () => {
+    const { invoke } = createClient(async () => {
       if (++attempts === 1) throw new Error('connection refused');
-      return works;
+      return workingClient;
     });
     expect(await invoke(read)).toMatchObject({ type: 'fail' });
     expect(await invoke(read)).toEqual({ type: 'ok', value: 7 });
@@ -58,9 +58,9 @@ describe('an operation of a typed client', () => {
   it('fails if the client takes too long to open, and the next operation waits for the same client', async () => {
     const clock = virtualClock();
     let attempts = 0;
-    const { invoke } = driven(() => {
+    const { invoke } = createClient(() => {
       attempts++;
-      return sleep(clock, 1500).then(() => works);
+      return sleep(clock, 1500).then(() => workingClient);
     }, clock);
     expect(await invoke(read)).toMatchObject({ type: 'fail', error: { code: 'timeout' } });
     expect(await invoke(read)).toEqual({ type: 'ok', value: 7 });
@@ -69,53 +69,53 @@ describe('an operation of a typed client', () => {
 
   it('uses another client if one hangs while opening', async () => {
     let attempts = 0;
-    const { invoke } = driven(() => (++attempts === 1 ? new Promise<never>(() => {}) : works));
-    const ends = [await invoke(read), await invoke(read), await invoke(read), await invoke(read)];
-    expect(ends.map(({ type }) => type)).toEqual(['fail', 'fail', 'fail', 'ok']);
+    const { invoke } = createClient(() => (++attempts === 1 ? new Promise<never>(() => {}) : workingClient));
+    const completions = [await invoke(read), await invoke(read), await invoke(read), await invoke(read)];
+    expect(completions.map(({ type }) => type)).toEqual(['fail', 'fail', 'fail', 'ok']);
   });
 
   it('reports that nothing was sent until the client program has started', async () => {
     const clock = virtualClock();
     let starts = 0;
-    const open = () => sleep(clock, ++starts * 4500).then(() => works);
-    const { invoke } = driven(open, clock, { isStarting: () => clock.nowNs() < 4500e6 });
+    const open = () => sleep(clock, ++starts * 4500).then(() => workingClient);
+    const { invoke } = createClient(open, clock, { isStarting: () => clock.nowNs() < 4500e6 });
     for (let second = 0; second < 4; second++) {
       expect(await invoke(read)).toMatchObject({ type: 'fail', error: { code: 'not-sent' } });
     }
     expect(await invoke(read)).toEqual({ type: 'ok', value: 7 });
   });
 
-  it('has a longer time limit on a busy machine, at most twice as long', async () => {
+  it('has a longer timeout on a busy machine, at most twice as long', async () => {
     const clock = virtualClock();
-    const answersAfter = (ms: number) => ({ ...works, read: () => sleep(clock, ms).then(() => 7) });
+    const respondsAfter = (ms: number) => ({ ...workingClient, read: () => sleep(clock, ms).then(() => 7) });
     const ports = { lostMs: () => clock.nowNs() / 1e6 };
-    expect(await driven(() => answersAfter(1900), clock, ports).invoke(read)).toMatchObject({ type: 'ok' });
-    expect(await driven(() => answersAfter(2100), clock, ports).invoke(read)).toMatchObject({ type: 'info' });
+    expect(await createClient(() => respondsAfter(1900), clock, ports).invoke(read)).toMatchObject({ type: 'ok' });
+    expect(await createClient(() => respondsAfter(2100), clock, ports).invoke(read)).toMatchObject({ type: 'info' });
   });
 
-  it('completes only once, even if the answer comes after the timeout', async () => {
+  it('completes only once, even if the response arrives after the timeout', async () => {
     const clock = virtualClock();
-    const { client } = driven(() => ({ ...works, read: () => sleep(clock, 1500).then(() => 7) }), clock);
-    const ends: string[] = [];
-    client.invoke(read, ({ type }) => ends.push(type));
+    const { client } = createClient(() => ({ ...workingClient, read: () => sleep(clock, 1500).then(() => 7) }), clock);
+    const completions: string[] = [];
+    client.invoke(read, ({ type }) => completions.push(type));
     await clock.drive(sleep(clock, 3000));
-    expect(ends).toEqual(['info']);
+    expect(completions).toEqual(['info']);
   });
 });
 
 describe('a compare-and-set', () => {
   it.each([
-    ['another value', { ...works, cas: async () => false }, 'cas-mismatch'],
-    ['a client without cas', { read: works.read, write: works.write }, 'not-offered'],
-  ])('fails by %s', async (_, client, code) => {
-    const completion = await driven(() => client).invoke({ f: 'cas', key: 'k1', value: [1, 2] });
+    ['another value', { ...workingClient, cas: async () => false }, 'cas-mismatch'],
+    ['a client without cas', { read: workingClient.read, write: workingClient.write }, 'not-supported'],
+  ])('fails with %s', async (_, client, code) => {
+    const completion = await createClient(() => client).invoke({ f: 'cas', key: 'k1', value: [1, 2] });
     expect(completion).toMatchObject({ type: 'fail', error: { code } });
   });
 });
 
 it('closes the client at the end', async () => {
   let closed = 0;
-  const { invoke, client } = driven(() => ({ ...works, close: () => void closed++ }));
+  const { invoke, client } = createClient(() => ({ ...workingClient, close: () => void closed++ }));
   await invoke(read);
   client.close();
   await new Promise(setImmediate);

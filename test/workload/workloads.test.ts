@@ -30,10 +30,10 @@ import { requests } from '../../src/workload/requests.ts';
 import type { Workload } from '../../src/workload/workload.ts';
 import { workloads } from '../../src/workload/workloads.ts';
 import { isLong } from '../support/long.ts';
-import { type Memory, runInMemory } from './in-memory.ts';
+import { type InMemoryEnvironment, runInMemory } from './in-memory.ts';
 
 /** Creates a system in memory. `isFaulty` plants its bug. */
-type CreateSystem<Typed> = (memory: Memory, isFaulty: boolean) => (node: string) => Typed;
+type CreateSystem<Typed> = (memory: InMemoryEnvironment, isFaulty: boolean) => (node: string) => Typed;
 
 interface Subject<Typed extends object> {
   readonly workload: Workload<Typed>;
@@ -44,31 +44,31 @@ interface Subject<Typed extends object> {
 }
 
 /** Performs work on the server, between the arrival of the request and the response. */
-async function remotely<T>({ travel }: Memory, work: () => T | Promise<T>): Promise<T> {
-  await travel();
+async function remotely<T>({ networkDelay }: InMemoryEnvironment, work: () => T | Promise<T>): Promise<T> {
+  await networkDelay();
   const result = await work();
-  await travel();
+  await networkDelay();
   return result;
 }
 
-function entryOf<T>(map: Map<string, T>, key: string, initial: T): T {
+function getOr<T>(map: Map<string, T>, key: string, initial: T): T {
   return map.get(key) ?? initial;
 }
 
 const registers: Subject<RegisterClient> = {
   workload: register,
-  fault: 'n3 reads what was there before the last write',
+  fault: 'n3 serves stale reads',
   kinds: /^(nonlinearizable|stale-read)$/,
   createSystem: (memory, isFaulty) => {
     const values = new Map<string, number>();
-    const former = new Map<string, number | null>();
+    const previous = new Map<string, number | null>();
     const put = (key: string, value: number): void => {
-      former.set(key, entryOf<number | null>(values, key, null));
+      previous.set(key, getOr<number | null>(values, key, null));
       values.set(key, value);
     };
     return (node) => ({
       read: (key) =>
-        remotely(memory, () => entryOf<number | null>(isFaulty && node === 'n3' ? former : values, key, null)),
+        remotely(memory, () => getOr<number | null>(isFaulty && node === 'n3' ? previous : values, key, null)),
       write: (key, value) => remotely(memory, () => put(key, value)),
       cas: (key, from, to) =>
         remotely(memory, () => {
@@ -88,7 +88,7 @@ const sessionRegisters: Subject<RegisterClient> = {
 
 const messages: Subject<BroadcastClient> = {
   workload: broadcast,
-  fault: 'n2 drops a message now and then',
+  fault: 'n2 occasionally drops a message',
   kinds: /^(split-brain)$/,
   createSystem: (memory, isFaulty) => {
     const log: string[] = [];
@@ -96,7 +96,7 @@ const messages: Subject<BroadcastClient> = {
       broadcast: (message) => remotely(memory, () => log.push(message)),
       deliveries: (from) =>
         remotely(memory, () => {
-          const delivered = isFaulty && node === 'n2' ? log.filter((_, place) => place % 100 !== 50) : log;
+          const delivered = isFaulty && node === 'n2' ? log.filter((_, index) => index % 100 !== 50) : log;
           return { boot: 1, messages: delivered.slice(from - 1) };
         }),
     });
@@ -105,7 +105,7 @@ const messages: Subject<BroadcastClient> = {
 
 const resent: Subject<SessionClient> = {
   workload: sessions,
-  fault: 'a message that is sent again after its answer was lost is delivered again',
+  fault: 'a message that is retried after a lost response is delivered twice',
   kinds: /^(duplicated)$/,
   createSystem: (memory, isFaulty) => {
     const log: string[] = [];
@@ -121,7 +121,7 @@ const resent: Subject<SessionClient> = {
 
 const orders: Subject<KeyedRequestClient> = {
   workload: requests,
-  fault: 'the service repeats a request whose answer from its database was lost',
+  fault: 'the service retries a non-idempotent request',
   kinds: /^(duplicated)$/,
   createSystem: (memory, isFaulty) => {
     const log: string[] = [];
@@ -138,7 +138,7 @@ const orders: Subject<KeyedRequestClient> = {
 
 const lists: Subject<ListClient> = {
   workload: append,
-  fault: 'a transaction is carried out in two steps',
+  fault: 'a transaction is not atomic',
   kinds: /^(G1b|internal)$/,
   createSystem: (memory, isFaulty) => {
     const values = new Map<string, readonly (string | number | boolean | null)[]>();
@@ -148,10 +148,10 @@ const lists: Subject<ListClient> = {
           const done: (typeof operations)[number][] = [];
           for (const operation of operations) {
             const [f, key, value] = operation;
-            const list = entryOf(values, key, []);
+            const list = getOr(values, key, []);
             if (f === 'append') values.set(key, [...list, value]);
             done.push(f === 'append' ? operation : ['r', key, list]);
-            if (isFaulty) await memory.travel();
+            if (isFaulty) await memory.networkDelay();
           }
           return done;
         }),
@@ -160,19 +160,19 @@ const lists: Subject<ListClient> = {
 };
 
 /** Registers for transactions. The faulty version reads everything, waits, and then writes. */
-function transactions(memory: Memory, isFaulty: boolean): () => TransactionClient {
+function transactions(memory: InMemoryEnvironment, isFaulty: boolean): () => TransactionClient {
   const values = new Map<string, number>();
   return () => ({
     transact: (operations) =>
       remotely(memory, async () => {
-        const begun = new Map(values);
-        if (isFaulty) await memory.travel();
-        const seen = isFaulty ? begun : values;
+        const snapshot = new Map(values);
+        if (isFaulty) await memory.networkDelay();
+        const visible = isFaulty ? snapshot : values;
         return operations.map((operation) => {
           const [f, key, value] = operation;
-          if (f === 'r') return ['r', key, entryOf<number | null>(seen, key, null)] as const;
+          if (f === 'r') return ['r', key, getOr<number | null>(visible, key, null)] as const;
           values.set(key, value);
-          begun.set(key, value);
+          snapshot.set(key, value);
           return operation;
         });
       }),
@@ -181,7 +181,7 @@ function transactions(memory: Memory, isFaulty: boolean): () => TransactionClien
 
 const registerTransactions: Subject<TransactionClient> = {
   workload: rwRegister,
-  fault: 'transactions read from a snapshot, and nobody looks for conflicts',
+  fault: 'transactions read from a snapshot, without conflict detection',
   kinds: /^(G-single|G2-item|lost-update|G-nonadjacent)$/,
   createSystem: transactions,
 };
@@ -195,15 +195,15 @@ const forks: Subject<TransactionClient> = {
     const correct = transactions(memory, false);
     return (node) => {
       if (!isFaulty) return correct();
-      const own = entryOf(replicas, node, new Map<string, number>());
-      replicas.set(node, own);
+      const local = getOr(replicas, node, new Map<string, number>());
+      replicas.set(node, local);
       return {
         transact: (operations) =>
           remotely(memory, () =>
             operations.map((operation) => {
               const [f, key, value] = operation;
-              if (f === 'r') return ['r', key, entryOf<number | null>(own, key, null)] as const;
-              own.set(key, value);
+              if (f === 'r') return ['r', key, getOr<number | null>(local, key, null)] as const;
+              local.set(key, value);
               for (const replica of replicas.values()) memory.clock.setTimer(300, () => replica.set(key, value));
               return operation;
             }),
@@ -215,16 +215,16 @@ const forks: Subject<TransactionClient> = {
 
 const sets: Subject<SetClient> = {
   workload: set,
-  fault: 'an element that comes while the set is copied is not in the copy',
+  fault: 'concurrent adds overwrite each other',
   kinds: /^(lost)$/,
   createSystem: (memory, isFaulty) => {
     const elements = new Map<string, readonly number[]>();
     return () => ({
       add: (key, element) =>
         remotely(memory, async () => {
-          const before = entryOf(elements, key, []);
-          if (isFaulty && element % 5 === 0) await memory.travel();
-          elements.set(key, [...(isFaulty ? before : entryOf(elements, key, [])), element]);
+          const before = getOr(elements, key, []);
+          if (isFaulty && element % 5 === 0) await memory.networkDelay();
+          elements.set(key, [...(isFaulty ? before : getOr(elements, key, [])), element]);
         }),
       read: (key) => remotely(memory, () => elements.get(key) ?? null),
     });
@@ -233,18 +233,18 @@ const sets: Subject<SetClient> = {
 
 const counters: Subject<CounterClient> = {
   workload: counter,
-  fault: 'an increment is a read and a write',
+  fault: 'increments are not atomic',
   kinds: /^(out-of-bounds)$/,
   createSystem: (memory, isFaulty) => {
     const sums = new Map<string, number>();
     return () => ({
       add: (key, amount) =>
         remotely(memory, async () => {
-          const before = entryOf(sums, key, 0);
-          if (isFaulty) await memory.travel();
-          sums.set(key, (isFaulty ? before : entryOf(sums, key, 0)) + amount);
+          const before = getOr(sums, key, 0);
+          if (isFaulty) await memory.networkDelay();
+          sums.set(key, (isFaulty ? before : getOr(sums, key, 0)) + amount);
         }),
-      read: (key) => remotely(memory, () => entryOf(sums, key, 0)),
+      read: (key) => remotely(memory, () => getOr(sums, key, 0)),
     });
   },
 };
@@ -255,17 +255,17 @@ const queues: Subject<QueueClient> = {
   kinds: /^(duplicated)$/,
   createSystem: (memory, isFaulty) => {
     const elements: number[] = [];
-    const answered = new Map<string, number | null>();
+    const responses = new Map<string, number | null>();
     return () => ({
       enqueue: (element) => remotely(memory, () => elements.push(element)),
       dequeue: (attempt) =>
         remotely(memory, async () => {
-          const before = answered.get(attempt);
+          const before = responses.get(attempt);
           if (before !== undefined) return before;
           const [element = null] = elements;
-          if (isFaulty) await memory.travel();
+          if (isFaulty) await memory.networkDelay();
           if (element !== null && elements.includes(element)) elements.splice(elements.indexOf(element), 1);
-          answered.set(attempt, element);
+          responses.set(attempt, element);
           return element;
         }),
     });
@@ -274,25 +274,25 @@ const queues: Subject<QueueClient> = {
 
 const banks: Subject<BankClient> = {
   workload: bank,
-  fault: 'money is on no account while it is transferred',
+  fault: 'transfers are not atomic',
   kinds: /^(wrong-total)$/,
   createSystem: (memory, isFaulty) => {
     const balances = new Map<string, number>();
     return () => ({
       transfer: (from, to, amount) =>
         remotely(memory, async () => {
-          balances.set(from, entryOf(balances, from, 0) - amount);
-          if (isFaulty) await memory.travel();
-          balances.set(to, entryOf(balances, to, 0) + amount);
+          balances.set(from, getOr(balances, from, 0) - amount);
+          if (isFaulty) await memory.networkDelay();
+          balances.set(to, getOr(balances, to, 0) + amount);
         }),
       read: () => remotely(memory, () => Object.fromEntries(balances)),
     });
   },
 };
 
-const ownAccounts: Subject<BankClient> = {
+const existingAccounts: Subject<BankClient> = {
   workload: bank,
-  fault: 'a transfer is made again because its answer was lost',
+  fault: 'a retried transfer is applied twice',
   kinds: /^(wrong-balance)$/,
   createSystem: (memory, isFaulty) => {
     const balances = new Map([
@@ -305,9 +305,9 @@ const ownAccounts: Subject<BankClient> = {
       transfer: (from, to, amount) =>
         remotely(memory, () => {
           const moved = isFaulty && ++transfers % 20 === 0 ? 2 * amount : amount;
-          if (entryOf(balances, from, 0) < moved) throw new Refused('not enough money', 'declined');
-          balances.set(from, entryOf(balances, from, 0) - moved);
-          balances.set(to, entryOf(balances, to, 0) + moved);
+          if (getOr(balances, from, 0) < moved) throw new Refused('not enough money', 'declined');
+          balances.set(from, getOr(balances, from, 0) - moved);
+          balances.set(to, getOr(balances, to, 0) + moved);
         }),
       read: () => remotely(memory, () => Object.fromEntries(balances)),
     });
@@ -316,14 +316,14 @@ const ownAccounts: Subject<BankClient> = {
 
 const ids: Subject<IdClient> = {
   workload: uniqueIds,
-  fault: 'two nodes count from the same number on',
+  fault: 'two nodes use the same counter range',
   kinds: /^(duplicated)$/,
   createSystem: (memory, isFaulty) => {
     const last = new Map<string, number>();
     return (node) => ({
       generate: () =>
         remotely(memory, () => {
-          const next = entryOf(last, node, 0) + 1;
+          const next = getOr(last, node, 0) + 1;
           last.set(node, next);
           return isFaulty && node !== 'n1' ? next : `${node}-${next}`;
         }),
@@ -333,7 +333,7 @@ const ids: Subject<IdClient> = {
 
 const locks: Subject<LockClient> = {
   workload: lock,
-  fault: 'a client looks whether the lock is free, and takes it a moment later',
+  fault: 'acquire has a check-then-act race',
   kinds: /^(nonlinearizable)$/,
   createSystem: (memory, isFaulty) => {
     const owners = new Map<string, string>();
@@ -341,7 +341,7 @@ const locks: Subject<LockClient> = {
       acquire: (key, owner) =>
         remotely(memory, async () => {
           if (owners.has(key)) return owners.get(key) === owner;
-          if (isFaulty) await memory.travel();
+          if (isFaulty) await memory.networkDelay();
           owners.set(key, owner);
           return true;
         }),
@@ -352,7 +352,7 @@ const locks: Subject<LockClient> = {
 
 const leases: Subject<LockClient> = {
   workload: lockSet,
-  fault: 'a lock is free again after two seconds, though its owner still works',
+  fault: 'a lease expires while its owner still uses the lock',
   kinds: /^(lost-update)$/,
   createSystem: (memory, isFaulty) => {
     const owners = new Map<string, string>();
@@ -370,7 +370,7 @@ const leases: Subject<LockClient> = {
   },
 };
 
-const seeds = Array.from({ length: isLong ? 5 : 1 }, (_, place) => place + 1);
+const seeds = Array.from({ length: isLong ? 5 : 1 }, (_, index) => index + 1);
 
 const subjects = [
   registers,
@@ -385,7 +385,7 @@ const subjects = [
   counters,
   queues,
   banks,
-  ownAccounts,
+  existingAccounts,
   ids,
   locks,
   leases,
@@ -396,12 +396,12 @@ it('covers every workload', () => {
 });
 
 describe.each(subjects as readonly Subject<object>[])('$workload.name', ({ workload, fault, kinds, createSystem }) => {
-  // In the short form, test/workload/our-node.test.ts covers this.
+  // In the short form, test/workload/built-in-node.test.ts covers this.
   it.runIf(isLong).each(seeds)('accepts a correct system (seed %i)', async (seed) => {
     const results = await runInMemory(workload, seed, (memory) => createSystem(memory, false));
     expect(results.anomalies).toEqual([]);
     expect(results.valid, results.summary).toBe(true);
-    // 100 operations per second for ten seconds, minus the time in which clients wait for lost answers.
+    // 100 operations per second for ten seconds, minus the time in which clients wait for lost responses.
     expect(results.history.filter(({ type }) => type === 'invoke').length).toBeGreaterThan(900);
   });
 

@@ -1,4 +1,4 @@
-// Generates random ids, and says which node responded. `bad-` styles misbehave on n2.
+// Generates random ids, and reports which node responded. `bad-` styles misbehave on n2.
 import { randomUUID } from 'node:crypto';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { httpError, serve } from './serve.js';

@@ -1,5 +1,5 @@
 import { defineSystem } from 'raft-chaos';
 import { memory } from './memory.mjs';
 
-// The bug is the promise: memory does not survive a kill.
+// The bug is the claimed guarantee: memory does not survive a kill.
 export default defineSystem({ ...memory, name: 'forgetful', survives: ['kill'] });

@@ -7,7 +7,7 @@ export default defineSystem({
   program: '../services/ids.js',
   nodes: 3,
   files: () => ({ '/etc/ids.conf': 'id-' }),
-  failingLines: [/invariant violated/],
+  failurePatterns: [/invariant violated/],
   clients: {
     'unique-ids': (node) => ({
       async generate() {

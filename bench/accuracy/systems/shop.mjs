@@ -30,7 +30,7 @@ export const shop = {
   program: '../services/shop/server.js',
   nodes: 3,
   dependencies: { db: redis({ appendonly: 'yes', appendfsync: 'always' }) },
-  promises: ({ style }) => ({
+  guarantees: ({ style }) => ({
     ...(['ok-202', 'ok-cache', 'bad-one-stale'].includes(style) && { requests: 'eventual' }),
     ...(['ok-visibility', 'bad-pop'].includes(style) && { queue: 'at-least-once' }),
   }),

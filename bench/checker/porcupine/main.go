@@ -1,5 +1,5 @@
-// Judges a history of ours (JSON lines, as the corpus's generator writes them) with Porcupine, some times over, and prints
-// the verdict and how long each check took. Reading the file is not counted.
+// Checks a JSONL history repeatedly with Porcupine, and prints the verdict and the duration of each check.
+// Parsing is not timed.
 //
 //	go run . MODEL TIMES TIMEOUT_SECONDS FILE...
 package main
@@ -113,7 +113,7 @@ var keyValue = porcupine.Model{
 	},
 }
 
-// The values in it, as text: states must be comparable.
+// The values, encoded as a string, because states must be comparable.
 var queue = porcupine.Model{
 	PartitionEvent: byKey,
 	Hash:           hashOfText,
@@ -197,7 +197,7 @@ func read(path string) []porcupine.Event {
 			events = append(events, porcupine.Event{Kind: porcupine.ReturnEvent, Value: out, Id: id})
 		}
 	}
-	// What never returned may take effect at the end.
+	// An operation that never returned may take effect at the end.
 	for _, id := range open {
 		events = append(events, porcupine.Event{Kind: porcupine.ReturnEvent, Value: output{unknown: true}, Id: id})
 	}

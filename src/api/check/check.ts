@@ -5,8 +5,8 @@ import { shellQuote } from '../../base/escape.ts';
 import { argsOf, parseOptions } from '../../base/options.ts';
 import { checkOutput, writeOutput } from '../../base/real/folder-files.ts';
 import type { Results } from '../../checker/verdict.ts';
-import { judgeHistory } from '../../controller/check/check-history.ts';
-import type { ErrorDocument } from '../../controller/nightly/outcome.ts';
+import { checkHistory } from '../../controller/check/check-history.ts';
+import type { ErrorJson } from '../../controller/nightly/outcome.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type HistoryStream, streamHistory } from '../../history/read-file.ts';
 import { type Context, loggerOf } from '../progress.ts';
@@ -16,12 +16,12 @@ import {
   type CheckOptions,
   checkOptions,
   checkRequestOf,
-  fileMeaningOf,
   fileOptions,
   type HistoryValues,
   historyOptions,
   isFolder,
-  refuseOptions,
+  readOptionsOf,
+  rejectOptions,
 } from './options.ts';
 
 export interface CheckResult extends Results {
@@ -29,7 +29,7 @@ export interface CheckResult extends Results {
   /** Warnings about the history file. */
   readonly fileWarnings: readonly string[];
   /** Why the report could not be written. */
-  readonly error?: ErrorDocument;
+  readonly error?: ErrorJson;
 }
 
 /** Checks a stored run or a history file. Throws a UsageError if an option is invalid or the input cannot be read. */
@@ -37,8 +37,8 @@ export async function checkRunOrFile(path: string, options: CheckOptions, contex
   const values = parseOptions(checkOptions, options);
   const { report } = values;
   const isRun = isFolder(path);
-  if (isRun) refuseOptions(fileOptions, values, 'a history file');
-  else refuseOptions({ workload: checkOptions.workload }, values, 'the folder of a run');
+  if (isRun) rejectOptions(fileOptions, values, 'a history file');
+  else rejectOptions({ workload: checkOptions.workload }, values, 'the folder of a run');
   if (report !== undefined) requireReportPath(report, path);
   const warn = loggerOf(context, 'warning');
   const { results, fileWarnings, renderPage } = isRun
@@ -52,7 +52,7 @@ export async function checkRunOrFile(path: string, options: CheckOptions, contex
     return result;
   } catch (thrown) {
     const { code, message } = asChaosError(thrown, report);
-    const remedy = 'The verdict stands. Free some disk space, or name another file with --report.';
+    const remedy = 'The verdict is unaffected. Free some disk space, or pass another path to --report.';
     const error = { code, message: `the report cannot be written: ${message}`, remedy };
     return { ...result, status: mergeStatuses([exitStatus.failure, result.status]), error };
   }
@@ -75,8 +75,8 @@ function checkFile(
   const check = ({ operations, format, lineOf }: HistoryStream): CheckedHistory => {
     // Only a report needs the operations in memory. Otherwise each is checked as it is read, so the history can be arbitrarily long.
     const retained: Operation[] = [];
-    const source = hasReport ? retaining(operations, retained) : operations;
-    const results = withLines(judgeHistory(source, { ...request, format }), lineOf);
+    const source = hasReport ? retainInto(operations, retained) : operations;
+    const results = addLineNumbers(checkHistory(source, { ...request, format }), lineOf);
     const renderPage = async (): Promise<string> => {
       const { renderHistoryReport } = await import('../../report/history-page.ts');
       const command = checkCommandOf(path, values);
@@ -91,7 +91,7 @@ function checkFile(
     };
     return { results, fileWarnings, renderPage };
   };
-  return streamHistory(path, values.format ?? 'auto', onWarning, check, fileMeaningOf(values));
+  return streamHistory(path, values.format ?? 'auto', onWarning, check, readOptionsOf(values));
 }
 
 /** The command that checks `path` with these options. */
@@ -99,7 +99,7 @@ export function checkCommandOf(path: string, values: HistoryValues): string {
   return ['raft-chaos check', ...[path, ...argsOf(historyOptions, values)].map(shellQuote)].join(' ');
 }
 
-function withLines(results: Results, lineOf: (index: number) => number): Results {
+function addLineNumbers(results: Results, lineOf: (index: number) => number): Results {
   const anomalies = results.anomalies.map((anomaly) => {
     const lines = new Set(anomaly.operations.map(lineOf));
     return { ...anomaly, lines: [...lines].sort((a, b) => a - b) };
@@ -107,7 +107,7 @@ function withLines(results: Results, lineOf: (index: number) => number): Results
   return { ...results, anomalies };
 }
 
-function* retaining(operations: Iterable<Operation>, retained: Operation[]): Generator<Operation> {
+function* retainInto(operations: Iterable<Operation>, retained: Operation[]): Generator<Operation> {
   for (const operation of operations) {
     retained.push(operation);
     yield operation;
@@ -118,14 +118,14 @@ function* retaining(operations: Iterable<Operation>, retained: Operation[]): Gen
 function requireReportPath(report: string, history: string): void {
   if (existsSync(report) && realpathSync(report) === realpathSync(history)) {
     throw new UsageError('bad-option', `--report ${report} would replace the history itself`, {
-      remedy: 'Name another file for the report, such as report.html.',
+      remedy: 'Choose another path for the report, such as report.html.',
     });
   }
   try {
     checkOutput(report);
   } catch (thrown) {
     throw new UsageError('bad-option', `the report cannot be written: ${asChaosError(thrown, report).message}`, {
-      remedy: 'Name a file in a folder that exists and is writable.',
+      remedy: 'Choose a path in an existing, writable folder.',
     });
   }
 }

@@ -2,8 +2,8 @@ import { asChaosError } from '../../base/errors.ts';
 import type { ValuesOf } from '../../base/options.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
 import type { Results } from '../../checker/verdict.ts';
-import { judgeHistory } from '../../controller/check/check-history.ts';
-import { judgeRun } from '../../controller/check/check-run.ts';
+import { checkHistory } from '../../controller/check/check-history.ts';
+import { checkRun } from '../../controller/check/check-run.ts';
 import { loadWorkload } from '../../controller/spec/user-module.ts';
 import { readRunHistory, readTestRecord, runFiles, writeRunJson } from '../../controller/store/run-folder.ts';
 import { readNodeLogs } from '../../controller/store/stored-logs.ts';
@@ -28,12 +28,12 @@ export async function checkFolder(
   const test = readTestRecord(folder);
   const { operations, warnings: fileWarnings, format } = readRunHistory(folder);
   for (const warning of fileWarnings) warn(warning);
-  const isOtherCheck = Object.keys(checkerOptions).some((key) => key in request);
-  const results = isOtherCheck
-    ? judgeHistory(operations, { ...request, format, logs: readNodeLogs(folder) })
-    : judgeRun(test.options, operations, { ...request, workload: loaded?.definition });
+  const hasCheckerOverride = Object.keys(checkerOptions).some((key) => key in request);
+  const results = hasCheckerOverride
+    ? checkHistory(operations, { ...request, format, logs: readNodeLogs(folder) })
+    : checkRun(test.options, operations, { ...request, workload: loaded?.definition });
   // A run has no stored verdict if the harness died before checking it.
-  if (!isOtherCheck && resolveFile(folder, runFiles.results) === null) {
+  if (!hasCheckerOverride && resolveFile(folder, runFiles.results) === null) {
     try {
       writeRunJson(folder, runFiles.results, results);
     } catch (error) {

@@ -9,18 +9,18 @@ export function readLogPatterns(path: string): LogPattern[] {
     if (Array.isArray(patterns) && patterns.length > 0) return patterns.map(asPattern);
     throw new Error('expected a list of patterns');
   } catch (thrown) {
-    throw new UsageError('bad-patterns', asChaosError(thrown, `${path} is no file of log patterns`).message, {
-      remedy: 'It is to hold a JSON list such as [{"kind": "crash", "pattern": "^panic:", "except": "recovered"}].',
+    throw new UsageError('bad-patterns', asChaosError(thrown, `${path} is not a valid log pattern file`).message, {
+      remedy: 'Expected a JSON array such as [{"kind": "crash", "pattern": "^panic:", "except": "recovered"}].',
       cause: thrown,
     });
   }
 }
 
 function asPattern(pattern: unknown): LogPattern {
-  const { kind, pattern: text, except } = (pattern ?? {}) as Readonly<Record<string, unknown>>;
-  if (typeof kind !== 'string' || typeof text !== 'string' || !['string', 'undefined'].includes(typeof except)) {
+  const { kind, pattern: source, except } = (pattern ?? {}) as Readonly<Record<string, unknown>>;
+  if (typeof kind !== 'string' || typeof source !== 'string' || !['string', 'undefined'].includes(typeof except)) {
     throw new Error(`expected {"kind","pattern","except"}, all strings, found ${JSON.stringify(pattern)}`);
   }
-  for (const expression of [text, except]) if (typeof expression === 'string') new RegExp(expression, 'u');
-  return { kind, pattern: text, ...(typeof except === 'string' ? { except } : {}) };
+  for (const expression of [source, except]) if (typeof expression === 'string') new RegExp(expression, 'u');
+  return { kind, pattern: source, ...(typeof except === 'string' ? { except } : {}) };
 }

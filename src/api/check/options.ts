@@ -17,7 +17,7 @@ import {
   type ValuesOf,
   withDefaults,
 } from '../../base/options.ts';
-import type { JudgeRequest } from '../../controller/check/named-checkers.ts';
+import type { CheckerOptions } from '../../controller/check/named-checkers.ts';
 import { parseEdn } from '../../history/formats/edn.ts';
 import { EdnError } from '../../history/formats/edn-values.ts';
 import { historyFormats } from '../../history/formats/format.ts';
@@ -43,7 +43,7 @@ const valueType: OptionType<unknown, unknown> = {
   format: JSON.stringify,
 };
 
-/** The options that select another check than that of a stored run. */
+/** The options that override the checkers of a stored run. */
 export const checkerOptions = {
   checker: { name: 'checker', type: stringType('name'), description: 'the checker; see `raft-chaos list checkers`' },
   model: {
@@ -131,7 +131,7 @@ export const fileOptions = {
 export const historyOptions = { ...checkerOptions, ...limitOptions, ...fileOptions };
 export type HistoryValues = ValuesOf<typeof historyOptions>;
 
-/** `check` does not use the type of `run`, whose module would load the whole harness. */
+/** Duplicates the option type of `run`, because importing that would load the whole harness. */
 const workloadType: OptionType<string | Workload, string | Workload> = {
   ...stringType('file'),
   input: v.custom(() => true),
@@ -149,7 +149,7 @@ export const checkOptions = {
 export type CheckOptions = InputOf<typeof checkOptions>;
 
 /** Converts options to a request for the checkers. The format is excluded, because it may depend on the file. */
-export function checkRequestOf(values: HistoryValues): Omit<JudgeRequest, 'format'> {
+export function checkRequestOf(values: HistoryValues): Omit<CheckerOptions, 'format'> {
   const { logPatterns, ...others } = withDefaults({ ...checkerOptions, ...limitOptions }, values);
   const enabled = Object.entries(others).filter(([key, value]) => value !== false || key === 'initial');
   return {
@@ -158,7 +158,7 @@ export function checkRequestOf(values: HistoryValues): Omit<JudgeRequest, 'forma
   };
 }
 
-export function fileMeaningOf({ rename = [], partial = false, clockErrorMs = 0 }: HistoryValues): ReadOptions {
+export function readOptionsOf({ rename = [], partial = false, clockErrorMs = 0 }: HistoryValues): ReadOptions {
   const pairs = parsePairs(
     '--rename',
     rename.map((pair) => pair.replace(/\s*=\s*/, '=')),
@@ -167,7 +167,7 @@ export function fileMeaningOf({ rename = [], partial = false, clockErrorMs = 0 }
 }
 
 /** Throws a UsageError if one of the options in `table` is set, because they apply only to `subject`. */
-export function refuseOptions(table: OptionTable, values: Readonly<Record<string, unknown>>, subject: string): void {
+export function rejectOptions(table: OptionTable, values: Readonly<Record<string, unknown>>, subject: string): void {
   for (const [key, option] of Object.entries(table)) {
     if (values[key] === undefined || values[key] === (option.default ?? false)) continue;
     const flag = flagOf(option.name);
@@ -177,9 +177,9 @@ export function refuseOptions(table: OptionTable, values: Readonly<Record<string
 
 /** Whether the path is a folder, and therefore a stored run. Throws a UsageError if the path does not exist. */
 export function isFolder(path: string): boolean {
-  const found = statSync(path, { throwIfNoEntry: false });
-  if (found !== undefined) return found.isDirectory();
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (stats !== undefined) return stats.isDirectory();
   throw new UsageError('no-history', `there is no file or folder ${path}`, {
-    remedy: 'Name the folder of a run, such as runs/latest, or a history file.',
+    remedy: 'Pass the folder of a run, such as runs/latest, or a history file.',
   });
 }

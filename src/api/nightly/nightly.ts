@@ -5,25 +5,25 @@ import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { argsOf, optionNames, parseOptions, type WithDefaults, withDefaults } from '../../base/options.ts';
 import { pluralize } from '../../checker/verdict.ts';
-import { availableBackend } from '../../controller/backend.ts';
-import { expectedMs, makeRuns } from '../../controller/nightly/execute.ts';
+import { detectBackend } from '../../controller/backend.ts';
+import { estimateDurationMs, executeSchedule } from '../../controller/nightly/execute.ts';
 import {
   appendBatch,
-  createNight,
-  finishNight,
-  holdNight,
-  lastOfEach,
-  readNight,
-  type StoredNight,
-  type StoredPlan,
+  createNightly,
+  dedupeBatches,
+  findUnfinished,
+  lockNightly,
+  markFinished,
+  type NightlyManifest,
+  readNightly,
+  type StoredNightly,
   timeUsedMs,
-  unfinishedNight,
   writeBatches,
 } from '../../controller/nightly/folder.ts';
-import { checkMemory, nameOfTest, readLedger } from '../../controller/nightly/memory.ts';
 import type { BatchRecord } from '../../controller/nightly/outcome.ts';
-import { NightPlan, type PlannedTest } from '../../controller/nightly/plan.ts';
+import { checkWritable, readKnownFailures, regressionTestName } from '../../controller/nightly/past-results.ts';
 import type { KnownFailure } from '../../controller/nightly/record.ts';
+import { BatchScheduler, type TestCase } from '../../controller/nightly/scheduler.ts';
 import { optionsOfCommand } from '../../controller/spec/command.ts';
 import { type RunOptions, runOptions } from '../../controller/spec/run-options.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
@@ -32,8 +32,8 @@ import { canBeSimulated, canRunInDocker } from '../../system/definition.ts';
 import { executeBatch } from '../batch.ts';
 import { type NightlyOptions, nightlyOptions } from '../options.ts';
 import { type Context, loggerOf } from '../progress.ts';
-import { concludeNight, type NightlyResult } from './result.ts';
-import { plannedTest, testsOf } from './tests.ts';
+import { finalizeNightly, type NightlyResult } from './result.ts';
+import { createTestCase, expandTests } from './tests.ts';
 
 type NightlyValues = WithDefaults<typeof nightlyOptions>;
 
@@ -47,26 +47,27 @@ export async function runNightly(
   defaults: NightlyOptions = {},
 ): Promise<NightlyResult> {
   const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, { ...defaults, ...options }));
-  const { ledger, nightsDir, resume } = values;
+  const { knownFailures, nightlyDir, resume } = values;
   const log = loggerOf(context);
-  const known = readLedger(ledger);
-  const unfinished = resume ? unfinishedNight(nightsDir) : null;
+  const known = readKnownFailures(knownFailures);
+  const unfinished = resume ? findUnfinished(nightlyDir) : null;
   if (unfinished !== null) requireSameOptions(unfinished, options);
-  const plan = unfinished?.plan ?? (await planOf(values, options, defaults, known, context));
-  checkMemory(nightsDir, ledger);
-  const { folder } = unfinished ?? createNight(nightsDir, plan);
-  const unlock = await holdNight({ folder, plan });
+  const manifest = unfinished?.manifest ?? (await createManifest(values, options, defaults, known, context));
+  checkWritable(nightlyDir, knownFailures);
+  const { folder } = unfinished ?? createNightly(nightlyDir, manifest);
+  const unlock = await lockNightly({ folder, manifest });
   try {
     // Another process may have added results before this one got the lock.
-    const night = readNight(folder);
-    writeBatches(night);
-    if (unfinished !== null) log(`resuming a nightly run after ${pluralize(night.batches.length, 'batch', 'batches')}`);
-    else if (resume) log('no nightly run is unfinished, so this is a new one');
-    const batches = await executeBatches(night, values.parallel ?? null, context);
-    const wasStopped = context.interrupt.requested;
-    const isWhole = !wasStopped && plan.shard.count === 1;
-    const result = concludeNight({ ...night, batches }, { isWhole, wasStopped }, values, context);
-    if (!wasStopped) finishNight(night);
+    const nightly = readNightly(folder);
+    writeBatches(nightly);
+    if (unfinished !== null)
+      log(`resuming a nightly run after ${pluralize(nightly.batches.length, 'batch', 'batches')}`);
+    else if (resume) log('no nightly run to resume, starting a new one');
+    const batches = await executeBatches(nightly, values.parallel ?? null, context);
+    const wasInterrupted = context.interrupt.requested;
+    const isComplete = !wasInterrupted && manifest.shard.count === 1;
+    const result = finalizeNightly({ ...nightly, batches }, { isComplete, wasInterrupted }, values, context);
+    if (!wasInterrupted) markFinished(nightly);
     return result;
   } finally {
     unlock();
@@ -74,15 +75,15 @@ export async function runNightly(
 }
 
 /** The options that may differ when a nightly run is resumed, because they do not affect what it tests. */
-const changeable = ['resume', 'parallel', 'ledger', 'nightsDir'];
+const resumeOverridable = ['resume', 'parallel', 'knownFailures', 'nightlyDir'];
 
-function requireSameOptions({ folder, plan }: StoredNight, options: NightlyOptions): void {
-  const before: Readonly<Record<string, unknown>> = withDefaults(
+function requireSameOptions({ folder, manifest }: StoredNightly, options: NightlyOptions): void {
+  const original: Readonly<Record<string, unknown>> = withDefaults(
     nightlyOptions,
-    parseOptions(nightlyOptions, plan.options),
+    parseOptions(nightlyOptions, manifest.options),
   );
   for (const [key, value] of Object.entries(parseOptions(nightlyOptions, options))) {
-    if (changeable.includes(key) || isDeepStrictEqual(value, before[key])) continue;
+    if (resumeOverridable.includes(key) || isDeepStrictEqual(value, original[key])) continue;
     const [flag] = argsOf(nightlyOptions, { [key]: value });
     throw new UsageError('bad-option', `${folder} was started with a different ${flag}`, {
       remedy: `Omit ${flag}, or omit --resume to start a new nightly run.`,
@@ -90,23 +91,25 @@ function requireSameOptions({ folder, plan }: StoredNight, options: NightlyOptio
   }
 }
 
-async function planOf(
+async function createManifest(
   values: NightlyValues,
   options: NightlyOptions,
   defaults: NightlyOptions,
   known: readonly KnownFailure[],
   context: Context,
-): Promise<StoredPlan> {
+): Promise<NightlyManifest> {
   const startedAt = new Date().toISOString();
   const { budgetMs, shard } = values;
   const { definition: system } = await loadSystem(values.system);
   // A system that needs Docker is tested even if no engine responds. The report then shows the problem.
   const mayUseDocker = canRunInDocker(system) && values.backend !== 'sim';
-  const hasDocker =
-    !canBeSimulated(system) || (mayUseDocker && (await availableBackend(loggerOf(context))) === 'docker');
-  const shared = { defaults: runOptionsIn(defaults), overrides: runOptionsIn(options) };
-  const tests = [...(await knownTests(known, hasDocker, context)), ...(await testsOf(values.tests, shared, hasDocker))];
-  const minMs = Math.min(...tests.map(expectedMs));
+  const hasDocker = !canBeSimulated(system) || (mayUseDocker && (await detectBackend(loggerOf(context))) === 'docker');
+  const shared = { defaults: pickRunOptions(defaults), overrides: pickRunOptions(options) };
+  const tests = [
+    ...(await regressionTests(known, hasDocker, context)),
+    ...(await expandTests(values.tests, shared, hasDocker)),
+  ];
+  const minMs = Math.min(...tests.map(estimateDurationMs));
   if (budgetMs < minMs) {
     throw new UsageError('bad-option', `--budget ${budgetMs / 1000} is too short for a single run`, {
       remedy: `The shortest test needs ${Math.ceil(minMs / 1000)} s. Raise the budget, or lower --time-limit.`,
@@ -124,8 +127,8 @@ async function planOf(
     ].join(' '),
     // The default seed is today's date, so the machines of one nightly run get the same seed without coordinating.
     seed: values.seed ?? Number(startedAt.slice(0, 10).replaceAll('-', '')),
-    runsOfTest: values.seeds ?? null,
-    missingParts: [],
+    runsPerTest: values.seeds ?? null,
+    missingShards: [],
     shard,
     budgetMs,
     tests,
@@ -134,7 +137,7 @@ async function planOf(
 }
 
 /** The options that the tests share. The seed is not one of them: each batch gets its own. */
-function runOptionsIn(options: NightlyOptions): RunOptions {
+function pickRunOptions(options: NightlyOptions): RunOptions {
   const names = optionNames(runOptions).filter((name) => name !== 'seed');
   return Object.fromEntries(
     Object.entries(options).filter(([name, value]) => names.includes(name) && value !== undefined),
@@ -142,15 +145,18 @@ function runOptionsIn(options: NightlyOptions): RunOptions {
 }
 
 /** Returns a test for each known failure, which repeats the run that failed. */
-async function knownTests(
+async function regressionTests(
   known: readonly KnownFailure[],
   hasDocker: boolean,
   context: Context,
-): Promise<readonly PlannedTest[]> {
-  const tests: PlannedTest[] = [];
+): Promise<readonly TestCase[]> {
+  const tests: TestCase[] = [];
   for (const failure of known) {
     try {
-      tests.push({ ...(await plannedTest(optionsOfCommand(failure.command), hasDocker)), name: nameOfTest(failure) });
+      tests.push({
+        ...(await createTestCase(optionsOfCommand(failure.command), hasDocker)),
+        name: regressionTestName(failure),
+      });
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
       const message = `the known failure "${failure.fingerprint}" cannot be retried: ${error.message}`;
@@ -162,30 +168,30 @@ async function knownTests(
 
 /** Executes the remaining runs, and resolves to all batches. If one cannot be stored, waits for the runs in progress and then rejects. */
 async function executeBatches(
-  night: StoredNight,
+  nightly: StoredNightly,
   parallel: number | null,
   { interrupt, emit }: Context,
 ): Promise<readonly BatchRecord[]> {
-  const { tests, seed, runsOfTest, shard, budgetMs } = night.plan;
-  const plan = new NightPlan(tests, seed, runsOfTest ?? Number.POSITIVE_INFINITY, shard);
-  const batches = [...night.batches];
-  for (const batch of batches) if (!batch.wasCutShort) plan.ended(batch);
+  const { tests, seed, runsPerTest, shard, budgetMs } = nightly.manifest;
+  const scheduler = new BatchScheduler(tests, seed, runsPerTest ?? Number.POSITIVE_INFINITY, shard);
+  const batches = [...nightly.batches];
+  for (const batch of batches) if (!batch.wasInterrupted) scheduler.recordResult(batch);
   const deadlineMs = Date.now() + budgetMs - timeUsedMs(batches);
   let failure: unknown = null;
   const until = new Date(deadlineMs).toLocaleTimeString();
-  emit({ type: 'log', message: `${pluralize(tests.length, 'test')} until ${until}: ${night.folder}` });
-  await makeRuns({
-    plan,
-    nightFolder: night.folder,
+  emit({ type: 'log', message: `${pluralize(tests.length, 'test')} until ${until}: ${nightly.folder}` });
+  await executeSchedule({
+    scheduler,
+    folder: nightly.folder,
     deadlineMs,
     parallel,
     interrupt,
-    execute: (options, limitMs) => executeBatch(options, { interrupt, limitMs }),
-    ended: (batch) => {
+    execute: (options, timeoutMs) => executeBatch(options, { interrupt, timeoutMs }),
+    onBatch: (batch) => {
       emit({ type: 'batch', batch });
       batches.push(batch);
       try {
-        appendBatch(night.folder, batch);
+        appendBatch(nightly.folder, batch);
       } catch (thrown) {
         failure ??= thrown;
         interrupt.request();
@@ -193,7 +199,7 @@ async function executeBatches(
     },
   });
   if (failure !== null) throw failure;
-  return lastOfEach(batches);
+  return dedupeBatches(batches);
 }
 
 function currentCommit(): string | null {

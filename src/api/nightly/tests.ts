@@ -1,16 +1,16 @@
 import { UsageError } from '../../base/errors.ts';
 import { flagOf, formatPairs, parseOption, parseOptions } from '../../base/options.ts';
 import { isRecord } from '../../base/value-checks.ts';
-import type { PlannedTest } from '../../controller/nightly/plan.ts';
+import type { TestCase } from '../../controller/nightly/scheduler.ts';
 import { hasInlineCode } from '../../controller/spec/command.ts';
-import { faultsOfNightly } from '../../controller/spec/default-faults.ts';
-import { planCount } from '../../controller/spec/plans.ts';
-import { hasPlan, resolveSpec, resolveSystemOptions, systemOverrides } from '../../controller/spec/resolve.ts';
+import { nightlyFaults } from '../../controller/spec/default-faults.ts';
+import { profileCount } from '../../controller/spec/profiles.ts';
+import { resolveSpec, resolveSystemOptions, systemOverrides, usesProfile } from '../../controller/spec/resolve.ts';
 import { type RunOptions, runOptions, systemOptionsType } from '../../controller/spec/run-options.ts';
 import { drawSpec } from '../../controller/swarm/draw.ts';
 import { formatNemeses, formatNemesis } from '../../nemesis/spec.ts';
 import { canBeSimulated } from '../../system/definition.ts';
-import { workloadsOf } from '../../workload/workloads.ts';
+import { supportedWorkloads } from '../../workload/workloads.ts';
 import type { Matrix } from '../options.ts';
 import { loadRequest, possibleBackends } from '../run.ts';
 
@@ -21,11 +21,11 @@ export interface SharedOptions {
 }
 
 /** Returns the tests of a nightly run. Throws a UsageError if any is invalid. */
-export async function testsOf(matrices: readonly Matrix[] | undefined, shared: SharedOptions, hasDocker: boolean) {
-  const tests = new Map<string, PlannedTest>();
+export async function expandTests(matrices: readonly Matrix[] | undefined, shared: SharedOptions, hasDocker: boolean) {
+  const tests = new Map<string, TestCase>();
   for (const matrix of matrices ?? (await defaultTests({ ...shared.defaults, ...shared.overrides }, hasDocker))) {
-    for (const options of combinations(matrix, shared)) {
-      const test = await plannedTest(options, hasDocker);
+    for (const options of expandMatrix(matrix, shared)) {
+      const test = await createTestCase(options, hasDocker);
       // Overrides can make two tests identical.
       tests.set(test.name, test);
     }
@@ -38,9 +38,12 @@ async function defaultTests(shared: RunOptions, hasDocker: boolean): Promise<rea
   const request = await loadRequest(parseOptions(runOptions, shared));
   const system = request.system.definition;
   const options = resolveSystemOptions(request.system, systemOverrides({ ...request, backend: 'docker' }).overrides);
-  const faults = faultsOfNightly({ system, options, nodeCount: request.nodeCount ?? system.nodes ?? 5 });
+  const faults = nightlyFaults({ system, options, nodeCount: request.nodeCount ?? system.nodes ?? 5 });
   const all: readonly Matrix[] = [
-    { backend: 'docker', workload: request.workload ? [shared.workload] : workloadsOf(system).map(({ name }) => name) },
+    {
+      backend: 'docker',
+      workload: request.workload ? [shared.workload] : supportedWorkloads(system).map(({ name }) => name),
+    },
     ...(faults.length === 0 ? [] : [{ backend: 'docker', nemesis: faults.map(formatNemesis) } as const]),
     { backend: 'sim' },
     ...(system.tuning?.nightlyTests?.(options) ?? []),
@@ -50,12 +53,12 @@ async function defaultTests(shared: RunOptions, hasDocker: boolean): Promise<rea
 }
 
 /** Expands a matrix into the options of each combination. For example, `{ nodes: [3, 5] }` yields two. */
-function combinations(matrix: Matrix, { defaults, overrides }: SharedOptions): readonly RunOptions[] {
+function expandMatrix(matrix: Matrix, { defaults, overrides }: SharedOptions): readonly RunOptions[] {
   let all: readonly RunOptions[] = [{}];
   for (const [name, setting] of Object.entries(matrix)) {
     const values: readonly unknown[] = Array.isArray(setting) ? setting : [setting];
     if (values.length === 0) {
-      const remedy = `Give at least one value, or omit ${name}.`;
+      const remedy = `Specify at least one value, or omit ${name}.`;
       throw new UsageError('bad-test', `a nightly test has an empty list for ${name}`, { remedy });
     }
     all = all.flatMap((options) => values.map((value) => ({ ...options, [name]: value })));
@@ -70,27 +73,27 @@ function combinations(matrix: Matrix, { defaults, overrides }: SharedOptions): r
 }
 
 /** Validates the options of a test, and names it. Throws a UsageError if they are invalid. */
-export async function plannedTest(options: RunOptions, hasDocker: boolean): Promise<PlannedTest> {
+export async function createTestCase(options: RunOptions, hasDocker: boolean): Promise<TestCase> {
   const values = parseOptions(runOptions, options);
   const loaded = await loadRequest(values);
   const { seed } = values;
-  const specOf = (backend: 'docker' | 'sim', eachSeed = seed ?? 0) =>
-    (backend === 'sim' && seed === undefined ? drawSpec : resolveSpec)({ ...loaded, backend }, eachSeed);
+  const specOf = (backend: 'docker' | 'sim', runSeed = seed ?? 0) =>
+    (backend === 'sim' && seed === undefined ? drawSpec : resolveSpec)({ ...loaded, backend }, runSeed);
   const backends = possibleBackends(values.backend, specOf);
   const backend = hasDocker && backends.includes('docker') ? 'docker' : backends[0];
   const spec = specOf(backend);
   if (hasInlineCode(spec)) {
-    const remedy = 'Put the definition into a module, and give its path.';
-    throw new UsageError('bad-test', 'a nightly run cannot send inline definitions to its processes', { remedy });
+    const remedy = 'Move the definition to a module and pass its path.';
+    throw new UsageError('bad-test', 'nightly runs do not support inline definitions', { remedy });
   }
   const isSwarm = backend === 'sim' && seed === undefined;
-  const hasPlans = hasPlan({ ...loaded, backend }) && seed === undefined;
-  const specs = hasPlans ? Array.from({ length: planCount }, (_, each) => specOf(backend, each)) : [spec];
+  const hasProfiles = usesProfile({ ...loaded, backend }) && seed === undefined;
+  const specs = hasProfiles ? Array.from({ length: profileCount }, (_, index) => specOf(backend, index)) : [spec];
   const test = {
     backend,
     system: spec.system.name,
     workload: isSwarm && loaded.workload === undefined && spec.bug === null ? null : spec.workload.name,
-    nemesis: (isSwarm && loaded.nemeses === undefined) || hasPlans ? null : formatNemeses(spec.nemeses),
+    nemesis: (isSwarm && loaded.nemeses === undefined) || hasProfiles ? null : formatNemeses(spec.nemeses),
     nodes: isSwarm && loaded.nodeCount === undefined ? null : spec.nodes.length,
     bug: spec.bug,
   };
@@ -103,10 +106,10 @@ export async function plannedTest(options: RunOptions, hasDocker: boolean): Prom
   };
 }
 
-type NamedPart = 'backend' | 'system' | 'workload' | 'nemesis' | 'nodes' | 'bug';
+type NameField = 'backend' | 'system' | 'workload' | 'nemesis' | 'nodes' | 'bug';
 
 /** Returns a unique name for a test, such as `redis register, 3 nodes, partition,kill, rate 500`. */
-function nameOf(test: Pick<PlannedTest, NamedPart>, options: RunOptions): string {
+function nameOf(test: Pick<TestCase, NameField>, options: RunOptions): string {
   const { backend, system, workload, nemesis, nodes, bug } = test;
   const others = Object.entries(options).flatMap(([name, value]) => {
     if (name in test || value === undefined) return [];

@@ -2,7 +2,7 @@ import { basename, join } from 'node:path';
 import { writeError } from '../../base/errors.ts';
 import { listDirectory, writeOutput } from '../../base/real/folder-files.ts';
 import { pluralize, type Results } from '../../checker/verdict.ts';
-import { type SmallerHistory, smallerHistory } from '../../controller/shrink/smaller-history.ts';
+import { minimizeHistory, type ShrunkHistory } from '../../controller/shrink/minimize-history.ts';
 import {
   makeDirectories,
   runFiles,
@@ -24,7 +24,7 @@ interface HistoryShrinkRequest {
   readonly operations: readonly Operation[];
   readonly check: (history: readonly Operation[]) => Results;
   /** Returns the command that checks the shrunk history at `path` in the same way as the original. */
-  readonly commandOf: (path: string, small: SmallerHistory) => string;
+  readonly commandOf: (path: string, shrunk: ShrunkHistory) => string;
   readonly budgetMs: number;
 }
 
@@ -47,56 +47,56 @@ export async function shrinkHistory(
   const from = clientPairs(operations).length;
   emit({ type: 'log', message: `shrinking a history of ${pluralize(from, 'operation')}` });
   let isMinimal = true;
-  const small = await smallerHistory(operations, check, () => {
+  const shrunk = await minimizeHistory(operations, check, () => {
     isMinimal &&= !interrupt.requested && performance.now() <= endMs;
     return !isMinimal;
   });
-  if (small === null || small.count === from) {
+  if (shrunk === null || shrunk.count === from) {
     const reason = isMinimal ? 'the anomaly needs every operation of the history' : 'no smaller history was found';
     return { status: exitStatus.unknown, from, isMinimal, to: null, reason };
   }
-  const { results } = small;
-  const { checked, history, report, write } = test === null ? besideFile(path) : insideRun(path, test, results);
-  const command = request.commandOf(checked, small);
-  write(history, small.operations.map(formatOperation));
+  const { results } = shrunk;
+  const { checkPath, history, report, write } = test === null ? fileOutput(path) : runOutput(path, test, results);
+  const command = request.commandOf(checkPath, shrunk);
+  write(history, shrunk.operations.map(formatOperation));
   const page = {
     name: basename(history),
     format: 'jsonl',
     command,
     warnings: [],
     results,
-    operations: small.operations,
+    operations: shrunk.operations,
   };
   write(report, [renderHistoryReport(page)]);
-  return { status: exitStatus.invalid, from, isMinimal, to: small.count, history, report, command, ...results };
+  return { status: exitStatus.invalid, from, isMinimal, to: shrunk.count, history, report, command, ...results };
 }
 
 /** The output paths for a shrunk history and its report. */
 interface Output {
-  /** The path to pass to `raft-chaos check` to judge the shrunk history. */
-  readonly checked: string;
+  /** The path to pass to `raft-chaos check` to check the shrunk history. */
+  readonly checkPath: string;
   readonly history: string;
   readonly report: string;
-  write(path: string, pieces: readonly string[]): void;
+  write(path: string, chunks: readonly string[]): void;
 }
 
-function besideFile(path: string): Output {
+function fileOutput(path: string): Output {
   const stem = path.replace(/(\.\w+)?$/, '-smallest');
   const history = `${stem}.jsonl`;
-  const write = (file: string, pieces: readonly string[]): void => {
+  const write = (file: string, chunks: readonly string[]): void => {
     try {
-      writeOutput(file, pieces);
+      writeOutput(file, chunks);
     } catch (thrown) {
       throw writeError(thrown, file, null);
     }
   };
-  return { checked: history, history, report: `${stem}.html`, write };
+  return { checkPath: history, history, report: `${stem}.html`, write };
 }
 
 /** Creates a run folder for the shrunk history inside the original run's folder, so that `raft-chaos check` uses the same checkers for both. */
-function insideRun(folder: string, test: TestRecord, results: Results): Output {
+function runOutput(folder: string, test: TestRecord, results: Results): Output {
   const smallest = join(folder, 'smallest');
-  // Called only as a safety check: `namesIn` throws if the `smallest` subfolder is a symlink. The run folder may be untrusted, and a symlink could
+  // A safety check: `listDirectory` throws if the `smallest` subfolder is a symlink. The run folder may be untrusted, and a symlink could
   // redirect the writes below to any location.
   listDirectory(folder, 'smallest');
   makeDirectories(smallest);
@@ -105,9 +105,9 @@ function insideRun(folder: string, test: TestRecord, results: Results): Output {
   writeRunJson(smallest, runFiles.test, record);
   writeRunJson(smallest, runFiles.results, results);
   return {
-    checked: smallest,
+    checkPath: smallest,
     history: join(smallest, runFiles.history),
     report: join(smallest, runFiles.report),
-    write: (path, pieces) => writeRunFile(smallest, basename(path), pieces.join('')),
+    write: (path, chunks) => writeRunFile(smallest, basename(path), chunks.join('')),
   };
 }

@@ -3,8 +3,8 @@ import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { parseOptions, type WithDefaults, withDefaults } from '../../base/options.ts';
 import type { Results } from '../../checker/verdict.ts';
-import { judgeHistory } from '../../controller/check/check-history.ts';
-import { judgeRun } from '../../controller/check/check-run.ts';
+import { checkHistory } from '../../controller/check/check-history.ts';
+import { checkRun } from '../../controller/check/check-run.ts';
 import { formatSemantics, semanticsOf } from '../../controller/check/named-checkers.ts';
 import { workloadOf } from '../../controller/spec/definitions.ts';
 import { loadWorkload } from '../../controller/spec/user-module.ts';
@@ -16,19 +16,19 @@ import { checkCommandOf } from '../check/check.ts';
 import {
   checkerOptions,
   checkRequestOf,
-  fileMeaningOf,
   fileOptions,
   limitOptions,
-  refuseOptions,
+  readOptionsOf,
+  rejectOptions,
 } from '../check/options.ts';
 import { type ShrinkOptions, shrinkOptions } from '../options.ts';
 import { type Context, loggerOf } from '../progress.ts';
-import { loadStoredCode, stablePath } from '../stored-code.ts';
+import { loadStoredCode, resolveSymlinks } from '../stored-code.ts';
 import { type HistoryShrinkResult, shrinkHistory } from './history.ts';
 import { type RunShrinkResult, shrinkRun } from './run.ts';
 
-/** `of` is the path of the original. A simulated run is shrunk to a smaller run, anything else to a part of its history. */
-export type ShrinkResult = { readonly of: string } & (RunShrinkResult | HistoryShrinkResult);
+/** `original` is the path of the input. A simulated run is shrunk to a smaller run, anything else to a part of its history. */
+export type ShrinkResult = { readonly original: string } & (RunShrinkResult | HistoryShrinkResult);
 
 type ShrinkValues = WithDefaults<typeof shrinkOptions>;
 
@@ -36,29 +36,29 @@ type ShrinkValues = WithDefaults<typeof shrinkOptions>;
 export async function shrinkPath(path: string, options: ShrinkOptions, context: Context): Promise<ShrinkResult> {
   const values = withDefaults(shrinkOptions, parseOptions(shrinkOptions, options));
   const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
-  const of = stablePath(path);
-  return { of, ...(await (isFile ? shrinkFile : shrinkFolder)(of, values, context)) };
+  const original = resolveSymlinks(path);
+  return { original, ...(await (isFile ? shrinkFile : shrinkFolder)(original, values, context)) };
 }
 
 async function shrinkFile(path: string, values: ShrinkValues, context: Context): Promise<HistoryShrinkResult> {
   const request = checkRequestOf(values);
-  const { operations, warnings, format } = readHistory(path, values.format, fileMeaningOf(values));
+  const { operations, warnings, format } = readHistory(path, values.format, readOptionsOf(values));
   warnings.forEach(loggerOf(context, 'warning'));
-  const check = (history: readonly Operation[]): Results => judgeHistory(history, { ...request, format });
+  const check = (history: readonly Operation[]): Results => checkHistory(history, { ...request, format });
   requireInvalid(path, check(operations));
   // The shrunk history is written as JSON lines, whose defaults may differ from those of the original format.
   const { nilRead, failedCas } = formatSemantics[format];
   const plain = withDefaults({ ...checkerOptions, ...limitOptions }, values);
-  const carried = {
+  const inherited = {
     ...(nilRead !== formatSemantics.jsonl.nilRead && { nilRead }),
     ...(failedCas !== formatSemantics.jsonl.failedCas && { failedCas }),
     ...plain,
   };
-  const commandOf = (output: string, small: { operations: readonly Operation[]; results: Results }): string => {
+  const commandOf = (output: string, shrunk: { operations: readonly Operation[]; results: Results }): string => {
     const semantics = semanticsOf({ ...request, format });
-    const { summary } = judgeHistory(small.operations, { ...request, ...semantics, format: 'jsonl' });
+    const { summary } = checkHistory(shrunk.operations, { ...request, ...semantics, format: 'jsonl' });
     // The carried options would also override a model's own conventions, which can change the verdict.
-    return checkCommandOf(output, summary === small.results.summary ? carried : plain);
+    return checkCommandOf(output, summary === shrunk.results.summary ? inherited : plain);
   };
   return shrinkHistory({ path, test: null, operations, check, commandOf, budgetMs: values.budgetMs }, context);
 }
@@ -73,20 +73,20 @@ async function shrinkFolder(
   const { test, results } = readOriginal(folder, { workload: loaded?.definition });
   const workload = workloadOf(test.options, { workload: loaded?.definition });
   requireInvalid(folder, results);
-  refuseOptions({ ...checkerOptions, ...fileOptions }, values, 'a history file');
+  rejectOptions({ ...checkerOptions, ...fileOptions }, values, 'a history file');
   const { operations } = readRunHistory(folder);
   if (test.options.backend === 'docker') {
     const check = (history: readonly Operation[]) =>
-      judgeRun(test.options, history, { ...checkRequestOf(values), workload });
+      checkRun(test.options, history, { ...checkRequestOf(values), workload });
     const flag = loaded?.module == null ? '' : ` --workload ${shellQuote(loaded.module)}`;
     const commandOf = (output: string) => `${checkCommandOf(output, withDefaults(limitOptions, values))}${flag}`;
     return shrinkHistory({ path: folder, test, operations, check, commandOf, budgetMs }, context);
   }
-  refuseOptions(limitOptions, values, 'a history that cannot be replayed');
+  rejectOptions(limitOptions, values, 'a history that cannot be replayed');
   const { spec, code } = await loadStoredCode(test, values, context);
   const version = test.versions['raft-chaos'] ?? 'unknown';
-  const ifDifferent = `It was interrupted, or recorded by another version (${version}). Run it again, and shrink that run: ${test.command}`;
-  return shrinkRun({ spec, code, results, operations, budgetMs, runsDirectory, ifDifferent }, context);
+  const mismatchRemedy = `It was interrupted, or recorded by another version (${version}). Run it again, and shrink that run: ${test.command}`;
+  return shrinkRun({ spec, code, results, operations, budgetMs, runsDirectory, mismatchRemedy }, context);
 }
 
 function requireInvalid(path: string, { valid }: Results): void {

@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { asChaosError, type Callback, failure, success } from '../errors.ts';
+import { asChaosError, type Callback, errorCode, failure, success } from '../errors.ts';
 import { type DirectoryLock, directoryInUse } from '../ports/disk.ts';
 
 /**
@@ -107,39 +108,31 @@ async function removeFile(file: string): Promise<void> {
 }
 
 function listen(directory: string, name: string): Promise<Server> {
-  return withSocketPath(directory, name, (path) => {
+  return withSocketPath(directory, name, async (path) => {
     const server = createServer((socket) => socket.destroy());
     // A lock must not keep the process alive, as an open server normally would.
     server.unref();
-    return new Promise((resolve, reject) => {
-      server.once('error', reject);
-      server.listen({ path }, () => {
-        server.off('error', reject);
-        // Ignore errors from here on: they only mean that `accept` failed. The lock still works, because the kernel completes another process's
-        // `connect` without it, and that is all a liveness check needs.
-        server.on('error', () => {});
-        resolve(server);
-      });
-    });
+    await once(server.listen({ path }), 'listening');
+    // Ignore errors from here on: they only mean that `accept` failed. The lock still works, because the kernel completes another process's
+    // `connect` without it, and that is all a liveness check needs.
+    return server.on('error', () => {});
   });
 }
 
 /** Whether a process is listening on this socket, even if it is paused or its backlog is full. */
 function isAlive(directory: string, name: string): Promise<boolean> {
-  return withSocketPath(directory, name, (path) => {
-    return new Promise((resolve, reject) => {
-      const socket = connect({ path });
-      socket.once('connect', () => {
-        socket.destroy();
-        resolve(true);
-      });
-      socket.once('error', (error) => {
-        const code = errorCode(error);
-        if (code === 'ECONNREFUSED' || code === 'ENOENT') resolve(false);
-        else if (code === 'EAGAIN' || code === 'ECONNRESET') resolve(true);
-        else reject(error);
-      });
-    });
+  return withSocketPath(directory, name, async (path) => {
+    const socket = connect({ path });
+    try {
+      await once(socket, 'connect');
+      socket.destroy();
+      return true;
+    } catch (error) {
+      const code = errorCode(error);
+      if (code === 'ECONNREFUSED' || code === 'ENOENT') return false;
+      if (code === 'EAGAIN' || code === 'ECONNRESET') return true;
+      throw error;
+    }
   });
 }
 
@@ -180,8 +173,4 @@ async function inodeOf(file: string): Promise<number> {
 
 function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => void server.close(() => resolve()));
-}
-
-function errorCode(error: unknown): unknown {
-  return (error as { code?: unknown } | null)?.code;
 }

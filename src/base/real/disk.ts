@@ -44,7 +44,7 @@ function openFile(file: string, done: Callback<DiskFile>): void {
     if (error !== null) failed(error);
     else
       fs.open(file, O_WRONLY | O_DSYNC, (durableError, durable) => {
-        if (durableError === null) done(success(createDiskFile({ descriptor, durable }, file)));
+        if (durableError === null) done(success(createDiskFile(file, descriptor, durable)));
         else fs.close(descriptor, () => failed(durableError));
       });
   });
@@ -53,7 +53,7 @@ function openFile(file: string, done: Callback<DiskFile>): void {
 function openReadOnly(file: string, done: Callback<DiskFile>): void {
   fs.open(file, fs.constants.O_RDONLY, (error, descriptor) => {
     if (error !== null) done(failure(asChaosError(error, `open ${file}`)));
-    else done(success(createDiskFile({ descriptor, durable: descriptor }, file)));
+    else done(success(createDiskFile(file, descriptor)));
   });
 }
 
@@ -79,49 +79,30 @@ function syncDirectory(directory: string, done: Callback<void>): void {
 }
 
 /**
- * Two descriptors for the same file. Writes through `durable` are durable when the call returns. For a read-only file, both fields hold the same
- * descriptor.
- */
-interface Descriptors {
-  readonly descriptor: number;
-  readonly durable: number;
-}
-
-/**
  * Implements `DiskFile` for an open file. Calls after `close` fail with EBADF. `close` waits for pending calls, because the OS reuses descriptor
  * numbers and a late call could hit a different file.
+ *
+ * Writes through `durable`, a second descriptor for the same file, are durable when the call returns. A read-only file has only one.
  */
-function createDiskFile({ descriptor, durable }: Descriptors, file: string): DiskFile {
+function createDiskFile(file: string, descriptor: number, durable = descriptor): DiskFile {
   let pendingCalls = 0;
   let closed = false;
   let onIdle = (): void => {};
-  const call = (operation: string, finish: SystemCallback, start: (finish: SystemCallback) => void): void => {
+  const run = <T>(operation: string, done: Callback<T>, start: (finish: SystemCallback<T>) => void): void => {
     if (closed) {
-      setImmediate(finish, new ChaosError('EBADF', `${operation} ${file}: the file is closed`));
+      setImmediate(done, failure(new ChaosError('EBADF', `${operation} ${file}: the file is closed`)));
       return;
     }
     pendingCalls += 1;
-    start((error) => {
+    start((error, value) => {
       pendingCalls -= 1;
       if (pendingCalls === 0) onIdle();
-      finish(error);
+      done(error == null ? success(value as T) : failure(asChaosError(error, `${operation} ${file}`)));
     });
   };
-  const run = (operation: string, done: Callback<void>, start: (finish: SystemCallback) => void): void =>
-    call(operation, toSystemCallback(`${operation} ${file}`, done), start);
   return {
-    read: (position, length, done) => {
-      const bytes = new Uint8Array(length);
-      let bytesRead = 0;
-      const finish: SystemCallback = (error) =>
-        done(error == null ? success(bytes.subarray(0, bytesRead)) : failure(asChaosError(error, `read ${file}`)));
-      call('read', finish, (finished) => {
-        readAll(descriptor, position, bytes, (error, count) => {
-          bytesRead = count;
-          finished(error);
-        });
-      });
-    },
+    read: (position, length, done) =>
+      run('read', done, (finish) => readAll(descriptor, position, new Uint8Array(length), finish)),
     write: (position, bytes, done) => run('write', done, (finish) => writeAll(descriptor, position, bytes, finish)),
     writeDurably: (position, bytes, done) =>
       run('write durably', done, (finish) => writeAll(durable, position, bytes, finish)),
@@ -149,18 +130,18 @@ function readAll(
   descriptor: number,
   position: number,
   bytes: Uint8Array,
-  finish: (error: Error | null, count: number) => void,
+  finish: SystemCallback<Uint8Array>,
   offset = 0,
 ): void {
   fs.read(descriptor, bytes, offset, bytes.length - offset, position + offset, (error, count) => {
     const bytesRead = offset + count;
-    if (error !== null || count === 0 || bytesRead === bytes.length) finish(error, bytesRead);
+    if (error !== null || count === 0 || bytesRead === bytes.length) finish(error, bytes.subarray(0, bytesRead));
     else readAll(descriptor, position, bytes, finish, bytesRead);
   });
 }
 
 /** Writes all bytes, retrying after short writes. */
-function writeAll(descriptor: number, position: number, bytes: Uint8Array, finish: SystemCallback): void {
+function writeAll(descriptor: number, position: number, bytes: Uint8Array, finish: SystemCallback<void>): void {
   fs.write(descriptor, bytes, 0, bytes.length, position, (error, written) => {
     if (error !== null || written === bytes.length) finish(error);
     else if (written === 0) finish(new ChaosError('EIO', 'write returned 0 bytes without an error'));
@@ -168,7 +149,7 @@ function writeAll(descriptor: number, position: number, bytes: Uint8Array, finis
   });
 }
 
-type SystemCallback = (error: Error | null | undefined) => void;
+type SystemCallback<T = unknown> = (error: Error | null | undefined, value?: T) => void;
 
 function toSystemCallback(context: string, done: Callback<void>): SystemCallback {
   return (error) => done(error == null ? success(undefined) : failure(asChaosError(error, context)));

@@ -33,6 +33,14 @@ export function loadScaledTimeout(timeoutMs: number, expire: () => void, slowdow
   return () => clearTimeout(timer);
 }
 
+/** Waits for `promise`. Rejects with the result of `createError` after `timeoutMs`, or later if the machine is overloaded. */
+export function withLoadScaledTimeout<T>(timeoutMs: number, promise: Promise<T>, createError: () => Error): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const cancelTimeout = loadScaledTimeout(timeoutMs, () => reject(createError()));
+    promise.finally(cancelTimeout).then(resolve, reject);
+  });
+}
+
 /** The one-minute load average per CPU, clamped to the range from 1 to 10. */
 export function loadFactor(): number {
   const [load = 0] = loadavg();

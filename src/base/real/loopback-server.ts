@@ -59,7 +59,7 @@ export function jsonErrorResponse(status: number, code: string, message: string)
 /**
  * Returns an error response if the request must be rejected, or null if it is allowed. Two checks keep other websites from reading from this server:
  *
- * - The `Provenance` header, if present, must be this server's own origin.
+ * - The `Origin` header, if present, must be this server's own origin.
  * - The `Host` header must be a loopback name. This defeats DNS rebinding, in which the header holds the attacker's domain. Any port is accepted,
  *   because the user may be connecting through a tunnel.
  */

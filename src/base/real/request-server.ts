@@ -2,7 +2,6 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { assert, present } from '../assert.ts';
 import { asChaosError, type ChaosError } from '../errors.ts';
 import {
-  type Address,
   type ApiHandler,
   type ApiResponse,
   formatAddress,
@@ -18,16 +17,15 @@ import { listenAt } from './sockets.ts';
  * 413 if the body exceeds 1 MiB. An error thrown by the handler is a bug and crashes the process.
  */
 export function httpRequestServer(): RequestServer {
-  return { serve };
+  return {
+    serve: (address, handler, done) => {
+      const options = { noDelay: true, keepAliveTimeout: 0 };
+      const server = createServer(options, (request, response) => receive(request, response, handler));
+      const toError = (error: Error): ChaosError => asChaosError(error, `serve on ${formatAddress(address)}`);
+      listenAt(server, address, toError, () => server.closeAllConnections(), done);
+    },
+  };
 }
-
-const serve: RequestServer['serve'] = (address: Address, handler: ApiHandler, done) => {
-  const server = createServer({ noDelay: true, keepAliveTimeout: 0 }, (request, response) => {
-    receive(request, response, handler);
-  });
-  const toError = (error: Error): ChaosError => asChaosError(error, `serve on ${formatAddress(address)}`);
-  listenAt(server, address, toError, () => server.closeAllConnections(), done);
-};
 
 function receive(request: IncomingMessage, response: ServerResponse, handler: ApiHandler): void {
   const { method, url } = request;
@@ -47,13 +45,11 @@ function receive(request: IncomingMessage, response: ServerResponse, handler: Ap
   request.on('end', () => {
     if (response.headersSent) return;
     const path = present(url, 'an incoming request must have a URL');
-    const body = method === 'GET' || length === 0 ? noBody : parseBody(Buffer.concat(chunks));
+    const body = method === 'GET' || length === 0 ? {} : parseBody(Buffer.concat(chunks));
     if (body === null) reject(response, rejectionResponse(400, 'bad-json', 'the body is not JSON'));
     else handler({ method, path, ...body }, respondOnce(response));
   });
 }
-
-const noBody: { readonly body?: unknown } = {};
 
 function parseBody(bytes: Buffer): { readonly body?: unknown } | null {
   try {

@@ -7,7 +7,7 @@ import { propertyNote } from './property-note.ts';
 
 export function drawSearch({ description, states, unique, depth, seconds }: SearchResponse): void {
   // Write the text only if it has changed, because screen readers announce every write.
-  if (byId('search-words').textContent !== description) byId('search-words').textContent = description;
+  if (byId('search-status').textContent !== description) byId('search-status').textContent = description;
   const facts = Object.entries({ states, unique, depth, seconds: Math.round(seconds) });
   byId('search').replaceChildren(
     ...facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, formatCount(value)))),

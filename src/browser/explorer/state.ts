@@ -115,7 +115,7 @@ function isSameMessage(a: InFlightMessage, b: InFlightMessage): boolean {
 }
 
 function drawDiagram(diagram: string | null): void {
-  byId('drawn').hidden = diagram === null;
+  byId('diagram-panel').hidden = diagram === null;
   const container = byId('diagram');
   if (diagram === null) {
     container.replaceChildren();

@@ -1,5 +1,4 @@
 import type { Chart, Plugin, Scale } from 'chart.js';
-import type { FaultBand } from '../../report/page-data.ts';
 import type { ChartKind } from '../charts.ts';
 import { cssVariable } from '../colours.ts';
 import { data } from './data.ts';
@@ -55,7 +54,9 @@ const labelFaults: Draw = (context, time, { left, right, top }) => {
   for (const band of data.bands) {
     const from = Math.max(left, time.getPixelForValue(band.from));
     const availableWidth = Math.min(right, time.getPixelForValue(band.to)) - from - 6;
-    const name = longestName(band, (text) => context.measureText(text).width <= availableWidth);
+    const name = [`${band.id} ${band.nemesis}`, band.id].find(
+      (text) => context.measureText(text).width <= availableWidth,
+    );
     if (name === undefined) continue;
     const to = from + context.measureText(name).width + 6;
     let row = 0;
@@ -65,10 +66,6 @@ const labelFaults: Draw = (context, time, { left, right, top }) => {
     context.fillText(name, from + 3, top + 3 + row * rowHeight);
   }
 };
-
-function longestName({ id, nemesis }: FaultBand, fits: (text: string) => boolean): string | undefined {
-  return [`${id} ${nemesis}`, id].find(fits);
-}
 
 const markAnomalies: Draw = (context, time, { left, right, top, bottom }) => {
   context.strokeStyle = cssVariable('invalid-text');

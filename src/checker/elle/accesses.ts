@@ -1,7 +1,8 @@
 import { IntList } from '../int-list.ts';
+import { isCommitted } from './analysis.ts';
 import { buildGraph } from './cycles/graph.ts';
-import { none, type Versions } from './registers/versions.ts';
-import { outcomes, type Transactions } from './transactions.ts';
+import { none } from './registers/versions.ts';
+import type { Transactions } from './transactions.ts';
 
 /**
  * The reads and writes through which register transactions affect each other, stored as flat integer arrays. If a transaction writes a key several
@@ -75,12 +76,16 @@ export function extractAccesses(
     readStarts[transaction + 1] = reads.length;
   }
 
-  const tookEffect = (transaction: number): boolean =>
-    transactions.outcomes[transaction] === outcomes.ok || wasRead[transaction] === 1;
-  const { starts: writeStarts, edges: writes } = buildGraph(
-    count,
-    ...finalWrites(writers, stateKeys, versions, tookEffect),
-  );
+  // The final writes of all transactions that took effect, grouped by writer and sorted by key.
+  const installed = new IntList(versions.count);
+  for (let version = 0; version < versions.count; version++) {
+    const writer = writers[version] as number;
+    if (writer !== none && (isCommitted(transactions, writer) || wasRead[writer] === 1)) installed.push(version);
+  }
+  const installedKeys = installed.view().map((version) => stateKeys[version] as number);
+  const byKey = buildGraph(keyCount, installedKeys, installed.view()).edges;
+  const installers = byKey.map((version) => writers[version] as number);
+  const { starts: writeStarts, edges: writes } = buildGraph(count, installers, byKey);
   return { readStarts, reads: reads.view(), writeStarts, writes, writers, keys: stateKeys, keyCount };
 }
 
@@ -101,22 +106,4 @@ export function updatesOnly(accesses: Accesses): Accesses {
     starts[transaction + 1] = keptReads.length;
   }
   return { ...accesses, readStarts: starts, reads: keptReads.view() };
-}
-
-/** Returns the final writes of all transactions that took effect, sorted by key, as parallel arrays of writers and versions. */
-function finalWrites(
-  writers: Int32Array,
-  keys: Int32Array,
-  { count, keyCount }: Versions,
-  tookEffect: (transaction: number) => boolean,
-): [writers: Int32Array, versions: Int32Array] {
-  const installed = new IntList(count);
-  for (let version = 0; version < count; version++) {
-    const writer = writers[version] as number;
-    if (writer !== none && tookEffect(writer)) installed.push(version);
-  }
-  const versions = installed.view();
-  const versionKeys = versions.map((version) => keys[version] as number);
-  const sorted = buildGraph(keyCount, versionKeys, versions).edges;
-  return [sorted.map((version) => writers[version] as number), sorted];
 }

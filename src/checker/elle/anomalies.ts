@@ -1,5 +1,5 @@
 import { unknownNameError } from '../../base/errors.ts';
-import { scopes } from './cycles/cycle-classes.ts';
+import { type Scope, scopes, withScope } from './cycles/cycle-classes.ts';
 
 /**
  * Maps each anomaly to the more general anomalies that it is a special case of (Adya 1999, Bailis et al. 2014, Kingsbury and Alvaro 2020). For
@@ -90,22 +90,18 @@ const aliases: Readonly<Record<string, string>> = {
 const graph: ReadonlyMap<string, readonly string[]> = new Map([
   ...Object.entries(implications),
   ...scopedAnomalies.flatMap((name) =>
-    scopes.map((_, scopeIndex) => [scopedName(name, scopeIndex), scopedImplications(name, scopeIndex)] as const),
+    scopes.map((scope) => [withScope(name, scope), scopedImplications(name, scope)] as const),
   ),
 ]);
 
 /**
- * Returns the anomalies directly implied by one variant of `name`. `scopeIndex` selects the variant: 0 for plain, 1 for `-process` and 2 for
- * `-realtime`. Each variant also implies the next (`G0` implies `G0-process`), because allowing more kinds of edges keeps all existing cycles.
+ * Returns the anomalies directly implied by one variant of `name`. Each variant also implies the next (`G0` implies `G0-process`), because allowing
+ * more kinds of edges keeps all existing cycles.
  */
-function scopedImplications(name: string, scopeIndex: number): string[] {
-  const widerScope = scopeIndex + 1 < scopes.length ? [scopedName(name, scopeIndex + 1)] : [];
-  const others = (implications[name] ?? []).filter((other) => scopeIndex === 0 || scopedAnomalies.includes(other));
-  return [...others.map((other) => scopedName(other, scopeIndex)), ...widerScope];
-}
-
-function scopedName(name: string, scopeIndex: number): string {
-  return scopeIndex === 0 ? name : `${name}-${scopes[scopeIndex]}`;
+function scopedImplications(name: string, scope: Scope): string[] {
+  const wider = scopes[scopes.indexOf(scope) + 1];
+  const others = (implications[name] ?? []).filter((other) => scope === 'data' || scopedAnomalies.includes(other));
+  return [...others.map((other) => withScope(other, scope)), ...(wider === undefined ? [] : [withScope(name, wider)])];
 }
 
 /** The names that `--anomalies` accepts. */
@@ -133,7 +129,7 @@ export function transitiveClosure(
   );
 }
 
-const impliedBy = transitiveClosure(anomalyNames, (name) => [...(graph.get(name) ?? [])]);
+const impliedBy = transitiveClosure(anomalyNames, (name) => graph.get(name) ?? []);
 const implying = transitiveClosure(anomalyNames, (name) =>
   anomalyNames.filter((other) => graph.get(other)?.includes(name)),
 );

@@ -82,8 +82,8 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
   if (violations.total + lost > 0) {
     // List lost writes first: they are the most severe anomalies and often cause others.
     const all = new AnomalyCollector();
-    for (const findings of [durability?.findings, violations])
-      if (findings !== undefined) all.addAll(findings.result());
+    if (durability !== null) all.addAll(durability.findings.result());
+    all.addAll(violations.result());
     return { valid: false, reason: `anomalies: ${all.formatCounts()}${suffix}`, ...all.result(), stats };
   }
   const unknownText = unknownReason(analysis, request, cycles, ruledOutModels, orderVerdict);

@@ -1,6 +1,7 @@
 import { addToList } from '../../base/multimap.ts';
 import { AnomalyCollector, pluralize } from '../verdict.ts';
 import { type Analysis, isCommitted, operationIndices, txnName } from './analysis.ts';
+import { markWriters } from './cycles/cycles.ts';
 import { none } from './registers/versions.ts';
 import type { Transactions } from './transactions.ts';
 
@@ -72,9 +73,8 @@ const settleFactor = 10;
  * final read, only reads from that point on count. Otherwise only reads after a long pause count.
  */
 function findFinalReads(transactions: Transactions): number[] {
-  const { count, owners, writes, invocations, completions, times, finalReadsFrom } = transactions;
-  const wrote = new Uint8Array(count);
-  for (let mop = 0; mop < owners.length; mop++) if (writes[mop] === 1) wrote[owners[mop] as number] = 1;
+  const { count, invocations, completions, times, finalReadsFrom } = transactions;
+  const wrote = markWriters(transactions);
   let lastWrite = none;
   for (let writer = 0; writer < count; writer++) {
     if (wrote[writer] === 1)

@@ -312,7 +312,7 @@ export class IsolationChecker {
     const components = findComponents(extended);
     const isClosing = ({ from, to }: InferredEdge): boolean => components[from] === components[to];
     const closing = edges.filter(isClosing);
-    let shortest: readonly { from: number; to: number; kind: number }[] | null = null;
+    let shortest: readonly Edge[] | null = null;
     for (const edge of closing.slice(0, maxCycleAttempts)) {
       const path = shortestPath(extended, edge.to, edge.from);
       if (path !== null && (shortest === null || path.length + 1 < shortest.length)) shortest = [edge, ...path];

@@ -1,6 +1,6 @@
-import { type Anomaly, formatList } from '../verdict.ts';
+import { type Anomaly, abbreviate, formatList } from '../verdict.ts';
 import { operationIndices, txnName } from './analysis.ts';
-import { formatValue, none } from './registers/versions.ts';
+import { none } from './registers/versions.ts';
 import type { Transactions } from './transactions.ts';
 
 /** A read of a key followed by a write to that key in the same transaction. The fields identify the two micro-operations. */
@@ -68,7 +68,7 @@ export class LostUpdateDetector {
 /** The maximum number of transactions named in a sentence. */
 const maxListed = 3;
 
-/** Describes a lost update in a sentence. `conflicts` is the display text for the version that all the transactions read. */
+/** Describes a lost update in a sentence. `readText` is the display text for the version that all the transactions read. */
 export function describeLostUpdate(
   transactions: Transactions,
   updates: readonly Update[],
@@ -77,13 +77,11 @@ export function describeLostUpdate(
 ): Omit<Anomaly, 'kind'> {
   const { owners, keys, operands, versions } = transactions;
   const writers = updates.map(({ write }) => owners[write] as number);
-  const listed = updates.slice(0, maxListed);
-  const names = listed.map(({ write }) => txnName(transactions, owners[write] as number));
-  const more = updates.length > maxListed ? [`${updates.length - maxListed} more`] : [];
-  const values = listed.map(({ write }) => versions.format(operands[write] as number));
-  const key = formatValue(versions.keyValues[keys[updates[0]?.write ?? 0] as number] ?? '');
+  const names = abbreviate(writers, maxListed, (writer) => txnName(transactions, writer));
+  const values = updates.slice(0, maxListed).map(({ write }) => versions.format(operands[write] as number));
+  const key = versions.formatKey(keys[updates[0]?.write ?? 0] as number);
   return {
-    sentence: `${formatList([...names, ...more])} ${updates.length === 2 ? 'both' : 'all'} read ${key} = ${readText} and then ${verb} (${values.join(', ')}), so at most one of them saw the version that it overwrote.`,
+    sentence: `${formatList(names)} ${updates.length === 2 ? 'both' : 'all'} read ${key} = ${readText} and then ${verb} (${values.join(', ')}), so at most one of them saw the version that it overwrote.`,
     operations: operationIndices(transactions, writers),
     details: { key },
   };

@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../base/multimap.ts';
 import { describeSession, isCommitted, type ReportAnomaly } from './analysis.ts';
-import { isAmbiguous, isCompatible, type ListOrder } from './lists/list-order.ts';
-import { formatElements, none } from './registers/versions.ts';
+import { formatRead, isAmbiguous, isCompatible, type ListOrder } from './lists/list-order.ts';
+import { none } from './registers/versions.ts';
 
 /** One process's view of one key: the longest list it has read so far, and the last element it has appended. */
 interface Session {
@@ -61,12 +61,11 @@ export function reportSessionAnomalies(order: ListOrder, report: ReportAnomaly):
 
 /** Reports that two micro-operations by the same process violate a session guarantee, because the second is not ordered after the first. */
 function reportViolation(order: ListOrder, report: ReportAnomaly, kind: string, first: number, second: number): void {
-  const { transactions, lists } = order;
+  const { transactions } = order;
   const { keys, operands, writes, versions } = transactions;
   const describeOp = (mop: number): string => {
-    const [key, operand] = [versions.formatKey(keys[mop] as number), operands[mop] as number];
-    if (writes[mop] === 1) return `appended ${versions.format(operand)} to ${key}`;
-    return `read ${key} = ${formatElements(lists.elements(operand))}`;
+    if (writes[mop] === 0) return `read ${formatRead(order, mop)}`;
+    return `appended ${versions.format(operands[mop] as number)} to ${versions.formatKey(keys[mop] as number)}`;
   };
   const suffix = writes[second] === 1 ? ', which is ordered earlier in the list' : '';
   report(kind, () => describeSession(transactions, [first, second], describeOp, suffix));

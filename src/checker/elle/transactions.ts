@@ -61,7 +61,7 @@ export interface Revisions {
 /** The format of a workload's micro-operations: the name used for writes, and a function that encodes read results. */
 export interface Grammar {
   readonly write: 'append' | 'w';
-  /** Encodes a read result. Throws a InvalidValueError if no read could return this result. */
+  /** Encodes a read result. Throws an InvalidValueError if no read could return this result. */
   operandOf(key: number, read: unknown): number;
 }
 

@@ -74,7 +74,7 @@ function lengthNs({ fromNs, toNs }: Outage): number {
   return toNs - fromNs;
 }
 
-/** Returns all gaps between successes, from the first invocation to the end of the history. Returns null if the operations have no timestampstamps. */
+/** Returns all gaps between successes, from the first invocation to the end of the history. Returns null if the operations have no timestamps. */
 function findOutages(history: readonly Operation[], successes: readonly Success[]): Outage[] | null {
   const first = history.find(({ process, time }) => process !== 'nemesis' && time !== undefined);
   const last = history.findLast(({ process, time }) => process !== 'nemesis' && time !== undefined);
@@ -117,10 +117,9 @@ function okRatesByWindow(pairs: readonly Pair[], windowNs: number): (number | nu
     const { time } = pair.invocation;
     if (time === undefined) continue;
     const window = Math.floor(time / windowNs);
-    const count = counts[window] ?? { operations: 0, ok: 0 };
-    counts[window] = count;
-    count.operations++;
-    if (isOk(pair)) count.ok++;
+    counts[window] ??= { operations: 0, ok: 0 };
+    counts[window].operations++;
+    if (isOk(pair)) counts[window].ok++;
   }
   return Array.from(counts, (count) => (count === undefined ? null : count.ok / count.operations));
 }

@@ -1,4 +1,4 @@
-import type { Operation } from '../../history/operation.ts';
+import { nemesisEvents, type Operation } from '../../history/operation.ts';
 import { type Anomaly, type CheckerResult, formatList, lastOutputLine, pluralize, type Results } from '../verdict.ts';
 
 /**
@@ -32,14 +32,14 @@ export function checkCrashes(history: readonly Operation[]): CheckerResult {
   const anomalies: Anomaly[] = [];
   const externalKills: string[] = [];
   const restarted: string[] = [];
-  for (const { index, value } of findCrashes(history)) {
+  for (const { index, value } of nemesisEvents(history, 'node-crash')) {
     const crash = value as NodeCrashValue;
     if (crash.restart !== undefined) {
       restarted.push(crash.node);
       continue;
     }
     const { node, cause = 'itself', output } = crash;
-    const externalReason = describeExternalCause(cause);
+    const externalReason = externalCauses[cause];
     if (externalReason === null) {
       const times = restarted.filter((other) => other === node).length;
       const restartNote = times === 0 ? '' : ` It had been restarted ${times === 1 ? 'once' : `${times} times`}.`;
@@ -50,7 +50,7 @@ export function checkCrashes(history: readonly Operation[]): CheckerResult {
     }
   }
   if (anomalies.length > 0) {
-    return { valid: false, reason: `${pluralize(anomalies.length, 'node crash', 'node crashes')}`, anomalies };
+    return { valid: false, reason: pluralize(anomalies.length, 'node crash', 'node crashes'), anomalies };
   }
   if (externalKills.length > 0) return { valid: 'unknown', reason: externalKills.join('; '), anomalies };
   if (restarted.length === 0) return { valid: true, reason: 'no node crashed', anomalies };
@@ -63,13 +63,9 @@ export function checkCrashes(history: readonly Operation[]): CheckerResult {
   };
 }
 
-function findCrashes(history: readonly Operation[]): readonly Operation[] {
-  return history.filter(({ f, type, process }) => process === 'nemesis' && f === 'node-crash' && type === 'info');
-}
-
 /** Warns about the crashes that a supervisor covered up. They are no anomaly, but may well be bugs. Returns no sentence if there were none. */
 export function restartWarnings(history: readonly Operation[]): readonly string[] {
-  const crashes = findCrashes(history)
+  const crashes = nemesisEvents(history, 'node-crash')
     .map(({ value }) => value as NodeCrashValue)
     .filter(({ restart }) => restart !== undefined);
   const last = crashes.at(-1);
@@ -90,20 +86,14 @@ function describeCrash({ node, cause, exitCode, output }: NodeCrashValue): strin
   return `The process of ${node} crashed${code}${line === null ? '. It printed nothing' : `: ${line}`}.`;
 }
 
-/** Describes the external cause of a process exit, or returns null if the node itself is to blame. */
-export function describeExternalCause(cause: ExitCause): string | null {
-  switch (cause) {
-    case 'itself':
-    case 'memory-limit':
-      return null;
-    case 'machine-memory':
-      return 'the host ran out of memory, and the kernel killed this process';
-    case 'operator':
-      return 'its container was stopped, killed or removed by an external Docker command';
-    case 'unknown-signal':
-      return 'it received a SIGKILL that came from neither the harness nor Docker';
-  }
-}
+/** Describes each external cause of a process exit. The entry is null if the node itself is to blame. */
+export const externalCauses: Readonly<Record<ExitCause, string | null>> = {
+  itself: null,
+  'memory-limit': null,
+  'machine-memory': 'the host ran out of memory, and the kernel killed this process',
+  operator: 'its container was stopped, killed or removed by an external Docker command',
+  'unknown-signal': 'it received a SIGKILL that came from neither the harness nor Docker',
+};
 
 /** The warning about restarts in a verdict on many runs. */
 export const restartsWarning = 'nodes crashed, and a supervisor restarted them';

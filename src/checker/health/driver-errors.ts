@@ -1,4 +1,4 @@
-import type { Operation } from '../../history/operation.ts';
+import { nemesisEvents, type Operation } from '../../history/operation.ts';
 import { type CheckerResult, pluralize } from '../verdict.ts';
 
 /** The value of a `driver-error` nemesis operation, which records an error that a database driver raised outside any operation. */
@@ -15,16 +15,15 @@ export interface DriverErrorValue {
  */
 export function checkDriverErrors(history: readonly Operation[]): CheckerResult | null {
   const counts = new Map<string, number>();
-  for (const { process, f, type, value } of history) {
-    if (process !== 'nemesis' || f !== 'driver-error' || type !== 'info') continue;
+  const errors = nemesisEvents(history, 'driver-error');
+  for (const { value } of errors) {
     const { code } = value as DriverErrorValue;
     counts.set(code, (counts.get(code) ?? 0) + 1);
   }
   if (counts.size === 0) return null;
-  const total = [...counts.values()].reduce((sum, count) => sum + count, 0);
   const codes = [...counts]
     .map(([code, count]) => `${count} ${code === 'unknown' ? 'without a code' : code}`)
     .join(', ');
-  const reason = `drivers raised ${pluralize(total, 'error')} outside of operations (${codes})`;
-  return { valid: true, reason, anomalies: [], stats: { errors: total } };
+  const reason = `drivers raised ${pluralize(errors.length, 'error')} outside of operations (${codes})`;
+  return { valid: true, reason, anomalies: [], stats: { errors: errors.length } };
 }

@@ -1,6 +1,6 @@
 import { addToSet } from '../../base/multimap.ts';
 import { isBoolean, isNumber, isText, isTexts, recordOf } from '../../base/value-checks.ts';
-import type { Operation } from '../../history/operation.ts';
+import { nemesisEvents, type Operation } from '../../history/operation.ts';
 import { type FaultRecord, formatList } from '../verdict.ts';
 
 /** The phrase that describes each fault kind's effect on a node. Other kinds use `hit by NAME`. */
@@ -34,9 +34,7 @@ export interface NodeConnection {
 }
 
 export function recordedConnections(history: readonly Operation[]): readonly NodeConnection[] {
-  const seen = history.findLast(
-    ({ process, f, type }) => process === 'nemesis' && f === connectionsOpName && type === 'info',
-  );
+  const seen = nemesisEvents(history, connectionsOpName).at(-1);
   return Array.isArray(seen?.value) ? seen.value.filter(isConnection) : [];
 }
 
@@ -49,9 +47,7 @@ function isConnection(value: unknown): value is NodeConnection {
 export const notTriedOpName = 'not-tried';
 
 export function skippedFeatures(history: readonly Operation[]): readonly string[] {
-  const limits = history.findLast(
-    ({ process, f, type }) => process === 'nemesis' && f === notTriedOpName && type === 'info',
-  );
+  const limits = nemesisEvents(history, notTriedOpName).at(-1);
   return isTexts(limits?.value) ? limits.value : [];
 }
 
@@ -106,8 +102,7 @@ interface Leadership {
 function findLeaderships(history: readonly Operation[]): readonly Leadership[] {
   const changes: { readonly node: string | undefined; readonly fromNs: number }[] = [];
   const claimants = new Map<string, { readonly term: number; readonly sinceNs: number }>();
-  for (const { process, f, type, time = 0, value } of history) {
-    if (process !== 'nemesis' || f !== 'node-role' || type !== 'info') continue;
+  for (const { time = 0, value } of nemesisEvents(history, 'node-role')) {
     const { node = '', role, term } = recordOf(value) as Partial<NodeRole>;
     if (role === 'leader') claimants.set(node, { term: term ?? 0, sinceNs: time });
     else claimants.delete(node);

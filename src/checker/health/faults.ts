@@ -7,7 +7,7 @@ import type { FaultRecord } from '../verdict.ts';
  * - `start-X` injects the fault. It is invoked with `{"fault","description","leavesQuorum","hit","hub","leader","nodeCount","target"}` (see
  *   `FaultRecord`). It completes with `{"fault","evidence","effective"}` once the fault is active.
  * - `stop-X` heals the fault. It is invoked with `{"fault"}`. It also completes with `{"fault","evidence","effective"}`, or with
- *   `"stillInForce":true` if healing failed.
+ *   `"stillActive":true` if healing failed.
  *
  * Faults may overlap. A fault took effect if either completion has `"effective":true`, because some evidence is only available during the fault and
  * some only afterwards. A fault whose `start-X` never completed counts as ineffective. A fault that was never healed has no end time.
@@ -40,7 +40,7 @@ function toFaultRecord(start: Pair, lastStop: Pair | null): FaultRecord {
   const nemesis = start.invocation.f.slice('start-'.length);
   const injected = readEvidence(start.completion);
   const healed = readEvidence(lastStop?.completion ?? null);
-  const stop = recordOf(lastStop?.completion?.value)['stillInForce'] === true ? null : lastStop;
+  const stop = recordOf(lastStop?.completion?.value)['stillActive'] === true ? null : lastStop;
   const endTime = stop?.completion?.time;
   const parts = [start.invocation, start.completion, stop?.invocation, stop?.completion];
   return {
@@ -63,13 +63,10 @@ function toFaultRecord(start: Pair, lastStop: Pair | null): FaultRecord {
 
 /** Whether this `stop-` operation healed its fault. */
 function isHealed(stop: Pair | undefined): boolean {
-  return stop?.completion != null && recordOf(stop.completion.value)['stillInForce'] !== true;
+  return stop?.completion != null && recordOf(stop.completion.value)['stillActive'] !== true;
 }
 
-function readEvidence(completion: Operation | null): {
-  readonly evidence: readonly string[];
-  readonly effective: boolean;
-} {
+function readEvidence(completion: Operation | null): Pick<FaultRecord, 'evidence' | 'effective'> {
   const { evidence, effective } = recordOf(completion?.value);
   const sentences = Array.isArray(evidence) ? evidence.filter((sentence) => typeof sentence === 'string') : [];
   const error = completion?.error;

@@ -112,7 +112,7 @@ export function checkLogs(logs: Iterable<NodeLog>, patterns: readonly LogPattern
 /** Checks the node logs from a run. Empty logs are valid here, because the run is also covered by other checkers. */
 export function checkLogMatches({ logs, lines, failing, unlisted }: NodeLogsValue): CheckerResult {
   const findings = new AnomalyCollector();
-  findings.addAll({ anomalies: failing.map((found) => ({ kind: found.kind, ...toAnomaly(found) })), unlisted });
+  findings.addAll({ anomalies: failing.map(toAnomaly), unlisted });
   const stats = { logs, lines, ...findings.counts() };
   if (findings.total > 0) {
     return { valid: false, reason: `log lines: ${findings.formatCounts()}`, ...findings.result(), stats };
@@ -132,8 +132,9 @@ function truncateLine(text: string): string {
   return text.length > maxLineLength ? `${text.slice(0, maxLineLength)}...` : text;
 }
 
-function toAnomaly({ node, source, line, text }: LogMatch): Omit<Anomaly, 'kind'> {
+function toAnomaly({ kind, node, source, line, text }: LogMatch): Anomaly {
   return {
+    kind,
     sentence: `${node} logged at line ${line} of ${source}: ${text}`,
     operations: [],
     nodes: [node],

@@ -1,3 +1,4 @@
+import { isNumber, isRecordOf, isRecordWith } from '../../base/value-checks.ts';
 import { type Operation, pairOperations } from '../../history/operation.ts';
 import { formatList } from '../verdict.ts';
 
@@ -55,8 +56,8 @@ export class MachineLoad {
     this.#tolerance = tolerance;
     const measured = pairOperations([...operations].filter(({ f }) => f === 'machine-load'));
     this.#busy = measured.flatMap(({ invocation, completion }) => {
-      const load = parseDelays(completion?.value);
-      if (completion === null || load === null) return [];
+      if (completion === null || !isDelays(completion.value)) return [];
+      const load = completion.value as Delays;
       const lost = lostFraction(load, tolerance);
       return lost === 0 ? [] : [{ beginNs: invocation.time ?? 0, endNs: completion.time ?? 0, load, lost }];
     });
@@ -92,16 +93,13 @@ export class MachineLoad {
 
 type DelaysByHost = Readonly<Record<string, number>>;
 
-/** Parses measured delays. Returns null for invalid values, because the history may come from any source. */
-function parseDelays(value: unknown): Delays | null {
-  const { timersLateMs, processorWaitMs, diskWriteMs } = (value ?? {}) as Partial<Record<keyof Delays, unknown>>;
-  const isValid = isDelaysByHost(timersLateMs) && isDelaysByHost(processorWaitMs) && isDelaysByHost(diskWriteMs);
-  return isValid ? { timersLateMs, processorWaitMs, diskWriteMs } : null;
-}
-
-function isDelaysByHost(value: unknown): value is DelaysByHost {
-  return typeof value === 'object' && value !== null && Object.values(value).every(Number.isFinite);
-}
+const isDelaysByHost = isRecordOf(isNumber);
+/** Validates measured delays, because the history may come from any source. */
+const isDelays = isRecordWith({
+  timersLateMs: isDelaysByHost,
+  processorWaitMs: isDelaysByHost,
+  diskWriteMs: isDelaysByHost,
+});
 
 /**
  * Returns the fraction of a measurement interval, from 0 to 1, that counts as lost because the machine was overloaded. It is 1 if any delay exceeds

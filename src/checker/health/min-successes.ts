@@ -11,7 +11,7 @@ export interface RequestedLoad {
 }
 
 /**
- * The number of successful operations a run needs before it can be judged valid. With fewer, bugs go unnoticed. In an experiment with ten runs and a
+ * The number of successful operations a run needs for a valid verdict. With fewer, bugs go unnoticed. In an experiment with ten runs and a
  * planted stale-read bug, no run had caught it after 25 successes, four had after 50, and nine after 100.
  */
 const minSuccesses = 50;

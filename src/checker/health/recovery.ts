@@ -22,7 +22,7 @@ export interface RecoveryValue {
 }
 
 export interface ReportedState {
-  readonly leads: boolean;
+  readonly isLeader: boolean;
   readonly leader?: string | null;
   readonly term?: number;
   readonly lastIndex?: number | undefined;
@@ -176,12 +176,12 @@ function sharedError([first, ...others]: readonly UnresponsiveNode[]): string | 
 type States = NonNullable<RecoveryValue['states']>;
 
 function findLeader(states: States): (ReportedState & { readonly id: string }) | undefined {
-  const leaders = Object.entries(states).flatMap(([id, state]) => (state?.leads ? [{ id, ...state }] : []));
+  const leaders = Object.entries(states).flatMap(([id, state]) => (state?.isLeader ? [{ id, ...state }] : []));
   return leaders.toSorted((a, b) => (b.term ?? 0) - (a.term ?? 0))[0];
 }
 
 /**
- * Describes an unfinished membership change: `the leader n3 had not completions a change of members, with n1 (incoming) and n2 (outgoing)`. Returns null if
+ * Describes an unfinished membership change: `the leader n3 had not finished a membership change, with n1 (incoming) and n2 (outgoing)`. Returns null if
  * there was none.
  */
 function describeMembershipChange(states: States): string | null {
@@ -194,7 +194,7 @@ function describeMembershipChange(states: States): string | null {
 
 /**
  * Describes how far the unresponsive nodes lagged behind:
- * `the log of n3 completions at entry 14, and entry 105 was committed; the leader n1 had matchIndex 14 for it`. Returns null if none of them lagged.
+ * `the log of n3 ended at entry 14, and entry 105 was committed; the leader n1 had matchIndex 14 for it`. Returns null if none of them lagged.
  */
 function describeLag(silent: readonly string[], states: States): string | null {
   const leader = findLeader(states);
@@ -223,8 +223,8 @@ function describeLastError([node, { error, output }]: [string, UnresponsiveNode]
 function describeStates(states: States): readonly string[] {
   const parts = Object.entries(states).map(([node, state]) => {
     if (state === null) return `${node} did not respond`;
-    const { leads, leader, term, lastIndex, commitIndex, members } = state;
-    const role = leads ? 'led' : leader ? `followed ${leader}` : 'knew no leader';
+    const { isLeader, leader, term, lastIndex, commitIndex, members } = state;
+    const role = isLeader ? 'led' : leader ? `followed ${leader}` : 'knew no leader';
     const log =
       lastIndex === undefined ? '' : `, with ${lastIndex} entries, ${commitIndex ?? 'an unknown number'} committed`;
     const roles = members?.map(({ id, role }) => (role === 'voter' ? id : `${id} (${role})`)) ?? [];

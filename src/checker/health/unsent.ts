@@ -7,7 +7,7 @@ export const notSentCode = 'not-sent';
 const harnessErrorCodes: ReadonlySet<string> = new Set([
   notSentCode,
   'client-closed',
-  'not-offered',
+  'not-supported',
   'EADDRNOTAVAIL',
   'EAI_AGAIN',
   'EMFILE',

@@ -92,7 +92,8 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
     reads: reads.length,
     accounts: expected.accounts.size,
     total: expected.total,
-    ...rangeOf(reads),
+    lowest: minOf(reads.map(({ total }) => total)),
+    highest: maxOf(reads.map(({ total }) => total)),
     ...findings.counts(),
   };
   const isComplete = (read: Success): boolean => !problems.has(read);
@@ -306,9 +307,4 @@ function wrongTotal(read: Success, total: Numeric, { first, total: expected, isE
     operations: sortedIndices(index, ...(isExplicit ? [] : [first.completion.index])),
     details: { total, expected },
   };
-}
-
-function rangeOf(reads: readonly Balances[]): { readonly lowest: Numeric; readonly highest: Numeric } {
-  const totals = reads.map(({ total }) => total);
-  return { lowest: minOf(totals), highest: maxOf(totals) };
 }

@@ -14,7 +14,6 @@ import {
   malformedError,
   maxOf,
   type Numeric,
-  operationOutcome,
   returnsSum,
   type Success,
   updatesByRead,
@@ -148,39 +147,34 @@ interface Additions {
 }
 
 function indexAdditions(calls: readonly Pair[], initial: Numeric): Additions {
-  const acknowledged = { up: new RunningSum(), down: new RunningSum() };
-  const invoked = { up: new RunningSum(), down: new RunningSum() };
-  let count = 0;
-  let successes = 0;
-  const failed: { readonly index: number; readonly amount: Numeric }[] = [];
+  const certain: Addition[] = [];
+  const possible: Addition[] = [];
+  const failed: Addition[] = [];
   for (const pair of calls) {
     const { invocation, completion } = pair;
     const amount = invocation.value;
     if (!isNumeric(amount)) throw malformedError(invocation, 'the value of an addition must be a number');
-    count++;
-    const outcome = operationOutcome(pair);
-    if (outcome === 'fail') {
-      failed.push({ index: (completion ?? invocation).index, amount });
-      continue;
-    }
-    const side = amount < 0 ? 'down' : 'up';
-    invoked[side].add(invocation.index, amount);
-    if (outcome !== 'ok' || completion === null) continue;
+    if (completion?.type === 'fail') failed.push({ index: completion.index, amount });
+    else possible.push({ index: invocation.index, amount });
+    if (completion?.type !== 'ok') continue;
     if (returnsSum(pair)) throw returnedSumError(completion);
-    successes++;
-    acknowledged[side].add(completion.index, amount);
+    certain.push({ index: completion.index, amount });
   }
-  for (const sum of [acknowledged.up, acknowledged.down, invoked.up, invoked.down]) sum.seal();
+  const bySign = (additions: readonly Addition[]) => ({
+    up: runningSum(additions.filter(({ amount }) => amount >= 0)),
+    down: runningSum(additions.filter(({ amount }) => amount < 0)),
+  });
+  const [acknowledged, invoked] = [bySign(certain), bySign(possible)];
   return {
-    count,
-    acknowledged: successes,
-    subtracts: invoked.down.before(Number.POSITIVE_INFINITY) !== 0,
+    count: calls.length,
+    acknowledged: certain.length,
+    subtracts: invoked.down(Number.POSITIVE_INFINITY) !== 0,
     boundsOf({ invocation, completion }, mayBeStale) {
-      const certainUp = mayBeStale ? 0 : acknowledged.up.before(invocation.index);
-      const certainDown = mayBeStale ? 0 : acknowledged.down.before(invocation.index);
+      const certainUp = mayBeStale ? 0 : acknowledged.up(invocation.index);
+      const certainDown = mayBeStale ? 0 : acknowledged.down(invocation.index);
       return {
-        lower: addExact(initial, addExact(certainUp, invoked.down.before(completion.index))),
-        upper: addExact(initial, addExact(invoked.up.before(completion.index), certainDown)),
+        lower: addExact(initial, addExact(certainUp, invoked.down(completion.index))),
+        upper: addExact(initial, addExact(invoked.up(completion.index), certainDown)),
         certain: addExact(certainUp, certainDown),
       };
     },
@@ -201,29 +195,17 @@ function returnedSumError(completion: Operation): RejectedOperationError {
   );
 }
 
-/** Computes the sum of all amounts added before a given history index. */
-class RunningSum {
-  #entries: { readonly index: number; readonly amount: Numeric }[] = [];
-  #sums: Numeric[] = [];
+interface Addition {
+  readonly index: number;
+  readonly amount: Numeric;
+}
 
-  add(index: number, amount: Numeric): void {
-    this.#entries.push({ index, amount });
-  }
-
-  /** Computes the prefix sums. No amounts may be added after this call. */
-  seal(): void {
-    this.#entries.sort((a, b) => a.index - b.index);
-    let sum: Numeric = 0;
-    this.#sums = this.#entries.map(({ amount }) => {
-      sum = addExact(sum, amount);
-      return sum;
-    });
-  }
-
-  before(index: number): Numeric {
-    const next = binarySearch(0, this.#entries.length, (entry) => (this.#entries[entry]?.index ?? 0) >= index);
-    return this.#sums[next - 1] ?? 0;
-  }
+/** Returns a function that gives the sum of all amounts added before a history index. */
+function runningSum(additions: readonly Addition[]): (index: number) => Numeric {
+  const sorted = additions.toSorted((a, b) => a.index - b.index);
+  const sums: Numeric[] = [0];
+  for (const { amount } of sorted) sums.push(addExact(sums.at(-1) ?? 0, amount));
+  return (index) => sums[binarySearch(0, sorted.length, (entry) => (sorted[entry]?.index ?? 0) >= index)] ?? 0;
 }
 
 function outOfBounds(

@@ -35,8 +35,8 @@ export interface Invariant {
   /** The names of the operations that the checker supports, or null if it accepts any operation. */
   readonly functions: readonly string[] | null;
   checker(options: InvariantOptions): Checker;
-  /** Whether this checker applies to a history's operations. Used to select a checker when the user has not specified one. */
-  recognizes(history: readonly Operation[], functions: ReadonlySet<string>): boolean;
+  /** Whether this checker applies to a history's operations. Used to select a checker when the user has not specified one. If absent, it is never selected that way. */
+  recognizes?(history: readonly Operation[], functions: ReadonlySet<string>): boolean;
 }
 
 export const invariants: readonly Invariant[] = [
@@ -45,7 +45,6 @@ export const invariants: readonly Invariant[] = [
     summary: 'the last read of a set has every element whose add was acknowledged, and no other',
     functions: setVocabulary.functions,
     checker: (options) => fromInitial(options, checkSet),
-    recognizes: () => false,
   },
   {
     name: 'set-full',
@@ -102,21 +101,18 @@ export const invariants: readonly Invariant[] = [
     summary: 'a process never reads a lower value of a monotonic counter',
     functions: monotonicVocabulary.functions,
     checker: () => independently(checkMonotonicReads),
-    recognizes: () => false,
   },
   {
     name: 'sessions',
     summary: 'read your writes, monotonic reads, monotonic writes and writes follow reads, over registers',
     functions: sessionsVocabulary.functions,
     checker: (options) => (history) => checkSessions(history, options),
-    recognizes: () => false,
   },
   {
     name: 'queue',
     summary: 'no element is dequeued more often than it was enqueued',
     functions: queueVocabulary.functions,
     checker: (options) => fromInitial(options, checkQueue),
-    recognizes: () => false,
   },
   {
     name: 'total-queue',
@@ -130,7 +126,6 @@ export const invariants: readonly Invariant[] = [
     summary: 'how many operations succeeded, the longest outage, and the time to the first success after each fault',
     functions: null,
     checker: () => (history) => checkAvailability(history),
-    recognizes: () => false,
   },
 ];
 

@@ -62,7 +62,7 @@ export function checkSessions(history: readonly Operation[], { initial }: Sessio
     }
     steps += checkRegister(register, recovered, findings);
   }
-  const stats = { keys: registers.size, judged: steps, ...findings.counts() };
+  const stats = { keys: registers.size, checked: steps, ...findings.counts() };
   return findings.verdict(stats, () => {
     if (ambiguous !== null) {
       const problem = `${displayValue(ambiguous.duplicateValue)} is written to it more than once`;
@@ -80,7 +80,6 @@ interface Access {
   readonly version: Identity;
   readonly value: unknown;
   readonly process: Operation['process'];
-  /** Index of the operation. */
   readonly index: number;
 }
 

@@ -1,6 +1,6 @@
 import { quantile } from '../../base/quantile.ts';
 import type { Operation } from '../../history/operation.ts';
-import { AnomalyCollector, type CheckerResult, formatList, pluralize, sortedIndices } from '../verdict.ts';
+import { AnomalyCollector, abbreviate, type CheckerResult, formatList, pluralize, sortedIndices } from '../verdict.ts';
 import { validatedCalls } from '../vocabulary.ts';
 import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
@@ -105,7 +105,7 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
     if (stable === 0) {
       const reason =
         reads.length === 0 ? 'no read succeeded' : `no read began after one was known to ${labels.present}`;
-      return ['unknown', `${reason}, so no ${labels.noun} could be judged`];
+      return ['unknown', `${reason}, so no ${labels.noun} could be checked`];
     }
     const late = neverRead === 0 ? '' : `; ${neverRead} were acknowledged too late to be read`;
     const gone = vanished === 0 ? '' : `; ${vanished} that were read, but never acknowledged, are gone`;
@@ -246,12 +246,12 @@ function missingFrom({ invocation, completion }: Success, elements: readonly Tra
 
 function describeMissing({ completion }: Success, missing: readonly TrackedElement[], { noun }: SetLabels) {
   const elements = missing.slice(0, 5).map(({ attempt }) => attempt.element);
-  const more = missing.length > elements.length ? [`${missing.length - elements.length} more`] : [];
-  const markPresent = missing[0]?.present?.completion.index ?? completion.index;
-  const sentence = `It is missing ${pluralize(missing.length, noun)} (operation ${completion.index}) that other reads returned (operation ${markPresent}): ${formatList([...elements.map(displayValue), ...more])}.`;
+  const listed = abbreviate(missing, 5, ({ attempt }) => displayValue(attempt.element));
+  const presentIndex = missing[0]?.present?.completion.index ?? completion.index;
+  const sentence = `It is missing ${pluralize(missing.length, noun)} (operation ${completion.index}) that other reads returned (operation ${presentIndex}): ${formatList(listed)}.`;
   return {
     sentence,
-    operations: sortedIndices(markPresent, completion.index),
+    operations: sortedIndices(presentIndex, completion.index),
     details: { elements, missing: missing.length },
   };
 }
@@ -308,17 +308,8 @@ function elementName({ element }: Attempt, { noun }: SetLabels): string {
   return `${noun.charAt(0).toUpperCase()}${noun.slice(1)} ${displayValue(element)}`;
 }
 
-/** Quantiles of a sample. For example, half of the values are at most `p50`. */
-interface Quantiles {
-  readonly min: number;
-  readonly p50: number;
-  readonly p95: number;
-  readonly p99: number;
-  readonly max: number;
-}
-
 /** Computes quantiles with the nearest-rank method. Returns null if there are no values. */
-function quantilesOf(values: readonly number[]): Quantiles | null {
+function quantilesOf(values: readonly number[]) {
   if (values.length === 0) return null;
   const sorted = Float64Array.from(values).sort();
   const at = (q: number): number => quantile(sorted, q) as number;

@@ -193,8 +193,7 @@ export function collectAttempts(calls: readonly Pair[], initial: unknown): Map<I
 
 /** Whether a read may legally contain an element: an add must have begun before the read ended, and at least one add must not have failed. */
 export function isPossible(attempt: Attempt | undefined, { completion }: Success): boolean {
-  if (attempt === undefined || attempt.invoked > completion.index) return false;
-  return !attempt.impossible;
+  return attempt !== undefined && attempt.invoked <= completion.index && !attempt.impossible;
 }
 
 /** Returns the elements in a read's result. Some systems return nil for an empty set. */

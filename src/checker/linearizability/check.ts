@@ -1,6 +1,6 @@
 import { unknownNameError } from '../../base/errors.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type Budget, describeLimit, withDeadline, withinBudget, withPollLimit } from '../budget.ts';
+import { type Budget, describeLimit, unlimited, withDeadline, withinBudget, withPollLimit } from '../budget.ts';
 import { type Anomaly, type CheckerResult, pluralize } from '../verdict.ts';
 import { type ObjectCalls, partitionHistory } from './calls.ts';
 import { decide } from './decide.ts';
@@ -21,7 +21,7 @@ import { verifyLinearization } from './verify.ts';
 import { findWitness, type Refutation, type Witness } from './witness.ts';
 
 /** The default budget: 1 GB of memory and no time limit. This is enough to decide most histories, and most machines can spare it. */
-const defaultBudget: Budget = { deadlineReached: () => false, memoryBytes: 1 << 30 };
+const defaultBudget: Budget = { ...unlimited, memoryBytes: 1 << 30 };
 
 /** The maximum number of keys whose anomalies are described in full. The rest are only counted. */
 const maxListed = 10;
@@ -47,12 +47,12 @@ export interface LinearizabilityOptions {
  */
 export function checkLinearizability(
   history: readonly Operation[],
-  model: AnyModel,
+  model: SequentialModel,
   options: LinearizabilityOptions = {},
 ): CheckerResult {
   const { budget = defaultBudget } = options;
   return withinBudget(
-    () => check(history, model.sequential, { ...options, budget }),
+    () => check(history, model, { ...options, budget }),
     (reason) => {
       const message = `${describeLimit(reason, budget)} before all operations were read`;
       return { valid: 'unknown', reason: message, anomalies: [], stats: { model: model.name } };
@@ -178,47 +178,33 @@ function historyOf({ pairs, failed }: ObjectCalls): readonly Operation[] {
   return operations.sort((a, b) => a.index - b.index);
 }
 
-/** A model with its state and action types erased. */
-export interface AnyModel {
-  readonly name: string;
-  readonly aliases: readonly string[];
-  readonly summary: string;
-  readonly functions: readonly string[];
-  readonly semantics: Partial<Semantics>;
-  /** Whether the names and values of all operations in a history fit this model. */
-  accepts(history: readonly Operation[]): boolean;
-  readonly sequential: SequentialModel;
-}
-
 /** All built-in models. If several of them support every operation in a history, the first is chosen. */
-export const models: readonly AnyModel[] = [
-  toAnyModel(register),
-  toAnyModel(casRegister),
-  toAnyModel(keyValue),
-  toAnyModel(kvAppend),
-  toAnyModel(multiRegister),
-  toAnyModel(mutex),
-  toAnyModel(fifoQueue),
-  toAnyModel(stack),
-  toAnyModel(priorityQueue),
-  toAnyModel(log),
-  toAnyModel(counter),
-  toAnyModel(set),
+export const models: readonly SequentialModel[] = [
+  register,
+  casRegister,
+  keyValue,
+  kvAppend,
+  multiRegister,
+  mutex,
+  fifoQueue,
+  stack,
+  priorityQueue,
+  log,
+  counter,
+  set,
 ];
 
 /** Returns the model with this name or alias. If there is none, throws a UsageError listing the known models. */
-export function getModel(name: string): AnyModel {
-  const model = models.find((candidate) => candidate.name === name || candidate.aliases.includes(name));
+export function getModel(name: string): SequentialModel {
+  const model = models.find((candidate) => candidate.name === name || candidate.aliases?.includes(name));
   if (model !== undefined) return model;
-  const names = models.flatMap((candidate) => [candidate.name, ...candidate.aliases]);
+  const names = models.flatMap((candidate) => [candidate.name, ...(candidate.aliases ?? [])]);
   throw unknownNameError('unknown-model', 'model', name, names);
 }
 
-/** Erases a model's state and action types. */
-export function toAnyModel<State, Action>(model: SequentialModel<State, Action>): AnyModel {
-  const { name, aliases = [], summary, functions, semantics = {} } = model;
+/** Whether the names and values of all operations in a history fit a model. */
+export function acceptsHistory(model: SequentialModel, history: readonly Operation[]): boolean {
   const isSupported = (operation: Operation): boolean =>
-    operation.process === 'nemesis' || (functions.includes(operation.f) && model.accepts?.(operation) !== false);
-  const accepts = (history: readonly Operation[]): boolean => history.every(isSupported);
-  return { name, aliases, summary, functions, semantics, accepts, sequential: model };
+    model.functions.includes(operation.f) && model.accepts?.(operation) !== false;
+  return history.every((operation) => operation.process === 'nemesis' || isSupported(operation));
 }

@@ -1,5 +1,5 @@
 import { type Budget, withDeadline, withinBudget, withPollLimit } from '../budget.ts';
-import type { CallRef, Problem } from './model.ts';
+import type { Problem } from './model.ts';
 import { type LinearizationResult, search } from './search/search.ts';
 import { decideBySegments } from './search/segments.ts';
 import { verifyLinearization } from './verify.ts';
@@ -40,12 +40,7 @@ function tryFastPath(problem: Problem, budget: Budget): LinearizationResult | nu
     return decision;
   }
   if (decision?.kind !== 'contradiction') return null;
-  const contradiction = confirm(problem, decision.items, budget);
-  return contradiction && { kind: 'not-linearizable', explained: 0, contradiction };
-}
-
-/** Confirms a contradiction by searching for an order that explains its calls. Returns the calls if no such order exists, and null otherwise. */
-function confirm({ model, initial }: Problem, items: readonly CallRef[], budget: Budget): readonly CallRef[] | null {
-  const result = search(toProblem(model, initial, items), withPollLimit(budget, confirmWorkLimit));
-  return result.kind === 'not-linearizable' ? items : null;
+  const { items } = decision;
+  const result = search(toProblem(problem.model, problem.initial, items), withPollLimit(budget, confirmWorkLimit));
+  return result.kind === 'not-linearizable' ? { kind: 'not-linearizable', explained: 0, contradiction: items } : null;
 }

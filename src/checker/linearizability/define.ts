@@ -1,6 +1,6 @@
 import { UsageError } from '../../base/errors.ts';
+import { recordOf } from '../../base/value-checks.ts';
 import type { Pair } from '../../history/operation.ts';
-import { type AnyModel, toAnyModel } from './check.ts';
 import type { Semantics, SequentialModel } from './model.ts';
 import { stringify, truncateMiddle } from './values.ts';
 
@@ -34,7 +34,7 @@ export interface ModelDefinition<State> {
  * Creates a model from a definition. Failed operations are assumed to have no effect. If `step` turns out not to be a pure function, the check throws
  * a `bad-model` UsageError.
  */
-export function defineModel<State>(definition: ModelDefinition<State>): AnyModel {
+export function defineModel<State>(definition: ModelDefinition<State>): SequentialModel<State, ModelOperation> {
   const { name, summary = 'a user-defined model', functions, reads = [], initial, partition } = definition;
   if (!Array.isArray(functions) || typeof definition.step !== 'function') {
     throw modelError(name, 'functions or step is missing', 'Define both functions and step.');
@@ -45,7 +45,7 @@ export function defineModel<State>(definition: ModelDefinition<State>): AnyModel
     throw modelError(name, `${JSON.stringify(unknownRead)} is in reads but not in functions`, 'Add it to functions.');
   }
   const step = checkedStep(definition, stateKey, new Set(reads));
-  const model: SequentialModel<State, ModelOperation> = {
+  return {
     name,
     summary,
     functions,
@@ -72,7 +72,6 @@ export function defineModel<State>(definition: ModelDefinition<State>): AnyModel
       return { name: f, outcome, brief: summarize(operation) };
     },
   };
-  return toAnyModel(model);
 }
 
 function summarize({ f, input }: ModelOperation): string {
@@ -104,7 +103,7 @@ function checkedStep<State>(
     };
     const [next, repeated] = [runStep(), runStep()];
     if (stateKey(state) !== before) throw stepError('mutated its state argument', 'Return a new state instead.');
-    if (isThenable(next)) throw stepError('returned a promise', 'Make step synchronous.');
+    if (typeof recordOf(next)['then'] === 'function') throw stepError('returned a promise', 'Make step synchronous.');
     const after = next === undefined ? undefined : stateKey(next);
     if (after !== (repeated === undefined ? undefined : stateKey(repeated))) {
       throw stepError('is not deterministic', 'Make it depend only on its arguments.');
@@ -114,10 +113,6 @@ function checkedStep<State>(
     }
     return next;
   };
-}
-
-function isThenable(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function';
 }
 
 function modelError(name: string, problem: string, remedy: string): UsageError {

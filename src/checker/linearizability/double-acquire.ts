@@ -1,4 +1,4 @@
-import type { Pair } from '../../history/operation.ts';
+import { nodeOf, type Pair } from '../../history/operation.ts';
 import type { ObjectCalls } from './calls.ts';
 import type { CallRef } from './model.ts';
 import { mutex } from './models/mutex.ts';
@@ -46,7 +46,7 @@ export function describeDoubleAcquire(
   if (model.name !== mutex.name || !areBothAcquires || first === undefined || second === undefined) return null;
   const [holder, next] = [formatOwner(first), formatOwner(second)];
   if (holder === next) return null;
-  const node = second.completion?.node ?? second.invocation.node;
+  const node = nodeOf(second);
   const grant =
     node === undefined ? `${key ?? 'The lock'} went to ${next}` : `${node} granted ${key ?? 'the lock'} to ${next}`;
   const [heldSince, acquiredAt] = [first.completion?.time, second.completion?.time];

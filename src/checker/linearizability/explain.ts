@@ -1,4 +1,12 @@
-import { type Operation, type Pair, recordedPosition, sessionOf } from '../../history/operation.ts';
+import {
+  indicesOf,
+  nodeOf,
+  type Operation,
+  type Pair,
+  recordedPosition,
+  sessionOf,
+  writtenValue,
+} from '../../history/operation.ts';
 import { type Anomaly, formatList, pluralize } from '../verdict.ts';
 import type { ObjectCalls } from './calls.ts';
 import { describeDoubleAcquire } from './double-acquire.ts';
@@ -60,11 +68,6 @@ function findFailedWrite(part: ObjectCalls, call: Pair): Pair | undefined {
   });
 }
 
-/** Returns the value that an operation writes. */
-function writtenValue({ f, value }: Operation): unknown {
-  return f === 'cas' && Array.isArray(value) ? value[1] : value;
-}
-
 function describeFailedWrite(pair: Pair): string {
   const { f, process } = pair.invocation;
   return `The ${f} of ${stringify(writtenValue(pair.invocation))} by process ${process} had failed (operation ${operationIndex(pair)}).`;
@@ -89,10 +92,9 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
   const first = `the first ${pluralize(explained, 'operation')}${formatKeySuffix(part)} of ${ends.length} are linearizable`;
   if (time === undefined) return first;
   const next = calls.findIndex(({ completed }) => completed === time);
-  const pending = [...calls.keys()].filter((index) => {
-    const call = calls[index];
-    return call !== undefined && call.completed === Number.POSITIVE_INFINITY && call.invoked < time;
-  });
+  const pending = calls.flatMap(({ invoked, completed }, index) =>
+    completed === Number.POSITIVE_INFINITY && invoked < time ? [index] : [],
+  );
   const blocked =
     explained === 0
       ? `none of ${pluralize(ends.length, 'operation')}${formatKeySuffix(part)} was linearized yet; the first to complete is ${describeAt(next)}`
@@ -195,15 +197,8 @@ function describeStates({ states, problem }: Witness): string {
 
 /** Describes a call, such as `write of 2 (operation 30)`. */
 function describeCall(part: ObjectCalls, { model, calls }: Problem, index: number, id: number): string {
-  const call = calls[index];
-  const pair = part.pairs[id];
-  return call === undefined || pair === undefined
-    ? ''
-    : `${model.describe(call.action).brief} (operation ${operationIndex(pair)})`;
-}
-
-function indicesOf({ invocation, completion }: Pair): number[] {
-  return completion === null ? [invocation.index] : [invocation.index, completion.index];
+  const { brief } = model.describe((calls[index] as Call).action);
+  return `${brief} (operation ${operationIndex(part.pairs[id] as Pair)})`;
 }
 
 function isBefore({ completion }: Pair, { invocation }: Pair): boolean {
@@ -212,8 +207,4 @@ function isBefore({ completion }: Pair, { invocation }: Pair): boolean {
 
 function clientOf(pair: Pair): string {
   return nodeOf(pair) ?? `process ${sessionOf(pair.invocation)}`;
-}
-
-function nodeOf({ invocation, completion }: Pair): string | undefined {
-  return completion?.node ?? invocation.node;
 }

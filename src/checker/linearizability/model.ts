@@ -1,5 +1,6 @@
 import { isRecord } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
+import { stringify } from './values.ts';
 
 /**
  * The specification of a sequential object: its states and the effect of each operation. A history is linearizable if its operations can be put in an
@@ -21,11 +22,11 @@ export interface SequentialModel<State = unknown, Action = unknown> {
    * it overlaps another acquire. Returns all operations, rewritten or not.
    */
   preprocess?(pairs: readonly Pair[]): readonly Pair[];
-  /** Returns the state before the first operation. Throws a InvalidOpError if the initial value is invalid for this object. */
+  /** Returns the state before the first operation. Throws an InvalidOpError if the initial value is invalid for this object. */
   initial(semantics: Semantics): State;
   /**
    * Converts an operation and its result to an action. Returns null if the operation carries no information, because it failed or is a read that
-   * never returned. Only `ok` and `fail` completions count as results. Throws a InvalidOpError if the model does not accept the operation.
+   * never returned. Only `ok` and `fail` completions count as results. Throws an InvalidOpError if the model does not accept the operation.
    */
   action(pair: Pair, semantics: Semantics): Action | null;
   /**
@@ -177,6 +178,18 @@ export function requireArray(value: unknown, label: string): readonly unknown[] 
   throw new InvalidOpError(`${label} must be a list`);
 }
 
+/** Returns an operation's value in string form. Throws an InvalidOpError if it has none. */
+export function requireValue({ value }: Operation): string {
+  if (value === undefined) throw new InvalidOpError('a value is required');
+  return stringify(value);
+}
+
+/** Returns what a read returned, with null for nil. Returns undefined if the read carries no information. */
+export function readResult({ completion }: Pair, { nilRead }: Semantics): unknown {
+  if (completion?.type !== 'ok') return undefined;
+  return completion.value ?? (nilRead === 'unknown' ? undefined : null);
+}
+
 export function parseCas({ value }: Operation): readonly [from: unknown, to: unknown] {
   if (Array.isArray(value) && value.length === 2) return [value[0], value[1]];
   throw new InvalidOpError('the value of a cas must be [from, to]');
@@ -218,12 +231,8 @@ export type LogAction =
 
 /** Creates the action for a log read. `values` may be a subset of the `total` values that the read returned. */
 export function createLogRead(values: readonly string[], total: number): LogAction & { readonly f: 'read' } {
-  return { f: 'read', values, text: joinValues(values), total };
-}
-
-/** Joins the values into one string, prefixing each with a comma. This is unambiguous because string values are quoted. */
-function joinValues(values: readonly string[]): string {
-  return values.length === 0 ? '' : `,${values.join(',')}`;
+  // The text is unambiguous because string values are quoted.
+  return { f: 'read', values, text: ['', ...values].join(','), total };
 }
 
 /**

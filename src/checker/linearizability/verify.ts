@@ -1,4 +1,4 @@
-import { type Budget, withDeadline } from '../budget.ts';
+import { type Budget, unlimited, withDeadline } from '../budget.ts';
 import type { Problem } from './model.ts';
 
 /**
@@ -9,7 +9,7 @@ import type { Problem } from './model.ts';
 export function verifyLinearization(
   { model, initial, calls }: Problem,
   order: ArrayLike<number>,
-  budget: Pick<Budget, 'deadlineReached'> = { deadlineReached: () => false },
+  budget: Pick<Budget, 'deadlineReached'> = unlimited,
 ): string | null {
   const step = withDeadline(budget, (state: unknown, action: unknown) => model.step(state, action));
   const seen = new Uint8Array(calls.length);

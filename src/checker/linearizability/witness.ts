@@ -125,8 +125,8 @@ function minimize(
     searcher.run(toProblem(model, initial, items), attemptWorkLimit).kind === 'not-linearizable';
   const prefix = problemUpTo(model, all, timeOf(lastEnd));
   const window = searcher.isExhausted ? null : findWindow(model, prefix, timeOf(lastEnd), isContradiction);
-  const initial = window === null ? first : window.initial;
-  const items = shrinkWitness(model, window?.items ?? prefix, initial, {
+  const initial = window === null ? first : model.anyState;
+  const items = shrinkWitness(model, window ?? prefix, initial, {
     isContradiction: (smaller) => isContradiction(smaller, initial),
     isExhausted: () => searcher.isExhausted,
   });
@@ -175,14 +175,13 @@ function findWindow(
   prefix: readonly CallRef[],
   end: number,
   isContradiction: (items: readonly CallRef[], initial: unknown) => boolean,
-): { readonly items: readonly CallRef[]; readonly initial: unknown } | null {
+): readonly CallRef[] | null {
   const { anyState } = model;
   if (anyState === undefined) return null;
   const alwaysFails = (items: readonly CallRef[]): boolean => isContradiction(items, anyState);
   // A contradiction is easier to understand if no call overlaps the last one, so first try making all overlapping calls optional.
-  const items =
-    latestWindow(isolateLastCall(model, prefix, end), model, alwaysFails) ?? latestWindow(prefix, model, alwaysFails);
-  return items && { items, initial: anyState };
+  const isolated = isolateLastCall(model, prefix, end);
+  return latestWindow(isolated, model, alwaysFails) ?? latestWindow(prefix, model, alwaysFails);
 }
 
 /**

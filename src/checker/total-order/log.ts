@@ -1,5 +1,5 @@
 import { type AnomalyCollector, sortedIndices } from '../verdict.ts';
-import { broadcastOf, type Observations, type Read } from './observations.ts';
+import type { Observations, Read } from './observations.ts';
 import { PositionTable } from './position-table.ts';
 
 /**
@@ -103,14 +103,14 @@ function checkIntegrity(
   findings: AnomalyCollector,
 ): void {
   const read = observations.reads[delivery.read] as Read;
-  const broadcast = broadcastOf(observations, id);
+  const broadcast = observations.broadcasts[id];
   const describe = (problem: string, operations: number[]) => {
     const message = observations.messages[id] as string;
     const { position } = delivery;
     const delivered = `${read.node} delivered ${JSON.stringify(message)} at position ${position} (operation ${read.completed})`;
     return { sentence: `${delivered}, ${problem}.`, operations, nodes: [read.node], details: { message, position } };
   };
-  if (broadcast === null) {
+  if (broadcast === undefined) {
     findings.add('phantom', () => describe('which was never broadcast', [read.completed]));
   } else if (broadcast.invoked > read.completed) {
     const problem = `before it was broadcast (operation ${broadcast.invoked})`;
@@ -127,8 +127,8 @@ function checkIntegrity(
 /** Whether a message was delivered before it was broadcast. */
 export function isPremature(observations: Observations, log: Log, id: number): boolean {
   const delivery = log.firstDelivery(id);
-  const broadcast = broadcastOf(observations, id);
-  if (delivery === null || broadcast === null) return false;
+  const broadcast = observations.broadcasts[id];
+  if (delivery === null || broadcast === undefined) return false;
   return broadcast.invoked > (observations.reads[delivery.read] as Read).completed;
 }
 

@@ -1,4 +1,5 @@
 import { UsageError } from '../../base/errors.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { BroadcastValue, DeliveriesValue, Operation } from '../../history/operation.ts';
 import { checkCall, type Vocabulary } from '../vocabulary.ts';
@@ -93,6 +94,8 @@ interface Client {
   broadcast: Mutable<Broadcast> | null;
 }
 
+const newClient = (): Client => ({ call: null, broadcast: null });
+
 type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 
 /** Builds `Observations` from a history, one operation at a time. Allocates only one object per broadcast, because there may be millions of them. */
@@ -114,7 +117,7 @@ class Observer {
       return;
     }
     const client = this.#clients.get(process);
-    if (type === 'invoke') this.#begin(operation, client ?? this.#newClient(process));
+    if (type === 'invoke') this.#begin(operation, getOrCreate(this.#clients, process, newClient));
     else if (client !== undefined && client.call !== null) {
       this.#complete(client.call, operation, type, client.broadcast);
       client.call = null;
@@ -145,12 +148,6 @@ class Observer {
     };
   }
 
-  #newClient(process: Operation['process']): Client {
-    const client: Client = { call: null, broadcast: null };
-    this.#clients.set(process, client);
-    return client;
-  }
-
   #begin(invocation: Operation, client: Client): void {
     const { index, f, node, value: message } = invocation;
     client.call = invocation;
@@ -163,9 +160,15 @@ class Observer {
     if (!this.#ids.add(message)) {
       throw malformed(invocation, `message ${JSON.stringify(message)} is broadcast twice`);
     }
-    const outcome = 'info' as Broadcast['outcome'];
-    const [completed, position] = [null, null];
-    client.broadcast = { id, message, invoked: index, outcome, completed, position, node: node ?? null };
+    client.broadcast = {
+      id,
+      message,
+      invoked: index,
+      outcome: 'info',
+      completed: null,
+      position: null,
+      node: node ?? null,
+    };
     this.#broadcasts.push(client.broadcast);
   }
 
@@ -230,11 +233,6 @@ function inferSnapshots(reads: readonly Read[], joined: ReadonlySet<string>): Re
 function parseNodeNames(value: unknown): readonly string[] {
   const { node, nodes } = recordOf(value);
   return [value, node, nodes].flat().filter((name) => typeof name === 'string');
-}
-
-/** Returns a message's broadcast, or null if the message was delivered but never broadcast. */
-export function broadcastOf({ broadcasts }: Observations, id: number): Broadcast | null {
-  return broadcasts[id] ?? null;
 }
 
 /** Converts a `deliveries` response to a `Read`. `expected` holds the message previously acknowledged or read at each position. */

@@ -87,14 +87,28 @@ export function checkRealtimeOrder(
   claims: Claims,
   findings: AnomalyCollector,
 ): void {
-  const positions = new LowestPositions(observations, log);
+  const { acks, reads, messages } = observations;
+  // Each message's lowest known position, or Infinity, and the operation that proves it.
+  const lowest = new Float64Array(messages.length).fill(Number.POSITIVE_INFINITY);
+  const proofs = new Float64Array(messages.length);
+  for (const { id, position, completed } of acks) {
+    lowest[id] = position;
+    proofs[id] = completed;
+  }
+  log.positions.forEach((position, entry) => {
+    const id = log.ids[entry] as number;
+    if (position >= (lowest[id] as number) || log.hasConflict(position)) return;
+    lowest[id] = position;
+    proofs[id] = (reads[log.reads[entry] as number] as Read).completed;
+  });
   let highest = -1;
   let passed = 0;
   for (const { id, message, invoked } of observations.broadcasts) {
     for (; claims.completed(passed) < invoked; passed++) {
       if (highest < 0 || claims.position(passed) > claims.position(highest)) highest = passed;
     }
-    if (highest < 0 || !(positions.position(id) <= claims.position(highest))) continue;
+    const position = lowest[id] as number;
+    if (highest < 0 || position > claims.position(highest)) continue;
     // Skip a message that was delivered before it was broadcast, because it has already been reported as a phantom.
     if (isPremature(observations, log, id)) continue;
     const before = claims.claim(highest);
@@ -102,43 +116,12 @@ export function checkRealtimeOrder(
       before.deliveredBy === null
         ? `${JSON.stringify(before.message)} had been acknowledged at position ${before.position} (operation ${before.completed})`
         : `${before.deliveredBy} had delivered ${JSON.stringify(before.message)} at position ${before.position} (operation ${before.completed})`;
-    const [position, operation] = [positions.position(id), positions.operation(id)];
+    const operation = proofs[id] as number;
     findings.add('realtime', () => ({
       sentence: `Message ${JSON.stringify(message)} was broadcast (operation ${invoked}) after ${earlier}, but it is at position ${position} (operation ${operation}).`,
       operations: sortedIndices(before.completed, invoked, operation),
       details: { message, position, before: before.message },
     }));
-  }
-}
-
-/** Each message's lowest known position, and the operation that proves it. */
-class LowestPositions {
-  readonly #positions: Float64Array;
-  readonly #operations: Float64Array;
-
-  constructor({ acks, reads, messages }: Observations, log: Log) {
-    this.#positions = new Float64Array(messages.length).fill(Number.POSITIVE_INFINITY);
-    this.#operations = new Float64Array(messages.length);
-    for (const { id, position, completed } of acks) this.#set(id, position, completed);
-    log.positions.forEach((position, entry) => {
-      const id = log.ids[entry] as number;
-      if (position >= this.position(id) || log.hasConflict(position)) return;
-      this.#set(id, position, (reads[log.reads[entry] as number] as Read).completed);
-    });
-  }
-
-  #set(id: number, position: number, operation: number): void {
-    this.#positions[id] = position;
-    this.#operations[id] = operation;
-  }
-
-  /** Returns a message's lowest known position, or Infinity if none is known. */
-  position(id: number): number {
-    return this.#positions[id] as number;
-  }
-
-  operation(id: number): number {
-    return this.#operations[id] as number;
   }
 }
 

@@ -9,23 +9,24 @@ import { addOptions, type Exit, type WithJson } from '../options.ts';
 import { Terminal } from '../terminal.ts';
 
 const help = `
-docs/history-format.md shows how to write a history. Formats: jsonl has one JSON object per line, as \`raft-chaos run\` writes
-them; json has them in an array, or over several lines; edn and txt are Jepsen's history.edn, history.txt and jepsen.log;
-porcupine is that of Porcupine's tests; csv is a table whose first row names the fields. By default, a read of null found
-nothing (absent), and a failed cas found another value (value-differed). In edn and txt neither implies anything (unknown,
-never-happened), as in Knossos.`;
+Formats (docs/history-format.md): jsonl has one JSON object per line, as written by \`raft-chaos run\`; json is an array or
+a sequence of objects; edn and txt are Jepsen's history.edn, history.txt and jepsen.log; porcupine is Porcupine's test log
+format; csv has a header row with the field names.
+
+The defaults are --nil-read absent and --failed-cas value-differed. For edn and txt they are unknown and never-happened,
+as in Knossos.`;
 
 export function configure(command: Command, exit: Exit): void {
-  addOptions(command.argument('<path>', 'the folder of a run, or a history file'), checkOptions)
+  addOptions(command.argument('<path>', 'a run folder or a history file'), checkOptions)
     .addHelpText('after', help)
     .action(async (path: string, { json, ...options }: WithJson<CheckOptions>) => {
       const terminal = new Terminal();
       // A check cannot stop gracefully, so Ctrl-C keeps its default action.
       const emit = (event: ProgressEvent): void => {
-        if ('message' in event) terminal.say(`${event.type === 'warning' ? 'warning: ' : ''}${event.message}`);
+        if ('message' in event) terminal.log(`${event.type === 'warning' ? 'warning: ' : ''}${event.message}`);
       };
       const result = await checkRunOrFile(path, options, { interrupt: new Interrupt(), emit });
-      if (result.error !== undefined) terminal.fail(result.error);
+      if (result.error !== undefined) terminal.printError(result.error);
       if (json) terminal.printJson(result);
       else printCheck(terminal, result);
       exit(result.status);
@@ -34,7 +35,7 @@ export function configure(command: Command, exit: Exit): void {
 
 function printCheck(
   terminal: Terminal,
-  { status, valid, summary, anomalies, checkers, warnings: neverHit = [] }: CheckResult,
+  { status, valid, summary, anomalies, checkers, warnings = [] }: CheckResult,
 ): void {
   const verdict = valid === 'unknown' ? 'of unknown validity' : 'valid';
   if (status !== exitStatus.failure) terminal.printVerdict(valid, summary);
@@ -43,7 +44,7 @@ function printCheck(
     terminal.print(`  ${kind}: ${sentence}${lines.length === 0 ? '' : ` See ${describeLines(lines)}.`}`);
   for (const [name, checker] of Object.entries(checkers))
     terminal.print(`  ${name}: ${checker.valid} (${checker.reason})`);
-  for (const sentence of neverHit) terminal.print(`  warning: ${sentence}`);
+  for (const sentence of warnings) terminal.print(`  warning: ${sentence}`);
 }
 
 const maxLines = 8;

@@ -2,7 +2,6 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
 import { isFolder } from '../../api/check/options.ts';
-import { exitStatus } from '../../api/status.ts';
 import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
 import { escapeControlLines } from '../../base/escape.ts';
 import { writeOutput } from '../../base/real/folder-files.ts';
@@ -20,22 +19,21 @@ interface ExportArguments {
   readonly output?: string;
 }
 
-export function configure(command: Command, exit: (status: number) => void): void {
+export function configure(command: Command): void {
   command
-    .argument('<path>', 'the folder of a run, or the file of a history')
-    .addOption(new Option('--format <format>', 'to write').choices(['edn', 'jsonl']).makeOptionMandatory())
-    .addOption(new Option('--from <format>', 'of the file').choices(['auto', ...historyFormats]).default('auto'))
-    .option('--output <file>', 'where to write it; to standard output unless given')
-    .action(async (path: string, given: ExportArguments) => exit(await exportHistory(path, given)));
+    .argument('<path>', 'a run folder or a history file')
+    .addOption(new Option('--format <format>', 'output format').choices(['edn', 'jsonl']).makeOptionMandatory())
+    .addOption(new Option('--from <format>', 'input format').choices(['auto', ...historyFormats]).default('auto'))
+    .option('--output <file>', 'output file (default: standard output)')
+    .action(exportHistory);
 }
 
-async function exportHistory(path: string, { format, from, output }: ExportArguments): Promise<number> {
+async function exportHistory(path: string, { format, from, output }: ExportArguments): Promise<void> {
   const terminal = new Terminal();
   const { operations, warnings } = isFolder(path) ? readRunHistory(path) : readHistory(path, from);
-  for (const warning of warnings) terminal.say(`warning: ${warning}`);
+  for (const warning of warnings) terminal.log(`warning: ${warning}`);
   const lines = format === 'edn' ? ednLines(operations, isIndependent(operations)) : jsonLines(operations);
   await write(lines, output);
-  return exitStatus.valid;
 }
 
 function* jsonLines(operations: readonly Operation[]): Generator<string> {
@@ -44,10 +42,11 @@ function* jsonLines(operations: readonly Operation[]): Generator<string> {
 
 async function write(lines: Iterable<string>, output: string | undefined): Promise<void> {
   try {
-    if (output !== undefined) writeOutput(output, pieces(lines));
+    if (output !== undefined) writeOutput(output, toChunks(lines));
     else {
-      const text = process.stdout.isTTY ? shownPieces(lines) : pieces(lines);
-      await pipeline(Readable.from(text, { objectMode: true }), process.stdout, { end: false });
+      const chunks = Readable.from(toChunks(lines));
+      // A terminal would interpret control characters. Both export formats allow them to be escaped.
+      await pipeline(process.stdout.isTTY ? chunks.map(escapeControlLines) : chunks, process.stdout, { end: false });
     }
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown;
@@ -55,30 +54,22 @@ async function write(lines: Iterable<string>, output: string | undefined): Promi
     // It is not an error for the reader to close the pipe early, as `head` does.
     if (output === undefined && code === 'EPIPE') return;
     throw new ChaosError(code, message, {
-      remedy: 'Name a file that can be written to, with --output.',
+      remedy: 'Pass a writable file to --output.',
       cause: thrown,
     });
   }
 }
 
-const pieceLength = 1 << 16;
+const chunkLength = 1 << 16;
 
 /** Batches lines into larger chunks, which are much faster to write. */
-function* pieces(lines: Iterable<string>): Generator<string> {
-  let piece = '';
+function* toChunks(lines: Iterable<string>): Generator<string> {
+  let chunk = '';
   for (const line of lines) {
-    piece += line;
-    if (piece.length < pieceLength) continue;
-    yield piece;
-    piece = '';
+    chunk += line;
+    if (chunk.length < chunkLength) continue;
+    yield chunk;
+    chunk = '';
   }
-  if (piece !== '') yield piece;
-}
-
-/**
- * Batches lines into larger chunks and escapes control characters, which a terminal would otherwise interpret. Both export formats allow these
- * escapes.
- */
-function* shownPieces(lines: Iterable<string>): Generator<string> {
-  for (const piece of pieces(lines)) yield escapeControlLines(piece);
+  if (chunk !== '') yield chunk;
 }

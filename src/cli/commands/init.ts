@@ -1,32 +1,31 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
-import { exitStatus } from '../../api/status.ts';
 import { UsageError, writeError } from '../../base/errors.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
-import { composeFiles, systemOfCompose } from '../compose-system.ts';
-import { configFiles } from '../settings.ts';
+import { composeFiles, generateSystemSource } from '../compose-system.ts';
+import { configFiles } from '../config.ts';
 import { Terminal } from '../terminal.ts';
 
 const systemFile = 'system.ts';
 const configFile = 'raft-chaos.config.ts';
 
-export function configure(command: Command, exit: (status: number) => void): void {
+export function configure(command: Command): void {
   command.action(() => {
     const terminal = new Terminal();
-    const present = [...configFiles, systemFile].filter((name) => existsSync(name));
-    if (present.length > 0) {
-      throw new UsageError('file-exists', `already there: ${present.join(', ')}`, {
-        remedy: 'Nothing was written. Rename what is there, or begin in another directory.',
+    const existing = [...configFiles, systemFile].filter((name) => existsSync(name));
+    if (existing.length > 0) {
+      throw new UsageError('file-exists', `refusing to overwrite ${existing.join(', ')}`, {
+        remedy: 'Rename the existing files, or run init in another directory. No files were written.',
       });
     }
     const compose = composeFiles.find((name) => existsSync(name));
     const system =
       compose === undefined
-        ? starter(systemFile)
-        : systemOfCompose(compose, readFileSync(compose, 'utf8'), process.env);
+        ? readTemplate(systemFile)
+        : generateSystemSource(compose, readFileSync(compose, 'utf8'), process.env);
     for (const [name, text] of [
-      [configFile, starter(configFile)],
+      [configFile, readTemplate(configFile)],
       [systemFile, system],
     ] as const) {
       try {
@@ -38,14 +37,13 @@ export function configure(command: Command, exit: (status: number) => void): voi
     }
     terminal.print(
       compose === undefined
-        ? 'Now `raft-chaos run` tests the system in system.ts, which is etcd at first. Make it yours.'
-        : `system.ts has the services of ${compose}. Change the two requests in its \`clients\` to yours, and start the project. Then \`raft-chaos run\` tests it.`,
+        ? 'system.ts defines etcd as an example. Adapt it to your system, then test it with `raft-chaos run`.'
+        : `system.ts defines the services of ${compose}. Adapt the two requests in \`clients\`, start the project, then test it with \`raft-chaos run\`.`,
     );
-    exit(exitStatus.valid);
   });
 }
 
 /** Reads a template for a new system from the package's `systems/starter` folder. */
-function starter(name: string): string {
+function readTemplate(name: string): string {
   return readFileSync(join(dirname(builtFolder), 'systems', 'starter', name), 'utf8');
 }

@@ -1,25 +1,24 @@
 import { join } from 'node:path';
 import { Argument, type Command } from 'commander';
-import { exitStatus } from '../../api/status.ts';
 import type { Validity } from '../../checker/verdict.ts';
 import { checkerNames, modelNames } from '../../controller/check/named-checkers.ts';
-import { namedSystems } from '../../controller/spec/definitions.ts';
-import { findRuns, levelsOfRuns, verdictIn } from '../../controller/store/run-list.ts';
+import { builtInSystems } from '../../controller/spec/definitions.ts';
+import { findRuns, readVerdict, runsDepth } from '../../controller/store/run-list.ts';
 import { scheduleOptions } from '../../nemesis/schedule.ts';
 import { nemesisKinds } from '../../nemesis/spec.ts';
 import { workloads } from '../../workload/workloads.ts';
 import { Terminal } from '../terminal.ts';
 
-interface Item {
+interface ListItem {
   readonly name: string;
   readonly summary: string;
   readonly options?: Readonly<Record<string, string>>;
-  /** The verdict of a run; null if it was not judged. */
+  /** The verdict of a run; null if it was not checked. */
   readonly valid?: Validity | null;
 }
 
-const systems: readonly Item[] = [
-  ...namedSystems.map(({ name, options = {} }) => ({
+const systems: readonly ListItem[] = [
+  ...builtInSystems.map(({ name, options = {} }) => ({
     name,
     summary: 'built in; set its options with --option',
     options: Object.fromEntries(
@@ -29,50 +28,51 @@ const systems: readonly Item[] = [
   { name: './FILE.ts', summary: 'any other system: a module with `export default defineSystem({ ... })`' },
 ];
 
-const lists: Readonly<Record<string, (runsDirectory: string) => readonly Item[]>> = {
+const lists: Readonly<Record<string, (runsDirectory: string) => readonly ListItem[]>> = {
   nemeses: () =>
     nemesisKinds.map(({ name, summary, options }) => ({ name, summary, options: { ...options, ...scheduleOptions } })),
   workloads: () =>
     workloads.map(({ name, summary, options = {} }) => ({
       name,
       summary,
-      options: Object.fromEntries(Object.entries(options).map(([option, value]) => [option, `${value} unless given`])),
+      options: Object.fromEntries(Object.entries(options).map(([option, value]) => [option, `default: ${value}`])),
     })),
   checkers: () => checkerNames,
   models: () => modelNames,
-  bugs: () => namedSystems.flatMap(({ tuning }) => tuning?.bugs ?? []).map(({ name, summary }) => ({ name, summary })),
+  bugs: () =>
+    builtInSystems.flatMap(({ tuning }) => tuning?.bugs ?? []).map(({ name, summary }) => ({ name, summary })),
   systems: () => systems,
   runs: listRuns,
 };
 
-export function configure(command: Command, exit: (status: number) => void): void {
+export function configure(command: Command): void {
   command
-    .addArgument(new Argument('[what]', 'which list; all of them unless given').choices(Object.keys(lists)))
-    .option('--runs-dir <directory>', 'the directory for the folders of runs', 'runs')
+    .addArgument(new Argument('[category]', 'what to list (default: everything)').choices(Object.keys(lists)))
+    .option('--runs-dir <directory>', 'directory of stored runs', 'runs')
     .option('--json', 'print one JSON document instead of text')
-    .action((what: string | undefined, given: { runsDir: string; json?: boolean }) => {
+    .action((category: string | undefined, args: { runsDir: string; json?: boolean }) => {
       const terminal = new Terminal();
-      const wanted = Object.entries(lists).filter(([name]) => what === undefined || name === what);
-      const found = Object.fromEntries(wanted.map(([name, list]) => [name, list(given.runsDir)]));
-      if (given.json) terminal.printJson(found);
-      else for (const [name, items] of Object.entries(found)) printList(terminal, name, items);
-      exit(exitStatus.valid);
+      const selected = Object.entries(lists).filter(([name]) => category === undefined || name === category);
+      const results = Object.fromEntries(selected.map(([name, list]) => [name, list(args.runsDir)]));
+      if (args.json) terminal.printJson(results);
+      else for (const [name, items] of Object.entries(results)) printList(terminal, name, items);
     });
 }
 
-function printList(terminal: Terminal, title: string, items: readonly Item[]): void {
+function printList(terminal: Terminal, title: string, items: readonly ListItem[]): void {
   terminal.print(`${title}:${items.length === 0 ? ' none' : ''}`);
   for (const { name, summary, options, valid } of items) {
     if (valid === undefined) terminal.print(`  ${name}  ${summary}`);
-    else terminal.printListed(valid, `${name}  ${summary}`);
-    for (const [option, meaning] of Object.entries(options ?? {})) terminal.print(`      ${option}=  ${meaning}`);
+    else terminal.printRow(valid, `${name}  ${summary}`);
+    for (const [option, description] of Object.entries(options ?? {}))
+      terminal.print(`      ${option}=  ${description}`);
   }
 }
 
 /** All stored runs, newest last. */
-function listRuns(runsDirectory: string): Item[] {
-  return findRuns(runsDirectory, levelsOfRuns).map((path) => {
+function listRuns(runsDirectory: string): ListItem[] {
+  return findRuns(runsDirectory, runsDepth).map((path) => {
     const folder = join(runsDirectory, path);
-    return { name: folder, ...verdictIn(folder) };
+    return { name: folder, ...readVerdict(folder) };
   });
 }

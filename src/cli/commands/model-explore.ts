@@ -3,8 +3,8 @@ import { parseDurationMs } from '../../base/duration.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { serveExplorer } from '../../model/explorer/server.ts';
 import { addModelOptions, type ModelArguments, resolveModel } from '../model-options.ts';
-import { integerOption, memoryBytes } from '../option-values.ts';
-import { Terminal, untilInterrupted } from '../terminal.ts';
+import { parseIntegerOption, parseMemoryBytes } from '../option-values.ts';
+import { serveUntilInterrupted } from '../terminal.ts';
 
 interface ExploreArguments extends ModelArguments {
   readonly port: string;
@@ -13,40 +13,38 @@ interface ExploreArguments extends ModelArguments {
   readonly memory: string;
 }
 
-export function addExploreCommand(model: Command, exit: (status: number) => void): void {
+export function addExploreCommand(model: Command): void {
   const explore = model.command('explore').description('step through the states of a model in the browser');
   addModelOptions(explore)
-    .option('--port <number>', 'the port of the page, on 127.0.0.1 alone; 0 for any free one', '7238')
-    .option('--depth <count>', 'how far the search in the background goes: the longest path, counted in states', '12')
-    .option('--time <duration>', 'how long it may search', '60')
-    .option('--memory <bytes>', 'how much memory it may take, such as 2G', '1G')
-    .addHelpText('after', endHelp)
-    .action(async (given: ExploreArguments) => exit(await exploreModel(given, commandOf(explore))));
+    .option('--port <number>', 'port to listen on at 127.0.0.1; 0 picks a free port', '7238')
+    .option('--depth <count>', 'maximum path length of the background search, in states', '12')
+    .option('--time <duration>', 'time limit of the background search', '60')
+    .option('--memory <bytes>', 'memory limit of the background search, such as 2G', '1G')
+    .addHelpText('after', help)
+    .action((args: ExploreArguments) => exploreModel(args, formatExploreCommand(explore)));
 }
 
-const endHelp = `
-Ctrl-C ends it. A path that \`raft-chaos model check\` has printed is opened by the address of the page, #/ and that path,
-where both were given the same options of the model.`;
+const help = `
+Press Ctrl-C to stop. To open a fingerprint path printed by \`raft-chaos model check\`, append #/ and the path to the URL.
+Both commands must have the same model options.`;
 
-async function exploreModel(given: ExploreArguments, command: string): Promise<number> {
-  const terminal = new Terminal();
-  const port = integerOption('--port', given.port, 0, 65535);
+async function exploreModel(args: ExploreArguments, command: string): Promise<void> {
+  const port = parseIntegerOption('--port', args.port, 0, 65535);
   const bounds = {
-    depth: integerOption('--depth', given.depth, 1, 1_000_000),
-    timeMs: parseDurationMs(given.time, '--time'),
-    memoryBytes: memoryBytes(given.memory),
+    depth: parseIntegerOption('--depth', args.depth, 1, 1_000_000),
+    timeMs: parseDurationMs(args.time, '--time'),
+    memoryBytes: parseMemoryBytes(args.memory),
   };
-  const { model } = await resolveModel(given);
-  const explorer = await serveExplorer(model, { port, bounds, command });
-  return untilInterrupted(terminal, explorer);
+  const { model } = await resolveModel(args);
+  await serveUntilInterrupted(await serveExplorer(model, { port, bounds, command }));
 }
 
 /** Returns the command line that reopens the explorer on the same model. The page displays it, because the page's links only work for that model. */
-function commandOf(explore: Command): string {
-  const given = explore.options.filter((option) => explore.getOptionValueSource(option.attributeName()) === 'cli');
-  const words = given.map((option) => {
+function formatExploreCommand(explore: Command): string {
+  const setOptions = explore.options.filter((option) => explore.getOptionValueSource(option.attributeName()) === 'cli');
+  const flags = setOptions.map((option) => {
     const value: unknown = explore.getOptionValue(option.attributeName());
     return typeof value === 'boolean' ? option.long : `${option.long} ${shellQuote(String(value))}`;
   });
-  return ['raft-chaos model explore', ...words].join(' ');
+  return ['raft-chaos model explore', ...flags].join(' ');
 }

@@ -9,19 +9,19 @@ import { exitStatus } from '../../api/status.ts';
 import { UsageError } from '../../base/errors.ts';
 import { parseOptions, withDefaults } from '../../base/options.ts';
 import { type BisectResult, bisect } from '../../controller/nightly/bisect.ts';
-import { readFindings } from '../../controller/nightly/folder.ts';
+import { readNightlyRecord } from '../../controller/nightly/folder.ts';
 import { optionsOfSpec } from '../../controller/spec/command.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
 import { reportFailures } from '../../report/nightly/issues.ts';
-import { callAndPrint } from '../call.ts';
-import { integerOption } from '../option-values.ts';
+import { callAndPrint } from '../call-api.ts';
+import { parseIntegerOption } from '../option-values.ts';
 import { addOptions, type Exit, type WithJson } from '../options.ts';
 import { printNightly } from '../print-results.ts';
 import { Terminal } from '../terminal.ts';
 
 const help = `
 Without tests in the configuration, this runs every workload of the system under the default faults, and each fault on its own.
-A system that can be simulated also runs in swarms. --json prints night.json.
+A system that can be simulated also runs in swarms. --json prints nightly.json.
 
 Exit status: 0 all runs were valid, 1 a run was invalid, 2 a test had no verdict or the nightly run was stopped, 254 bad usage,
 255 the harness failed.`;
@@ -33,13 +33,20 @@ export function configure(command: Command, exit: Exit): void {
     .addHelpText('after', help)
     .action(async ({ json, ...options }: WithJson<NightlyOptions>) => {
       const entries = Object.entries(options);
-      const from = (isConfig: boolean): NightlyOptions =>
+      const optionsFrom = (isConfig: boolean): NightlyOptions =>
         Object.fromEntries(entries.filter(([name]) => (command.getOptionValueSource(name) === 'config') === isConfig));
-      exit(await callAndPrint(json, (context) => runNightly(from(false), context, from(true)), printNightly, recordOf));
+      exit(
+        await callAndPrint(
+          json,
+          (context) => runNightly(optionsFrom(false), context, optionsFrom(true)),
+          printNightly,
+          recordOf,
+        ),
+      );
     });
   addOptions(command.command('merge'), nightlyOutputOptions)
     .description('merge the shards of a nightly run from several machines')
-    .argument('<folders...>', 'the folders of the shards')
+    .argument('<folders...>', 'the shard folders')
     .action(async (folders: readonly string[], { json, ...options }: WithJson<NightlyOptions>) => {
       const output = withDefaults(nightlyOutputOptions, parseOptions(nightlyOutputOptions, options));
       exit(await callAndPrint(json, async (context) => mergeShards(folders, output, context), printNightly, recordOf));
@@ -54,11 +61,17 @@ export function configure(command: Command, exit: Exit): void {
     .action(openIssues);
   addOptions(command.command('bisect'), {})
     .description('find the commit of the tested system that introduced the failure of a stored run')
-    .argument('<folder>', 'the folder of the run that failed')
+    .argument('<folder>', 'the folder of the failed run')
     .requiredOption('--good <commit>', 'a commit without the failure; the nightly report names one')
     .option('--bad <commit>', 'a commit with the failure', 'HEAD')
-    .option('--build <command>', 'builds a commit (default: npm install and npm run build, if it has a package.json)')
-    .option('--times <count>', 'the number of clean runs that make a commit good (default: enough to rule out chance)')
+    .option(
+      '--build <command>',
+      'command that builds a commit (default: npm install and npm run build, if it has a package.json)',
+    )
+    .option(
+      '--times <count>',
+      'number of valid runs required to mark a commit good (default: enough to rule out chance)',
+    )
     .action(async (folder: string, options: WithJson<BisectOptions>) =>
       exit(await callAndPrint(options.json, (context: Context) => bisectRun(folder, options, context), printCommits)),
     );
@@ -66,17 +79,17 @@ export function configure(command: Command, exit: Exit): void {
 
 async function openIssues(folder: string, { json }: WithJson<object>): Promise<void> {
   const terminal = new Terminal();
-  const night = readFindings(folder);
-  const name = requireVariable('GITHUB_REPOSITORY');
+  const findings = readNightlyRecord(folder);
+  const name = requireEnv('GITHUB_REPOSITORY');
   const { GITHUB_API_URL: api = 'https://api.github.com', GITHUB_SERVER_URL: server, GITHUB_RUN_ID: run } = process.env;
-  const page = server === undefined || run === undefined ? null : `${server}/${name}/actions/runs/${run}`;
-  const issues = await reportFailures(night, { api, name, token: requireVariable('GITHUB_TOKEN') }, page);
+  const runUrl = server === undefined || run === undefined ? null : `${server}/${name}/actions/runs/${run}`;
+  const issues = await reportFailures(findings, { api, name, token: requireEnv('GITHUB_TOKEN') }, runUrl);
   if (json) return terminal.printJson({ issues });
   for (const { done, issue, fingerprint } of issues) terminal.print(`${done} ${issue}: ${fingerprint}`);
   if (issues.length === 0) terminal.print('no failures to report');
 }
 
-function requireVariable(name: string): string {
+function requireEnv(name: string): string {
   const value = process.env[name];
   if (value) return value;
   throw new UsageError('no-repository', `${name} is not set`, {
@@ -97,23 +110,23 @@ async function bisectRun(folder: string, { good, bad, build, times }: BisectOpti
   const { test, results } = readOriginal(folder);
   if (results.valid !== false) {
     throw new UsageError('not-invalid', `the run in ${folder} has no anomaly`, {
-      remedy: 'Name a run that is INVALID.',
+      remedy: 'Pass the folder of an INVALID run.',
     });
   }
   const { interrupt } = context;
-  const found = await bisect({
+  const result = await bisect({
     // A swarm would draw the system's options that are not given.
     options: { ...optionsOfSpec(test.options), option: test.options.system.options },
     kinds: [...new Set(results.anomalies.map(({ kind }) => kind))],
     good,
     bad,
     build: build ?? (existsSync('package.json') ? defaultBuild : ''),
-    times: times === undefined ? null : integerOption('--times', times, 1, 10_000),
+    times: times === undefined ? null : parseIntegerOption('--times', times, 1, 10_000),
     interrupt,
-    execute: (options, where) => executeBatch(options, { ...where, interrupt }),
-    say: loggerOf(context),
+    execute: (options, location) => executeBatch(options, { ...location, interrupt }),
+    log: loggerOf(context),
   });
-  return { status: exitStatus.valid, ...found };
+  return { status: exitStatus.valid, ...result };
 }
 
 function printCommits(terminal: Terminal, { commits, subject }: BisectResult): void {

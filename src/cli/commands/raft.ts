@@ -26,14 +26,14 @@ export function configure(command: Command): void {
     .argument('<directory>', "the first node's data directory, which must be empty or missing")
     .requiredOption('--self <name>', 'the name of the first node')
     .requiredOption('--address <host:port>', 'the address at which other nodes will reach it')
-    .option('--cluster-id <name>', 'the ID of the new cluster (default: that of the old one)')
-    .action(async (from: string, path: string, { json, ...first }: WithJson<RecoverOptions>) => {
-      const content = await recoverCluster({ from, path, ...first });
+    .option('--cluster-id <name>', 'the ID of the new cluster (default: the old cluster ID)')
+    .action(async (from: string, path: string, { json, ...firstNode }: WithJson<RecoverOptions>) => {
+      const content = await recoverCluster({ from, path, ...firstNode });
       const terminal = new Terminal();
       if (json) return terminal.printJson(content);
       terminal.print(`${path} has ${describeRecovery(content)}`);
       terminal.print(
-        `Start ${first.self} on it with only itself in \`peers\`. Then add the others with \`changeMembership\`.`,
+        `Start ${firstNode.self} on it with only itself in \`peers\`. Then add the others with \`changeMembership\`.`,
       );
     });
 }

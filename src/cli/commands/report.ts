@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { exitStatus } from '../../api/status.ts';
-import { judgeRun } from '../../controller/check/check-run.ts';
+import { checkRun } from '../../controller/check/check-run.ts';
 import { systemOf } from '../../controller/spec/definitions.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
 import {
@@ -14,29 +13,28 @@ import {
 import { writeReport } from '../../report/write-report.ts';
 import { Terminal } from '../terminal.ts';
 
-export function configure(command: Command, exit: (status: number) => void): void {
+export function configure(command: Command): void {
   command
-    .argument('<folder>', 'the folder of a run')
-    .option('--system <file>', "the module of the tested system, so that its observer explains the nodes' traces")
+    .argument('<folder>', 'a run folder')
+    .option('--system <file>', "the system's module, whose observer interprets the node traces")
     .option('--json', 'print one JSON document instead of text')
-    .action(async (folder: string, given: { readonly system?: string; readonly json?: boolean }) => {
+    .action(async (folder: string, args: { readonly system?: string; readonly json?: boolean }) => {
       const terminal = new Terminal();
       const test = readTestRecord(folder);
       const system =
-        given.system === undefined
+        args.system === undefined
           ? undefined
-          : systemOf(test.options, { system: (await loadSystem(given.system)).definition });
+          : systemOf(test.options, { system: (await loadSystem(args.system)).definition });
       const { operations, warnings } = readRunHistory(folder);
-      for (const warning of warnings) terminal.say(`warning: ${warning}`);
+      for (const warning of warnings) terminal.log(`warning: ${warning}`);
       const stored = readResults(folder);
-      const results = stored ?? judgeRun(test.options, operations);
+      const results = stored ?? checkRun(test.options, operations);
       if (stored === null) writeRunJson(folder, runFiles.results, results);
       await writeReport(folder, { test, results, operations, observer: system?.observer });
       const [report, junit, summary] = [runFiles.report, runFiles.junit, runFiles.summary].map((name) =>
         join(folder, name),
       );
-      if (given.json) terminal.printJson({ report, junit, summary });
+      if (args.json) terminal.printJson({ report, junit, summary });
       else terminal.print(join(folder, runFiles.report));
-      exit(exitStatus.valid);
     });
 }

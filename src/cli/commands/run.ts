@@ -2,19 +2,19 @@ import type { Command } from 'commander';
 import { type ChaosOptions, runCommandOptions, runsDirOption } from '../../api/options.ts';
 import { executeRuns } from '../../api/run.ts';
 import { runOptions } from '../../controller/spec/run-options.ts';
-import { callAndPrint } from '../call.ts';
-import { integerOption } from '../option-values.ts';
+import { callAndPrint } from '../call-api.ts';
+import { parseIntegerOption } from '../option-values.ts';
 import { addOptions, type Exit, type WithJson } from '../options.ts';
 import { printRuns } from '../print-results.ts';
 
 const help = `
-With --backend sim and --seeds above 1, the runs are a swarm. They use all cores, and each draws the options that you omit
-from its seed: nodes, workload, nemeses, rate, timeouts, latencies. Only runs that are not valid are stored.`;
+With --backend sim and --seeds above 1, the runs are a swarm. They use all cores, and each seed randomizes the options that you
+omit: nodes, workload, nemeses, rate, timeouts, latencies. Only runs that are not valid are stored.`;
 
 const crashPointsHelp = `
 When all nodes have acknowledged a write, they lose power just before the first node's next write, sync, rename or removal of
 a file. They restart, and next time it is the second call, then the third, and so on. No acknowledged write may be lost. The
-workloads set, append and broadcast show that best, and --nodes 1 keeps other nodes from making up for a loss.`;
+workloads set, append and broadcast detect that best, and --nodes 1 keeps replicas from masking a loss.`;
 
 /** The default time limit for each crash point. It is generous, because the run ends after the last one. */
 const secondsPerPoint = 30;
@@ -25,24 +25,24 @@ export function configure(command: Command, exit: Exit): void {
   addOptions(command, runCommandOptions)
     .addHelpText('after', help)
     .action((options: WithJson<ChaosOptions>) => {
-      // A project's setting is meant for its swarms.
-      const isSetting = command.getOptionValueSource('shrink') !== 'cli';
+      // `shrink` from the configuration or the environment applies only to swarms.
+      const isFromConfig = command.getOptionValueSource('shrink') !== 'cli';
       const isSwarm = Number(options.seeds ?? 1) > 1 && options.backend !== 'docker';
-      return run(isSetting && !isSwarm ? { ...options, shrink: undefined } : options);
+      return run(isFromConfig && !isSwarm ? { ...options, shrink: undefined } : options);
     });
-  const { nemeses: _, timeLimitMs, ...others } = runOptions;
+  const { nemeses: _, timeLimitMs, ...commonOptions } = runOptions;
   const timeLimit = { ...timeLimitMs, defaultDescription: `${secondsPerPoint} for each point` };
   const crashPoints = command.command('crash-points');
-  addOptions(crashPoints, { ...others, timeLimit, ...runsDirOption })
+  addOptions(crashPoints, { ...commonOptions, timeLimit, ...runsDirOption })
     .description('cut the power before each write and sync in turn, and check that no acknowledged write is lost')
-    .option('--points <count>', 'the number of disk calls', '30')
+    .option('--points <count>', 'number of disk calls to crash at', '30')
     .option('--cut <nodes>', 'the nodes that lose power, such as db or n2+n3 (default: all)')
     .addHelpText('after', crashPointsHelp)
     .action(({ points, cut, ...options }: WithJson<ChaosOptions> & { points: string; cut?: string }) => {
-      const times = integerOption('--points', points, 1, 10_000);
+      const times = parseIntegerOption('--points', points, 1, 10_000);
       const target = cut === undefined ? { target: 'all' } : { nodes: cut };
       const nemesis = { nemesis: 'power', ...target, call: 1, every: 'write', for: '10ms', times };
-      // A project's time limit is meant for other runs.
+      // A time limit from the configuration or the environment does not apply to crash points.
       const hasLimit = crashPoints.getOptionValueSource('timeLimit') === 'cli';
       return run({ ...options, nemesis, ...(!hasLimit && { timeLimit: times * secondsPerPoint }) });
     });

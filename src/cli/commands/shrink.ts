@@ -1,21 +1,21 @@
 import type { Command } from 'commander';
 import { type ShrinkOptions, shrinkOptions } from '../../api/options.ts';
 import { shrinkPath } from '../../api/shrink/shrink.ts';
-import { callAndPrint } from '../call.ts';
+import { callAndPrint } from '../call-api.ts';
 import { addOptions, type Exit, type WithJson } from '../options.ts';
-import { printShrunk } from '../print-results.ts';
+import { printShrinkResult } from '../print-results.ts';
 
 const help = `
 A simulated run is repeated with fewer faults, operations and nodes and less time, as long as the same failure occurs. The
 result is a run that \`raft-chaos replay\` reproduces exactly. Other histories cannot be replayed: operations are removed from
-them, as long as the rest prove the same anomaly. Ctrl-C ends the search and keeps the smallest result so far.
+them, as long as the rest prove the same anomaly. Ctrl-C stops the search and keeps the smallest result so far.
 
-Exit status: 1 if something smaller was found (it is invalid), 2 if not.`;
+Exit status: 1 if a smaller failing run or history was found, otherwise 2.`;
 
 export function configure(command: Command, exit: Exit): void {
-  addOptions(command.argument('<path>', 'the folder of a run, or a history file'), shrinkOptions)
+  addOptions(command.argument('<path>', 'a run folder or a history file'), shrinkOptions)
     .addHelpText('after', help)
     .action(async (path: string, { json, ...options }: WithJson<ShrinkOptions>) =>
-      exit(await callAndPrint(json, (context) => shrinkPath(path, options, context), printShrunk)),
+      exit(await callAndPrint(json, (context) => shrinkPath(path, options, context), printShrinkResult)),
     );
 }

@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import { Duplex, PassThrough } from 'node:stream';
 import type Docker from 'dockerode';
 import { ChaosError } from '../../base/errors.ts';
-import { loadScaledTimeout } from '../../base/real/load-scaling.ts';
+import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
 import type { AgentCalls, AgentOperation, AgentReply } from './agent/protocol.ts';
 
 /**
@@ -37,7 +37,7 @@ export async function attachAgent(docker: Docker, containerId: string, node: str
   const stderr = new PassThrough();
   docker.modem.demuxStream(stream, replies, stderr);
 
-  const pendingRequests = new Map<number, { settle: (reply: AgentReply) => void; fail: (error: ChaosError) => void }>();
+  const pendingRequests = new Map<number, { resolve(reply: AgentReply): void; reject(error: Error): void }>();
   let lastId = 0;
   let lostError: ChaosError | null = null;
   let stderrTail = '';
@@ -46,44 +46,33 @@ export async function attachAgent(docker: Docker, containerId: string, node: str
   });
   createInterface({ input: replies }).on('line', (line) => {
     const reply = JSON.parse(line) as AgentReply;
-    pendingRequests.get(reply.id)?.settle(reply);
+    pendingRequests.get(reply.id)?.resolve(reply);
   });
   const markLost = (reason: string) => {
     lostError ??= new ChaosError(
       'agent-lost',
       `disconnected from the agent of ${node}: ${stderrTail.trim() || reason}`,
     );
-    for (const { fail } of pendingRequests.values()) fail(lostError);
+    for (const { reject } of pendingRequests.values()) reject(lostError);
   };
   stream.on('error', (error: Error) => markLost(error.message));
   stream.on('end', () => markLost('stdout closed'));
   stream.on('close', () => markLost('connection closed'));
 
   return {
-    request: (op, params) =>
-      new Promise((resolve, reject) => {
-        if (lostError !== null) return reject(lostError);
-        const id = ++lastId;
-        const cancelTimeout = loadScaledTimeout(replyTimeoutMs, () => {
-          fail(new ChaosError('agent-timeout', `request ${op} to the agent of ${node} timed out`));
-        });
-        const cleanUp = () => {
-          cancelTimeout();
-          pendingRequests.delete(id);
-        };
-        const fail = (error: ChaosError) => {
-          cleanUp();
-          reject(error);
-        };
-        const settle = (reply: AgentReply) => {
-          cleanUp();
-          // The cast is safe because the controller and the agent share the `AgentCalls` type.
-          if (reply.ok) resolve(reply.result as AgentCalls[typeof op]['result']);
-          else reject(toError(reply, node));
-        };
-        pendingRequests.set(id, { settle, fail });
-        stream.write(`${JSON.stringify({ id, op, ...params })}\n`);
-      }),
+    request: async (op, params) => {
+      if (lostError !== null) throw lostError;
+      const id = ++lastId;
+      const pending = new Promise<AgentReply>((resolve, reject) => pendingRequests.set(id, { resolve, reject }));
+      stream.write(`${JSON.stringify({ id, op, ...params })}\n`);
+      const timeoutError = () => new ChaosError('agent-timeout', `request ${op} to the agent of ${node} timed out`);
+      const reply = await withLoadScaledTimeout(replyTimeoutMs, pending, timeoutError).finally(() =>
+        pendingRequests.delete(id),
+      );
+      if (!reply.ok) throw new ChaosError(reply.code, `the agent of ${node}: ${reply.message}`, reply);
+      // The cast is safe because the controller and the agent share the `AgentCalls` type.
+      return reply.result as AgentCalls[typeof op]['result'];
+    },
     relay: async () => {
       const exec = await container.exec({
         Cmd: relayCommand,
@@ -103,9 +92,4 @@ export async function attachAgent(docker: Docker, containerId: string, node: str
       stream.end();
     },
   };
-}
-
-function toError(reply: AgentReply & { ok: false }, node: string): ChaosError {
-  const options = reply.remedy === null ? {} : { remedy: reply.remedy };
-  return new ChaosError(reply.code, `the agent of ${node}: ${reply.message}`, options);
 }

@@ -13,14 +13,10 @@ import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 import type { ClientAddressKind } from '../cluster.ts';
 import { pipeBothWays } from './agent/pipe.ts';
 import { probePayload, probePort } from './agent/protocol.ts';
-import type { AgentLink } from './agent-link.ts';
+import type { Pod } from './create-pods.ts';
 
 /** A node that clients connect to. Its address may change. */
-export interface ClientTarget {
-  readonly node: string;
-  readonly address: string;
-  readonly link: AgentLink;
-}
+export type ClientTarget = Pick<Pod, 'node' | 'address' | 'link'>;
 
 export interface ClientAddresses {
   readonly kind: Exclude<ClientAddressKind, 'auto'>;

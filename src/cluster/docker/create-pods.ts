@@ -3,10 +3,10 @@ import tar from 'tar-stream';
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import {
-  type ClusterPlan,
+  type ClusterInfo,
   type ImageSource,
   imageOf,
-  type PlannedNode,
+  type NodeDescriptor,
   programOf,
   type SystemDefinition,
 } from '../../system/definition.ts';
@@ -51,7 +51,7 @@ interface PodsRequest {
   readonly nodes: readonly string[];
   readonly system: SystemDefinition;
   /** Returns the complete cluster plan. Called once all node addresses are known. */
-  readonly buildPlan: (nodes: readonly PlannedNode[]) => ClusterPlan;
+  readonly buildPlan: (nodes: readonly NodeDescriptor[]) => ClusterInfo;
   readonly labels: Labels;
   readonly images: PodImages;
   /** The subnet to use. Null to find a free one. */
@@ -93,7 +93,7 @@ export async function createPods(engines: Engines, request: PodsRequest): Promis
 
   const copyImageTo = imageCopier(first, request.log);
   const containerSettings = async (
-    node: PlannedNode,
+    node: NodeDescriptor,
     image: ImageSource | undefined,
     builtImage: BaseImage | null,
   ): Promise<ContainerSettings> => {
@@ -102,7 +102,7 @@ export async function createPods(engines: Engines, request: PodsRequest): Promis
     return { create: { Image: reference }, host: {}, archives: [] };
   };
 
-  const createPod = async (planned: PlannedNode, index: number): Promise<void> => {
+  const createPod = async (planned: NodeDescriptor, index: number): Promise<void> => {
     const { name: node, host: address } = planned;
     const engine = engineForNode(engines, index);
     const program = programOf(system, node);
@@ -160,7 +160,7 @@ export async function createPods(engines: Engines, request: PodsRequest): Promis
       state: await link.request('state', {}),
     });
   };
-  const createAll = async (planned: readonly PlannedNode[]): Promise<void> => {
+  const createAll = async (planned: readonly NodeDescriptor[]): Promise<void> => {
     await settleAll(planned.map((node) => createPod(node, nodes.indexOf(node.name))));
   };
   if (plan.dependencies.length > 0) {
@@ -182,7 +182,7 @@ interface AgentOptions extends CommonOptions {
   readonly networkId: string;
   readonly address: string;
   /** All nodes in the cluster, used to let them reach each other by name. */
-  readonly nodes: readonly PlannedNode[];
+  readonly nodes: readonly NodeDescriptor[];
 }
 
 export function startAgent(
@@ -204,12 +204,9 @@ export function startAgent(
 /** Starts an agent in the namespaces of the existing container `attachedTo`. With `usesSidecar`, it injects disk faults through the sidecar. */
 export async function startAttachedAgent(
   docker: Docker,
-  {
-    attachedTo,
-    usesSidecar,
-    ...options
-  }: CommonOptions & { readonly attachedTo: string; readonly usesSidecar: boolean },
+  options: CommonOptions & { readonly attachedTo: string; readonly usesSidecar: boolean },
 ): Promise<AgentLink> {
+  const { attachedTo, usesSidecar } = options;
   const { link } = await startAgentContainer(docker, options, {
     Env: ['RAFT_CHAOS_ATTACHED=yes', ...(usesSidecar ? ['RAFT_CHAOS_SIDECAR=yes'] : [])],
     Labels: { [labelNames.attachedTo]: attachedTo },
@@ -296,8 +293,7 @@ export async function startNodeContainer({ docker, cgroup }: Engine, options: No
 
 function startError(subject: string, cause: unknown, remedy?: string): ChaosError {
   if (cause instanceof ChaosError) return cause;
-  const options = remedy === undefined ? {} : { remedy };
-  return new ChaosError('not-started', `${subject} failed to start: ${engineMessage(cause)}`, { ...options, cause });
+  return new ChaosError('not-started', `${subject} failed to start: ${engineMessage(cause)}`, { remedy, cause });
 }
 
 /** Converts an absolute path to an archive path, which is relative to the extraction directory. */

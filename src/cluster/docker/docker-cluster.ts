@@ -9,13 +9,13 @@ import { raisePriority } from '../../base/real/priority.ts';
 import { httpRequestClient } from '../../base/real/request-client.ts';
 import type { NodeConnection } from '../../checker/health/fault-coverage.ts';
 import {
-  type ClusterPlan,
+  type ClusterInfo,
   dependenciesOf,
-  isProject,
+  isComposeProject,
   programOf,
   type SystemDefinition,
 } from '../../system/definition.ts';
-import { outsideOfDrivers } from '../../system/driver-errors.ts';
+import { runOutsideDrivers } from '../../system/driver-errors.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import {
   type ClientAddressKind,
@@ -59,7 +59,7 @@ export interface DockerOptions {
   /** The system under test. */
   readonly system: SystemDefinition;
   /** The values of the system's own options, including defaults. */
-  readonly systemOptions?: ClusterPlan['options'];
+  readonly systemOptions?: ClusterInfo['options'];
   /** The environment from which RAFT_CHAOS_BASE_IMAGE and RAFT_CHAOS_SUBNET are read. Defaults to `process.env`. */
   readonly environment?: NodeJS.ProcessEnv;
   /** The Docker Swarm engines to spread the nodes across. By default, all nodes run on the engine at DOCKER_HOST. */
@@ -134,9 +134,9 @@ export class DockerCluster implements Cluster {
     this.machine = new AgentMeter(this.#nodeSet.links);
     // docker-compose nodes cannot be paused with signals. The signals would go through the engine, which would disable the container's restart
     // policy.
-    this.pauseMethods = isProject(system.image) ? ['freezer'] : ['freezer', 'signal'];
+    this.pauseMethods = isComposeProject(system.image) ? ['freezer'] : ['freezer', 'signal'];
     // Detaching leaves the nodes running after the run. It is not offered for docker-compose nodes, whose containers keep running anyway.
-    this.detach = isProject(system.image) ? null : () => this.#detach();
+    this.detach = isComposeProject(system.image) ? null : () => this.#detach();
     this.partitions = {
       cut: async (fault, links) => this.#requireStarted().cut(fault, links),
       heal: async (fault) => this.#requireStarted().heal(fault),
@@ -164,7 +164,7 @@ export class DockerCluster implements Cluster {
     };
   }
 
-  get plan(): ClusterPlan {
+  get plan(): ClusterInfo {
     return this.#nodeSet.plan;
   }
 
@@ -188,7 +188,7 @@ export class DockerCluster implements Cluster {
     this.#engines = engines;
     // Raise this process's priority, because it runs the clients. If it were starved of CPU, the nodes would appear slow.
     this.#restorePriority = raisePriority();
-    this.#services = isProject(system.image)
+    this.#services = isComposeProject(system.image)
       ? await findServices(first.docker, system.image.compose, this.nodes)
       : null;
     this.#nodeSet.throwIfStopped();
@@ -204,10 +204,7 @@ export class DockerCluster implements Cluster {
     if (this.#services !== null && this.disks !== null)
       await requireLauncher(first.docker, this.#services, images.agent);
     this.#nodeSet.throwIfStopped();
-    const subnet =
-      this.#services === null
-        ? await this.#nodeSet.create(engines, images, () => this.#waitForDependencies())
-        : await this.#nodeSet.attachTo(first, images, this.#services);
+    const subnet = await this.#nodeSet.start(engines, images, this.#services, () => this.#waitForDependencies());
     const { pods } = this.#nodeSet;
     const addresses = await this.#exposePods();
     const version = await this.#waitUntilReady(pods);
@@ -237,7 +234,7 @@ export class DockerCluster implements Cluster {
     // A powered-off node is the exception. It stays silent instead of refusing connections, so send the request and let it time out.
     const isReachable = pod?.lifecycle.alive === true || pod?.process.isPowerOff === true;
     if (isReachable && this.#clientAddresses !== null)
-      outsideOfDrivers(() => this.#client.call(this.clientAddress(node), request, timeoutMs, done));
+      runOutsideDrivers(() => this.#client.call(this.clientAddress(node), request, timeoutMs, done));
     else setImmediate(done, failure(new ChaosError('connection-refused', `${node} is not running`)));
   }
 
@@ -290,7 +287,7 @@ export class DockerCluster implements Cluster {
   }
 
   onCrash(listener: (crash: NodeCrash) => void): void {
-    this.#nodeSet.crashes.onCrash(listener);
+    this.#nodeSet.crashListeners.push(listener);
   }
 
   async collect(directory: string): Promise<void> {
@@ -301,7 +298,7 @@ export class DockerCluster implements Cluster {
         // stopped.
         await connectEngine(pod.engine.address);
         await collectNode(pod.process.containers, join(directory, pod.node), {
-          keep: programOf(this.system, pod.node).keep ?? (isCreatedByHarness ? /^/ : null),
+          keep: programOf(this.system, pod.node).keepFiles ?? (isCreatedByHarness ? /^/ : null),
           sinceS: isCreatedByHarness ? 0 : this.#createdAtS,
         });
       }),
@@ -352,17 +349,8 @@ export class DockerCluster implements Cluster {
   async #waitUntilReady(pods: readonly Pod[]): Promise<string | null> {
     const { system, clock } = this;
     const { plan } = this.#nodeSet;
-    const nodes = pods
-      .filter(({ node }) => servingNodes(this).includes(node))
-      .map((pod) => ({ pod, tested: new TestedNode(pod.node, this, startupRequestTimeoutMs) }));
-    await waitUntilReady({
-      system,
-      plan,
-      throwIfStopped: () => this.#nodeSet.throwIfStopped(),
-      log: this.#dockerOptions.log,
-      nodes,
-    });
-    const { pod, tested } = present(nodes[0], 'at least one node serves clients');
+    const serving = pods.filter(({ node }) => servingNodes(this).includes(node));
+    const { pod, tested } = present((await this.#waitForPods(system, serving))[0], 'at least one node serves clients');
     if (system.version === undefined) return system.image === undefined ? `on Node.js ${pod.state.nodeVersion}` : null;
     const response = Promise.resolve(plan).then((clusterPlan) => system.version?.(tested, clusterPlan) ?? null);
     const version = await withTimeout(clock, startupRequestTimeoutMs, response).catch(
@@ -375,17 +363,14 @@ export class DockerCluster implements Cluster {
   /** Waits until the dependencies are ready. Called before the other nodes are created. */
   async #waitForDependencies(): Promise<void> {
     await this.#exposePods();
-    const { pods, plan } = this.#nodeSet;
-    const ready = pods.map((pod) =>
-      waitUntilReady({
-        system: programOf(this.system, pod.node),
-        plan,
-        throwIfStopped: () => this.#nodeSet.throwIfStopped(),
-        log: this.#dockerOptions.log,
-        nodes: [{ pod, tested: new TestedNode(pod.node, this, startupRequestTimeoutMs) }],
-      }),
-    );
-    await Promise.all(ready);
+    await Promise.all(this.#nodeSet.pods.map((pod) => this.#waitForPods(programOf(this.system, pod.node), [pod])));
+  }
+
+  async #waitForPods(system: SystemDefinition, pods: readonly Pod[]) {
+    const nodes = pods.map((pod) => ({ pod, tested: new TestedNode(pod.node, this, startupRequestTimeoutMs) }));
+    const throwIfStopped = () => this.#nodeSet.throwIfStopped();
+    await waitUntilReady({ system, plan: this.plan, nodes, throwIfStopped, log: this.#dockerOptions.log });
+    return nodes;
   }
 
   /** Makes the pods created so far reachable by clients. */

@@ -1,8 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
-import { describeExternalCause, type ExitCause } from '../../checker/health/crashes.ts';
-import { type ClusterPlan, type PlannedNode, programOf, type SystemDefinition } from '../../system/definition.ts';
+import { type ExitCause, externalCauses } from '../../checker/health/crashes.ts';
+import {
+  type ClusterInfo,
+  isComposeProject,
+  type NodeDescriptor,
+  programOf,
+  type SystemDefinition,
+} from '../../system/definition.ts';
 import type { ClusterOptions, NodeCrash } from '../cluster.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import { succeeds } from './agent/promises.ts';
@@ -24,7 +30,7 @@ interface DockerNodesOptions {
   /** The names of all nodes, including dependencies. */
   readonly nodes: readonly string[];
   readonly system: SystemDefinition;
-  readonly systemOptions: ClusterPlan['options'];
+  readonly systemOptions: ClusterInfo['options'];
   /** The value of RAFT_CHAOS_SUBNET, or null if it is unset. */
   readonly subnet: string | null;
   readonly log: (line: string) => void;
@@ -39,53 +45,38 @@ interface DockerNodesOptions {
 /** The timeout for fetching a node's last output from its engine, in milliseconds. An unreachable engine never responds. */
 const outputTimeoutMs = 10_000;
 
+/** The exit code of a process killed by SIGKILL: 128 + 9. */
+const killedExitCode = 137;
+
 /** Tracks a cluster's nodes and their agents, including any left by a partially failed start. Also reports node crashes. */
 export class DockerNodes {
   readonly links = new Map<string, AgentLink>();
-  readonly crashes: CrashReporter;
+  readonly crashListeners: ((crash: NodeCrash) => void)[] = [];
   /** The cluster's link faults. Null until the cluster has started. */
   linkFaults: AgentLinkFaults | null = null;
   readonly #options: DockerNodesOptions;
   readonly #pods = new Map<string, Pod>();
-  #plan: ClusterPlan;
+  #plan: ClusterInfo;
   #watch: NodeWatch | null = null;
-  #creation: Promise<unknown> | null = null;
-  /** Whether the nodes are existing containers that the harness did not create. */
-  #isAttached = false;
+  #creation: Promise<string | null> | null = null;
+  readonly #pendingReports = new Set<Promise<void>>();
+  readonly #supervisor = new Supervisor();
+  /** The last exit of each node that has not started since. */
+  readonly #lastExits = new Map<string, NodeExit>();
   #isStopped = false;
+  #isReportingCrashes = true;
 
   constructor(options: DockerNodesOptions) {
     this.#options = options;
-    const { clusterId, cluster, system, systemOptions } = options;
+    const { clusterId, cluster, systemOptions } = options;
     this.#plan = { id: clusterId, seed: cluster.seed, nodes: [], dependencies: [], options: systemOptions };
-    this.crashes = new CrashReporter({
-      pingAgent: async (node) => {
-        // Skip this check for containers that the harness did not create. There, the agent always exits with the node, so a missing agent does not
-        // rule out a crash.
-        if (!this.#isAttached)
-          await present(this.links.get(node), 'an agent starts before its node').request('state', {});
-      },
-      diskFaultState: async (node) => options.disks?.faultStateAtExit(node) ?? null,
-      lastOutput: (node) => this.lastOutput(node),
-      oomCause: async (node) => {
-        const pod = this.#pods.get(node);
-        return pod === undefined ? null : oomCause(pod.process.container);
-      },
-      isSupervised: system.restart !== undefined,
-      restartCrashed: async (node) => {
-        await this.#pods.get(node)?.process.restartCrashed();
-      },
-      markPermanentlyDown: (node) => {
-        if (this.#watch !== null) this.#watch.lifecycle(node).isPermanentlyDown = true;
-      },
-    });
   }
 
   get isStopped(): boolean {
     return this.#isStopped;
   }
 
-  get plan(): ClusterPlan {
+  get plan(): ClusterInfo {
     return this.#plan;
   }
 
@@ -108,27 +99,29 @@ export class DockerNodes {
     return pod === undefined ? '' : withEngineTimeout(outputTimeoutMs, lastOutput(pod.process.container, pattern));
   }
 
-  /** Creates the containers for all nodes, and resolves to their subnet. `waitForDependencies` is called to wait until the dependencies are ready. */
-  async create(engines: Engines, images: PodImages, waitForDependencies: () => Promise<void>): Promise<string> {
-    const creation = this.#create(engines, images, waitForDependencies);
-    this.#creation = creation;
-    return creation;
-  }
-
-  /** Uses existing containers as nodes. */
-  async attachTo(engine: Engine, images: PodImages, services: readonly ServiceContainer[]): Promise<null> {
-    this.#isAttached = true;
-    const attached = this.#attachTo(engine, images, services);
-    this.#creation = attached;
-    await attached;
-    return null;
+  /**
+   * Creates the containers for all nodes, and resolves to their subnet. `waitForDependencies` is called to wait until the dependencies are ready. If
+   * `services` is not null, uses those existing containers instead, and resolves to null.
+   */
+  start(
+    engines: Engines,
+    images: PodImages,
+    services: readonly ServiceContainer[] | null,
+    waitForDependencies: () => Promise<void>,
+  ): Promise<string | null> {
+    this.#creation =
+      services === null
+        ? this.#create(engines, images, waitForDependencies)
+        : this.#attachTo(engines[0], images, services);
+    return this.#creation;
   }
 
   /** Stops creating containers and waits for any creations in progress, so that `stop` can find everything it must remove. */
   async release(): Promise<void> {
     this.#isStopped = true;
     await this.#creation?.catch(() => undefined);
-    await this.crashes.stop();
+    this.#isReportingCrashes = false;
+    await Promise.allSettled(this.#pendingReports);
     await Promise.all([...this.links.values()].map((link) => link.close()));
     this.#watch?.close();
   }
@@ -163,7 +156,7 @@ export class DockerNodes {
     return subnet;
   }
 
-  async #attachTo(engine: Engine, images: PodImages, services: readonly ServiceContainer[]): Promise<void> {
+  async #attachTo(engine: Engine, images: PodImages, services: readonly ServiceContainer[]): Promise<null> {
     const { clusterId, cluster, system } = this.#options;
     const nodes = await attachPods(engine, {
       ...this.#listeners(),
@@ -182,9 +175,10 @@ export class DockerNodes {
       linkFaultsFor: (node) => this.linkFaults?.linkFaultsFor(node) ?? noLinkFaults,
     });
     this.#updatePlan(nodes);
+    return null;
   }
 
-  #updatePlan(plannedNodes: readonly PlannedNode[]): ClusterPlan {
+  #updatePlan(plannedNodes: readonly NodeDescriptor[]): ClusterInfo {
     const serving = this.#options.cluster.nodes;
     const nodes = plannedNodes.filter(({ name }) => serving.includes(name));
     this.#plan = { ...this.#plan, nodes, dependencies: plannedNodes.filter((node) => !nodes.includes(node)) };
@@ -193,9 +187,10 @@ export class DockerNodes {
 
   #listeners() {
     return {
-      onExit: (exit: NodeExit) => this.crashes.handleExit(exit),
+      onExit: (exit: NodeExit) => this.#handleExit(exit),
       onStart: (node: string) => {
-        this.crashes.handleStart(node);
+        // Cancel a pending restart of the node, which would otherwise undo a later exit.
+        this.#lastExits.delete(node);
         this.#options.disks?.handleStart(node);
       },
       onAgentStarted: (node: string, link: AgentLink) => void this.links.set(node, link),
@@ -206,51 +201,10 @@ export class DockerNodes {
   throwIfStopped(): void {
     if (this.#isStopped) throw new ChaosError('stopped', 'the cluster was stopped while it was starting');
   }
-}
-
-interface CrashReporterDeps {
-  /** Rejects if the node's agent has exited. An agent's exit kills its node, so in that case the node's exit does not count as a crash. */
-  pingAgent(node: string): Promise<unknown>;
-  /** The last lines of the node's output, with a note if it ran out of memory. */
-  lastOutput(node: string): Promise<string>;
-  /**
-   * Reports whether the node was OOM-killed, and if so, whether it hit the container's memory limit or the machine ran out. Null if it was not
-   * OOM-killed.
-   */
-  oomCause(node: string): Promise<'memory-limit' | 'machine-memory' | null>;
-  /** Reports whether a disk fault explains the node's exit, and if so, whether the fault is still active. */
-  diskFaultState(node: string): Promise<'active' | 'healed' | null>;
-  /** Whether the system expects a supervisor to restart crashed nodes. If so, the harness restarts them. */
-  readonly isSupervised: boolean;
-  restartCrashed(node: string): Promise<void>;
-  /** Records that the node will not be restarted. */
-  markPermanentlyDown(node: string): void;
-}
-
-/** The exit code of a process killed by SIGKILL: 128 + 9. */
-const killedExitCode = 137;
-
-/** Reports node exits that were not caused by a fault or by the controller. */
-class CrashReporter {
-  readonly #deps: CrashReporterDeps;
-  readonly #listeners: ((crash: NodeCrash) => void)[] = [];
-  readonly #pendingReports = new Set<Promise<void>>();
-  readonly #supervisor = new Supervisor();
-  /** The last exit of each node that has not started since. */
-  readonly #lastExits = new Map<string, NodeExit>();
-  #stopped = false;
-
-  constructor(deps: CrashReporterDeps) {
-    this.#deps = deps;
-  }
-
-  onCrash(listener: (crash: NodeCrash) => void): void {
-    this.#listeners.push(listener);
-  }
 
   /** Must be called for every node exit, in order. Resolves once the exit has been classified, which is before any restart. */
-  async handleExit(exit: NodeExit): Promise<void> {
-    if (this.#stopped) return;
+  async #handleExit(exit: NodeExit): Promise<void> {
+    if (!this.#isReportingCrashes) return;
     this.#lastExits.set(exit.node, exit);
     const classified = this.#report(exit);
     const handled = classified
@@ -260,46 +214,41 @@ class CrashReporter {
     await Promise.allSettled([classified]);
   }
 
-  /** Cancels a pending restart of the node, which would otherwise undo a later exit. */
-  handleStart(node: string): void {
-    this.#lastExits.delete(node);
-  }
-
-  /** Ignores all later exits. Resolves once the earlier ones have been reported. */
-  async stop(): Promise<void> {
-    this.#stopped = true;
-    await Promise.allSettled(this.#pendingReports);
-  }
-
   /** Reports the exit if it is a crash. Resolves to the number of the consecutive restart that is due, or to null if none is. */
   async #report({ node, exitCode, exitRequested, kill, signalled }: NodeExit): Promise<number | null> {
     if (exitRequested) return null;
     // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the process exited on its own before the signal arrived,
     // so it may have crashed.
     if (exitCode === killedExitCode && (await kill?.catch(() => true))) return null;
-    if (!(await succeeds(this.#deps.pingAgent(node)))) return null;
-    const diskFaultState = await this.#deps.diskFaultState(node).catch(() => null);
+    const { system, disks } = this.#options;
+    // An agent's exit kills its node, which is then no crash. In containers that the harness did not create, the agent always exits with the node, so
+    // a missing agent does not rule out a crash there.
+    const pingAgent = async () => present(this.links.get(node), 'an agent starts before its node').request('state', {});
+    if (!isComposeProject(system.image) && !(await succeeds(pingAgent()))) return null;
+    const diskFaultState = (await disks?.faultStateAtExit(node).catch(() => null)) ?? null;
     if (diskFaultState !== null) return diskFaultState === 'healed' ? 1 : null;
-    const output = await this.#deps.lastOutput(node).catch(() => '');
+    const output = await this.lastOutput(node).catch(() => '');
     const cause = await this.#exitCause(node, exitCode, signalled);
-    const mayRestart = this.#deps.isSupervised && exitCode !== 0 && describeExternalCause(cause) === null;
+    const mayRestart = system.restart !== undefined && exitCode !== 0 && externalCauses[cause] === null;
     const restart = mayRestart ? this.#supervisor.nextRestart(node, performance.now()) : null;
     const crash = { node, cause, exitCode, output, ...(restart === null ? {} : { restart }) };
-    for (const listener of this.#listeners) listener(crash);
-    if (restart === null) this.#deps.markPermanentlyDown(node);
+    for (const listener of this.crashListeners) listener(crash);
+    if (restart === null && this.#watch !== null) this.#watch.lifecycle(node).isPermanentlyDown = true;
     return restart;
   }
 
   async #restartAfterDelay(exit: NodeExit, restart: number): Promise<void> {
     await sleep(restartDelayMs(restart));
-    if (this.#stopped || this.#lastExits.get(exit.node) !== exit) return;
+    if (!this.#isReportingCrashes || this.#lastExits.get(exit.node) !== exit) return;
     // Ignore a failed restart. The recovery phase at the end of the run will notice that the node is missing.
-    await this.#deps.restartCrashed(exit.node).catch(() => undefined);
+    const process = this.#pods.get(exit.node)?.process;
+    await process?.restartCrashed().catch(() => undefined);
   }
 
   async #exitCause(node: string, exitCode: number | null, signalled: boolean): Promise<ExitCause> {
     if (signalled) return 'operator';
     if (exitCode !== killedExitCode) return 'itself';
-    return (await this.#deps.oomCause(node).catch(() => null)) ?? 'unknown-signal';
+    const pod = this.#pods.get(node);
+    return (pod && (await oomCause(pod.process.container).catch(() => null))) ?? 'unknown-signal';
   }
 }

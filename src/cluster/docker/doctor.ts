@@ -15,7 +15,7 @@ import type { DockerOptions } from './docker-cluster.ts';
 import { clusterLabels, connectEngine } from './engine.ts';
 import { podImages } from './images/images.ts';
 import type { InterceptedSyscalls } from './launcher.ts';
-import { createNetwork } from './network.ts';
+import { type ClusterNetwork, createNetwork } from './network.ts';
 
 /** A prerequisite for Docker runs, and whether this machine meets it. */
 export interface DoctorCheck {
@@ -39,11 +39,11 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Doc
   const labels = clusterLabels(`doctor-${clusterId.slice(0, 8)}`, clusterId);
   const name = (suffix: string) => `raft-chaos-doctor-${clusterId.slice(0, 8)}-${suffix}`;
 
-  /** Runs one check and records the result. Resolves to null if the check fails. */
-  const check = async <T>(checkName: string, run: () => Promise<readonly [T, string]>): Promise<T | null> => {
+  /** Runs one check and records the result, which `describe` formats. Resolves to null if the check fails. */
+  const check = async <T>(checkName: string, run: () => Promise<T>, describe: (value: T) => string = String) => {
     try {
-      const [value, detail] = await run();
-      checks.push({ name: checkName, ok: true, detail });
+      const value = await run();
+      checks.push({ name: checkName, ok: true, detail: describe(value) });
       return value;
     } catch (thrown) {
       const { message, remedy } = asChaosError(thrown, checkName);
@@ -52,92 +52,78 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Doc
     }
   };
 
-  const engine = await check('Docker engine', async () => {
-    const found = await connectEngine();
-    return [found, `${found.version}, API ${found.apiVersion}, kernel ${found.kernel}, at ${found.address}`];
-  });
+  const engine = await check(
+    'Docker engine',
+    connectEngine,
+    ({ version, apiVersion, kernel, address }) => `${version}, API ${apiVersion}, kernel ${kernel}, at ${address}`,
+  );
   if (engine === null) return checks;
   const { docker } = engine;
 
-  const images = await check('images', async () => {
-    const { log, system } = options;
-    const found = await podImages(docker, { system, environment, log });
-    return [found, `${found.node?.reference} and ${found.agent.reference}, built on ${found.base.reference}`];
-  });
+  const images = await check(
+    'images',
+    () => podImages(docker, { system: options.system, environment, log: options.log }),
+    ({ node, agent, base }) => `${node?.reference} and ${agent.reference}, built on ${base.reference}`,
+  );
+  const subnet = environment['RAFT_CHAOS_SUBNET'] || null;
+  const network = await check(
+    'internal network',
+    () => createNetwork(docker, { name: name('network'), labels, nodeCount: 1, engineCount: 1, subnet }),
+    (created) => created.subnet,
+  );
 
-  let link: AgentLink | null = null;
-  let agentId = '';
-  try {
-    const network = await check('internal network', async () => {
-      const subnet = environment['RAFT_CHAOS_SUBNET'] || null;
-      const created = await createNetwork(docker, {
-        name: name('network'),
+  const checkPod = async (image: string, { id: networkId, addresses: [address = ''] }: ClusterNetwork) => {
+    const node = 'doctor';
+    const agentOptions = { node, containerName: name('agent'), image, networkId, address, nodes: [], labels };
+    const agent = await check(
+      'pod agent',
+      async () => {
+        const started = await startAgent(engine, agentOptions);
+        return { ...started, ...(await started.link.request('state', {})) };
+      },
+      ({ nodeVersion, nft }) => `Node.js ${nodeVersion}, ${nft}`,
+    );
+    if (agent === null) return;
+    const { id: agentId, link } = agent;
+    const startNode = async (kind: keyof InterceptedSyscalls, command: readonly string[]) => {
+      await link.request('disk', { impairments: [] });
+      return startNodeContainer(engine, {
+        node,
+        containerName: name(kind),
         labels,
-        nodeCount: 1,
-        engineCount: 1,
-        subnet,
+        agentId,
+        environment: {},
+        files: {},
+        intercepted: { disks: kind === 'disks', clocks: kind === 'clocks' },
+        command,
+        settings: { create: { Image: image, Entrypoint: [] }, host: {}, archives: [] },
       });
-      return [created, created.subnet];
+    };
+    await check('partitions (nft)', () => checkPartition(link, address));
+    await check('slow links (NFQUEUE)', () => checkDelay(link, address));
+    await check('clocks (vDSO)', async () => {
+      const container = await startNode('clocks', [
+        'perl',
+        '-MTime::HiRes=clock_nanosleep',
+        '-e',
+        waitAfterJumpScript(),
+      ]);
+      return checkClockJump(link, container).finally(() => container.remove({ force: true }));
     });
-    const address = network?.addresses[0];
-    if (images !== null && network !== null && address !== undefined) {
-      link = await check('pod agent', async () => {
-        const agent = await startAgent(engine, {
-          node: 'doctor',
-          containerName: name('agent'),
-          image: images.agent.reference,
-          networkId: network.id,
-          address,
-          nodes: [],
-          labels,
-        });
-        const state = await agent.link.request('state', {});
-        agentId = agent.id;
-        return [agent.link, `Node.js ${state.nodeVersion}, ${state.nft}`];
-      });
-      if (link !== null) {
-        await check('partitions (nft)', () => checkPartition(link as AgentLink, address));
-        await check('slow links (NFQUEUE)', () => checkDelay(link as AgentLink, address));
-        const startNode = (suffix: string, intercepted: InterceptedSyscalls, command: readonly string[]) =>
-          startNodeContainer(engine, {
-            node: 'doctor',
-            containerName: name(suffix),
-            labels,
-            agentId,
-            environment: {},
-            files: {},
-            intercepted,
-            command,
-            settings: { create: { Image: images.agent.reference, Entrypoint: [] }, host: {}, archives: [] },
-          });
-        await check('clocks (vDSO)', async () => {
-          await link?.request('disk', { impairments: [] });
-          const program = ['perl', '-MTime::HiRes=clock_nanosleep', '-e', waitAfterJumpScript()];
-          const container = await startNode('clocks', { disks: false, clocks: true }, program);
-          return checkClockJump(link as AgentLink, container).finally(() => container.remove({ force: true }));
-        });
-        await check('disks and power (seccomp)', async () => {
-          await link?.request('disk', { impairments: [] });
-          await startNode('disks', { disks: true, clocks: false }, ['perl', '-MIO::Handle', '-e', twoWritesScript]);
-          return checkPowerCut(link as AgentLink);
-        });
-        await check('client access to containers', () =>
-          checkClientAccess({ node: 'doctor', address, link: link as AgentLink }),
-        );
-      }
-    }
-  } finally {
-    await link?.close();
-    await check('cleaning up', async () => [
-      null,
-      `${(await removeCluster(docker, clusterId)).length} objects removed`,
-    ]);
-  }
+    await check('disks and power (seccomp)', async () => {
+      await startNode('disks', ['perl', '-MIO::Handle', '-e', twoWritesScript]);
+      return checkPowerCut(link);
+    });
+    await check('client access to containers', () => checkClientAccess({ node, address, link }));
+    await link.close();
+  };
+  if (images !== null && network !== null) await checkPod(images.agent.reference, network);
+  await check('cleaning up', async () => `${(await removeCluster(docker, clusterId)).length} objects removed`);
   return checks;
 }
 
 /** Blocks the agent's packets to itself, sends some, and checks that the kernel counts them as dropped. */
-async function checkPartition(link: AgentLink, address: string): Promise<readonly [true, string]> {
+async function checkPartition(link: AgentLink, address: string): Promise<string> {
   await link.request('links', { ...noLinkFaults, outbound: [address] });
   await link.request('probe', { round: 1, peers: [address], waitMs: 100 });
   const { outbound } = await link.request('dropped', {});
@@ -147,13 +133,13 @@ async function checkPartition(link: AgentLink, address: string): Promise<readonl
       remedy: 'the kernel needs nf_tables with per-element set counters (Linux 5.7 or later)',
     });
   }
-  return [true, `${packets} packets dropped as expected`];
+  return `${packets} packets dropped as expected`;
 }
 
 const testDelayMs = 20;
 
 /** Delays the agent's packets to itself, and checks that they arrive late. */
-async function checkDelay(link: AgentLink, address: string): Promise<readonly [true, string]> {
+async function checkDelay(link: AgentLink, address: string): Promise<string> {
   const delay = { kind: 'constant', ns: testDelayMs * 1e6 } as const;
   await link.request('links', { ...noLinkFaults, degraded: { [address]: combineConditions([{ delay }]) } });
   const { medianMs } = await link.request('echo', { address, count: 10, messageBytes: 64 });
@@ -161,7 +147,7 @@ async function checkDelay(link: AgentLink, address: string): Promise<readonly [t
   if (medianMs === null || medianMs < testDelayMs) {
     throw new ChaosError('no-slow-links', `expected a packet delay of ${testDelayMs} ms, but measured ${medianMs} ms`);
   }
-  return [true, `a delay of ${testDelayMs} ms was measured`];
+  return `a delay of ${testDelayMs} ms was measured`;
 }
 
 const testJumpMs = 3_600_000;
@@ -175,7 +161,7 @@ function waitAfterJumpScript(): string {
 }
 
 /** Shifts the node's wall clock, and checks that its program sees the change and that absolute timeouts still expire. */
-async function checkClockJump(link: AgentLink, container: Docker.Container): Promise<readonly [true, string]> {
+async function checkClockJump(link: AgentLink, container: Docker.Container): Promise<string> {
   await link.request('clocks', { since: unshiftedClocks, change: { jumpMs: testJumpMs } });
   const time = await link.request('time', {});
   const aheadMs = (time?.wallMs ?? 0) - Date.now();
@@ -191,7 +177,7 @@ async function checkClockJump(link: AgentLink, container: Docker.Container): Pro
       remedy: 'The Docker engine must allow the agent to use ptrace. Otherwise run without the clock nemesis.',
     });
   }
-  return [true, 'a one-hour clock jump was measured, and an absolute timeout expired on time'];
+  return 'a one-hour clock jump was measured, and an absolute timeout expired on time';
 }
 
 const writeTimeoutMs = 10_000;
@@ -206,7 +192,7 @@ sleep`;
 const expectedDiskCalls = 3;
 
 /** Cuts power to a program that has written twice and synced once, and checks that one write is lost. */
-async function checkPowerCut(link: AgentLink): Promise<readonly [true, string]> {
+async function checkPowerCut(link: AgentLink): Promise<string> {
   const deadline = loadScaledDeadline(writeTimeoutMs);
   while ((await link.request('diskReport', {})).counters.operations < expectedDiskCalls && !deadline.isExpired())
     await sleep(20);
@@ -215,7 +201,7 @@ async function checkPowerCut(link: AgentLink): Promise<readonly [true, string]> 
   await link.request('power', { state: 'on' });
   const { counters } = await link.request('diskReport', {});
   if (counters.operations === expectedDiskCalls && counters.lostWrites === 1) {
-    return [true, 'a power cut discarded the unsynced write and kept the synced one'];
+    return 'a power cut discarded the unsynced write and kept the synced one';
   }
   throw new ChaosError(
     'no-disk-faults',
@@ -230,17 +216,17 @@ const resetTimeoutMs = 10_000;
  * Checks that clients can reach a container. If they have to use port forwarding, connects to a port on which nothing listens in the container. The
  * forwarder passes the container's refusal on as a reset, so a reset counts as success and a timeout as failure.
  */
-async function checkClientAccess(node: ClientTarget): Promise<readonly [true, string]> {
+async function checkClientAccess(node: ClientTarget): Promise<string> {
   const addresses = await clientAddresses('auto', [node], () => 1);
   try {
-    if (addresses.kind === 'container') return [true, `at the containers' own addresses, such as ${node.address}`];
+    if (addresses.kind === 'container') return `at the containers' own addresses, such as ${node.address}`;
     const socket = connect({ ...addresses.addressOf(node.node), timeout: resetTimeoutMs });
     const event = await new Promise((resolve) => {
       for (const eventName of ['error', 'timeout']) socket.once(eventName, () => resolve(eventName));
     });
     socket.destroy();
     if (event === 'error')
-      return [true, `via ports on ${addresses.addressOf(node.node).host} (${node.address} is unreachable)`];
+      return `via ports on ${addresses.addressOf(node.node).host} (${node.address} is unreachable)`;
     throw new ChaosError('container-unreachable', 'containers are unreachable, directly and through a forwarded port', {
       remedy: 'Check that `docker exec` works with this engine.',
     });

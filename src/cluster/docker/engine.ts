@@ -1,11 +1,12 @@
-import { existsSync, readFileSync, readlinkSync } from 'node:fs';
+import { existsSync, readlinkSync } from 'node:fs';
 import { homedir, hostname } from 'node:os';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import type Docker from 'dockerode';
-import { ChaosError } from '../../base/errors.ts';
-import { loadScaledTimeout } from '../../base/real/load-scaling.ts';
+import { ChaosError, errorCode } from '../../base/errors.ts';
+import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
 import { parseStat } from './agent/process-stat.ts';
+import { readOrEmpty } from './agent/processes.ts';
 
 export interface Engine {
   readonly docker: Docker;
@@ -192,8 +193,7 @@ function engineAddress(): string {
 }
 
 function connectionError(address: string, cause: unknown): ChaosError {
-  const code = (cause as { code?: unknown } | null)?.code;
-  if (code === 'EACCES') {
+  if (errorCode(cause) === 'EACCES') {
     return new ChaosError('no-engine', `permission denied for the Docker engine at ${address}`, {
       remedy: 'run as root, or join the group that owns the socket (usermod -aG docker USER, then log in again)',
       cause,
@@ -208,16 +208,8 @@ function connectionError(address: string, cause: unknown): ChaosError {
 }
 
 /** Rejects if the promise does not settle within the limit. */
-export async function withEngineTimeout<T>(timeoutMs: number, promise: Promise<T>): Promise<T> {
-  let cancelTimeout = (): void => undefined;
-  const timeout = new Promise<never>((_, reject) => {
-    cancelTimeout = loadScaledTimeout(timeoutMs, () => reject(new Error('request to the Docker engine timed out')));
-  });
-  try {
-    return await Promise.race([promise, timeout]);
-  } finally {
-    cancelTimeout();
-  }
+export function withEngineTimeout<T>(timeoutMs: number, promise: Promise<T>): Promise<T> {
+  return withLoadScaledTimeout(timeoutMs, promise, () => new Error('request to the Docker engine timed out'));
 }
 
 /** Labels on all containers and networks of a cluster. */
@@ -285,24 +277,14 @@ function thisProcess(): Owner {
   return {
     host: hostname(),
     pid: process.pid,
-    boot: tryRead(() => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()),
-    pidNamespace: tryRead(() => readlinkSync('/proc/self/ns/pid')),
+    boot: readOrEmpty('/proc/sys/kernel/random/boot_id').trim(),
+    pidNamespace: existsSync('/proc/self/ns/pid') ? readlinkSync('/proc/self/ns/pid') : '',
     startedTicks: readStartTicks(process.pid),
   };
 }
 
 /** Returns a process's start time in clock ticks since boot, or an empty string if the process does not exist or is a zombie. */
 function readStartTicks(pid: number): string {
-  return tryRead(() => {
-    const stat = parseStat(readFileSync(`/proc/${pid}/stat`, 'utf8'));
-    return stat === null || stat.state === 'Z' || stat.state === 'X' ? '' : stat.startedTicks;
-  });
-}
-
-function tryRead(read: () => string): string {
-  try {
-    return read();
-  } catch {
-    return '';
-  }
+  const stat = parseStat(readOrEmpty(`/proc/${pid}/stat`));
+  return stat === null || stat.state === 'Z' || stat.state === 'X' ? '' : stat.startedTicks;
 }

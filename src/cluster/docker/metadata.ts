@@ -1,4 +1,5 @@
 import { present } from '../../base/assert.ts';
+import { addToList } from '../../base/multimap.ts';
 import { formatAddress } from '../../base/ports/network.ts';
 import type { ClusterMetadata, DetachedNode } from '../cluster.ts';
 import type { Pod } from './create-pods.ts';
@@ -8,7 +9,8 @@ import type { PodImages } from './images/images.ts';
 export async function collectMetadata(pods: readonly Pod[], images: PodImages): Promise<ClusterMetadata> {
   const { engine, state: agent, process } = present(pods[0], 'a cluster has nodes');
   const container = await process.container.inspect();
-  const engines = nodeNamesByEngine(pods);
+  const engines = new Map<string, string[]>();
+  for (const pod of pods) addToList(engines, pod.engine.address, pod.node);
   return {
     backend: 'docker',
     engine: engine.version,
@@ -25,12 +27,6 @@ export async function collectMetadata(pods: readonly Pod[], images: PodImages): 
     },
     addresses: Object.fromEntries(pods.map((pod) => [pod.node, pod.address])),
   };
-}
-
-function nodeNamesByEngine(pods: readonly Pod[]): ReadonlyMap<string, readonly string[]> {
-  const engines = new Map<string, string[]>();
-  for (const { node, engine } of pods) engines.set(engine.address, [...(engines.get(engine.address) ?? []), node]);
-  return engines;
 }
 
 /** Describes how to reach a node that is left running after its run. */

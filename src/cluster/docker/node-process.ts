@@ -1,13 +1,13 @@
 import type Docker from 'dockerode';
 import { present } from '../../base/assert.ts';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
-import { type NodeObservation, type PauseMethod, terminationGraceMs } from '../cluster.ts';
+import type { NodeObservation, PauseMethod } from '../cluster.ts';
 import { serialQueue } from './agent/promises.ts';
 import type { NodeInspection, NodeSignal } from './agent/protocol.ts';
 import type { AgentLink } from './agent-link.ts';
 import { engineMessage } from './engine.ts';
 import type { Lifecycle } from './node-watch.ts';
-import { retryUntil } from './retry.ts';
+import { changeState, type StateChange } from './retry.ts';
 
 /** Pauses, kills and starts a node's process. Operations run in call order. */
 export class NodeProcess {
@@ -34,7 +34,7 @@ export class NodeProcess {
       if (!this.#lifecycle.alive) return;
       // Record the pause first, so that `resume` also undoes a pause that failed halfway.
       this.#paused.add(method);
-      if (method === 'freezer') await this.#freeze();
+      if (method === 'freezer') await this.#changeState('pause');
       else await this.#control.signal('SIGSTOP');
     });
   }
@@ -70,11 +70,7 @@ export class NodeProcess {
       this.#shouldStayDown = true;
       if (!this.#lifecycle.alive) return;
       this.#lifecycle.exitRequested = true;
-      await this.#requestState(
-        'stop',
-        () => this.container.stop({ t: terminationGraceMs / 1000 }),
-        ({ Running }) => !Running,
-      );
+      await this.#changeState('stop');
       await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
     });
   }
@@ -114,10 +110,10 @@ export class NodeProcess {
     return this.#enqueue(async () => {
       if (!this.#control.needsFreezer || !this.#lifecycle.alive || this.#paused.size > 0) return work();
       try {
-        await this.#freeze();
+        await this.#changeState('pause');
         return await work();
       } finally {
-        await this.#thaw();
+        await this.#changeState('unpause');
       }
     });
   }
@@ -160,14 +156,14 @@ export class NodeProcess {
     await this.#lifecycle.kill;
     // Under cgroup v1, a frozen process does not die until it is thawed, so thaw it now. With SIGKILL pending, it dies without running any more of
     // its code.
-    if (this.#paused.has('freezer')) await this.#thaw();
+    if (this.#paused.has('freezer')) await this.#changeState('unpause');
     await this.#lifecycle.waitUntil(({ alive }) => !alive, `${this.#node} has exited`);
   }
 
   async #resume(): Promise<void> {
     if (!this.#lifecycle.alive) return;
     // Thaw before sending SIGCONT. The agent waits until it sees the signal take effect, and it cannot see that in a frozen process.
-    if (this.#paused.has('freezer')) await this.#thaw();
+    if (this.#paused.has('freezer')) await this.#changeState('unpause');
     if (this.#paused.has('signal')) await this.#control.signal('SIGCONT');
     this.#paused.clear();
   }
@@ -188,11 +184,7 @@ export class NodeProcess {
     const { startCount } = this.#lifecycle;
     await this.#powerOn();
     this.#paused.clear();
-    await this.#requestState(
-      'start',
-      () => this.container.start(),
-      ({ Running }) => Running,
-    );
+    await this.#changeState('start');
     await this.#lifecycle.waitUntil((lifecycle) => lifecycle.startCount > startCount, `${this.#node} has started`);
   }
 
@@ -201,32 +193,10 @@ export class NodeProcess {
     this.#isPowerOff = false;
   }
 
-  #freeze(): Promise<void> {
-    return this.#requestState(
-      'pause',
-      () => this.container.pause(),
-      ({ Paused, Running }) => Paused || !Running,
-    );
-  }
-
-  #thaw(): Promise<void> {
-    return this.#requestState(
-      'unpause',
-      () => this.container.unpause(),
-      ({ Paused }) => !Paused,
-    );
-  }
-
-  async #requestState(
-    verb: string,
-    request: () => Promise<unknown>,
-    isDone: (state: EngineState) => boolean,
-  ): Promise<void> {
-    try {
-      await retryUntil(request, async () => isDone((await this.container.inspect()).State));
-    } catch (error) {
-      throw asChaosError(error, `failed to ${verb} ${this.#node}: ${engineMessage(error)}`);
-    }
+  async #changeState(change: StateChange): Promise<void> {
+    await changeState(this.container, change).catch((error: unknown) => {
+      throw asChaosError(error, `failed to ${change} ${this.#node}: ${engineMessage(error)}`);
+    });
   }
 }
 
@@ -241,10 +211,7 @@ export interface ProcessControl {
    * effect.
    */
   signal(signal: NodeSignal): Promise<number>;
-  /**
-   * Switches the power off or on. Powering off takes two calls. Before the node is killed, `silent` starts dropping all of its packets. After it is
-   * killed, `off` undoes its unsynced writes.
-   */
+  /** Sends the agent's `power` request. */
   power(state: 'silent' | 'off' | 'on'): Promise<unknown>;
   /** Returns the state of the node's main process, and the result of a test connection to its client port. */
   inspect(): Promise<NodeInspection>;
@@ -267,8 +234,6 @@ export interface NodeProcessOptions {
   readonly container: Docker.Container;
   readonly lifecycle: Lifecycle;
 }
-
-type EngineState = Pick<Docker.ContainerInspectInfo['State'], 'Paused' | 'Running'>;
 
 /**
  * The timeout for a test connection to the node's client port, in milliseconds. Connections within a pod complete immediately unless the listen

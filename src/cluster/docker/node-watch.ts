@@ -3,7 +3,7 @@ import type { Readable } from 'node:stream';
 import type Docker from 'dockerode';
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
-import { loadScaledTimeout } from '../../base/real/load-scaling.ts';
+import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
 
 /**
  * The state of a node's process, according to the engine's events. No events are missed, because the subscription to them begins before the container
@@ -28,11 +28,8 @@ export class Lifecycle {
   kill: Promise<boolean> | null = null;
   /** Resolves once the cause of the last exit is known. A restart must wait for it, because it resets the node's output and disk counters. */
   exitClassified: Promise<void> = Promise.resolve();
-  readonly #waiters: Waiters;
-
-  constructor(waiters: Waiters) {
-    this.#waiters = waiters;
-  }
+  readonly #waiters = new Set<() => void>();
+  #closeError: ChaosError | null = null;
 
   /** Records that the node was already running when the watch began. */
   markRunning(): void {
@@ -41,11 +38,28 @@ export class Lifecycle {
   }
 
   /**
-   * Waits until `reached` returns true, checking after each engine event. Rejects with `engine-timeout` on timeout. Also rejects if the event
+   * Waits until `predicate` returns true, checking after each engine event. Rejects with `engine-timeout` on timeout. Also rejects if the event
    * subscription is closed or lost.
    */
   waitUntil(predicate: (lifecycle: Lifecycle) => boolean, description: string): Promise<void> {
-    return this.#waiters.waitUntil(() => predicate(this), description);
+    const reached = new Promise<void>((resolve, reject) => {
+      const check = (): void => {
+        if (predicate(this)) resolve();
+        else if (this.#closeError !== null) reject(this.#closeError);
+        else return;
+        this.#waiters.delete(check);
+      };
+      this.#waiters.add(check);
+      check();
+    });
+    const message = `timed out waiting for Docker to report that ${description}`;
+    return withLoadScaledTimeout(eventTimeoutMs, reached, () => new ChaosError('engine-timeout', message));
+  }
+
+  /** Must be called after each event. `closeError` means that no more events will come. */
+  notifyWaiters(closeError: ChaosError | null = null): void {
+    this.#closeError ??= closeError;
+    for (const check of this.#waiters) check();
   }
 }
 
@@ -77,8 +91,7 @@ export interface WatchedNodes {
 
 /** Subscribes to the engines' events. Must be called before the first container is created. */
 export async function watchNodes(engines: readonly Docker[], watched: WatchedNodes): Promise<NodeWatch> {
-  const waiters = new Waiters();
-  const lifecycles = new Map(watched.nodes.map((node) => [node, new Lifecycle(waiters)]));
+  const lifecycles = new Map(watched.nodes.map((node) => [node, new Lifecycle()]));
   const options: Docker.GetEventsOptions = {
     filters: { type: ['container'], event: ['start', 'kill', 'die', 'destroy'], ...watched.filters },
   };
@@ -89,8 +102,11 @@ export async function watchNodes(engines: readonly Docker[], watched: WatchedNod
     for (const stream of streams) stream.destroy();
     throw result.reason;
   }
+  const endWaits = (error: ChaosError): void => {
+    for (const lifecycle of lifecycles.values()) lifecycle.notifyWaiters(error);
+  };
   const markLost = (reason: string) =>
-    waiters.end(new ChaosError('engine-lost', `the engine stopped reporting events: ${reason}`));
+    endWaits(new ChaosError('engine-lost', `the engine stopped reporting events: ${reason}`));
   const handleEvent = (line: string): void => {
     const { Action, Actor, time } = JSON.parse(line) as EngineEvent;
     const node = watched.nodeOf(Actor) ?? '';
@@ -119,7 +135,7 @@ export async function watchNodes(engines: readonly Docker[], watched: WatchedNod
       const { exitCode, exitRequested, kill } = lifecycle;
       lifecycle.exitClassified = watched.onExit({ node, exitCode, exitRequested, kill, signalled });
     }
-    waiters.recheck();
+    lifecycle.notifyWaiters();
   };
   for (const stream of streams) {
     stream.on('error', (error: Error) => markLost(error.message));
@@ -129,7 +145,7 @@ export async function watchNodes(engines: readonly Docker[], watched: WatchedNod
   return {
     lifecycle: (node) => present(lifecycles.get(node), `${node} is a node of this cluster`),
     close: () => {
-      waiters.end(new ChaosError('stopped', 'the cluster has been stopped'));
+      endWaits(new ChaosError('stopped', 'the cluster has been stopped'));
       for (const stream of streams) stream.destroy();
     },
   };
@@ -162,35 +178,3 @@ function parseExitCode(text: string | undefined): number | null {
 }
 
 const eventTimeoutMs = 20_000;
-
-/** Tracks callers that are waiting for an engine event. */
-class Waiters {
-  readonly #pending = new Set<{ predicate: () => boolean; settle: (error: ChaosError | null) => void }>();
-  #closeError: ChaosError | null = null;
-
-  waitUntil(predicate: () => boolean, description: string): Promise<void> {
-    return new Promise((resolve, reject) => {
-      if (predicate()) return resolve();
-      if (this.#closeError !== null) return reject(this.#closeError);
-      const timeout = new ChaosError('engine-timeout', `timed out waiting for Docker to report that ${description}`);
-      const cancelTimeout = loadScaledTimeout(eventTimeoutMs, () => waiter.settle(timeout));
-      const settle = (error: ChaosError | null) => {
-        cancelTimeout();
-        this.#pending.delete(waiter);
-        if (error === null) resolve();
-        else reject(error);
-      };
-      const waiter = { predicate, settle };
-      this.#pending.add(waiter);
-    });
-  }
-
-  recheck(): void {
-    for (const waiter of [...this.#pending]) if (waiter.predicate()) waiter.settle(null);
-  }
-
-  end(error: ChaosError): void {
-    this.#closeError ??= error;
-    for (const waiter of [...this.#pending]) waiter.settle(this.#closeError);
-  }
-}

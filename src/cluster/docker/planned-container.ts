@@ -1,5 +1,5 @@
-import { askedDefinition } from '../../system/asked-definition.ts';
-import type { ClusterPlan, PlannedNode, SystemDefinition } from '../../system/definition.ts';
+import type { ClusterInfo, NodeDescriptor, SystemDefinition } from '../../system/definition.ts';
+import { resolveNodeField } from '../../system/node-config.ts';
 import { programEnvironment } from '../../system/program.ts';
 
 /** The command, environment and files for a node's container, as specified by the system definition. */
@@ -11,10 +11,10 @@ export interface PlannedContainer {
   readonly files: Readonly<Record<string, string>>;
 }
 
-export function plannedContainer(system: SystemDefinition, node: PlannedNode, plan: ClusterPlan): PlannedContainer {
+export function plannedContainer(system: SystemDefinition, node: NodeDescriptor, plan: ClusterInfo): PlannedContainer {
   return {
-    command: askedDefinition(system, 'command', node, plan),
+    command: resolveNodeField(system, 'command', node, plan),
     environment: programEnvironment(system, node, plan),
-    files: askedDefinition(system, 'files', node, plan) ?? {},
+    files: resolveNodeField(system, 'files', node, plan) ?? {},
   };
 }

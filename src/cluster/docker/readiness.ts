@@ -2,7 +2,7 @@ import { ChaosError } from '../../base/errors.ts';
 import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 import { formatList } from '../../checker/verdict.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
-import type { ClusterPlan, SystemDefinition } from '../../system/definition.ts';
+import type { ClusterInfo, SystemDefinition } from '../../system/definition.ts';
 import type { TestedNode } from '../../system/tested-node.ts';
 import { awaitStarts, StartupExitError } from '../startup.ts';
 import { lastOutput } from './collect.ts';
@@ -11,7 +11,7 @@ import { launcherFailure } from './launcher.ts';
 
 export interface ReadinessRequest {
   readonly system: SystemDefinition;
-  readonly plan: ClusterPlan;
+  readonly plan: ClusterInfo;
   /** The nodes, each with the handle that is passed to the system's functions. */
   readonly nodes: readonly { readonly pod: Pod; readonly tested: TestedNode }[];
   /** Called before each attempt. Throws if the cluster has been stopped. */

@@ -1,3 +1,23 @@
+import type Docker from 'dockerode';
+import { terminationGraceMs } from '../cluster.ts';
+
+/** The requests that change a container's state, each with the test for whether the container is in the new state. */
+const isInNewState = {
+  start: ({ Running }) => Running,
+  stop: ({ Running }) => !Running,
+  pause: ({ Paused, Running }) => Paused || !Running,
+  unpause: ({ Paused }) => !Paused,
+} satisfies Record<string, (state: Docker.ContainerInspectInfo['State']) => boolean>;
+
+export type StateChange = keyof typeof isInNewState;
+
+export function changeState(container: Docker.Container, change: StateChange): Promise<void> {
+  return retryUntil(
+    () => (change === 'stop' ? container.stop({ t: terminationGraceMs / 1000 }) : container[change]()),
+    async () => isInNewState[change]((await container.inspect()).State),
+  );
+}
+
 /**
  * Sends an engine request by calling `request`. If it fails, calls `isDone` to check whether the desired state has been reached anyway, and retries if
  * not. The check is needed because engines also reject requests for something already done, with error messages that vary.

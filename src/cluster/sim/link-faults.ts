@@ -1,7 +1,7 @@
 import type { LinkCondition } from '../../base/ports/conditions.ts';
 import type { MemoryNetwork } from '../../simulator/world/network.ts';
 import type { Link, LinkDropCount } from '../cluster.ts';
-import { CutLinkTable } from '../cut-table.ts';
+import { CutLinkTable, linkKey } from '../cut-table.ts';
 
 /** Cuts and degrades links in a simulated network, and tracks which fault affects which links. */
 export class LinkFaults {
@@ -25,7 +25,7 @@ export class LinkFaults {
 
   cut(fault: string, links: readonly Link[]): void {
     for (const link of this.#cuts.add(fault, links)) {
-      const name = linkName(link);
+      const name = linkKey(link);
       if (!this.#droppedAtCut.has(name)) this.#droppedAtCut.set(name, this.#droppedCount(link));
       this.#network.cut(link.from, link.to);
     }
@@ -35,8 +35,8 @@ export class LinkFaults {
   heal(fault: string): void {
     const links = this.#cuts.remove(fault);
     for (const { from, to } of links) this.#network.heal(from, to);
-    const stillCut = new Set(this.#cuts.links().map(linkName));
-    for (const link of links) if (!stillCut.has(linkName(link))) this.#droppedAtCut.delete(linkName(link));
+    const stillCut = new Set(this.#cuts.links().map(linkKey));
+    for (const link of links) if (!stillCut.has(linkKey(link))) this.#droppedAtCut.delete(linkKey(link));
     this.#onChange();
   }
 
@@ -61,15 +61,11 @@ export class LinkFaults {
   dropped(): LinkDropCount[] {
     return this.#cuts.links().map((link) => ({
       ...link,
-      packets: this.#droppedCount(link) - (this.#droppedAtCut.get(linkName(link)) ?? 0),
+      packets: this.#droppedCount(link) - (this.#droppedAtCut.get(linkKey(link)) ?? 0),
     }));
   }
 
   #droppedCount({ from, to }: Link): number {
     return this.#network.traffic(from, to).dropped;
   }
-}
-
-function linkName({ from, to }: Link): string {
-  return `${from} ${to}`;
 }

@@ -65,9 +65,9 @@ export function sendEchoProbes(
   to: string,
   { count, messageBytes }: { readonly count: number; readonly messageBytes: number },
 ): Promise<EchoStats> {
-  return measureEchoes(clock, count, ({ onOpen: opened, onEcho: echoed, onClose: closed }) => {
+  return measureEchoes(clock, count, ({ onOpen: opened, onEcho, onClose: closed }) => {
     const messages = new ProbeDecoder();
-    const received = (bytes: Uint8Array): void => echoed(messages.push(bytes).map((message) => readU32(message, 4)));
+    const received = (bytes: Uint8Array): void => onEcho(messages.push(bytes).map((message) => readU32(message, 4)));
     const connection = network.connect({ host: to, port: probePort }, { opened, received, closed });
     return {
       send: (sequence) => connection.write(encodeProbe(sequence, messageBytes)),

@@ -13,14 +13,14 @@ import type { VirtualLink } from '../../simulator/world/link.ts';
 import { type HostPorts, type MemoryWorld, memoryWorld } from '../../simulator/world/world.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
-  type ClusterPlan,
+  type ClusterInfo,
   dependenciesOf,
-  orBackend,
   programOf,
   type SimulatedMachine,
   type SystemDefinition,
+  suggestBackend,
 } from '../../system/definition.ts';
-import type { ClusterWatch, TakenStep } from '../../system/observer.ts';
+import type { ClusterMonitor, TriggerStep } from '../../system/observer.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import type {
   AddressFaults,
@@ -107,13 +107,13 @@ export class SimCluster implements Cluster {
   readonly #addresses: Map<string, string>;
   readonly #freeAddresses = [...spareAddresses];
   readonly #crashListeners: ((crash: NodeCrash) => void)[] = [];
-  readonly #watch: ClusterWatch | null;
+  readonly #monitor: ClusterMonitor | null;
   readonly #ruleListeners: ((violation: RuleViolation) => void)[] = [];
   #client: RequestClient | null = null;
   /** The client that sends status requests to the nodes. */
   #statusClient: RequestClient | null = null;
   readonly #reachedStates = new Set<string>();
-  readonly #notTried = new Set<string>();
+  readonly #warnings = new Set<string>();
   #clientLog = '';
   #isStarted = false;
   #stopped = false;
@@ -137,8 +137,20 @@ export class SimCluster implements Cluster {
     this.#world = memoryWorld(random, { network: { decide }, disk: { syncLatency, readLatency } });
     this.clock = this.#world.clock;
     this.#links = new LinkFaults(this.#world.network, () => this.#onFaultsChanged());
-    this.partitions = this.#partitionFaults();
-    this.network = this.#networkFaults();
+    this.partitions = {
+      cut: async (fault, links) => this.#runningLinks().cut(fault, links),
+      heal: async (fault) => this.#runningLinks().heal(fault),
+      hasLink: () => true,
+      dropped: async () => this.#runningLinks().dropped(),
+      probe: () => this.#probe(),
+    };
+    this.network = {
+      degrade: async (fault, links, condition) => this.#runningLinks().degrade(fault, links, condition),
+      restore: async (fault) => this.#links.restore(fault),
+      traffic: async ({ from, to }) => this.#world.network.traffic(from, to),
+      echo: ({ from, to }, count, messageBytes) =>
+        sendEchoProbes(this.clock, this.#node(from).prober, this.#addressOf(to), { count, messageBytes }),
+    };
     this.power = {
       cut: async (name) => this.#node(name).cutPower(),
       cutBefore: async (name, call, timeoutMs, others = []) => {
@@ -153,9 +165,9 @@ export class SimCluster implements Cluster {
       read: async (name) => this.#node(name).host.readClock(),
     };
     this.addresses = { move: (name) => this.#move(name) };
-    const watchCluster = options.watched ? system.observer?.watch : undefined;
-    const stepListeners = new Set<(step: TakenStep) => void>();
-    const onStep = (step: TakenStep): void => {
+    const watchCluster = options.watched ? system.observer?.createMonitor : undefined;
+    const stepListeners = new Set<(step: TriggerStep) => void>();
+    const onStep = (step: TriggerStep): void => {
       for (const listener of stepListeners) listener(step);
     };
     const maxLatencyMs = {
@@ -163,22 +175,23 @@ export class SimCluster implements Cluster {
       disk: Math.max(maxDelayMs(syncLatency), maxDelayMs(readLatency)),
     };
     const watched = { nowMs: () => this.clock.nowNs() / 1e6, maxLatencyMs, options: options.systemOptions ?? {} };
-    const watch = watchCluster?.((violation) => this.#notify(this.#ruleListeners, violation), onStep, watched) ?? null;
-    const listen = (listener: (step: TakenStep) => void) => {
+    const monitor =
+      watchCluster?.((violation) => this.#notify(this.#ruleListeners, violation), onStep, watched) ?? null;
+    const listen = (listener: (step: TriggerStep) => void) => {
       stepListeners.add(listener);
       return () => void stepListeners.delete(listener);
     };
-    this.onStep = watch && listen;
-    this.#watch = watch;
+    this.onStep = monitor && listen;
+    this.#monitor = monitor;
     this.inspectLeader =
-      watch && (() => watch.leaderAmong(this.nodes.filter((name) => this.#node(name).state === 'running')));
+      monitor && (() => monitor.findLeader(this.nodes.filter((name) => this.#node(name).state === 'running')));
   }
 
   get hosts(): readonly (readonly string[])[] {
     return [this.nodes];
   }
 
-  get plan(): ClusterPlan {
+  get plan(): ClusterInfo {
     const planNode = (name: string) => ({
       name,
       host: this.#hostOf(name),
@@ -206,8 +219,8 @@ export class SimCluster implements Cluster {
     this.#onFaultsChanged();
     const { cluster: isReady, clusterTimeoutMs = defaultReadyTimeoutMs } = this.system.ready ?? {};
     if (isReady !== undefined) {
-      const testedNode = serverNodes.map((name) => new TestedNode(name, this, clusterTimeoutMs));
-      await this.#poll('the cluster', clusterTimeoutMs, () => isReady(testedNode, this.plan));
+      const testedNodes = serverNodes.map((name) => new TestedNode(name, this, clusterTimeoutMs));
+      await this.#poll('the cluster', clusterTimeoutMs, () => isReady(testedNodes, this.plan));
     }
     const { version } = this.system;
     if (version === undefined) return { simulated: true };
@@ -233,8 +246,7 @@ export class SimCluster implements Cluster {
   }
 
   async healAll(): Promise<void> {
-    this.#assertRunning();
-    this.#links.healAll();
+    this.#runningLinks().healAll();
     this.disks.healAll();
     for (const node of this.#nodes.values()) {
       node.setClock({ rate: 1, jumpMs: -node.host.wallSkewMs() });
@@ -289,7 +301,7 @@ export class SimCluster implements Cluster {
   }
 
   async observe(name: string): Promise<NodeObservation> {
-    const { state, exitReason, startCount: starts } = this.#node(name);
+    const { state, exitReason, startCount } = this.#node(name);
     const observer = this.#world.network.host(observerHost);
     const { port } = this.clientAddress(name);
     const probeResult = await tryConnect(this.clock, observer, this.#addressOf(name), port);
@@ -299,8 +311,8 @@ export class SimCluster implements Cluster {
     return {
       state,
       detail: state === 'dead' ? exitReason : state,
-      pid: state === 'dead' ? null : starts,
-      startCount: starts,
+      pid: state === 'dead' ? null : startCount,
+      startCount,
       connection,
     };
   }
@@ -327,7 +339,8 @@ export class SimCluster implements Cluster {
   }
 
   async collect(directory: string): Promise<void> {
-    for (const node of this.#nodes.values()) collectSimNode(node, directory, programOf(this.system, node.name).keep);
+    for (const node of this.#nodes.values())
+      collectSimNode(node, directory, programOf(this.system, node.name).keepFiles);
   }
 
   output(node: string): string {
@@ -349,12 +362,12 @@ export class SimCluster implements Cluster {
    * from the protocol observer and, unless tracing is on, from the node programs themselves.
    */
   reachedStates(): readonly string[] {
-    const watched = this.#watch?.reachedStates([...this.#nodes.values()].map(({ host }) => host.disk)) ?? [];
+    const watched = this.#monitor?.reachedStates([...this.#nodes.values()].map(({ host }) => host.disk)) ?? [];
     return [...watched, ...this.#reachedStates];
   }
 
   get skippedFaults(): readonly string[] {
-    return [...this.#notTried];
+    return [...this.#warnings];
   }
 
   /** Makes a node's process exit unexpectedly. Used in tests. */
@@ -366,19 +379,19 @@ export class SimCluster implements Cluster {
   async #startClients(ports: HostPorts): Promise<void> {
     const { simulateClients } = this.system;
     if (simulateClients === undefined) return;
-    const getPlan = (): ClusterPlan => this.plan;
+    const getPlan = (): ClusterInfo => this.plan;
     const fail = (error: Error): void => this.#fail(toClientError(error, this.#clientLog));
     const machine: SimulatedMachine = {
       node: clientHost,
-      start: 1,
+      incarnation: 1,
       random: this.#random,
       trace: null,
-      watch: null,
-      reached: null,
+      nodeObserver: null,
+      onRareState: null,
       exit: fail,
       onTerminate: () => {},
-      notTried: () => {},
-      forRun: (make) => make(),
+      warn: () => {},
+      runScoped: (create) => create(),
       ...ports,
       server: ports.requestServer,
       client: ports.requestClient,
@@ -431,36 +444,9 @@ export class SimCluster implements Cluster {
     throw new ChaosError('cluster-not-ready', `${subject} runs, but is not ready: ${message}`);
   }
 
-  #partitionFaults(): PartitionFaults {
-    return {
-      cut: async (fault, links) => {
-        this.#assertRunning();
-        this.#links.cut(fault, links);
-      },
-      heal: async (fault) => {
-        this.#assertRunning();
-        this.#links.heal(fault);
-      },
-      hasLink: () => true,
-      dropped: async () => {
-        this.#assertRunning();
-        return this.#links.dropped();
-      },
-      probe: () => this.#probe(),
-    };
-  }
-
-  #networkFaults(): NetworkFaults {
-    return {
-      degrade: async (fault, links, condition) => {
-        this.#assertRunning();
-        this.#links.degrade(fault, links, condition);
-      },
-      restore: async (fault) => this.#links.restore(fault),
-      traffic: async ({ from, to }) => this.#world.network.traffic(from, to),
-      echo: ({ from, to }, count, messageBytes) =>
-        sendEchoProbes(this.clock, this.#node(from).prober, this.#addressOf(to), { count, messageBytes }),
-    };
+  #runningLinks(): LinkFaults {
+    this.#assertRunning();
+    return this.#links;
   }
 
   async #probe(): Promise<readonly Link[]> {
@@ -512,14 +498,14 @@ export class SimCluster implements Cluster {
         error instanceof UsageError || error instanceof AbortedError
           ? error
           : new UsageError('not-simulated', `${name} cannot be simulated: ${error.message}`, {
-              remedy: `See docs/services.md for what can be simulated.${orBackend('docker', this.system)}`,
+              remedy: `See docs/services.md for what can be simulated.${suggestBackend('docker', this.system)}`,
             }),
       );
     const observers: Observers = {
       traceTime: traced ? () => this.clock.nowNs() : null,
-      watch: nodes.includes(name) ? this.#watch : null,
-      reached: traced ? null : (state) => void this.#reachedStates.add(state),
-      notTried: (gap) => void this.#notTried.add(gap),
+      monitor: nodes.includes(name) ? this.#monitor : null,
+      onRareState: traced ? null : (state) => void this.#reachedStates.add(state),
+      warn: (gap) => void this.#warnings.add(gap),
       onUnsupported,
       onFaultsChanged: () => this.#onFaultsChanged(),
     };
@@ -530,7 +516,7 @@ export class SimCluster implements Cluster {
   #onFaultsChanged(): void {
     // Nodes that have yet to start for the first time have no fault.
     const nodes = [...this.#nodes.values()].filter((node) => node.isFaulty && (node.startCount > 0 || this.#isStarted));
-    this.#watch?.faultsChanged?.({ nodes: nodes.map(({ name }) => name), links: this.#links.faultyLinks() });
+    this.#monitor?.onFaultsChanged?.({ nodes: nodes.map(({ name }) => name), links: this.#links.faultyLinks() });
   }
 
   /** Ends the simulation with an error. */

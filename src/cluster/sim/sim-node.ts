@@ -1,11 +1,11 @@
 import { present } from '../../base/assert.ts';
-import { AbortedError, UsageError } from '../../base/errors.ts';
+import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';
 import { type Clock, sleep } from '../../base/ports/clock.ts';
 import type { Network } from '../../base/ports/network.ts';
 import type { Random } from '../../base/random.ts';
 import type { MemoryHost } from '../../simulator/world/world.ts';
-import type { ClusterPlan, SimulatedMachine, SystemDefinition } from '../../system/definition.ts';
-import type { ClusterWatch, DamageObserver, FlippedBit } from '../../system/observer.ts';
+import type { ClusterInfo, SimulatedMachine, SystemDefinition } from '../../system/definition.ts';
+import type { ClusterMonitor, CorruptionObserver, FlippedBit } from '../../system/observer.ts';
 import type { NodeCrash, NodeObservation } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
@@ -16,7 +16,7 @@ export interface SimulatedProgram {
   /** The node's name, as seen by its program and its peers. A copy of the node on another machine has the same name. */
   readonly node: string;
   readonly system: SystemDefinition;
-  readonly plan: () => ClusterPlan;
+  readonly plan: () => ClusterInfo;
   readonly random: Random;
   /** The clock of a supervisor that restarts the program when it fails. Absent if there is no supervisor. */
   readonly supervisorClock?: Clock;
@@ -25,9 +25,9 @@ export interface SimulatedProgram {
 export interface Observers {
   /** Returns the true time in nanoseconds for trace timestamps, since the node's own clock may be skewed. Null if tracing is off. */
   readonly traceTime: (() => number) | null;
-  readonly watch: ClusterWatch | null;
-  readonly reached: ((state: string) => void) | null;
-  readonly notTried: (gap: string) => void;
+  readonly monitor: ClusterMonitor | null;
+  readonly onRareState: ((state: string) => void) | null;
+  readonly warn: (gap: string) => void;
   /** Called when `SimNode.isFaulty` may have changed. */
   readonly onFaultsChanged: () => void;
   /** Called if the program uses something that the simulator does not support. Ends the simulation. */
@@ -96,8 +96,8 @@ export class SimNode {
     this.onFaultsChanged();
   }
 
-  get damage(): DamageObserver | undefined {
-    return this.#program.system.observer?.damage;
+  get damage(): CorruptionObserver | undefined {
+    return this.#program.system.observer?.corruption;
   }
 
   /**
@@ -105,12 +105,11 @@ export class SimNode {
    * gets the program up.
    */
   async start(): Promise<void> {
-    const { clock, disk, files, network, sockets, requestServer, requestClient, eventLoop } = this.host.start(
-      (error) => {
-        this.log += `uncaught ${error}\n`;
-        this.exitWithError(error instanceof Error ? error : new Error(String(error)));
-      },
-    );
+    const { requestServer, requestClient, ...ports } = this.host.start((error) => {
+      this.log += `uncaught ${error}\n`;
+      this.exitWithError(error instanceof Error ? error : new Error(String(error)));
+    });
+    const { clock } = ports;
     if (this.exitReason === 'power off') startProbeServer(this.name, this.prober);
     const start = ++this.startCount;
     this.#clock = clock;
@@ -122,29 +121,24 @@ export class SimNode {
     const onError = (error: Error): void => {
       if (this.startCount === start) this.exitWithError(error);
     };
-    const { traceTime, watch, reached } = this.#observers;
+    const { traceTime, monitor, onRareState } = this.#observers;
     const { node, system, plan, random } = this.#program;
     const append = (lines: string): void => {
       this.trace += lines;
     };
     const machine: SimulatedMachine = {
       node,
-      start,
+      incarnation: start,
       get cluster() {
         return plan();
       },
-      clock,
-      disk,
-      network,
-      sockets,
-      files,
+      ...ports,
       random,
       server: requestServer,
       client: requestClient,
-      eventLoop,
-      reached,
-      notTried: this.#observers.notTried,
-      forRun: <Resource>(create: () => Resource, discard: (resource: Resource) => void) => {
+      onRareState,
+      warn: this.#observers.warn,
+      runScoped: <Resource>(create: () => Resource, discard: (resource: Resource) => void) => {
         if (this.#runResource !== null) return this.#runResource.value as Resource;
         const value = create();
         this.#runResource = { value, discard: () => discard(value) };
@@ -154,7 +148,7 @@ export class SimNode {
         this.log += `${line}\n`;
       },
       trace: traceTime === null ? null : { nowNs: traceTime, append },
-      watch: watch?.started(this.name, clock, this.host.disk) ?? null,
+      nodeObserver: monitor?.onNodeStart(this.name, clock, this.host.disk) ?? null,
       exit: onError,
       onTerminate: (handler) => {
         this.#shutdownHandler = handler;
@@ -227,11 +221,7 @@ export class SimNode {
     if (this.state === 'dead') return;
     // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support. That is not a bug in the system under test, so end
     // the simulation with a usage error. The same goes for a simulated database that cannot be used on this machine.
-    if (
-      error instanceof UsageError ||
-      error instanceof AbortedError ||
-      (error as { readonly code?: unknown }).code === 'ERR_NOT_SIMULATED'
-    )
+    if (error instanceof UsageError || error instanceof AbortedError || errorCode(error) === 'ERR_NOT_SIMULATED')
       this.#observers.onUnsupported(error);
     // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash. For a node written for the simulator (with
     // `simulate`), an error is a crash even during shutdown, unless the node has given up waiting for a disk that a fault has slowed.
@@ -268,6 +258,6 @@ export class SimNode {
     const { disk } = this.host;
     const flippedBits = [...this.flippedBits];
     const allFlips = [...this.#flippedAtStart, ...flippedBits];
-    return disk.isInjectedError(error) || this.damage?.explains(error, allFlips, flippedBits, disk) === true;
+    return disk.isInjectedError(error) || this.damage?.isExpectedError(error, allFlips, flippedBits, disk) === true;
   }
 }

@@ -12,32 +12,32 @@ import { checkRecovery } from '../../checker/health/recovery.ts';
 import { checkedTraces, checkProtocol } from '../../checker/protocol.ts';
 import { type CheckerResult, pluralize, type Results } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
-import { faultsAsked, formatNemeses, isModule } from '../../nemesis/spec.ts';
-import { toleranceOf } from '../machine-watch.ts';
+import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec.ts';
+import { delayToleranceOf } from '../load-monitor.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
 import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
-import { checkersOf } from './named-checkers.ts';
+import { workloadCheckers } from './named-checkers.ts';
 import type { ResourceLimits } from './search-limits.ts';
 
 /** The name of the nemesis operation that records a stop by a signal, such as Ctrl-C. */
-export const stoppedEarly = 'stopped';
+export const stoppedOpName = 'stopped';
 
 /**
- * Judges a run: whether the workload's history is correct, whether the cluster made progress and recovered, and whether the run tested enough to be
+ * Checks a run: whether the workload's history is correct, whether the cluster made progress and recovered, and whether the run tested enough to be
  * meaningful. `limits` bounds the time and memory of a checker's search.
  */
-export function judgeRun(
+export function checkRun(
   options: RunSpec,
   history: readonly Operation[],
   { workload, ...limits }: Pick<Definitions, 'workload'> & ResourceLimits = {},
 ): Results {
-  const machine = new MachineLoad(history, toleranceOf(options));
+  const machine = new MachineLoad(history, delayToleranceOf(options));
   const driverErrors = checkDriverErrors(history);
-  const stop = history.find(({ process, f }) => process === 'nemesis' && f === stoppedEarly);
+  const stop = history.find(({ process, f }) => process === 'nemesis' && f === stoppedOpName);
   const checkers = {
     ...(stop === undefined ? {} : { run: () => stoppedResult(options, stop) }),
     ...(options.watched || checkedTraces(history) !== undefined ? { protocol: checkProtocol } : {}),
-    ...checkersOf(workloadOf(options, { workload }), limits, options.system.guarantee),
+    ...workloadCheckers(workloadOf(options, { workload }), limits, options.system.guarantee),
     // Check for crashes first, because a crash may explain a lack of progress or a failed recovery.
     crashes: checkCrashes,
     progress: (operations: readonly Operation[]) => {
@@ -45,12 +45,14 @@ export function judgeRun(
       const startMs = options.backend === 'docker' ? options.recoveryTimeoutMs : 0;
       const progress = checkProgress(operations, progressTimeoutMs(options), machine, startMs);
       // A normal run must also complete enough operations to be meaningful. A scripted run is exempt, because a script is short by design.
-      return options.script === null ? requireMinSuccesses(progress, loadOf(options, operations, machine)) : progress;
+      return options.script === null
+        ? requireMinSuccesses(progress, requestedLoad(options, operations, machine))
+        : progress;
     },
     recovery: (operations: readonly Operation[]) => checkRecovery(operations, machine),
-    ...logsOf(history),
+    ...logCheckers(history),
     ...(driverErrors === null ? {} : { drivers: () => driverErrors }),
-    ...(options.nemeses.length === 0 ? {} : { faults: () => checkFaultsHappened(options, history) }),
+    ...(options.nemeses.length === 0 ? {} : { faults: () => checkFaultsInjected(options, history) }),
   };
   const results = analyzeHistory(history, checkers, machine);
   const nemeses = [
@@ -58,18 +60,23 @@ export function judgeRun(
     ...results.faults.map(({ nemesis }) => nemesis),
   ];
   // List the nodes that no fault affected. Skip this for a scripted run, which has few faults by design.
-  const missed = options.script === null ? coverageWarnings(nemeses, machinesOf(options), results.faults, history) : [];
+  const uncovered =
+    options.script === null ? coverageWarnings(nemeses, machinesOf(options), results.faults, history) : [];
   // If no fault of some kind took effect, a valid verdict says nothing about that kind. Warn about this in the summary, because it is easy to
   // overlook in the details.
   const hasEffect = (kind: string): boolean =>
     results.faults.some(({ nemesis, effective }) => nemesis === kind && effective);
-  const idle = [...new Set(results.faults.map(({ nemesis }) => nemesis))].filter((kind) => !hasEffect(kind));
+  const ineffectiveKinds = [...new Set(results.faults.map(({ nemesis }) => nemesis))].filter(
+    (kind) => !hasEffect(kind),
+  );
   const warning =
-    results.valid === true && idle.length > 0 ? ` But no fault of the kind ${idle.join(' or ')} took effect.` : '';
+    results.valid === true && ineffectiveKinds.length > 0
+      ? ` However, no ${ineffectiveKinds.join(' or ')} fault took effect.`
+      : '';
   return {
     ...results,
     summary: `${results.summary}${warning}`,
-    warnings: [...restartWarnings(history), ...missed, ...skippedFeatures(history)],
+    warnings: [...restartWarnings(history), ...uncovered, ...skippedFeatures(history)],
   };
 }
 
@@ -78,14 +85,18 @@ function progressTimeoutMs({ system: { failoverMs, timing } }: RunSpec): number 
   return failoverMs ?? (timing === null ? 1e9 : Math.max(defaultMaxOutageMs, 5 * timing.electionTimeoutMs[1]));
 }
 
-/** A stopped run has not done what was asked, so it is never valid. */
+/** An interrupted run is incomplete, so it is never valid. */
 function stoppedResult({ timeLimitMs }: RunSpec, { time = 0 }: Operation): CheckerResult {
-  const reason = `it was stopped by a signal after ${(time / 1e9).toFixed(1)} s; its time limit was ${timeLimitMs / 1000} s`;
+  const reason = `the run was stopped by a signal after ${(time / 1e9).toFixed(1)} s of ${timeLimitMs / 1000} s`;
   return { valid: 'unknown', reason, anomalies: [] };
 }
 
 /** Returns the requested load: its duration and its rate in operations per second. The duration is shorter if the run was interrupted. */
-function loadOf({ timeLimitMs, rate }: RunSpec, history: readonly Operation[], machine: MachineLoad): RequestedLoad {
+function requestedLoad(
+  { timeLimitMs, rate }: RunSpec,
+  history: readonly Operation[],
+  machine: MachineLoad,
+): RequestedLoad {
   const end = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery') ?? history.at(-1);
   const endNs = end?.time ?? 0;
   // If the run completed too few operations, blame the machine only if overload cost more than a quarter of the run's time.
@@ -97,40 +108,38 @@ function loadOf({ timeLimitMs, rate }: RunSpec, history: readonly Operation[], m
 }
 
 /** Returns the checker for the nodes' logs, or no checker if logs were not recorded, as in a simulation without a failing line. */
-function logsOf(history: readonly Operation[]): Readonly<Record<string, () => CheckerResult>> {
-  const found = history.findLast(
+function logCheckers(history: readonly Operation[]): Readonly<Record<string, () => CheckerResult>> {
+  const operation = history.findLast(
     ({ process, f, type }) => process === 'nemesis' && f === 'node-logs' && type === 'info',
   );
-  return found === undefined ? {} : { logs: () => checkLogMatches(found.value as NodeLogsValue) };
+  return operation === undefined ? {} : { logs: () => checkLogMatches(operation.value as NodeLogsValue) };
 }
 
 /**
  * Checks that the requested faults happened. A run without them proves nothing, even if it has no anomalies. If a number of faults was requested,
  * each must have happened, and at the requested moment.
  */
-function checkFaultsHappened(options: RunSpec, history: readonly Operation[]): CheckerResult {
+function checkFaultsInjected(options: RunSpec, history: readonly Operation[]): CheckerResult {
   const count = extractFaults(history).length;
-  const asked = options.script === null ? faultsAsked(options.nemeses) : null;
-  const points = history
+  const requested = options.script === null ? requestedFaultCount(options.nemeses) : null;
+  const crashPoints = history
     .map(({ process, value }) =>
       process === 'nemesis' ? recordOf(recordOf(value)['observed'])['stoppedAt'] : undefined,
     )
     .filter((stoppedAt) => stoppedAt !== undefined);
-  const missed = points.filter((stoppedAt) => stoppedAt === null).length;
-  if (asked !== null && count < asked) {
-    const reason = `only ${count} of ${pluralize(asked, 'fault')} came, because time ran out or the nodes took no writes`;
+  const missedCount = crashPoints.filter((stoppedAt) => stoppedAt === null).length;
+  if (requested !== null && count < requested) {
+    const reason = `only ${count} of ${pluralize(requested, 'fault')} were injected, because time ran out or the nodes accepted no writes`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
-  if (options.script === null && missed > 0) {
-    const reason = `${missed} of ${pluralize(points.length, 'crash point')} did not come in time, because the node made too few calls to its disk`;
+  if (options.script === null && missedCount > 0) {
+    const reason = `${missedCount} of ${pluralize(crashPoints.length, 'crash point')} were not reached in time, because the node made too few disk calls`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
-  if (count > 0)
-    return {
-      valid: true,
-      reason: `${pluralize(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`,
-      anomalies: [],
-    };
+  if (count > 0) {
+    const reason = `${pluralize(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`;
+    return { valid: true, reason, anomalies: [] };
+  }
   const reason = `${formatNemeses(options.nemeses)} was requested, but the run was stopped before the first fault`;
   return { valid: 'unknown', reason, anomalies: [] };
 }

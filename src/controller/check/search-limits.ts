@@ -8,19 +8,16 @@ export interface ResourceLimits {
   readonly timeMs?: number;
 }
 
-export function budgetOf({ memoryBytes, timeMs }: ResourceLimits): Budget {
+export function createBudget({ memoryBytes, timeMs }: ResourceLimits): Budget {
   // The clock starts at the first deadline check, so time spent reading the history does not count.
   let deadlineMs: number | null = null;
   return {
-    ...(timeMs === undefined
-      ? { deadlineReached: () => false }
-      : {
-          timeMs,
-          deadlineReached: () => {
-            deadlineMs ??= performance.now() + timeMs;
-            return performance.now() > deadlineMs;
-          },
-        }),
+    timeMs,
+    deadlineReached: () => {
+      if (timeMs === undefined) return false;
+      deadlineMs ??= performance.now() + timeMs;
+      return performance.now() > deadlineMs;
+    },
     memoryBytes: memoryBytes ?? 0.75 * freeMemoryBytes(),
     heapBytes: 0.5 * getHeapStatistics().heap_size_limit,
   };
@@ -29,6 +26,6 @@ export function budgetOf({ memoryBytes, timeMs }: ResourceLimits): Budget {
 /** The free memory on the machine or in the current container, whichever is less. */
 function freeMemoryBytes(): number {
   const limitBytes = process.constrainedMemory();
-  const free = freemem();
-  return limitBytes > 0 ? Math.min(free, Math.max(0, limitBytes - process.memoryUsage.rss())) : free;
+  const freeBytes = freemem();
+  return limitBytes > 0 ? Math.min(freeBytes, Math.max(0, limitBytes - process.memoryUsage.rss())) : freeBytes;
 }

@@ -5,10 +5,10 @@ import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
-import { stopped } from '../harness-failure.ts';
+import { interruptedError } from '../harness-failure.ts';
 import type { RunOptions } from '../spec/run-options.ts';
-import { rateInterval } from '../store/replay.ts';
-import { type BatchOptions, type BatchResult, testOutcome } from './outcome.ts';
+import { wilsonInterval } from '../store/replay.ts';
+import { type BatchOptions, type BatchResult, summarizeBatch } from './outcome.ts';
 import { cleanRunsNeeded } from './triage.ts';
 
 export interface BisectRequest {
@@ -23,9 +23,9 @@ export interface BisectRequest {
   /** The number of valid runs required to mark a commit as good. Null to derive it from the failure rate. */
   readonly times: number | null;
   readonly interrupt: Interrupt;
-  /** Executes runs in another process. `program` is the folder of another build of raft-chaos to use. */
-  readonly execute: (options: BatchOptions, where: { cwd: string; program?: string }) => Promise<BatchResult>;
-  readonly say: (line: string) => void;
+  /** Executes runs in another process. `distFolder` is the folder of another build of raft-chaos to use. */
+  readonly execute: (options: BatchOptions, location: { cwd: string; distFolder?: string }) => Promise<BatchResult>;
+  readonly log: (line: string) => void;
 }
 
 export interface BisectResult {
@@ -35,8 +35,8 @@ export interface BisectResult {
   readonly subject: string;
 }
 
-const runsForRate = 20;
-const mostRuns = 500;
+const rateSampleSize = 20;
+const maxRuns = 500;
 
 /**
  * Uses `git bisect` in a separate worktree to find the commit that introduced a failure. Each commit gets enough runs that even a rare failure is
@@ -44,119 +44,124 @@ const mostRuns = 500;
  */
 export async function bisect(request: BisectRequest): Promise<BisectResult> {
   const root = await git(process.cwd(), 'rev-parse', '--show-toplevel');
-  const tree = realpathSync(mkdtempSync(join(tmpdir(), 'raft-chaos-bisect-')));
+  const worktree = realpathSync(mkdtempSync(join(tmpdir(), 'raft-chaos-bisect-')));
   // Resolve commit names in the user's worktree, because `HEAD` refers to a different commit in the temporary one.
-  const commit = (name: string): Promise<string> => git(root, 'rev-parse', '--verify', `${name}^{commit}`);
-  const [good, bad] = [await commit(request.good), await commit(request.bad)];
-  await git(root, 'worktree', 'add', '--detach', '--force', tree, bad);
+  const resolveCommit = (name: string): Promise<string> => git(root, 'rev-parse', '--verify', `${name}^{commit}`);
+  const [good, bad] = [await resolveCommit(request.good), await resolveCommit(request.bad)];
+  await git(root, 'worktree', 'add', '--detach', '--force', worktree, bad);
   try {
-    return await new Bisection({ ...request, good, bad }, root, tree).find();
+    return await new Bisection({ ...request, good, bad }, root, worktree).find();
   } finally {
-    await git(root, 'worktree', 'remove', '--force', tree).catch(() => rmSync(tree, { recursive: true, force: true }));
+    await git(root, 'worktree', 'remove', '--force', worktree).catch(() =>
+      rmSync(worktree, { recursive: true, force: true }),
+    );
     await git(root, 'worktree', 'prune');
   }
 }
 
-interface Tried {
+interface CommitResult {
   readonly failed: number;
-  readonly judged: number;
+  readonly checked: number;
   /** Why the commit could not be tested, or null if it was tested. */
-  readonly problem: string | null;
+  readonly skipReason: string | null;
 }
 
 class Bisection {
   readonly #request: BisectRequest;
   readonly #root: string;
-  readonly #tree: string;
+  readonly #worktree: string;
 
-  constructor(request: BisectRequest, root: string, tree: string) {
+  constructor(request: BisectRequest, root: string, worktree: string) {
     this.#request = request;
     this.#root = root;
-    this.#tree = tree;
+    this.#worktree = worktree;
   }
 
   async find(): Promise<BisectResult> {
     const { good, bad, times } = this.#request;
-    const atBad = await this.#try(bad, times ?? runsForRate, true);
-    if (atBad.failed === 0) {
-      const found = atBad.problem ?? `${atBad.judged} runs were clean`;
-      throw new ChaosError('not-reproduced', `${bad} does not have the failure: ${found}`, {
-        remedy: 'Name a commit that shows it with --bad, or make more runs with --times.',
+    const badResult = await this.#testCommit(bad, times ?? rateSampleSize, true);
+    if (badResult.failed === 0) {
+      const match = badResult.skipReason ?? `${badResult.checked} runs passed`;
+      throw new ChaosError('not-reproduced', `the failure does not reproduce at ${bad}: ${match}`, {
+        remedy: 'Pass a failing commit to --bad, or increase --times.',
       });
     }
-    const runs = times ?? Math.min(mostRuns, cleanRunsNeeded(rateInterval(atBad.failed, atBad.judged)));
-    const atGood = await this.#try(good, runs, false);
-    if (atGood.failed > 0 || atGood.problem !== null) {
-      throw new UsageError('not-good', `${good} cannot serve as a good commit: ${atGood.problem ?? 'it fails too'}`, {
-        remedy: 'Name an older commit with --good.',
+    const runs = times ?? Math.min(maxRuns, cleanRunsNeeded(wilsonInterval(badResult.failed, badResult.checked)));
+    const goodResult = await this.#testCommit(good, runs, false);
+    if (goodResult.failed > 0 || goodResult.skipReason !== null) {
+      throw new UsageError('bad-option', `${good} is not a good commit: ${goodResult.skipReason ?? 'it also fails'}`, {
+        remedy: 'Pass an older commit to --good.',
       });
     }
-    let said = await git(this.#tree, 'bisect', 'start', bad, good);
+    let output = await git(this.#worktree, 'bisect', 'start', bad, good);
     for (;;) {
-      const [found] = /^[0-9a-f]{40}(?= is the first bad commit)/m.exec(said) ?? [];
-      if (found !== undefined) return this.#result([found]);
-      const possible = said.match(/^[0-9a-f]{40}$/gm);
-      if (said.includes('only') && possible !== null) return this.#result(possible);
-      const commit = await git(this.#tree, 'rev-parse', 'HEAD');
-      const { failed, problem } = await this.#try(commit, runs, false);
-      said = await git(this.#tree, 'bisect', failed > 0 ? 'bad' : problem === null ? 'good' : 'skip');
+      const [match] = /^[0-9a-f]{40}(?= is the first bad commit)/m.exec(output) ?? [];
+      if (match !== undefined) return this.#result([match]);
+      const candidates = output.match(/^[0-9a-f]{40}$/gm);
+      if (output.includes('only') && candidates !== null) return this.#result(candidates);
+      const commit = await git(this.#worktree, 'rev-parse', 'HEAD');
+      const { failed, skipReason } = await this.#testCommit(commit, runs, false);
+      output = await git(this.#worktree, 'bisect', failed > 0 ? 'bad' : skipReason === null ? 'good' : 'skip');
     }
   }
 
-  /** Builds a commit and runs the test up to `count` times. Stops at the first failure unless `isRateWanted` is set. */
-  async #try(commit: string, count: number, isRateWanted: boolean): Promise<Tried> {
-    const { interrupt, say } = this.#request;
-    await git(this.#tree, 'checkout', '--quiet', '--force', '--detach', commit);
-    const about = await git(this.#tree, 'log', '-1', '--format=%h %s');
-    const problem = await this.#build();
-    const tried = problem === null ? await this.#runs(count, isRateWanted) : { failed: 0, judged: 0, problem };
-    if (interrupt.requested) throw stopped('before the commit was found');
-    const { failed, judged } = tried;
-    say(`${about}: ${tried.problem === null || failed > 0 ? `${failed} of ${judged} runs failed` : tried.problem}`);
-    return tried;
+  /** Builds a commit and runs the test up to `count` times. Stops at the first failure unless `measureRate` is set. */
+  async #testCommit(commit: string, count: number, measureRate: boolean): Promise<CommitResult> {
+    const { interrupt, log } = this.#request;
+    await git(this.#worktree, 'checkout', '--quiet', '--force', '--detach', commit);
+    const title = await git(this.#worktree, 'log', '-1', '--format=%h %s');
+    const skipReason = await this.#build();
+    const result =
+      skipReason === null ? await this.#runTests(count, measureRate) : { failed: 0, checked: 0, skipReason };
+    if (interrupt.requested) throw interruptedError('before the commit was found');
+    const { failed, checked } = result;
+    log(
+      `${title}: ${result.skipReason === null || failed > 0 ? `${failed} of ${checked} runs failed` : result.skipReason}`,
+    );
+    return result;
   }
 
   async #build(): Promise<string | null> {
     if (this.#request.build === '') return null;
     try {
-      await promisify(execFile)('sh', ['-c', this.#request.build], { cwd: this.#tree, maxBuffer: 1 << 28 });
+      await promisify(execFile)('sh', ['-c', this.#request.build], { cwd: this.#worktree, maxBuffer: 1 << 28 });
       return null;
     } catch (thrown) {
-      return `skipped, because it cannot be built: ${asChaosError(thrown, 'sh').message.trim().split('\n').at(-1)}`;
+      return `skipped, the build failed: ${asChaosError(thrown, 'sh').message.trim().split('\n').at(-1)}`;
     }
   }
 
-  async #runs(count: number, isRateWanted: boolean): Promise<Tried> {
+  async #runTests(count: number, measureRate: boolean): Promise<CommitResult> {
     const options = this.#runOptions();
     // The number of runs per process. Simulated runs all share one process. Docker runs execute one at a time, so that testing can stop at the first
     // failure.
-    const atOnce = options.backend === 'sim' ? count : 1;
-    let [failed, judged] = [0, 0];
-    for (let done = 0; done < count && !this.#request.interrupt.requested; done += atOnce) {
-      const document = await this.#request.execute(
-        { ...options, seed: Number(options.seed) + done, seeds: atOnce, runsDir: `${this.#tree}/.runs` },
-        { cwd: join(this.#tree, relative(this.#root, process.cwd())), ...this.#program() },
+    const batchSize = options.backend === 'sim' ? count : 1;
+    let [failed, checked] = [0, 0];
+    for (let done = 0; done < count && !this.#request.interrupt.requested; done += batchSize) {
+      const batchResult = await this.#request.execute(
+        { ...options, seed: Number(options.seed) + done, seeds: batchSize, runsDir: `${this.#worktree}/.runs` },
+        { cwd: join(this.#worktree, relative(this.#root, process.cwd())), ...this.#distFolder() },
       );
-      const outcome = testOutcome(document, { name: '', workload: null }, this.#tree);
-      const isSame = outcome.runs.filter(({ anomalies }) =>
+      const outcome = summarizeBatch(batchResult, { name: '', workload: null }, this.#worktree);
+      const matching = outcome.runs.filter(({ anomalies }) =>
         anomalies.some(({ kind }) => this.#request.kinds.includes(kind)),
       );
-      failed += isSame.length;
-      judged += outcome.valid + outcome.invalid;
-      const [disturbance] = outcome.disturbances;
-      if (failed === 0 && outcome.valid === 0 && disturbance !== undefined) {
-        return { failed, judged, problem: `skipped: ${disturbance.sentence}` };
+      failed += matching.length;
+      checked += outcome.valid + outcome.invalid;
+      const [reason] = outcome.inconclusive;
+      if (failed === 0 && outcome.valid === 0 && reason !== undefined) {
+        return { failed, checked, skipReason: `skipped: ${reason.sentence}` };
       }
-      if (failed > 0 && !isRateWanted) break;
+      if (failed > 0 && !measureRate) break;
     }
-    return { failed, judged, problem: null };
+    return { failed, checked, skipReason: null };
   }
 
   /** Returns the original options, with paths inside the repository rewritten to point into the temporary worktree. */
   #runOptions(): RunOptions {
     const entries = Object.entries(this.#request.options).map(([name, value]) => {
       const isInside = typeof value === 'string' && value.startsWith(`${this.#root}/`);
-      return [name, isInside ? join(this.#tree, relative(this.#root, value)) : value];
+      return [name, isInside ? join(this.#worktree, relative(this.#root, value)) : value];
     });
     return Object.fromEntries(entries);
   }
@@ -165,31 +170,29 @@ class Bisection {
    * Picks the build of raft-chaos that tests a commit. This is normally the one that is running now. If the repository being bisected is raft-chaos
    * itself, it is the commit's own build.
    */
-  #program(): { readonly program?: string } {
-    const path = join(this.#tree, 'package.json');
-    const own = existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as { name?: string }).name : undefined;
-    return own === 'raft-chaos' ? { program: join(this.#tree, 'dist') } : {};
+  #distFolder(): { readonly distFolder?: string } {
+    const path = join(this.#worktree, 'package.json');
+    const packageName = existsSync(path)
+      ? (JSON.parse(readFileSync(path, 'utf8')) as { name?: string }).name
+      : undefined;
+    return packageName === 'raft-chaos' ? { distFolder: join(this.#worktree, 'dist') } : {};
   }
 
   async #result(commits: readonly string[]): Promise<BisectResult> {
-    return { commits, subject: await git(this.#tree, 'log', '-1', '--format=%s', commits[0] ?? 'HEAD') };
+    return { commits, subject: await git(this.#worktree, 'log', '-1', '--format=%s', commits[0] ?? 'HEAD') };
   }
 }
 
 /** Runs git and returns its output. `git bisect` may exit with a non-zero status even when it has found the commit. */
-async function git(directory: string, ...words: readonly string[]): Promise<string> {
+async function git(directory: string, ...args: readonly string[]): Promise<string> {
   try {
-    return (await promisify(execFile)('git', words, { cwd: directory })).stdout.trim();
+    return (await promisify(execFile)('git', args, { cwd: directory })).stdout.trim();
   } catch (thrown) {
     const { stdout = '', stderr = '' } = thrown as { stdout?: string; stderr?: string };
-    if (words[0] === 'bisect' && stdout.includes('first bad commit')) return stdout.trim();
-    const message = stderr.trim().split('\n').at(-1) ?? '';
-    throw new UsageError(
-      'git-failed',
-      `git ${words.join(' ')}: ${message === '' ? asChaosError(thrown, 'git').message : message}`,
-      {
-        remedy: 'Run the command in the repository of the tested system, with commits that it has.',
-      },
-    );
+    if (args[0] === 'bisect' && stdout.includes('first bad commit')) return stdout.trim();
+    const message = stderr.trim().split('\n').at(-1) || asChaosError(thrown, 'git').message;
+    throw new UsageError('git-failed', `git ${args.join(' ')}: ${message}`, {
+      remedy: 'Run the command in the repository of the system under test, and check that the commits exist.',
+    });
   }
 }

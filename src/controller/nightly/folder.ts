@@ -7,157 +7,156 @@ import { lockDirectory } from '../../base/real/directory-lock.ts';
 import { listFilesRecursive, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
 import { makeDirectories } from '../store/run-folder.ts';
 import type { BatchRecord } from './outcome.ts';
-import type { PlannedTest, Shard } from './plan.ts';
-import type { Night } from './record.ts';
-import type { NightFacts } from './triage.ts';
+import type { NightlyRecord } from './record.ts';
+import type { Shard, TestCase } from './scheduler.ts';
+import type { NightlyMetadata } from './triage.ts';
 
-export const nightFiles = {
-  /** The file that holds the night's options. Together with the batch results, it is enough to resume the night or judge it again. */
-  plan: 'plan.json',
+export const nightlyFiles = {
+  /** The options. Together with the batch results, they are enough to resume the nightly run or summarize it again. */
+  manifest: 'manifest.json',
   /** The file that holds the batch results, one per line. */
   batches: 'batches.jsonl',
-  night: 'night.json',
+  record: 'nightly.json',
   page: 'index.html',
   junit: 'junit.xml',
   summary: 'summary.md',
   runs: 'runs',
 } as const;
 
-export interface StoredPlan extends Omit<NightFacts, 'endedAt' | 'wasStopped'> {
+export interface NightlyManifest extends Omit<NightlyMetadata, 'endedAt' | 'wasInterrupted'> {
   readonly seed: number;
   /** The number of runs per test. Null for as many as time allows. */
-  readonly runsOfTest: number | null;
+  readonly runsPerTest: number | null;
   readonly shard: Shard;
   readonly budgetMs: number;
-  readonly tests: readonly PlannedTest[];
-  /** The night's command-line options. `--resume` compares them with the current options to check that they describe the same night. */
+  readonly tests: readonly TestCase[];
+  /** The command-line options. `--resume` checks that the current options match them. */
   readonly options: Readonly<Record<string, unknown>>;
-  /** Whether the night was completed. Absent if it was interrupted or killed. */
+  /** Whether the nightly run was completed. Absent if it was interrupted or killed. */
   readonly isFinished?: true;
 }
 
-export interface StoredNight {
+export interface StoredNightly {
   readonly folder: string;
-  readonly plan: StoredPlan;
+  readonly manifest: NightlyManifest;
   readonly batches: readonly BatchRecord[];
 }
 
-export function createNight(nightsDirectory: string, plan: StoredPlan): StoredNight {
-  const folder = join(nightsDirectory, plan.id);
-  writing(folder, () => {
-    makeDirectories(folder, '--nights-dir');
-    writePlan(folder, plan);
+export function createNightly(nightlyDir: string, manifest: NightlyManifest): StoredNightly {
+  const folder = join(nightlyDir, manifest.id);
+  wrapWriteErrors(folder, () => {
+    makeDirectories(folder, '--nightly-dir');
+    writeManifest(folder, manifest);
   });
-  const night = { folder, plan, batches: [] };
-  writeBatches(night);
-  return night;
+  const nightly = { folder, manifest, batches: [] };
+  writeBatches(nightly);
+  return nightly;
 }
 
-/** Rewrites the batch file. When a night is resumed after a crash, this also removes any incomplete last line. */
-export function writeBatches({ folder, batches }: StoredNight): void {
-  writing(folder, () => replaceFile(join(folder, nightFiles.batches), batches.map(lineOf)));
+/** Rewrites the batch file. When a nightly run is resumed after a crash, this also removes any incomplete last line. */
+export function writeBatches({ folder, batches }: StoredNightly): void {
+  wrapWriteErrors(folder, () => replaceFile(join(folder, nightlyFiles.batches), batches.map(toJsonLine)));
 }
 
 /**
- * Locks a night so that two processes cannot execute the same runs. Resolves to a function that releases the lock. The lock is also released when
- * this process exits. Rejects with a `night-under-way` UsageError if another process holds the lock.
+ * Locks a nightly run so that two processes cannot execute the same runs. Resolves to a function that releases the lock. The lock is also released
+ * when this process exits. Rejects with an `already-running` UsageError if another process holds the lock.
  */
-export async function holdNight({ folder, plan }: Pick<StoredNight, 'folder' | 'plan'>): Promise<() => void> {
-  // The lock is a socket. It lives outside the night's folder, because people copy and upload that folder, and sockets cannot be copied.
-  const directory = join(tmpdir(), `raft-chaos-night-${plan.id}`);
-  try {
-    mkdirSync(directory, { recursive: true });
-  } catch (thrown) {
-    throw writeError(thrown, directory, null);
-  }
-  const held = await new Promise<Outcome<DirectoryLock>>((resolve) => lockDirectory(directory, resolve));
-  if (held.ok) return () => rmSync(directory, { recursive: true, force: true });
-  if (held.error.code !== 'directory-in-use') throw held.error;
-  throw new UsageError('night-under-way', `${folder} is still under way in another process`, {
-    remedy: 'Wait until it ends, or leave out --resume to begin a new night.',
+export async function lockNightly({
+  folder,
+  manifest,
+}: Pick<StoredNightly, 'folder' | 'manifest'>): Promise<() => void> {
+  // The lock is a socket. It lives outside the nightly run's folder, because people copy and upload that folder, and sockets cannot be copied.
+  const directory = join(tmpdir(), `raft-chaos-nightly-${manifest.id}`);
+  wrapWriteErrors(directory, () => mkdirSync(directory, { recursive: true }), null);
+  const lock = await new Promise<Outcome<DirectoryLock>>((resolve) => lockDirectory(directory, resolve));
+  if (lock.ok) return () => rmSync(directory, { recursive: true, force: true });
+  if (lock.error.code !== 'directory-in-use') throw lock.error;
+  throw new UsageError('already-running', `${folder} is in use by another process`, {
+    remedy: 'Wait for it to finish, or omit --resume to start a new nightly run.',
   });
 }
 
-/** Marks the night as completed, so that it is not resumed. */
-export function finishNight({ folder, plan }: StoredNight): void {
-  writing(folder, () => writePlan(folder, { ...plan, isFinished: true }));
+/** Marks the nightly run as completed, so that it is not resumed. */
+export function markFinished({ folder, manifest }: StoredNightly): void {
+  wrapWriteErrors(folder, () => writeManifest(folder, { ...manifest, isFinished: true }));
 }
 
-function writePlan(folder: string, plan: StoredPlan): void {
-  replaceFile(join(folder, nightFiles.plan), [`${JSON.stringify(plan, null, 2)}\n`]);
+function writeManifest(folder: string, manifest: NightlyManifest): void {
+  replaceFile(join(folder, nightlyFiles.manifest), [`${JSON.stringify(manifest, null, 2)}\n`]);
 }
 
 export function appendBatch(folder: string, batch: BatchRecord): void {
-  const path = join(folder, nightFiles.batches);
-  writing(path, () => appendFileSync(path, lineOf(batch)));
+  const path = join(folder, nightlyFiles.batches);
+  wrapWriteErrors(path, () => appendFileSync(path, toJsonLine(batch)));
 }
 
-function lineOf(batch: BatchRecord): string {
+function toJsonLine(batch: BatchRecord): string {
   return `${JSON.stringify(batch)}\n`;
 }
 
-export function readNight(folder: string): StoredNight {
+export function readNightly(folder: string): StoredNightly {
   return {
     folder,
-    plan: storedIn<StoredPlan>(folder, nightFiles.plan),
-    batches: lastOfEach(linesOf<BatchRecord>(resolveFile(folder, nightFiles.batches))),
+    manifest: readJsonFile<NightlyManifest>(folder, nightlyFiles.manifest),
+    batches: dedupeBatches(readJsonLines<BatchRecord>(resolveFile(folder, nightlyFiles.batches))),
   };
 }
 
 /** Keeps only the latest record of each batch. A batch has several records if it was interrupted and then repeated. */
-export function lastOfEach(batches: readonly BatchRecord[]): readonly BatchRecord[] {
-  return [...new Map(batches.map((batch) => [JSON.stringify([batch.test, batch.place]), batch])).values()];
+export function dedupeBatches(batches: readonly BatchRecord[]): readonly BatchRecord[] {
+  return [...new Map(batches.map((batch) => [JSON.stringify([batch.test, batch.index]), batch])).values()];
 }
 
-/** Reads a night's results. Throws a UsageError if there are none. */
-export function readFindings(folder: string): Night {
-  return storedIn<Night>(folder, nightFiles.night);
+/** Reads a nightly run's results. Throws a UsageError if there are none. */
+export function readNightlyRecord(folder: string): NightlyRecord {
+  return readJsonFile<NightlyRecord>(folder, nightlyFiles.record);
 }
 
-function storedIn<T>(folder: string, name: string): T {
+function readJsonFile<T>(folder: string, name: string): T {
   const path = resolveFile(folder, name);
-  if (path !== null) return documentIn<T>(path, readFileSync(path, 'utf8'));
-  throw new UsageError('no-night', `${folder} has no ${name}, so it is not the folder of a night`, {
-    remedy: 'Name a folder that `raft-chaos nightly` has made, such as nights/20261218T230000Z.',
+  if (path !== null) return parseJson<T>(path, readFileSync(path, 'utf8'));
+  throw new UsageError('not-a-nightly-run', `${folder} is not a nightly run: ${name} is missing`, {
+    remedy: 'Pass a folder created by `raft-chaos nightly`, such as nightly-runs/20261218T230000Z.',
   });
 }
 
-/** Returns the latest night if it is unfinished, or null otherwise. */
-export function unfinishedNight(nightsDirectory: string): StoredNight | null {
-  if (!existsSync(nightsDirectory)) return null;
-  const folders = readdirSync(nightsDirectory).map((name) => join(nightsDirectory, name));
-  const newest = folders.sort().findLast((folder) => existsSync(join(folder, nightFiles.plan)));
-  const night = newest === undefined ? null : readNight(newest);
-  return night?.plan.isFinished ? null : night;
+/** Returns the latest nightly run if it is unfinished, or null otherwise. */
+export function findUnfinished(nightlyDir: string): StoredNightly | null {
+  if (!existsSync(nightlyDir)) return null;
+  const folders = readdirSync(nightlyDir).map((name) => join(nightlyDir, name));
+  const newest = folders.sort().findLast((folder) => existsSync(join(folder, nightlyFiles.manifest)));
+  const nightly = newest === undefined ? null : readNightly(newest);
+  return nightly?.manifest.isFinished ? null : nightly;
 }
 
 /** The total time during which at least one batch was running. */
 export function timeUsedMs(batches: readonly BatchRecord[]): number {
-  const stretches = batches
+  const intervals = batches
     .map(({ startedAt, seconds }) => ({ startMs: Date.parse(startedAt), lengthMs: seconds * 1000 }))
     .sort((a, b) => a.startMs - b.startMs);
   let [usedMs, endMs] = [0, 0];
-  for (const { startMs, lengthMs } of stretches) {
+  for (const { startMs, lengthMs } of intervals) {
     usedMs += Math.max(0, startMs + lengthMs - Math.max(startMs, endMs));
     endMs = Math.max(endMs, startMs + lengthMs);
   }
   return usedMs;
 }
 
-/** Merges a night's shards into one folder. Copies their runs and returns all their batches. */
-export function mergeNights(parts: readonly StoredNight[], folder: string): readonly BatchRecord[] {
-  return parts.flatMap(({ folder: from, plan, batches }) => {
-    const place = `${nightFiles.runs}/shard-${plan.shard.number}`;
-    writing(folder, () => {
-      for (const { path } of listFilesRecursive(join(from, nightFiles.runs))) {
-        const copy = join(folder, place, path);
+/** Merges a nightly run's shards into one folder. Copies their runs and returns all their batches. */
+export function copyShards(shards: readonly StoredNightly[], folder: string): readonly BatchRecord[] {
+  return shards.flatMap(({ folder: from, manifest, batches }) => {
+    const shardPath = `${nightlyFiles.runs}/shard-${manifest.shard.number}`;
+    wrapWriteErrors(folder, () => {
+      for (const { path } of listFilesRecursive(join(from, nightlyFiles.runs))) {
+        const copy = join(folder, shardPath, path);
         mkdirSync(dirname(copy), { recursive: true });
-        copyFileSync(join(from, nightFiles.runs, path), copy);
+        copyFileSync(join(from, nightlyFiles.runs, path), copy);
       }
     });
-    const moved = (path: string | null): string | null => path?.replace(nightFiles.runs, place) ?? null;
+    const relocate = (path: string | null): string | null => path?.replace(nightlyFiles.runs, shardPath) ?? null;
     return batches.map((batch) => {
-      const merged = { ...batch, runs: batch.runs.map((run) => ({ ...run, folder: moved(run.folder) })) };
+      const merged = { ...batch, runs: batch.runs.map((run) => ({ ...run, folder: relocate(run.folder) })) };
       appendBatch(folder, merged);
       return merged;
     });
@@ -165,26 +164,34 @@ export function mergeNights(parts: readonly StoredNight[], folder: string): read
 }
 
 /** Reads a file with one JSON document per line. An incomplete last line is ignored. */
-function linesOf<T>(path: string | null): readonly T[] {
+function readJsonLines<T>(path: string | null): readonly T[] {
   if (path === null) return [];
   const lines = readFileSync(path, 'utf8').split('\n');
   lines.pop();
-  return lines.filter((line) => line !== '').map((line) => documentIn<T>(path, line));
+  return lines.filter((line) => line !== '').map((line) => parseJson<T>(path, line));
 }
 
-function documentIn<T>(path: string, text: string): T {
+function parseJson<T>(path: string, text: string): T {
   try {
     return JSON.parse(text) as T;
   } catch (thrown) {
     const { message } = asChaosError(thrown, path);
-    throw new UsageError('bad-night', message, { remedy: 'The file was damaged. Start a new night.', cause: thrown });
+    throw new UsageError('bad-nightly-run', message, {
+      remedy: 'The file is corrupt. Start a new nightly run.',
+      cause: thrown,
+    });
   }
 }
 
-function writing(path: string, write: () => void): void {
+/** Calls `write`, and converts any error to a user-facing one that suggests choosing another path with `flag`. */
+export function wrapWriteErrors(
+  path: string,
+  write: (path: string) => void,
+  flag: string | null = '--nightly-dir',
+): void {
   try {
-    write();
+    write(path);
   } catch (thrown) {
-    throw writeError(thrown, path, '--nights-dir');
+    throw writeError(thrown, path, flag);
   }
 }

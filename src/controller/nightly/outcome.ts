@@ -3,56 +3,56 @@ import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { recoveredAfterMs } from '../../checker/health/recovery.ts';
 import { type Anomaly, asSentence, firstOfEachKind, type Results, type Validity } from '../../checker/verdict.ts';
 import type { RunOptions } from '../spec/run-options.ts';
-import type { Disturbance, NightRun, NightTest, SuccessTally } from './record.ts';
+import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally } from './record.ts';
 
-/** One batch's results, stored as one line of the night's `batches.jsonl`. */
+/** One batch's results, stored as one line of the nightly run's `batches.jsonl`. */
 export interface BatchRecord {
   readonly test: string;
-  readonly place: number;
+  readonly index: number;
   readonly startedAt: string;
   readonly seconds: number;
   readonly valid: number;
   readonly invalid: number;
   /** The invalid runs, plus any others that have a report. */
-  readonly runs: readonly NightRun[];
-  readonly disturbances: readonly Omit<Disturbance, 'tests'>[];
-  /** The limits of the runs' verdicts, such as restarts after crashes. Absent if there are none. */
+  readonly runs: readonly RunSummary[];
+  readonly inconclusive: readonly Omit<InconclusiveReason, 'tests'>[];
+  /** Caveats on the runs' verdicts, such as restarts after crashes. Absent if there are none. */
   readonly warnings?: readonly string[];
   readonly recoveryMs: readonly number[];
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
-  /** Whether machine overload disturbed any run. */
-  readonly wasTooBusy: boolean;
-  /** Whether the batch was interrupted. If so, its runs are repeated when the night is resumed. */
-  readonly wasCutShort: boolean;
+  /** Whether machine overload affected any run. */
+  readonly wasOverloaded: boolean;
+  /** Whether the batch was interrupted. If so, its runs are repeated when the nightly run is resumed. */
+  readonly wasInterrupted: boolean;
 }
 
 export type BatchOptions = RunOptions & { readonly seeds: number; readonly runsDir: string };
-export type BatchResult = RunDocument | SwarmDocument;
+export type BatchResult = RunJson | SwarmJson;
 
 /** The result of a single run. A run that failed before it had a history has only the error. */
-export interface RunDocument extends Partial<Results> {
+export interface RunJson extends Partial<Results> {
   readonly folder?: string;
   readonly seed?: number;
   readonly command?: string;
   readonly interrupted?: boolean;
-  readonly error?: ErrorDocument;
+  readonly error?: ErrorJson;
 }
 
-export interface ErrorDocument {
+export interface ErrorJson {
   readonly code: string;
   readonly message: string;
   readonly remedy?: string;
 }
 
 /** The result of a swarm. */
-export interface SwarmDocument {
-  readonly made: number;
+export interface SwarmJson {
+  readonly completed: number;
   readonly interrupted: boolean;
-  readonly notValid: readonly SwarmRunDocument[];
-  readonly warnings?: readonly { readonly sentence: string; readonly idleFault?: string }[];
+  readonly notValid: readonly SwarmRunJson[];
+  readonly warnings?: readonly { readonly sentence: string; readonly ineffectiveFault?: string }[];
 }
 
-interface SwarmRunDocument {
+interface SwarmRunJson {
   readonly seed: number;
   readonly workload: string;
   /** The verdict. Null if the harness failed. */
@@ -65,38 +65,36 @@ interface SwarmRunDocument {
   readonly folder: string | null;
 }
 
-type Outcome = Omit<BatchRecord, 'test' | 'place' | 'startedAt' | 'seconds'>;
+type Outcome = Omit<BatchRecord, 'test' | 'index' | 'startedAt' | 'seconds'>;
 
-const nothing: Outcome = {
+const emptyOutcome: Outcome = {
   valid: 0,
   invalid: 0,
   runs: [],
-  disturbances: [],
+  inconclusive: [],
   recoveryMs: [],
   duringFaults: {},
-  wasTooBusy: false,
-  wasCutShort: false,
+  wasOverloaded: false,
+  wasInterrupted: false,
 };
 
-/** Summarizes a batch's output. Run paths are made relative to `nightFolder`. */
-export function testOutcome(
-  document: BatchResult,
-  test: Pick<NightTest, 'name' | 'workload'>,
-  nightFolder: string,
+/** Summarizes a batch's output. Run paths are made relative to `folder`. */
+export function summarizeBatch(
+  result: BatchResult,
+  test: Pick<NightlyTest, 'name' | 'workload'>,
+  nightlyFolder: string,
 ): Outcome {
-  return 'notValid' in document
-    ? outcomeOfSwarm(document, test, nightFolder)
-    : outcomeOfRun(document, test, nightFolder);
+  return 'notValid' in result ? summarizeSwarm(result, test, nightlyFolder) : summarizeRun(result, test, nightlyFolder);
 }
 
-function outcomeOfRun(
-  document: RunDocument,
-  { name: test, workload }: Pick<NightTest, 'name' | 'workload'>,
-  nightFolder: string,
+function summarizeRun(
+  result: RunJson,
+  { name: test, workload }: Pick<NightlyTest, 'name' | 'workload'>,
+  nightlyFolder: string,
 ): Outcome {
-  const { valid, stats = {}, checkers = {} } = document;
-  const wasTooBusy = isTooBusy(document);
-  const { seed = 0, command = '', summary = '', anomalies = [], folder } = document;
+  const { valid, stats = {}, checkers = {} } = result;
+  const wasOverloaded = isOverloaded(result);
+  const { seed = 0, command = '', summary = '', anomalies = [], folder } = result;
   const run = {
     test,
     workload: workload ?? '',
@@ -105,77 +103,85 @@ function outcomeOfRun(
     summary,
     command,
     anomalies: firstOfEachKind(anomalies),
-    folder: folder === undefined ? null : pathFrom(nightFolder, folder),
+    folder: folder === undefined ? null : relativePath(nightlyFolder, folder),
   };
   // An interrupted run is repeated, unless it has already found an anomaly.
-  if (document.interrupted === true && valid !== false) return { ...nothing, wasCutShort: true };
+  if (result.interrupted === true && valid !== false) return { ...emptyOutcome, wasInterrupted: true };
   if (valid !== true && valid !== false) {
     const runs = run.folder === null ? [] : [run];
-    return { ...nothing, runs, disturbances: [disturbanceOf(document)], wasTooBusy };
+    return { ...emptyOutcome, runs, inconclusive: [inconclusiveReasonOf(result)], wasOverloaded };
   }
   const recoveryMs = recoveredAfterMs(checkers);
   return {
-    ...nothing,
+    ...emptyOutcome,
     valid: valid ? 1 : 0,
     invalid: valid ? 0 : 1,
     runs: [run],
     ...(hasRestarts({ checkers }) && { warnings: [restartsWarning] }),
     recoveryMs: recoveryMs === null ? [] : [recoveryMs],
     duringFaults: (stats['duringFaults'] ?? {}) as Outcome['duringFaults'],
-    wasTooBusy,
+    wasOverloaded,
   };
 }
 
-function outcomeOfSwarm(
-  { made, interrupted, notValid, warnings = [] }: SwarmDocument,
-  { name: test }: Pick<NightTest, 'name' | 'workload'>,
-  nightFolder: string,
+function summarizeSwarm(
+  { completed, interrupted, notValid, warnings = [] }: SwarmJson,
+  { name: test }: Pick<NightlyTest, 'name' | 'workload'>,
+  nightlyFolder: string,
 ): Outcome {
   const invalid = notValid.filter(({ valid }) => valid === false);
-  const disturbed = notValid.filter(({ valid }) => valid !== false);
+  const inconclusive = notValid.filter(({ valid }) => valid !== false);
   // A kind of fault that had no effect in one batch usually has one in the next.
-  const lasting = warnings.filter(({ idleFault }) => idleFault === undefined).map(({ sentence }) => sentence);
+  const persistent = warnings
+    .filter(({ ineffectiveFault }) => ineffectiveFault === undefined)
+    .map(({ sentence }) => sentence);
   return {
-    ...nothing,
-    valid: made - notValid.length,
+    ...emptyOutcome,
+    valid: completed - notValid.length,
     invalid: invalid.length,
-    runs: [...invalid, ...disturbed.filter(({ folder }) => folder !== null)].map(
+    runs: [...invalid, ...inconclusive.filter(({ folder }) => folder !== null)].map(
       ({ seed, workload, valid, summary, anomalies, command, folder }) => ({
-        ...{ test, workload, seed, valid: valid ?? 'unknown', summary, command, anomalies },
-        folder: folder === null ? null : pathFrom(nightFolder, folder),
+        test,
+        workload,
+        seed,
+        valid: valid ?? 'unknown',
+        summary,
+        command,
+        anomalies,
+        folder: folder === null ? null : relativePath(nightlyFolder, folder),
       }),
     ),
-    disturbances: disturbed.map(({ valid, abortCode, summary }) => ({
-      code: abortCode ?? (valid === null ? 'simulation-failed' : 'not-judged'),
+    inconclusive: inconclusive.map(({ valid, abortCode, summary }) => ({
+      code: abortCode ?? (valid === null ? 'simulation-failed' : 'no-verdict'),
       sentence: summary,
       remedy: null,
       runs: 1,
     })),
-    ...(lasting.length > 0 && { warnings: lasting }),
-    wasCutShort: interrupted,
+    ...(persistent.length > 0 && { warnings: persistent }),
+    wasInterrupted: interrupted,
   };
 }
 
-function disturbanceOf(document: RunDocument): Outcome['disturbances'][number] {
-  const { error, summary = '', stats = {} } = document;
+function inconclusiveReasonOf(result: RunJson): Outcome['inconclusive'][number] {
+  const { error, summary = '', stats = {} } = result;
   if (error !== undefined) {
     return { code: error.code, sentence: asSentence(error.message), remedy: error.remedy ?? null, runs: 1 };
   }
-  if (!isTooBusy(document)) return { code: 'not-judged', sentence: summary, remedy: null, runs: 1 };
+  if (!isOverloaded(result)) return { code: 'no-verdict', sentence: summary, remedy: null, runs: 1 };
   // Round up to whole seconds. The exact value is in the run's report.
   const seconds = Math.ceil(Number(stats['machineTooBusyNs']) / 1e9);
   return {
     code: 'busy-machine',
-    sentence: `The machine was too busy for ${seconds} s of a run.`,
-    remedy: 'Run less other work on this machine, or make one run at a time: --parallel 1.',
+    sentence: `The machine was overloaded for ${seconds} s during a run.`,
+    remedy: 'Reduce the load on this machine, or use --parallel 1.',
     runs: 1,
   };
 }
 
-function isTooBusy({ stats = {} }: RunDocument): boolean {
+function isOverloaded({ stats = {} }: RunJson): boolean {
   return Number(stats['machineTooBusyNs'] ?? 0) > 0;
 }
 
-function pathFrom(nightFolder: string, folder: string): string {
-  return relative(nightFolder, folder).split(sep).join('/');
+function relativePath(nightlyFolder: string, folder: string): string {
+  return relative(nightlyFolder, folder).split(sep).join('/');
 }

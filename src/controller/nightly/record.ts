@@ -1,40 +1,40 @@
 import type { Validity } from '../../checker/verdict.ts';
 
 /**
- * A night's results, stored as `night.json`. The schema is `docs/night.schema.json`. The night's page, `junit.xml` and `summary.md` are generated
- * from this record and from earlier nights' results.
+ * A nightly run's results, stored as `nightly.json`. The schema is `docs/nightly.schema.json`. The nightly run's page, `junit.xml` and `summary.md`
+ * are generated from this record and from earlier nightly runs' results.
  */
-export interface Night {
+export interface NightlyRecord {
   readonly format: 1;
-  /** The name of the night's folder, which is its start time, such as `20261218T230000Z`. */
+  /** The name of the nightly run's folder, which is its start time, such as `20261218T230000Z`. */
   readonly id: string;
-  /** When the night started, in ISO 8601 format. */
+  /** When the nightly run started, in ISO 8601 format. */
   readonly startedAt: string;
   readonly endedAt: string;
-  /** The verdict: false if any run was invalid, and unknown if any test has no judged runs. */
+  /** The verdict: false if any run was invalid, and unknown if any test has no checked runs. */
   readonly valid: Validity;
   /** A short prose summary of the result. */
   readonly summary: string;
-  /** The repository commit that the night ran on. Null outside a repository. */
+  /** The repository commit that the nightly run ran on. Null outside a repository. */
   readonly commit: string | null;
   readonly versions: Readonly<Record<string, string>>;
-  /** Machine descriptions, such as `2 cores, 24 GB`. A night merged from shards may have several. */
+  /** Machine descriptions, such as `2 cores, 24 GB`. A nightly run merged from shards may have several. */
   readonly machines: readonly string[];
-  /** A command that starts an equivalent night. */
+  /** A command that starts an equivalent nightly run. */
   readonly command: string;
-  readonly tests: readonly NightTest[];
+  readonly tests: readonly NightlyTest[];
   /** Planned tests that had no runs, either because time ran out or because they belong to another shard. */
-  readonly untried: readonly string[];
-  /** Shards that were missing when the night was merged, such as `2/4`. */
-  readonly missingParts: readonly string[];
+  readonly skippedTests: readonly string[];
+  /** Shards that were missing when the nightly run was merged, such as `2/4`. */
+  readonly missingShards: readonly string[];
   /** The failures, most frequent first. */
   readonly groups: readonly FailureGroup[];
-  /** Runs that could not be judged, grouped by reason. */
-  readonly disturbances: readonly Disturbance[];
+  /** Runs that had no verdict, grouped by reason. */
+  readonly inconclusive: readonly InconclusiveReason[];
 }
 
-/** One of a night's tests: a single combination of options. */
-export interface NightTest {
+/** One of a nightly run's tests: a single combination of options. */
+export interface NightlyTest {
   /** A unique name, such as `redis register, 3 nodes, partition,kill`. */
   readonly name: string;
   readonly backend: 'docker' | 'sim';
@@ -48,7 +48,7 @@ export interface NightTest {
   /** The name of the bug that was deliberately enabled with `--bug`. Null if there is none. */
   readonly bug: string | null;
   readonly counts: RunCounts;
-  /** For each judged run, the time from the last fault until every node served clients again, in milliseconds. */
+  /** For each checked run, the time from the last fault until every node served clients again, in milliseconds. */
   readonly recoveryMs: readonly number[];
   /** For each kind of fault, how many operations clients started during it and how many of those succeeded. */
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
@@ -59,8 +59,8 @@ export interface NightTest {
 export interface RunCounts {
   readonly valid: number;
   readonly invalid: number;
-  /** Runs that could not be judged, because the machine was too busy, the harness failed, or there were too few operations. */
-  readonly disturbed: number;
+  /** Runs that had no verdict, because the machine was too busy, the harness failed, or there were too few operations. */
+  readonly inconclusive: number;
 }
 
 export interface SuccessTally {
@@ -71,15 +71,15 @@ export interface SuccessTally {
 export interface ReportLink {
   readonly seed: number;
   readonly valid: Validity;
-  /** The slash-separated path relative to the night's folder, such as `runs/redis-register-partition/20261218T230102.123Z/report.html`. */
+  /** The slash-separated path relative to the nightly run's folder, such as `runs/redis-register-partition/20261218T230102.123Z/report.html`. */
   readonly path: string;
 }
 
 /** Runs with the same failure. */
 export interface FailureGroup {
   /**
-   * Identifies the failure across nights. Consists of the system, the workload and the anomaly kind. If a bug was deliberately enabled with `--bug`,
-   * its name replaces the anomaly kind.
+   * Identifies the failure across nightly runs. Consists of the system, the workload and the anomaly kind. If a bug was deliberately enabled with
+   * `--bug`, its name replaces the anomaly kind.
    */
   readonly fingerprint: string;
   readonly system: string;
@@ -95,12 +95,12 @@ export interface FailureGroup {
   readonly rate: FailureRate;
   /** The names of the tests that had this failure. */
   readonly tests: readonly string[];
-  /** The first night with this failure. */
-  readonly first: NightMark;
-  /** The last night before the failure first appeared. Null if unknown. */
-  readonly lastWithout: NightMark | null;
+  /** The first nightly run with this failure. */
+  readonly firstSeen: NightlyRef;
+  /** The last nightly run before the failure first appeared. Null if unknown. */
+  readonly lastGood: NightlyRef | null;
   /** Up to ten of the runs that failed. */
-  readonly runs: readonly NightRun[];
+  readonly runs: readonly RunSummary[];
 }
 
 /** A failure's rate in the test where it occurs most often. */
@@ -108,7 +108,7 @@ export interface FailureRate {
   /** The name of the test with the highest rate. */
   readonly test: string;
   readonly failed: number;
-  /** The number of judged runs. */
+  /** The number of checked runs. */
   readonly runs: number;
   /** The 95% confidence interval for the rate, with bounds between 0 and 1. */
   readonly interval: readonly [low: number, high: number];
@@ -119,14 +119,14 @@ export interface FailureRate {
   readonly cleanRunsNeeded: number;
 }
 
-export interface NightMark {
+export interface NightlyRef {
   readonly id: string;
   readonly startedAt: string;
   readonly commit: string | null;
 }
 
-/** A run that the night's results list individually, because it was invalid or has a report to link to. Other runs are only counted. */
-export interface NightRun {
+/** A run that the nightly run's results list individually, because it was invalid or has a report to link to. Other runs are only counted. */
+export interface RunSummary {
   /** The name of the test. */
   readonly test: string;
   readonly workload: string;
@@ -137,13 +137,13 @@ export interface NightRun {
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
   /** The command that repeats the run. */
   readonly command: string;
-  /** The slash-separated path to the run's folder, relative to the night's folder. Null if the folder was not kept. */
+  /** The slash-separated path to the run's folder, relative to the nightly run's folder. Null if the folder was not kept. */
   readonly folder: string | null;
 }
 
-/** A reason why runs could not be judged. */
-export interface Disturbance {
-  /** `busy-machine`, `not-judged`, or a harness error code such as `ENOSPC` or `no-image`. */
+/** A reason why runs had no verdict. */
+export interface InconclusiveReason {
+  /** `busy-machine`, `no-verdict`, or a harness error code such as `ENOSPC` or `no-image`. */
   readonly code: string;
   readonly sentence: string;
   readonly remedy: string | null;
@@ -151,23 +151,23 @@ export interface Disturbance {
   readonly tests: readonly string[];
 }
 
-/** The subset of a night's results that is kept for trend reporting. Stored as one line of `nights/history.jsonl`. */
-export interface PastNight extends NightMark {
+/** The subset of a nightly run's results that is kept for trend reporting. Stored as one line of `nightly-runs/history.jsonl`. */
+export interface PastNightly extends NightlyRef {
   readonly valid: Validity;
   readonly counts: RunCounts;
   readonly groups: readonly { readonly fingerprint: string; readonly failed: number; readonly runs: number }[];
   /** Recovery times in milliseconds. Null if no run measured them. */
-  readonly recoveryMs: { readonly median: number; readonly longest: number } | null;
+  readonly recoveryMs: { readonly median: number; readonly max: number } | null;
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
 }
 
-/** A failure that later nights retest first. Stored as one entry in `raft-chaos.failures.json`. */
+/** A failure that later nightly runs retest first. Stored as one entry in `raft-chaos.failures.json`. */
 export interface KnownFailure {
   readonly fingerprint: string;
   /** The command that repeats the failed run. */
   readonly command: string;
-  readonly first: NightMark;
-  readonly last: NightMark;
+  readonly firstSeen: NightlyRef;
+  readonly lastSeen: NightlyRef;
   /** The number of valid runs of the same test since the last failure. */
   readonly cleanRuns: number;
   /** The number of valid runs after which the failure is considered fixed. */

@@ -1,13 +1,13 @@
 import { closestMatch, didYouMean, UsageError } from '../../base/errors.ts';
 import { seededRandom } from '../../base/random.ts';
 import { foundText, isRecord } from '../../base/value-checks.ts';
-import { createNemesis, hasTargets, kindNamed, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
-import { dependenciesOf, isProject, type SystemDefinition } from '../../system/definition.ts';
+import { createNemesis, fitsClusterSize, getNemesisKind, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { dependenciesOf, isComposeProject, type SystemDefinition } from '../../system/definition.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { workloads } from '../../workload/workloads.ts';
 
-/** The parts of a run that decide whether a system's definition can be honoured. */
-interface CheckedRun {
+/** The run settings that a system's definition is validated against. */
+interface RunContext {
   readonly backend: 'docker' | 'sim';
   /** The system's module, for error messages. */
   readonly module: string;
@@ -20,10 +20,10 @@ interface CheckedRun {
 
 /**
  * Throws a UsageError if a definition names a nemesis, workload or consistency model that does not exist. It checks all of them, not only
- * those of this run, so that every run of a swarm accepts or refuses the same definitions.
+ * those of this run, so that every run of a swarm accepts or rejects the same definitions.
  */
-export function checkSystem(system: SystemDefinition, run: CheckedRun): void {
-  const field = (name: string, check: () => void): void => {
+export function checkSystem(system: SystemDefinition, run: RunContext): void {
+  const checkField = (name: string, check: () => void): void => {
     try {
       check();
     } catch (error) {
@@ -33,62 +33,63 @@ export function checkSystem(system: SystemDefinition, run: CheckedRun): void {
     }
   };
   const known = [...workloads, run.workload];
-  field('survives', () => {
+  checkField('survives', () => {
     for (const spec of system.survives ?? []) checkSurvives(parseNemesis(spec), system, run.nodes);
   });
   for (const [name, { survives = [] }] of dependenciesOf(system)) {
-    field(`dependencies.${name}.survives`, () => survives.map((nemesis) => kindNamed(nemesis)));
+    checkField(`dependencies.${name}.survives`, () => survives.map((nemesis) => getNemesisKind(nemesis)));
   }
-  field('clients', () => {
+  checkField('clients', () => {
     const names = known.map(({ name, client = name }) => client);
-    for (const name of Object.keys(system.clients)) refuseTypo(name, names);
+    for (const name of Object.keys(system.clients)) rejectTypo(name, names);
   });
-  field('promises', () => checkPromises(system.promises?.(run.options) ?? {}, known, system.clients));
-  field('nodes', () => {
-    if (run.backend !== 'docker' || !isProject(system.image) || system.nodes === undefined) return;
+  checkField('guarantees', () => checkGuarantees(system.guarantees?.(run.options) ?? {}, known, system.clients));
+  checkField('nodes', () => {
+    if (run.backend !== 'docker' || !isComposeProject(system.image) || system.nodes === undefined) return;
     const count = run.nodes.length - dependenciesOf(system).size;
-    if (system.nodes !== count) throw bad(`it is ${system.nodes}, but ${count} services have clients`, 'Leave it out.');
+    if (system.nodes !== count)
+      throw badSystem(`it is ${system.nodes}, but ${count} services have clients`, 'Remove it.');
   });
 }
 
 function checkSurvives(spec: NemesisSpec, system: SystemDefinition, nodes: readonly string[]): void {
-  if (hasTargets(spec, nodes.length)) createNemesis(spec, { random: seededRandom(0), nodes, hosts: [nodes, []] });
-  const { name, takes } = kindNamed(spec.name);
-  if (takes === undefined || system.administration?.[takes] !== undefined) return;
-  throw bad(`the nemesis ${name} needs administration.${takes}`, `Add that, or leave out ${name}.`);
+  if (fitsClusterSize(spec, nodes.length)) createNemesis(spec, { random: seededRandom(0), nodes, hosts: [nodes, []] });
+  const { name, requiredAdminAction } = getNemesisKind(spec.name);
+  if (requiredAdminAction === undefined || system.administration?.[requiredAdminAction] !== undefined) return;
+  throw badSystem(`the nemesis ${name} needs administration.${requiredAdminAction}`, `Add it, or remove ${name}.`);
 }
 
-function checkPromises(promised: unknown, known: readonly Workload[], clients: object): void {
-  if (!isRecord(promised)) {
-    throw bad(`it returned ${foundText(promised)}`, "Return models by workload, such as { set: 'eventual' }.");
+function checkGuarantees(guarantees: unknown, known: readonly Workload[], clients: object): void {
+  if (!isRecord(guarantees)) {
+    throw badSystem(`it returned ${foundText(guarantees)}`, "Return models by workload, such as { set: 'eventual' }.");
   }
-  for (const [name, model] of Object.entries(promised)) {
-    const workload = known.find((each) => each.name === name);
+  for (const [name, model] of Object.entries(guarantees)) {
+    const workload = known.find((candidate) => candidate.name === name);
     if (workload === undefined && !Object.hasOwn(clients, name)) {
-      const names = known.map((each) => each.name);
-      throw bad(
+      const names = known.map((candidate) => candidate.name);
+      throw badSystem(
         `there is no workload ${name}`,
-        `${didYouMean(name, names)}If it is your own, name it with --workload FILE.`,
+        `${didYouMean(name, names)}If it is user-defined, pass its module with --workload FILE.`,
       );
     }
-    const models = workload?.promises ?? [];
+    const models = workload?.guarantees ?? [];
     if (workload === undefined || model === undefined || models.includes(String(model))) continue;
     throw models.length === 0
-      ? bad(`the workload ${name} is not checked against a consistency model`, 'Leave out this promise.')
-      : bad(`the workload ${name} has no model ${model}`, `There are: ${models.join(', ')}.`);
+      ? badSystem(`the workload ${name} is not checked against a consistency model`, 'Remove this guarantee.')
+      : badSystem(`the workload ${name} has no model ${model}`, `Available models: ${models.join(', ')}.`);
   }
 }
 
-/** Refuses a name that is nearly that of a known workload. Any other name may belong to a user-defined workload that this run does not load. */
-function refuseTypo(name: string, known: readonly string[]): void {
+/** Rejects a likely misspelling of a known workload. Any other name may belong to a user-defined workload that this run does not load. */
+function rejectTypo(name: string, known: readonly string[]): void {
   const nearest = known.includes(name) ? null : closestMatch(name, known);
   if (nearest === null) return;
-  throw bad(
+  throw badSystem(
     `there is no workload ${name}`,
-    `Did you mean ${nearest}? If it is your own, name it with --workload FILE.`,
+    `Did you mean ${nearest}? If it is user-defined, pass its module with --workload FILE.`,
   );
 }
 
-function bad(message: string, remedy: string): UsageError {
+function badSystem(message: string, remedy: string): UsageError {
   return new UsageError('bad-system', message, { remedy });
 }

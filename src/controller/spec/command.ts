@@ -44,7 +44,7 @@ export function optionsOfCommand(command: string): RunOptions {
   const options: Record<string, string | string[]> = {};
   for (const [index, flag] of args.entries()) {
     if (index % 2 === 1) continue;
-    const name = names.find((each) => flagOf(each) === flag);
+    const name = names.find((candidate) => flagOf(candidate) === flag);
     if (name === undefined) throw unknownNameError('bad-option', 'option', flag, names.map(flagOf));
     const value = args[index + 1] ?? '';
     options[name] = name === 'option' ? [options[name] ?? [], value].flat() : value;

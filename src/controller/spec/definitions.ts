@@ -6,13 +6,13 @@ import { trafficObserver } from '../../simulator/tracing/traffic-explainer.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemObserver, TraceObserver } from '../../system/observer.ts';
 import type { Workload } from '../../workload/workload.ts';
-import { workloadNamed } from '../../workload/workloads.ts';
+import { getWorkload } from '../../workload/workloads.ts';
 import type { RunSpec } from './run-spec.ts';
 
 /** The systems that `--system` knows by name. The first is the default. */
-export const namedSystems: readonly [SystemDefinition, ...SystemDefinition[]] = [raft];
+export const builtInSystems: readonly [SystemDefinition, ...SystemDefinition[]] = [raft];
 
-/** The code that a spec refers to, as far as it is not known by name. Nothing is loaded because a spec names it: the spec may come from a stranger. */
+/** The user-defined code that a spec refers to. It is never loaded automatically, because a stored spec may be untrusted. */
 export interface Definitions {
   readonly system?: SystemDefinition | undefined;
   readonly workload?: Workload | undefined;
@@ -20,7 +20,7 @@ export interface Definitions {
 }
 
 function findSystem({ system }: RunSpec, loaded?: SystemDefinition): SystemDefinition | undefined {
-  return loaded ?? namedSystems.find(({ name }) => system.module === null && name === system.name);
+  return loaded ?? builtInSystems.find(({ name }) => system.module === null && name === system.name);
 }
 
 /** Returns the definition of a run's system. Throws a UsageError if it has not been loaded, or if another one has. */
@@ -32,16 +32,16 @@ export function systemOf(spec: RunSpec, { system: loaded }: Definitions): System
     remedy:
       module === null
         ? 'Omit --system.'
-        : `Name its module with --system, if you trust it. The run had --system ${shellQuote(module)}.`,
+        : `If you trust its module, pass it with --system. The run used --system ${shellQuote(module)}.`,
   });
 }
 
 /** Returns the definition of a run's workload. Throws a UsageError if it has not been loaded. */
 export function workloadOf({ workload: { name, module } }: RunSpec, { workload }: Definitions): Workload {
   if (workload?.name === name) return workload;
-  if (module === null) return workloadNamed(name);
+  if (module === null) return getWorkload(name);
   throw new UsageError('bad-option', `the run had a user-defined workload, ${name}`, {
-    remedy: `Name its module, if you trust it. The run had --workload ${shellQuote(module)}.`,
+    remedy: `If you trust its module, pass it with --workload. The run used --workload ${shellQuote(module)}.`,
   });
 }
 

@@ -6,7 +6,7 @@ import { withWatchdog } from '../../base/subprocess/watchdog.ts';
 import { defaultExportOf } from '../../base/value-checks.ts';
 
 /** This package's modules, keyed by import specifier and by file. User modules receive these instances instead of loading their own copies. */
-export async function ownModules(): Promise<ReadonlyMap<string, object>> {
+export async function harnessModules(): Promise<ReadonlyMap<string, object>> {
   const names = ['', '/checker', '/model', '/raft', '/simulator'].map((part) => `raft-chaos${part}`);
   const entries = names.map(async (name) => {
     const module = (await import(name)) as object;
@@ -22,38 +22,33 @@ export async function ownModules(): Promise<ReadonlyMap<string, object>> {
 export async function loadModule(option: string, path: string): Promise<unknown> {
   const file = resolve(path);
   if (!existsSync(file)) {
-    throw new UsageError('no-module', `${option} ${path}: there is no such file`, { remedy: 'Correct the path.' });
+    throw new UsageError('no-module', `${option} ${path}: there is no such file`, { remedy: 'Check the path.' });
   }
   if (file.endsWith('.json')) return readJson(option, path);
   const { createJiti } = await import('jiti');
-  const { transpileCacheFolder: translationFolder } = await import('../../simulator/nodejs/transpile.ts');
+  const { transpileCacheFolder } = await import('../../simulator/nodejs/transpile.ts');
   // The loader's default cache folder may be shared with other users on this machine. With a cache, the compiler need not even be loaded.
-  const fsCache = translationFolder() ?? false;
-  const loader = createJiti(file, { fsCache, virtualModules: Object.fromEntries(await ownModules()) });
+  const fsCache = transpileCacheFolder() ?? false;
+  const loader = createJiti(file, { fsCache, virtualModules: Object.fromEntries(await harnessModules()) });
   let loaded: object;
   try {
     loaded = await withWatchdog(() => loader.import<object>(file));
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown;
-    throw new UsageError(
-      'bad-module',
-      `${option} ${path} cannot be loaded: ${asChaosError(thrown, 'it failed').message}`,
-      {
-        remedy: 'Correct the module. Packages that it imports must be installed beside it: npm install.',
-        cause: thrown,
-      },
-    );
+    const message = `${option} ${path} cannot be loaded: ${asChaosError(thrown, 'it failed').message}`;
+    const remedy = 'Fix the module, or run `npm install` if it imports a missing package.';
+    throw new UsageError('bad-module', message, { remedy, cause: thrown });
   }
   // Look for an own `default` property. If the module has no default export, the loader makes `.default` fall back to the module object itself, which
   // would hide the mistake.
   const isCommonJs = /\.c[jt]s$/.test(file) && !('__esModule' in loaded);
   if (Object.hasOwn(loaded, 'default') || isCommonJs) return defaultExportOf(loaded);
   throw new UsageError('bad-module', `${option} ${path} has no default export`, {
-    remedy: `End it with \`export default ${definers[option] ?? 'defineWorkload'}({ ... })\`.`,
+    remedy: `Add \`export default ${defineFunctions[option] ?? 'defineWorkload'}({ ... })\`.`,
   });
 }
 
-const definers: Readonly<Record<string, string>> = {
+const defineFunctions: Readonly<Record<string, string>> = {
   '--config': 'defineConfig',
   '--model': 'plainModel',
   '--nemesis': 'defineNemesis',
@@ -64,8 +59,8 @@ function readJson(option: string, path: string): unknown {
   try {
     return JSON.parse(readFileSync(path, 'utf8'));
   } catch (thrown) {
-    throw new UsageError('bad-module', `${option} ${path}: ${asChaosError(thrown, 'it is no JSON').message}`, {
-      remedy: 'Correct the file.',
+    throw new UsageError('bad-module', `${option} ${path}: ${asChaosError(thrown, 'invalid JSON').message}`, {
+      remedy: 'Fix the file.',
     });
   }
 }

@@ -3,29 +3,29 @@ import { nodeNames } from '../../base/node-names.ts';
 import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
 import { nodesByEngine } from '../../cluster/cluster.ts';
-import { createNemesis, kindNamed, parseNemesis } from '../../nemesis/spec.ts';
+import { createNemesis, getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
   canBeSimulated,
   canRunInDocker,
   type Dependency,
   dependenciesOf,
-  isProject,
-  orBackend,
+  isComposeProject,
   type SystemDefinition,
+  suggestBackend,
 } from '../../system/definition.ts';
 import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import type { Workload } from '../../workload/workload.ts';
 import {
-  firstWorkloadOf,
-  openerOf,
-  requireWorkloadOptions,
-  workloadNamed,
-  workloadsOf,
+  clientOpener,
+  defaultWorkload,
+  getWorkload,
+  supportedWorkloads,
+  validateWorkloadOptions,
 } from '../../workload/workloads.ts';
 import { checkSystem } from './check-system.ts';
 import { type Definitions, systemOf, workloadOf } from './definitions.ts';
-import { planCount, plannedOptions, usualNemeses } from './plans.ts';
+import { defaultNemeses, profileCount, profileOptions } from './profiles.ts';
 import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
 import { machinesOf, type RunSpec, type SystemSpec } from './run-spec.ts';
 import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
@@ -45,9 +45,9 @@ const defaultFailoverMs = 15_000;
 /** With fewer clients, operations would rarely conflict, so transaction isolation would go untested. */
 const minDefaultClients = 10;
 
-/** Returns a random seed that has the first default plan. */
+/** Returns a random seed that has the first profile. */
 export function randomSeed(): number {
-  return 1 + planCount * Math.floor((Math.random() * 2 ** 31) / planCount);
+  return 1 + profileCount * Math.floor((Math.random() * 2 ** 31) / profileCount);
 }
 
 /** Fills in the defaults of omitted options. Throws a UsageError if options conflict. */
@@ -58,14 +58,14 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
   const { bug, overrides } = systemOverrides(request);
   const options = resolveSystemOptions(loaded, overrides);
   const nodes = nodesOf(request);
-  const subject = { system, options, nodeCount: nodes.length };
-  const workload = request.workload?.definition ?? (bug ? workloadNamed(bug.workload) : firstWorkloadOf(system));
+  const config = { system, options, nodeCount: nodes.length };
+  const workload = request.workload?.definition ?? (bug ? getWorkload(bug.workload) : defaultWorkload(system));
   const machines = [...nodes, ...dependenciesOf(system).keys()];
   checkSystem(system, { backend, module: labelOf(loaded), options, nodes: machines, workload });
-  const plan = hasPlan(request)
-    ? plannedOptions(subject, { workload: workload.name, seed, timeLimitMs: request.timeLimitMs })
+  const profile = usesProfile(request)
+    ? profileOptions(config, { workload: workload.name, seed, timeLimitMs: request.timeLimitMs })
     : undefined;
-  const values = { ...plan, ...request };
+  const values = { ...profile, ...request };
   const plain = withDefaults(plainOptions, values);
   const { defaults } = system.tuning ?? {};
   const countOf = (clients: ClientCount) => ('count' in clients ? clients.count : clients.perNode * nodes.length);
@@ -82,10 +82,10 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
     workload: {
       name: workload.name,
       module: request.workload?.module ?? null,
-      options: { ...plan?.workloadOptions, ...request.workload?.options },
+      options: { ...profile?.workloadOptions, ...request.workload?.options },
     },
-    nemeses: values.nemeses ?? bug?.nemeses.map(parseNemesis) ?? usualNemeses(subject, backend, plain.timeLimitMs),
-    ...(plan && { plan: plan.plan }),
+    nemeses: values.nemeses ?? bug?.nemeses.map(parseNemesis) ?? defaultNemeses(config, backend, plain.timeLimitMs),
+    ...(profile && { profile: profile.profile }),
     ...plain,
     concurrency,
     readers: countOf(values.readers ?? { perNode: concurrency < nodes.length ? 0 : 1 }),
@@ -94,15 +94,15 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
     seed,
     bug: bug?.name ?? null,
     latencyUs: backend === 'sim' ? { ...defaultLatencyUs, ...request.latencyUs } : null,
-    watched: backend === 'sim' && system.observer?.watch !== undefined,
+    watched: backend === 'sim' && system.observer?.createMonitor !== undefined,
     script: null,
   };
   validateSpec(spec, definitionsOf(request));
   return spec;
 }
 
-/** Whether a run gets a default plan. That takes Docker, and neither the user nor the system may have chosen the faults. */
-export function hasPlan(request: RunRequest): boolean {
+/** Whether a run gets a profile. That requires Docker, and neither the user nor the system may have chosen the faults. */
+export function usesProfile(request: RunRequest): boolean {
   const isChosen = request.nemeses ?? request.system.definition.tuning?.defaults ?? systemOverrides(request).bug;
   return request.backend === 'docker' && isChosen === undefined;
 }
@@ -111,12 +111,12 @@ export function hasPlan(request: RunRequest): boolean {
 export function systemOverrides(request: RunRequest): { bug: BugPreset | undefined; overrides: SystemOptions } {
   const { system, systemOptions = {}, bug: name = systemOptions['bug'] } = request;
   const bugs = system.definition.tuning?.bugs ?? [];
-  const bug = bugs.find((each) => each.name === name);
+  const bug = bugs.find((candidate) => candidate.name === name);
   if (request.bug !== undefined && bugs.length === 0) {
     throw new UsageError('bad-option', `--bug: ${labelOf(system)} has no planted bugs`, { remedy: 'Omit --bug.' });
   }
   if (request.bug !== undefined && bug === undefined) {
-    const known = bugs.map((each) => each.name);
+    const known = bugs.map((candidate) => candidate.name);
     throw unknownNameError('bad-option', '--bug', request.bug, known);
   }
   if ((systemOptions['bug'] ?? name) !== name) throw givenTwice('--bug', name, systemOptions['bug']);
@@ -153,27 +153,27 @@ export function requireBackend(
   values: object,
 ): void {
   const other = backend === 'sim' ? 'docker' : 'sim';
-  const bad = (message: string, remedy: string) =>
-    new UsageError('wrong-backend', message, { remedy: `${remedy}${orBackend(other, system)}` });
+  const usageError = (message: string, remedy: string) =>
+    new UsageError('wrong-backend', message, { remedy: `${remedy}${suggestBackend(other, system)}` });
   if (backend === 'docker' && !canRunInDocker(system)) {
     const message = `the system ${system.name} cannot run in Docker: ${describeMissing(system, 'image', 'program')}`;
-    throw bad(message, 'Add it, as docs/your-own-system.md describes.');
+    throw usageError(message, 'Add it, as docs/your-own-system.md describes.');
   }
   if (backend === 'sim' && !canBeSimulated(system)) {
     const message = `the system ${system.name} cannot be simulated: ${describeMissing(system, 'program', 'simulate')}`;
-    throw bad(message, 'docs/services.md says which programs can be simulated.');
+    throw usageError(message, 'docs/services.md says which programs can be simulated.');
   }
   for (const [key, value] of Object.entries(values)) {
     const option = table[key];
     if (option?.backend === other && value !== false && value !== 'auto')
-      throw bad(`${flagOf(option.name)} requires --backend ${other}`, 'Omit it.');
+      throw usageError(`${flagOf(option.name)} requires --backend ${other}`, 'Omit it.');
   }
 }
 
 /** Describes the first of the system's programs that has none of the given fields. This is either the main program or a dependency. */
 function describeMissing(system: SystemDefinition, ...fields: readonly ('image' | 'program' | 'simulate')[]): string {
   const hasNone = (program: Dependency): boolean => fields.every((field) => program[field] === undefined);
-  const dependency = [...dependenciesOf(system)].find(([, each]) => hasNone(each))?.[0];
+  const dependency = [...dependenciesOf(system)].find(([, candidate]) => hasNone(candidate))?.[0];
   return `${hasNone(system) ? 'its module' : `its dependency ${dependency}`} has no \`${fields[0]}\``;
 }
 
@@ -185,9 +185,9 @@ function defaultRecoveryTimeoutMs({ backend, system }: RunRequest): number {
 function systemSpec(
   { module, definition }: LoadedSystem,
   options: SystemOptions,
-  { name, promises: models = [], client = name }: Workload,
+  { name, guarantees: models = [], client = name }: Workload,
 ): Omit<SystemSpec, 'overridden'> {
-  const guarantees = definition.promises?.(options) ?? {};
+  const guarantees = definition.guarantees?.(options) ?? {};
   const timing = definition.tuning?.timing?.(options) ?? null;
   // Many Node.js services rely on a single instance or database, and cannot serve clients while that is down.
   const { program, failoverMs = program === undefined && timing === null ? defaultFailoverMs : null } = definition;
@@ -205,7 +205,7 @@ function systemSpec(
 
 /** The nodes that serve clients. `--nodes` cannot change the services of a docker-compose project. */
 function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequest): readonly string[] {
-  if (backend === 'sim' || !isProject(system.image)) return nodeNames(nodeCount ?? system.nodes ?? 5);
+  if (backend === 'sim' || !isComposeProject(system.image)) return nodeNames(nodeCount ?? system.nodes ?? 5);
   const { compose, services } = system.image;
   const serving = services.filter((service) => !dependenciesOf(system).has(service));
   if (serving.length === 0) {
@@ -218,43 +218,55 @@ function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequ
   throw new UsageError('bad-option', message, { remedy: 'Omit --nodes.' });
 }
 
-/** Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing or cannot honour it. */
+/** Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing or does not support it. */
 export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   const { backend, concurrency, engines = [], latencyUs, recoveryTimeoutMs } = spec;
   const [system, workload] = [systemOf(spec, definitions), workloadOf(spec, definitions)];
   const label = `--system ${spec.system.module ?? system.name}`;
-  const bad = (message: string, remedy: string) => new UsageError('bad-option', message, { remedy });
-  requireWorkloadOptions(workload, spec.workload.options);
-  if (openerOf(workload, system) === undefined) {
-    const names = workloadsOf(system).map(({ name }) => name);
-    throw bad(`${label} has no client for --workload ${workload.name}`, `It has one for ${names.join(' and ')}.`);
+  const usageError = (message: string, remedy: string) => new UsageError('bad-option', message, { remedy });
+  validateWorkloadOptions(workload, spec.workload.options);
+  if (clientOpener(workload, system) === undefined) {
+    const names = supportedWorkloads(system).map(({ name }) => name);
+    throw usageError(
+      `${label} has no client for --workload ${workload.name}`,
+      `It has one for ${names.join(' and ')}.`,
+    );
   }
   if (spec.convergenceTimeoutMs !== undefined && workload.converges !== true) {
-    throw bad(
+    throw usageError(
       `--convergence-timeout does not apply to the workload ${workload.name}`,
       'Omit it, or choose the workload set, requests, counter, bank or queue.',
     );
   }
-  if (concurrency > 10_000) throw bad(`--concurrency: ${concurrency} clients are too many`, 'Use at most 10000.');
-  if (engines.length > 0 && isProject(system.image)) {
-    throw bad(`--engines: the containers of ${system.image.compose} already run in one engine`, 'Omit --engines.');
+  if (concurrency > 10_000)
+    throw usageError(`--concurrency: ${concurrency} clients are too many`, 'Use at most 10000.');
+  if (engines.length > 0 && isComposeProject(system.image)) {
+    throw usageError(
+      `--engines: the containers of ${system.image.compose} already run in one engine`,
+      'Omit --engines.',
+    );
   }
-  if (new Set(engines).size < engines.length) throw bad(`--engines ${engines}: one is named twice`, 'Name each once.');
+  if (new Set(engines).size < engines.length)
+    throw usageError(`--engines ${engines}: an engine is listed twice`, 'List each engine once.');
   const nodes = machinesOf(spec);
   const { userNemeses } = definitions;
   const context = { random: seededRandom(spec.seed), nodes, hosts: nodesByEngine(nodes, engines), userNemeses };
   for (const nemesis of spec.nemeses) {
     // Creation validates the options. The faults of a script have fixed targets and times instead.
     if (spec.script === null) createNemesis(nemesis, context, spec.timeLimitMs);
-    const { name, takes } = kindNamed(nemesis.name, userNemeses);
+    const { name, requiredAdminAction } = getNemesisKind(nemesis.name, userNemeses);
     // An upgrade to the same image is a rolling restart, which can be simulated.
-    if (takes === 'upgradeTo' && backend === 'sim' && system.administration?.upgradeTo !== (system.image ?? null)) {
+    if (
+      requiredAdminAction === 'upgradeTo' &&
+      backend === 'sim' &&
+      system.administration?.upgradeTo !== (system.image ?? null)
+    ) {
       const message = `${label} cannot be simulated with the nemesis upgrade: administration.upgradeTo is an image`;
       throw new UsageError('wrong-backend', message, { remedy: 'Choose other faults, or use --backend docker.' });
     }
-    if (takes === undefined || system.administration?.[takes] !== undefined) continue;
-    throw bad(
-      `${label} has no administration.${takes}, which --nemesis ${name} calls`,
+    if (requiredAdminAction === undefined || system.administration?.[requiredAdminAction] !== undefined) continue;
+    throw usageError(
+      `${label} has no administration.${requiredAdminAction}, which --nemesis ${name} calls`,
       "Add that function to the system's module, or omit the nemesis.",
     );
   }

@@ -20,8 +20,8 @@ import {
 import { isRecord } from '../../base/value-checks.ts';
 import { clientAddressKinds } from '../../cluster/cluster.ts';
 import type { NemesisDefinition } from '../../nemesis/define-nemesis.ts';
+import { parseFault, type ScheduledFault } from '../../nemesis/schedule-file.ts';
 import { formatNemeses, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
-import { type ScheduledFault, specOfFault } from '../../nemesis/written-schedule.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import type { Workload, WorkloadOptions } from '../../workload/workload.ts';
@@ -75,9 +75,9 @@ const nemesisType: OptionType<NemesisInput | readonly NemesisInput[], readonly N
   value: v.custom(Array.isArray),
   isRepeatable: true,
   parse: (input, flag) =>
-    [input].flat().flatMap((each, index): readonly object[] => {
-      if (typeof each !== 'string') return ['inject' in each ? each : specOfFault(each, `${flag}: fault ${index + 1}`)];
-      const specs = each.split(',').filter((spec) => spec !== '' && spec !== 'none');
+    [input].flat().flatMap((item, index): readonly object[] => {
+      if (typeof item !== 'string') return ['inject' in item ? item : parseFault(item, `${flag}: fault ${index + 1}`)];
+      const specs = item.split(',').filter((spec) => spec !== '' && spec !== 'none');
       return specs.map(parseNemesis);
     }),
   format: (choices) => formatNemeses(choices as readonly NemesisSpec[]),
@@ -160,7 +160,7 @@ export const codeOptions = {
     description:
       'the faults, separated by commas, with options after colons; or the file of a schedule or a nemesis; or none',
     defaultDescription:
-      'partition,kill; in Docker also power,disk,clock for raft, and one of five plans for other systems',
+      'partition,kill; in Docker also power,disk,clock for raft, and one of five profiles for other systems',
   },
 } as const satisfies OptionTable;
 

@@ -15,8 +15,8 @@ export interface RunSpec extends WithDefaults<typeof plainOptions> {
   readonly nodes: readonly string[];
   readonly workload: WorkloadSpec;
   readonly nemeses: readonly NemesisSpec[];
-  /** The name of the default plan that filled in omitted options. Absent if the run had none. */
-  readonly plan?: string;
+  /** The name of the profile that filled in omitted options. Absent if the run had none. */
+  readonly profile?: string;
   readonly concurrency: number;
   readonly readers: number;
   /** The operation timeouts. Every other client of a node has the longer one. */
@@ -75,7 +75,7 @@ const plainEntries = Object.entries<OptionDefinition>(plainOptions).map(([key, o
   option.default === undefined ? v.exactOptional(option.type.value) : option.type.value,
 ]);
 
-/** Validates a stored spec, which may be damaged or come from a stranger. */
+/** Validates a stored spec, which may be corrupt or untrusted. */
 export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
   v.object({
     ...(Object.fromEntries(plainEntries) as { [Key in 'timeLimitMs' | 'rate']: v.GenericSchema<number> }),
@@ -93,7 +93,7 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
     nodes: v.pipe(v.array(nodeName), v.minLength(1), v.maxLength(maxNodes)),
     workload: v.object({ name: v.string(), module: v.nullable(v.string()), options: v.record(v.string(), positive) }),
     nemeses: v.array(v.object({ name: v.string(), options: strings })),
-    plan: v.exactOptional(v.string()),
+    profile: v.exactOptional(v.string()),
     concurrency: v.pipe(count, v.minValue(1), v.maxValue(10_000)),
     readers: count,
     opTimeoutMs: derivedOptions.opTimeoutMs.type.value,

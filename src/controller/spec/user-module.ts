@@ -2,19 +2,19 @@ import { statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { UsageError } from '../../base/errors.ts';
 import { badOption, type ValuesOf } from '../../base/options.ts';
-import { defineNemesis, type NemesisDefinition, nemesisKindOf } from '../../nemesis/define-nemesis.ts';
+import { defineNemesis, type NemesisDefinition, toNemesisKind } from '../../nemesis/define-nemesis.ts';
 import type { NemesisKind, UserNemeses } from '../../nemesis/nemesis.ts';
+import { parseScheduleFile } from '../../nemesis/schedule-file.ts';
 import { formatNemesis, isModule, type NemesisSpec, nemesisKinds, nemesisSpec } from '../../nemesis/spec.ts';
-import { specsOfSchedule } from '../../nemesis/written-schedule.ts';
 import { defineSystem, requireImage } from '../../system/define-system.ts';
 import { canBeSimulated, type Dependency, dependenciesOf, type SystemDefinition } from '../../system/definition.ts';
 import { recordEnvironment } from '../../system/module-environment.ts';
 import { defineWorkload } from '../../workload/define-workload.ts';
 import type { Workload, WorkloadOptions } from '../../workload/workload.ts';
-import { workloadNamed, workloads } from '../../workload/workloads.ts';
+import { getWorkload, workloads } from '../../workload/workloads.ts';
 import { inlineModule } from './command.ts';
-import { type Definitions, namedSystems } from './definitions.ts';
-import { loadModule, ownModules } from './load-module.ts';
+import { builtInSystems, type Definitions } from './definitions.ts';
+import { harnessModules, loadModule } from './load-module.ts';
 import type { codeOptions, NemesisChoice, WorkloadChoice } from './run-options.ts';
 
 export interface LoadedSystem {
@@ -56,13 +56,13 @@ export function definitionsOf({ system, workload, userNemeses }: LoadedCode): De
 }
 
 /** Looks up a system by name, or loads it from a module that contains `export default defineSystem({ ... })`. */
-export async function loadSystem(system: string | SystemDefinition = namedSystems[0].name): Promise<LoadedSystem> {
-  if (typeof system !== 'string') return preparedSystem(system, inlineModule(system), null);
-  const definition = namedSystems.find(({ name }) => name === system);
+export async function loadSystem(system: string | SystemDefinition = builtInSystems[0].name): Promise<LoadedSystem> {
+  if (typeof system !== 'string') return prepareSystem(system, inlineModule(system), null);
+  const definition = builtInSystems.find(({ name }) => name === system);
   if (definition !== undefined) return { module: null, definition };
   if (!isModule(system)) throw badOption('--system', system, 'raft, or the path of a module, such as ./etcd.ts');
   recordEnvironment();
-  return preparedSystem((await loadModule('--system', system)) as SystemDefinition, system, resolve(system));
+  return prepareSystem((await loadModule('--system', system)) as SystemDefinition, system, resolve(system));
 }
 
 /**
@@ -70,50 +70,46 @@ export async function loadSystem(system: string | SystemDefinition = namedSystem
  * the definition, and relative paths in the definition are resolved against its folder. If `file` is null, they are resolved against the current
  * directory.
  */
-export async function preparedSystem(
-  given: SystemDefinition,
-  name: string,
-  file: string | null,
-): Promise<LoadedSystem> {
-  const definition = defineSystem(given);
+export async function prepareSystem(input: SystemDefinition, name: string, file: string | null): Promise<LoadedSystem> {
+  const definition = defineSystem(input);
   const folder = file === null ? process.cwd() : dirname(file);
   const { administration = {} } = definition;
   const { upgradeTo } = administration;
   const upgrade =
     upgradeTo === undefined
       ? {}
-      : { administration: { ...administration, upgradeTo: withFullPaths(upgradeTo, folder) } };
+      : { administration: { ...administration, upgradeTo: resolveImagePaths(upgradeTo, folder) } };
   const dependencies = [...dependenciesOf(definition)].map(
-    ([dependency, described]) => [dependency, { ...described, ...filesOf(described, folder, name) }] as const,
+    ([dependency, config]) => [dependency, { ...config, ...resolveFiles(config, folder, name) }] as const,
   );
-  const complete = {
+  const resolved = {
     ...definition,
-    ...filesOf(definition, folder, name),
+    ...resolveFiles(definition, folder, name),
     ...upgrade,
     ...(dependencies.length === 0 ? {} : { dependencies: Object.fromEntries(dependencies) }),
   };
-  if (!canBeSimulated(complete)) return { module: name, definition: complete };
+  if (!canBeSimulated(resolved)) return { module: name, definition: resolved };
   const { simulatedSystem } = await import('../../simulator/nodejs/simulated-system.ts');
-  const module = file === null ? null : { file, harnessModules: await ownModules() };
-  return { module: name, definition: simulatedSystem(complete, module) };
+  const module = file === null ? null : { file, harnessModules: await harnessModules() };
+  return { module: name, definition: simulatedSystem(resolved, module) };
 }
 
 /** The program and image of a system or dependency, with paths made absolute. */
-function filesOf(
+function resolveFiles(
   { program, image }: Dependency,
   folder: string,
   module: string,
 ): Pick<Dependency, 'program' | 'image'> {
   return {
-    ...(program === undefined ? {} : { program: programAt(resolve(folder, program), module) }),
-    ...(image === undefined ? {} : { image: withFullPaths(image, folder) }),
+    ...(program === undefined ? {} : { program: requireProgram(resolve(folder, program), module) }),
+    ...(image === undefined ? {} : { image: resolveImagePaths(image, folder) }),
   };
 }
 
-function programAt(file: string, module: string): string {
+function requireProgram(file: string, module: string): string {
   if (statSync(file, { throwIfNoEntry: false })?.isFile() === true) return file;
   throw new UsageError('bad-system', `program of ${module}: there is no file ${file}`, {
-    remedy: 'Correct the path, which starts at the folder of the module. If the file is compiled, compile it first.',
+    remedy: 'Check the path, which is relative to the module. If the file is a build output, build it first.',
   });
 }
 
@@ -131,16 +127,16 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
     if (Array.isArray(loaded)) {
       if (Object.keys(spec.options).length > 0) {
         const message = `--nemesis ${formatNemesis(spec)}: a schedule takes no options`;
-        throw new UsageError('bad-schedule', message, { remedy: 'Write them into its file.' });
+        throw new UsageError('bad-schedule', message, { remedy: 'Set them in the schedule file.' });
       }
-      nemeses.push(...specsOfSchedule(loaded, spec.name));
+      nemeses.push(...parseScheduleFile(loaded, spec.name));
       continue;
     }
-    const kind = nemesisKindOf(defineNemesis(loaded as NemesisDefinition));
+    const kind = toNemesisKind(defineNemesis(loaded as NemesisDefinition));
     if (!('inject' in choice)) userNemeses.delete(spec.name);
     if ([...nemesisKinds, ...userNemeses.values()].some(({ name }) => name === kind.name)) {
-      const remedy = 'Give it another name.';
-      throw new UsageError('bad-nemesis', `${spec.name}: there is another nemesis ${kind.name}`, { remedy });
+      const remedy = 'Rename the nemesis.';
+      throw new UsageError('bad-nemesis', `${spec.name}: a nemesis named ${kind.name} already exists`, { remedy });
     }
     userNemeses.set(spec.name, kind);
     nemeses.push(spec);
@@ -151,25 +147,25 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
 /** Looks up a workload by name, or loads it from a module that contains `export default defineWorkload({ ... })`. */
 export async function loadWorkload({ workload, options }: WorkloadChoice): Promise<LoadedWorkload> {
   const isPath = typeof workload === 'string';
-  if (isPath && !isModule(workload)) return { module: null, definition: workloadNamed(workload), options };
+  if (isPath && !isModule(workload)) return { module: null, definition: getWorkload(workload), options };
   const definition = defineWorkload(isPath ? ((await loadModule('--workload', workload)) as Workload) : workload);
   if (workloads.some(({ name }) => name === definition.name)) {
-    const remedy = 'Give yours another name.';
-    throw new UsageError('bad-workload', `there is a workload ${definition.name} already`, { remedy });
+    const remedy = 'Rename your workload.';
+    throw new UsageError('bad-workload', `a workload named ${definition.name} already exists`, { remedy });
   }
   return { module: isPath ? workload : inlineModule(definition), definition, options };
 }
 
-function withFullPaths<Image extends NonNullable<SystemDefinition['image']>>(image: Image, folder: string): Image;
-function withFullPaths(image: NonNullable<SystemDefinition['image']>, folder: string): typeof image {
-  if (typeof image === 'function') return (options) => withFullPaths(requireImage(image(options)), folder);
+function resolveImagePaths<Image extends NonNullable<SystemDefinition['image']>>(image: Image, folder: string): Image;
+function resolveImagePaths(image: NonNullable<SystemDefinition['image']>, folder: string): typeof image {
+  if (typeof image === 'function') return (options) => resolveImagePaths(requireImage(image(options)), folder);
   if (typeof image === 'string') return image;
   const resolved = (sources: Readonly<Record<string, string>>) =>
-    Object.fromEntries(Object.entries(sources).map(([place, source]) => [place, resolve(folder, source)]));
+    Object.fromEntries(Object.entries(sources).map(([destination, source]) => [destination, resolve(folder, source)]));
   if (!('dockerfile' in image)) return 'files' in image ? { ...image, files: resolved(image.files ?? {}) } : image;
   const { dockerfile, context } = image;
-  const inFull = { ...image, dockerfile: resolve(folder, dockerfile) };
-  if (context === undefined) return inFull;
-  if (typeof context === 'string') return { ...inFull, context: resolve(folder, context) };
-  return { ...inFull, context: resolved(context) };
+  const absolute = { ...image, dockerfile: resolve(folder, dockerfile) };
+  if (context === undefined) return absolute;
+  if (typeof context === 'string') return { ...absolute, context: resolve(folder, context) };
+  return { ...absolute, context: resolved(context) };
 }

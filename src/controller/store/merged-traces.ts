@@ -5,8 +5,8 @@ import { machinesOf } from '../spec/run-spec.ts';
 import { runFiles, type TestRecord } from './run-folder.ts';
 
 /** The maximum number of bytes to read from each trace. This keeps the reading time to a few seconds. */
-const mostTraceBytes = 512 * 1024 * 1024;
-const longestLine = 1024 * 1024;
+const maxTraceBytes = 512 * 1024 * 1024;
+const maxLineChars = 1024 * 1024;
 
 export interface MergedLine {
   readonly node: string;
@@ -15,111 +15,114 @@ export interface MergedLine {
   /** The parsed event. Null if the line could not be parsed, or if this entry marks a gap in the trace. */
   readonly event: TracedEvent | null;
   /** Whether this entry marks a gap in the trace. Gaps are caused by overlong lines, an oversized trace or a disk error. */
-  readonly isLeftOut: boolean;
+  readonly isGap: boolean;
 }
 
 /** A run's traces, merged in time order. Clocks differ slightly, so lines from different nodes may be out of order. */
 export class MergedTraces {
   readonly nodes: readonly string[];
-  readonly #sources: readonly Source[];
+  readonly #readers: readonly TraceReader[];
 
   constructor(
     folder: string,
     { options, traceOffsetsNs }: Pick<TestRecord, 'options' | 'traceOffsetsNs'>,
     { parse }: TraceObserver,
   ) {
-    this.#sources = machinesOf(options).flatMap((node) => {
+    this.#readers = machinesOf(options).flatMap((node) => {
       const path = resolveFile(folder, `${runFiles.nodes}/${node}/trace.jsonl`);
       const offsetNs = traceOffsetsNs[node];
-      return path === null || offsetNs === undefined ? [] : [new Source(path, node, offsetNs, parse)];
+      return path === null || offsetNs === undefined ? [] : [new TraceReader(path, node, offsetNs, parse)];
     });
-    this.nodes = this.#sources.map(({ node }) => node);
+    this.nodes = this.#readers.map(({ node }) => node);
   }
 
   /** Returns the earliest remaining line from any node, or null if there are no more. */
   async next(): Promise<MergedLine | null> {
-    let first: Source | null = null;
-    for (const source of this.#sources) {
-      if (source.isEmpty && !source.isOver) await source.fill();
-      if (!source.isEmpty && (first === null || source.timeNs < first.timeNs)) first = source;
+    let earliest: TraceReader | null = null;
+    for (const reader of this.#readers) {
+      if (reader.isEmpty && !reader.isDone) await reader.fill();
+      if (!reader.isEmpty && (earliest === null || reader.timeNs < earliest.timeNs)) earliest = reader;
     }
-    return first?.take() ?? null;
+    return earliest?.take() ?? null;
   }
 }
 
 /** Reads ahead in one node's trace, and converts its timestamps to the run's clock. */
-class Source {
+class TraceReader {
   readonly node: string;
   /** The next line's timestamp, in nanoseconds since the start of the run. */
   timeNs = 0;
-  isOver = false;
+  isDone = false;
   readonly #lines: AsyncGenerator<readonly string[] | null>;
   readonly #offsetNs: number;
   readonly #parse: TraceObserver['parse'];
   #events: readonly (TracedEvent | null)[] = [];
-  #isLeftOut = false;
-  #at = 0;
+  #isGap = false;
+  #index = 0;
 
   constructor(path: string, node: string, offsetNs: number, parse: TraceObserver['parse']) {
     this.node = node;
     this.#parse = parse;
-    this.#lines = linesOf(path);
+    this.#lines = readLineBatches(path);
     this.#offsetNs = offsetNs;
   }
 
   get isEmpty(): boolean {
-    return this.#at === this.#events.length;
+    return this.#index === this.#events.length;
   }
 
   async fill(): Promise<void> {
     while (this.isEmpty) {
       const { value, done } = await this.#lines.next();
       if (done) {
-        this.isOver = true;
+        this.isDone = true;
         return;
       }
-      this.#isLeftOut = value === null;
+      this.#isGap = value === null;
       this.#events = value === null ? [null] : value.map(this.#parse);
-      this.#at = 0;
+      this.#index = 0;
     }
-    this.#look();
+    this.#updateTime();
   }
 
   take(): MergedLine {
     const { node, timeNs } = this;
-    const isLeftOut = this.#isLeftOut;
-    const event = this.#events[this.#at++] ?? null;
-    this.#look();
-    return { node, timeNs, event, isLeftOut };
+    const isGap = this.#isGap;
+    const event = this.#events[this.#index++] ?? null;
+    this.#updateTime();
+    return { node, timeNs, event, isGap };
   }
 
-  #look(): void {
-    const event = this.#events[this.#at];
+  #updateTime(): void {
+    const event = this.#events[this.#index];
     // An unparsable line has no timestamp, so it inherits the previous line's.
     if (event) this.timeNs = event.time + this.#offsetNs;
   }
 }
 
 /** Reads a file's lines in batches. Yields null to mark a gap caused by an overlong line, an oversized file or a disk error. */
-export async function* linesOf(path: string, mostBytes = mostTraceBytes): AsyncGenerator<readonly string[] | null> {
+export async function* readLineBatches(
+  path: string,
+  maxBytes = maxTraceBytes,
+): AsyncGenerator<readonly string[] | null> {
   const decoder = new TextDecoder();
-  let left = mostBytes;
-  let rest = '';
+  let remainingBytes = maxBytes;
+  let partialLine = '';
   try {
     for await (const chunk of createReadStream(path) as AsyncIterable<Buffer>) {
-      const taken = chunk.subarray(0, left);
-      left -= taken.length;
-      const lines = (rest + decoder.decode(taken, { stream: true })).split('\n');
-      rest = lines.pop() ?? '';
+      const bytes = chunk.subarray(0, remainingBytes);
+      remainingBytes -= bytes.length;
+      const lines = (partialLine + decoder.decode(bytes, { stream: true })).split('\n');
+      partialLine = lines.pop() ?? '';
       yield lines.filter((line) => line !== '');
-      if (taken.length < chunk.length) {
+      if (bytes.length < chunk.length) {
         yield null;
         return;
       }
       // The unfinished line is too long to be a trace line. Discard what has been buffered and mark a gap. The rest of that line is yielded later as
       // a line of its own, which will fail to parse.
-      if (rest.length > longestLine) {
-        rest = '';
+      if (partialLine.length > maxLineChars) {
+        partialLine = '';
         yield null;
       }
     }
@@ -127,5 +130,5 @@ export async function* linesOf(path: string, mostBytes = mostTraceBytes): AsyncG
     // After a disk error, treat the rest of the trace as missing. An incomplete report is better than none.
     yield null;
   }
-  if (rest !== '') yield [rest];
+  if (partialLine !== '') yield [partialLine];
 }

@@ -12,6 +12,7 @@ import {
   symlinkSync,
 } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
+import type { GenericSchema } from 'valibot';
 import { ChaosError, UsageError, writeError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { listDirectory, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
@@ -20,12 +21,12 @@ import { bigintReplacer, parseJson } from '../../history/formats/json.ts';
 import { type HistoryFile, readHistory } from '../../history/read-file.ts';
 import { isModule } from '../../nemesis/spec.ts';
 import type { StoredEnvironment } from '../../system/module-environment.ts';
-import type { NoReturn } from '../shrink/no-return.ts';
+import type { PointOfNoReturn } from '../shrink/no-return.ts';
 import { commandOf, isInline } from '../spec/command.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
-import { invalidFields, resultsSchema, testRecordSchema } from './record-shapes.ts';
+import { invalidFields, resultsSchema, testRecordSchema } from './schemas.ts';
 
-/** The files in `runs/<test>/<time>/`. They are written as the run progresses, so the run can be judged even if the controller crashes. */
+/** The files in `runs/<test>/<time>/`. They are written as the run progresses, so the run can be checked even if the controller crashes. */
 export const runFiles = {
   test: 'test.json',
   history: 'history.jsonl',
@@ -50,7 +51,7 @@ export interface TestRecord {
   /** Each node's trace offset, in nanoseconds. Adding it to a trace timestamp gives the corresponding time in the run's history. */
   readonly traceOffsetsNs: Readonly<Record<string, number>>;
   /** The time in the run after which its failure was all but inevitable. Only present for some runs that were produced by shrinking a failed run. */
-  readonly noReturn?: NoReturn;
+  readonly noReturn?: PointOfNoReturn;
   /** The environment variables that the module of a simulated system has read. */
   readonly environment?: StoredEnvironment;
   /** How the run ended. Absent if the controller died before the run finished. */
@@ -90,32 +91,36 @@ export function createRunFolder(runsDirectory: string, testName: string, started
  */
 export function makeDirectories(path: string, flag = '--runs-dir'): void {
   const missing: string[] = [];
-  for (let at = path; !existsSync(at) && dirname(at) !== at; at = dirname(at)) missing.unshift(at);
+  for (let current = path; !existsSync(current) && dirname(current) !== current; current = dirname(current))
+    missing.unshift(current);
   for (const directory of missing) {
     try {
       mkdirSync(directory);
     } catch (error) {
       // Another run may have created the directory concurrently.
-      const isThere = (error as NodeJS.ErrnoException).code === 'EEXIST';
-      if (isThere && statSync(directory, { throwIfNoEntry: false })?.isDirectory()) continue;
+      const exists = (error as NodeJS.ErrnoException).code === 'EEXIST';
+      if (exists && statSync(directory, { throwIfNoEntry: false })?.isDirectory()) continue;
       throw writeError(error, directory, flag);
     }
   }
 }
 
 /** Points the `latest` symlink at this run. Throws `latest-taken` if `latest` exists and is not a symlink. */
-export function pointLatest(folder: string): void {
-  // `folder` is absolute. A relative path must not be resolved here, because a simulated program may have a working directory of its own.
+export function updateLatestLink(folder: string): void {
+  // `folder` is absolute. A relative path must not be resolved here, because a simulated program may have changed the working directory.
   const runsDirectory = dirname(dirname(folder));
   const latest = join(runsDirectory, 'latest');
-  const fresh = `${latest}.${randomUUID()}`;
+  const tempLink = `${latest}.${randomUUID()}`;
   try {
-    if (lstatSync(latest, { throwIfNoEntry: false })?.isSymbolicLink() === false) throw latestTaken(latest);
-    symlinkSync(relative(runsDirectory, folder), fresh);
+    if (lstatSync(latest, { throwIfNoEntry: false })?.isSymbolicLink() === false) {
+      const remedy = `Move ${latest}, or choose another directory with --runs-dir.`;
+      throw new ChaosError('latest-taken', `${latest} exists, but is not a symbolic link`, { remedy });
+    }
+    symlinkSync(relative(runsDirectory, folder), tempLink);
     try {
-      renameSync(fresh, latest);
+      renameSync(tempLink, latest);
     } catch (error) {
-      rmSync(fresh, { force: true });
+      rmSync(tempLink, { force: true });
       throw error;
     }
   } catch (error) {
@@ -123,18 +128,8 @@ export function pointLatest(folder: string): void {
   }
 }
 
-function latestTaken(latest: string): ChaosError {
-  return new ChaosError(
-    'latest-taken',
-    `${latest} should be a symbolic link to the newest run, but something else is there`,
-    {
-      remedy: `Move ${latest} away, or give another folder with --runs-dir.`,
-    },
-  );
-}
-
 /** Removes a run's folder if it contains only the options, which means that the run ended before its nodes started. */
-export function discardIfEmpty(folder: string): boolean {
+export function removeIfEmpty(folder: string): boolean {
   // Another process may already have removed the run's folder.
   if (!existsSync(folder)) return true;
   if (readdirSync(folder).some((name) => name !== runFiles.test)) return false;
@@ -167,19 +162,12 @@ export function writeRunJson(folder: string, name: string, document: TestRecord 
  * untrusted. Throws a UsageError if the folder does not contain a valid run.
  */
 export function readTestRecord(folder: string): TestRecord {
-  const record = readRunJson(folder, runFiles.test);
-  const invalid = invalidFields(testRecordSchema, record);
-  if (invalid.length > 0) {
-    throw new UsageError('bad-run', `${join(folder, runFiles.test)} has no valid ${invalid.join(', ')}`, {
-      remedy:
-        'The file is damaged or from another version. Restore it, or check the history alone: `raft-chaos check`.',
-    });
-  }
-  const test = record as TestRecord;
+  const remedy = 'Restore it, or check the history alone with `raft-chaos check`.';
+  const test = readRunJson(folder, runFiles.test, testRecordSchema, remedy) as TestRecord;
   // The faults of a replay or a script cannot be given as options.
   const isReplay = test.options.script !== null || test.command.startsWith('raft-chaos replay ');
   const command = isReplay ? replayCommandOf(folder, test.options) : commandOf(test.options);
-  // A call of the API is not quoted for a shell.
+  // An API call is not quoted for a shell.
   return { ...test, command: command.startsWith('raft-chaos ') ? command : `# ${command}` };
 }
 
@@ -199,48 +187,50 @@ export function replayCommandOf(folder: string, { system, workload, nemeses }: R
   return ['raft-chaos replay', shellQuote(folder), ...flags].join(' ');
 }
 
-/** Reads a run's results. Returns null if the run has not been judged. Throws a UsageError if the file is corrupt. */
+/** Reads a run's results. Returns null if the run has not been checked. Throws a UsageError if the file is corrupt. */
 export function readResults(folder: string): Results | null {
   if (resolveFile(folder, runFiles.results) === null) return null;
-  const results = readRunJson(folder, runFiles.results);
-  const wrong = invalidFields(resultsSchema, results);
-  if (wrong.length === 0) return { ...(results as Results), stats: (results as Partial<Results>).stats ?? {} };
-  const path = join(folder, runFiles.results);
-  throw new UsageError('bad-run', `${path} has no valid ${wrong.join(', ')}`, {
-    remedy: `The file was damaged or is of another version: remove it, then judge the run again: \`raft-chaos check ${shellQuote(folder)}\`.`,
-  });
+  const remedy = `Remove it, then check the run again: \`raft-chaos check ${shellQuote(folder)}\`.`;
+  const results = readRunJson(folder, runFiles.results, resultsSchema, remedy) as Results;
+  return { ...results, stats: results.stats ?? {} };
 }
 
 /**
  * The maximum size of a JSON file that is read from a run's folder, in bytes. This is far more than any run produces. Parsing holds several copies of
  * the text in memory, so a huge file could exhaust it.
  */
-const mostJsonBytes = 1 << 28;
+const maxJsonBytes = 1 << 28;
 
-function readRunJson(folder: string, name: string): unknown {
+/** Reads and validates one of a run's JSON files. `remedy` says what to do if the file is invalid. */
+function readRunJson(folder: string, name: string, schema: GenericSchema, remedy: string): unknown {
   const path = join(folder, name);
-  let text: string;
+  const invalid = (problem: string) =>
+    new UsageError('bad-run', `${path} ${problem}`, {
+      remedy: `The file is corrupt or from another version. ${remedy}`,
+    });
+  let json: string;
+  let document: unknown;
   try {
-    const found = resolveFile(folder, name, mostJsonBytes);
-    text = readFileSync(found ?? path, 'utf8');
+    json = readFileSync(resolveFile(folder, name, maxJsonBytes) ?? path, 'utf8');
   } catch (error) {
     if (error instanceof UsageError) throw error;
     throw new UsageError('no-run', `${path} cannot be read: ${(error as Error).message}`, {
-      remedy: 'Name the folder of a run, such as runs/latest; `raft-chaos list runs` shows what there is.',
+      remedy: 'Pass a run folder, such as runs/latest. `raft-chaos list runs` lists them.',
     });
   }
   try {
-    return parseJson(text);
+    document = parseJson(json);
   } catch (error) {
-    throw new UsageError('bad-run', `${path} is not JSON: ${(error as Error).message}`, {
-      remedy: 'The file was damaged; restore it, or run the test again.',
-    });
+    throw invalid(`is not JSON: ${(error as Error).message}`);
   }
+  const fields = invalidFields(schema, document);
+  if (fields.length > 0) throw invalid(`has missing or invalid fields: ${fields.join(', ')}`);
+  return document;
 }
 
 /** Reads a stored run's history. The history is empty if the run ended before recording began. */
 export function readRunHistory(folder: string): HistoryFile {
   const path = join(folder, runFiles.history);
   if (resolveFile(folder, runFiles.history) !== null) return readHistory(path, 'jsonl');
-  return { format: 'jsonl', operations: [], warnings: [`there is no ${path}: the run ended before anything was done`] };
+  return { format: 'jsonl', operations: [], warnings: [`${path} not found: the run recorded no operations`] };
 }

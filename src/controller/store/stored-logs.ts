@@ -11,30 +11,30 @@ export function readNodeLogs(folder: string): NodeLog[] {
   return listDirectory(folder, runFiles.nodes).flatMap((node) =>
     logFiles.flatMap((source) => {
       const path = resolveFile(folder, `${runFiles.nodes}/${node}/${source}`);
-      return path === null ? [] : [{ node, source, lines: linesOf(path) }];
+      return path === null ? [] : [{ node, source, lines: readLines(path) }];
     }),
   );
 }
 
 const chunkBytes = 1 << 20;
 /** The maximum length of a line, in characters. Longer lines are split, because a file may have no line breaks at all. */
-const longestLine = 1 << 24;
+const maxLineChars = 1 << 24;
 
-function* linesOf(path: string): Generator<string> {
+function* readLines(path: string): Generator<string> {
   const file = openSync(path, 'r');
   try {
     const decoder = new StringDecoder('utf8');
     const chunk = Buffer.alloc(chunkBytes);
-    let rest = '';
-    for (let count = readSync(file, chunk); count > 0; count = readSync(file, chunk)) {
-      const lines = (rest + decoder.write(chunk.subarray(0, count))).split('\n');
-      rest = lines.pop() ?? '';
+    let partialLine = '';
+    for (let bytesRead = readSync(file, chunk); bytesRead > 0; bytesRead = readSync(file, chunk)) {
+      const lines = (partialLine + decoder.write(chunk.subarray(0, bytesRead))).split('\n');
+      partialLine = lines.pop() ?? '';
       yield* lines;
-      if (rest.length < longestLine) continue;
-      yield rest;
-      rest = '';
+      if (partialLine.length < maxLineChars) continue;
+      yield partialLine;
+      partialLine = '';
     }
-    if (rest !== '') yield rest;
+    if (partialLine !== '') yield partialLine;
   } finally {
     closeSync(file);
   }

@@ -11,30 +11,29 @@ import { FileSink } from '../../history/file-sink.ts';
 import type { NewOperation, Operation } from '../../history/operation.ts';
 import { HistoryWriter } from '../../history/writer.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
-import { kindNamed } from '../../nemesis/spec.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
+import { getNemesisKind } from '../../nemesis/spec.ts';
 import { withDriverErrors } from '../../system/driver-errors.ts';
 import { recordedEnvironment } from '../../system/module-environment.ts';
 import type { SystemObserver } from '../../system/observer.ts';
 import { createCluster } from '../backend.ts';
-import { judgeRun, stoppedEarly } from '../check/check-run.ts';
-import { recordBrokenRules } from '../check/check-traces.ts';
-import { searchNodeLogs } from '../check/failing-lines.ts';
+import { searchNodeLogs } from '../check/check-logs.ts';
+import { checkRun, stoppedOpName } from '../check/check-run.ts';
+import { recordRuleViolations } from '../check/check-traces.ts';
 import { driveRun } from '../drive.ts';
-import { stopped, withFailure } from '../harness-failure.ts';
+import { interruptedError, withHarnessFailure } from '../harness-failure.ts';
 import { executeRun, type Phase, type RunStart } from '../run.ts';
-import { type OperationCounts, RunTally } from '../run-tally.ts';
-import type { NoReturn } from '../shrink/no-return.ts';
+import { type OperationCounts, RunCounters } from '../run-counters.ts';
+import type { PointOfNoReturn } from '../shrink/no-return.ts';
 import { type Definitions, systemOf } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { versions } from '../versions.ts';
 import {
   createRunFolder,
-  discardIfEmpty,
-  pointLatest,
+  removeIfEmpty,
   replayCommandOf,
   runFiles,
   type TestRecord,
+  updateLatestLink,
   writeRunJson,
 } from './run-folder.ts';
 import { readNodeLogs } from './stored-logs.ts';
@@ -42,9 +41,9 @@ import { readNodeLogs } from './stored-logs.ts';
 export interface StoredRunRequest extends Definitions {
   readonly options: RunSpec;
   /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
-  readonly plan?: readonly PlannedFault[];
+  readonly fixedFaults?: readonly PlannedFault[];
   /** The time in the run after which its failure is all but inevitable, if an earlier analysis of the same run has determined it. */
-  readonly noReturn?: NoReturn;
+  readonly noReturn?: PointOfNoReturn;
   readonly command: string;
   /** Whether the run replays an earlier one. A replay does not update the `latest` symlink. */
   readonly isReplay?: boolean;
@@ -53,9 +52,9 @@ export interface StoredRunRequest extends Definitions {
   /** Whether to leave the nodes running if the verdict is anything other than valid. Requires backend support. */
   readonly keepCluster?: boolean;
   /** Receives one-line progress messages about slow steps. */
-  readonly say: (line: string) => void;
+  readonly log: (line: string) => void;
   /** Called at the start of each phase and once per second. */
-  readonly progress: (progress: RunProgress) => void;
+  readonly onProgress: (progress: RunProgress) => void;
 }
 
 export interface RunProgress {
@@ -65,7 +64,7 @@ export interface RunProgress {
   readonly counts: OperationCounts;
   /** A human-readable description of the active faults. Empty if there are none. */
   readonly fault: string;
-  /** The message of the latest error of a client. Empty if there was none. */
+  /** The message of the most recent client error. Empty if there was none. */
   readonly lastError: string;
 }
 
@@ -86,19 +85,20 @@ export interface StoredRun {
 
 /**
  * Executes a run, writing it to a new folder as it progresses. The folder is kept if anything was recorded. The cluster is removed unless the request
- * asks to keep it. Rejects if the harness fails before there is anything to judge.
+ * asks to keep it. Rejects if the harness fails before there is anything to check.
  */
-export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
+export async function executeStoredRun(request: StoredRunRequest): Promise<StoredRun> {
   const { options, interrupt } = request;
   const runId = randomUUID();
   const folder = createRunFolder(request.runsDirectory, testName(request), new Date());
   const system = systemOf(options, request);
-  const driven = options.backend === 'sim' ? system : withDriverErrors(system, (error) => recorder.driverRaised(error));
-  const cluster = await createCluster(options, { ...request, system: driven }, runId, request.say);
+  const instrumented =
+    options.backend === 'sim' ? system : withDriverErrors(system, (error) => recorder.recordDriverError(error));
+  const cluster = await createCluster(options, { ...request, system: instrumented }, runId, request.log);
   const recorder = new Recorder(cluster, folder, request, runId);
   // The stop is part of the history, so that checking the folder again gives the same verdict.
-  const forget = interrupt.onRequest(() => {
-    for (const type of ['invoke', 'info'] as const) recorder.record({ type, process: 'nemesis', f: stoppedEarly });
+  const unsubscribe = interrupt.onRequest(() => {
+    for (const type of ['invoke', 'info'] as const) recorder.record({ type, process: 'nemesis', f: stoppedOpName });
   });
   let failure: unknown = null;
   try {
@@ -108,40 +108,42 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
         executeRun({
           options,
           definitions: request,
-          ...(request.plan === undefined ? {} : { plan: request.plan }),
+          fixedFaults: request.fixedFaults,
           cluster,
           interrupt,
           record: (operation) => recorder.record(operation),
-          enter: (phase) => recorder.enter(phase),
-          begun: (start) => recorder.begin(start),
+          onPhase: (phase) => recorder.setPhase(phase),
+          onStart: (start) => recorder.begin(start),
         }),
       ),
-      forced(interrupt),
+      rejectOnForce(interrupt),
     ]);
   } catch (error) {
     failure = error;
   }
   // The run, the log collection and the cluster shutdown can each fail. Keep going, and report only the first error, because later ones are often
   // consequences of it.
-  const collectFailure = await collect(cluster, recorder, folder);
+  const collectFailure = await collectNodeFiles(cluster, recorder, folder);
   // If the user may want to keep the cluster, defer its removal until the verdict is known.
   const canKeep = request.keepCluster === true && recorder.operations !== null && !interrupt.forced;
-  const stopFailure = canKeep ? null : await failureOf(cluster.stop());
-  forget();
+  const stopFailure = canKeep ? null : await catchError(cluster.stop());
+  unsubscribe();
   recorder.close();
-  const first = recorder.failure ?? failure ?? collectFailure ?? stopFailure;
-  const harnessFailure = first === null ? null : withFolder(asChaosError(first, 'the run failed'), folder);
+  const firstFailure = recorder.failure ?? failure ?? collectFailure ?? stopFailure;
+  const harnessFailure =
+    firstFailure === null ? null : withFolder(asChaosError(firstFailure, 'the run failed'), folder);
   const { operations } = recorder;
-  if (operations === null) throw harnessFailure ?? withFolder(stopped('before the cluster was up'), folder);
-  // Judge the history even if the harness failed. A harness error must not mask a failure in the system under test.
-  recorder.enter('judging');
+  if (operations === null) throw harnessFailure ?? withFolder(interruptedError('before the cluster was up'), folder);
+  // Check the history even if the harness failed. A harness error must not mask a failure in the system under test.
+  recorder.setPhase('checking');
   const wasStopped = interrupt.requested;
-  const judged = judgeRun(options, operations, { workload: request.workload });
-  // Checking blocks the thread, so a signal that came meanwhile is handled only now.
+  const checked = checkRun(options, operations, { workload: request.workload });
+  // Checking blocks the thread, so yield to handle any signal that arrived in the meantime.
   await sleep(1);
-  const failed = harnessFailure ?? (interrupt.requested && !wasStopped ? stopped('during the check') : null);
-  const results = failed === null ? judged : withFailure(judged, failed);
-  const { detached, failure: lateFailure } = canKeep ? await keptUnlessValid(cluster, results) : removed;
+  const finalFailure =
+    harnessFailure ?? (interrupt.requested && !wasStopped ? interruptedError('during the check') : null);
+  const results = finalFailure === null ? checked : withHarnessFailure(checked, finalFailure);
+  const { detached, failure: lateFailure } = canKeep ? await keepClusterUnlessValid(cluster, results) : cleanTeardown;
   const historySha256 = recorder.historySha256();
   const test: TestRecord = {
     ...recorder.test,
@@ -149,47 +151,47 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
     ending: { historySha256, interrupted: interrupt.requested },
   };
   const { observer } = system;
-  const run = { folder, detached, test, results, operations, observer, historySha256, failure: failed };
+  const run = { folder, detached, test, results, operations, observer, historySha256, failure: finalFailure };
   try {
     writeRunJson(folder, runFiles.results, results);
     writeRunJson(folder, runFiles.test, test);
   } catch (error) {
-    return failedSince(run, asChaosError(error, 'the results'));
+    return addLateFailure(run, asChaosError(error, 'the results'));
   }
-  return lateFailure === null ? run : failedSince(run, asChaosError(lateFailure, 'removing the cluster'));
+  return lateFailure === null ? run : addLateFailure(run, asChaosError(lateFailure, 'removing the cluster'));
 }
 
-/** Adds a harness error that occurred after the run was judged to the run's results, and rewrites the results file. */
-export function failedSince(run: StoredRun, error: ChaosError): StoredRun {
-  const results = withFailure(run.results, error);
+/** Adds a harness error that occurred after the run was checked to the run's results, and rewrites the results file. */
+export function addLateFailure(run: StoredRun, error: ChaosError): StoredRun {
+  const results = withHarnessFailure(run.results, error);
   try {
     writeRunJson(run.folder, runFiles.results, results);
   } catch {
     // Ignore this error, because the original failure is already being reported.
   }
-  // The usage was accepted long ago, so this is a failure of the harness even if a file check has raised it.
+  // The options were validated earlier, so this is a harness failure even if it was thrown as a UsageError.
   const failure = new ChaosError(error.code, error.message, { remedy: error.remedy, cause: error });
   return { ...run, results, failure: run.failure ?? withFolder(failure, run.folder) };
 }
 
-interface Ended {
+interface Teardown {
   readonly detached: readonly DetachedNode[];
   readonly failure: unknown;
 }
 
-const removed: Ended = { detached: [], failure: null };
+const cleanTeardown: Teardown = { detached: [], failure: null };
 
-async function keptUnlessValid(cluster: Cluster, { valid }: Results): Promise<Ended> {
-  if (valid === true || cluster.detach === null) return { ...removed, failure: await failureOf(cluster.stop()) };
+async function keepClusterUnlessValid(cluster: Cluster, { valid }: Results): Promise<Teardown> {
+  if (valid === true || cluster.detach === null) return { ...cleanTeardown, failure: await catchError(cluster.stop()) };
   try {
     return { detached: await cluster.detach(), failure: null };
   } catch (failure) {
-    await failureOf(cluster.stop());
-    return { ...removed, failure };
+    await catchError(cluster.stop());
+    return { ...cleanTeardown, failure };
   }
 }
 
-async function failureOf(work: Promise<unknown>): Promise<unknown> {
+async function catchError(work: Promise<unknown>): Promise<unknown> {
   return work.then(
     () => null,
     (error: unknown) => error,
@@ -197,52 +199,42 @@ async function failureOf(work: Promise<unknown>): Promise<unknown> {
 }
 
 /** Collects the nodes' files, even after a failure. Resolves to null on success, or to the error otherwise. */
-async function collect(cluster: Cluster, recorder: Recorder, folder: string): Promise<unknown> {
+async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: string): Promise<unknown> {
   const logs = join(folder, runFiles.nodes);
   try {
-    recorder.enter('collecting logs');
+    recorder.setPhase('collecting logs');
     await cluster.collect(logs);
-    // The output of simulated nodes has been searched as part of the run.
-    if (cluster.backend === 'docker') recordLogs(recorder, folder, cluster.system);
-    // Traces from real nodes are checked after the run. Simulated nodes were already checked during the run.
-    if (cluster.backend === 'docker')
-      await recordBrokenRules(
-        (operation) => recorder.record(operation),
-        folder,
-        recorder.test,
-        cluster.system.observer,
-      );
+    // The output and traces of simulated nodes have already been checked during the run.
+    if (cluster.backend === 'sim') return null;
+    // Record the findings in the history, so that the run can be checked from its history alone.
+    recorder.record({ type: 'invoke', process: 'nemesis', f: 'node-logs' });
+    const value = searchNodeLogs(readNodeLogs(folder), cluster.system, recorder.damagedNodes);
+    recorder.record({ type: 'info', process: 'nemesis', f: 'node-logs', value });
+    await recordRuleViolations(recorder.record.bind(recorder), folder, recorder.test, cluster.system.observer);
     return null;
   } catch (error) {
     return writeError(error, logs);
   }
 }
 
-/** Scans the nodes' output for signs of crashes and records them in the history, so that the run can be judged from its history alone. */
-function recordLogs(recorder: Recorder, folder: string, system: SystemDefinition): void {
-  recorder.record({ type: 'invoke', process: 'nemesis', f: 'node-logs' });
-  const value = searchNodeLogs(readNodeLogs(folder), system, recorder.damagedNodes);
-  recorder.record({ type: 'info', process: 'nemesis', f: 'node-logs', value });
-}
-
-function forced(interrupt: Interrupt): Promise<never> {
+function rejectOnForce(interrupt: Interrupt): Promise<never> {
   return new Promise((_, reject) => {
-    interrupt.onForce(() => reject(stopped('at once')));
+    interrupt.onForce(() => reject(interruptedError('by a forced stop')));
   });
 }
 
 function withFolder(error: ChaosError, folder: string): ChaosError {
-  if (discardIfEmpty(folder)) return error;
-  const kept = `The recorded part is in ${folder}.`;
-  const remedy = error.remedy === undefined ? kept : `${error.remedy} ${kept}`;
+  if (removeIfEmpty(folder)) return error;
+  const hint = `The partial run is in ${folder}.`;
+  const remedy = error.remedy === undefined ? hint : `${error.remedy} ${hint}`;
   // The class decides the exit status.
-  const errorClass = [UsageError, AbortedError].find((each) => error instanceof each) ?? ChaosError;
+  const errorClass = [UsageError, AbortedError].find((candidate) => error instanceof candidate) ?? ChaosError;
   return new errorClass(error.code, error.message, { remedy, cause: error });
 }
 
 /** The test's name, which is also its folder name under `runs/`. */
 function testName({ options: { system, workload, nemeses, bug }, userNemeses }: StoredRunRequest): string {
-  const kinds = new Set(nemeses.map(({ name }) => kindNamed(name, userNemeses).name));
+  const kinds = new Set(nemeses.map(({ name }) => getNemesisKind(name, userNemeses).name));
   return [system.name, workload.name, ...kinds, ...(bug === null ? [] : [bug])].join('-');
 }
 
@@ -251,7 +243,7 @@ function environmentOf({ backend, system }: RunSpec): Pick<TestRecord, 'environm
   return backend === 'sim' && system.module !== null ? { environment: recordedEnvironment() } : {};
 }
 
-const mostDriverErrors = 1000;
+const maxDriverErrors = 1000;
 
 /** Writes a run's history and reports its progress. */
 class Recorder {
@@ -262,10 +254,10 @@ class Recorder {
   readonly #cluster: Cluster;
   readonly #folder: string;
   readonly #request: StoredRunRequest;
-  readonly #tally = new RunTally();
+  readonly #counters = new RunCounters();
   readonly #hash = createHash('sha256');
   #writer: HistoryWriter | null = null;
-  #driverErrors = 0;
+  #driverErrorCount = 0;
   #isClosed = false;
   #originNs: number;
   #phase: Phase = 'starting the cluster';
@@ -281,8 +273,6 @@ class Recorder {
     const command =
       options.script === null ? request.command : replayCommandOf(relative(process.cwd(), folder), options);
     const startedAt = new Date().toISOString();
-    const unknownYet = { cluster: {}, traceOffsetsNs: {} };
-    const known = noReturn === undefined ? {} : { noReturn };
     this.test = {
       name: testName(request),
       runId,
@@ -290,8 +280,9 @@ class Recorder {
       command,
       options,
       versions: versions(),
-      ...unknownYet,
-      ...known,
+      cluster: {},
+      traceOffsetsNs: {},
+      ...(noReturn && { noReturn }),
     };
     writeRunJson(folder, runFiles.test, this.test);
   }
@@ -301,24 +292,24 @@ class Recorder {
     return this.#writer?.operations ?? null;
   }
 
-  enter(phase: Phase): void {
+  setPhase(phase: Phase): void {
     this.#phase = phase;
-    this.#tell();
-    this.#ticker ??= setInterval(() => this.#tell(), 1000);
+    this.#reportProgress();
+    this.#ticker ??= setInterval(() => this.#reportProgress(), 1000);
   }
 
-  begin({ facts, originNs, traceOffsetsNs }: RunStart): void {
+  begin({ metadata, originNs, traceOffsetsNs }: RunStart): void {
     // A simulation starts at once, and `Date` may show its virtual time here.
     const startedAt = this.#cluster.backend === 'sim' ? this.test.startedAt : new Date().toISOString();
     this.test = {
       ...this.test,
       ...environmentOf(this.#request.options),
       startedAt,
-      cluster: facts,
+      cluster: metadata,
       traceOffsetsNs,
     };
     writeRunJson(this.#folder, runFiles.test, this.test);
-    if (this.#request.isReplay !== true) pointLatest(this.#folder);
+    if (this.#request.isReplay !== true) updateLatestLink(this.#folder);
     this.#originNs = originNs;
     const file = new FileSink(join(this.#folder, runFiles.history));
     const sink = {
@@ -334,7 +325,7 @@ class Recorder {
   /** Appends an operation to the history. Never throws: if the write fails, the run stops early and reports the error. */
   record(operation: NewOperation): void {
     if (this.#isClosed || this.failure !== null || this.#writer === null) return;
-    this.#tally.count(operation);
+    this.#counters.count(operation);
     try {
       this.#writer.append(operation);
     } catch (error) {
@@ -344,12 +335,12 @@ class Recorder {
   }
 
   get damagedNodes(): ReadonlySet<string> {
-    return this.#tally.damagedNodes;
+    return this.#counters.damagedNodes;
   }
 
   /** Records an error event from a database driver. The number of recorded events is capped, because a driver may emit them indefinitely. */
-  driverRaised(value: DriverErrorValue): void {
-    if (this.#isClosed || ++this.#driverErrors > mostDriverErrors) return;
+  recordDriverError(value: DriverErrorValue): void {
+    if (this.#isClosed || ++this.#driverErrorCount > maxDriverErrors) return;
     this.record({ type: 'invoke', process: 'nemesis', f: 'driver-error', value: { node: value.node } });
     this.record({ type: 'info', process: 'nemesis', f: 'driver-error', value });
   }
@@ -374,21 +365,21 @@ class Recorder {
   #requireHistory(): void {
     const path = join(this.#folder, runFiles.history);
     if (this.#writer === null || this.failure !== null || existsSync(path)) return;
-    const remedy = 'Do not change the folder of a run before the run has ended. Repeat the run.';
+    const remedy = 'Do not modify a run folder while the run is in progress. Run the test again.';
     this.failure = new ChaosError('history-lost', `${path} was removed during the run`, { remedy });
     this.#request.interrupt.request();
   }
 
-  #tell(): void {
+  #reportProgress(): void {
     this.#requireHistory();
     const { options } = this.#request;
-    this.#request.progress({
+    this.#request.onProgress({
       phase: this.#phase,
       detail: this.#phase === 'running' ? `${options.timeLimitMs / 1000} s, seed ${options.seed}` : '',
       elapsedMs: (this.#cluster.clock.nowNs() - this.#originNs) / 1e6,
-      counts: this.#tally.counts,
-      fault: this.#tally.faults.join(', '),
-      lastError: this.#tally.lastError,
+      counts: this.#counters.counts,
+      fault: this.#counters.faults.join(', '),
+      lastError: this.#counters.lastError,
     });
   }
 }

@@ -8,8 +8,8 @@ import { pause } from '../../nemesis/faults/pause.ts';
 import { power } from '../../nemesis/faults/power.ts';
 import { transfer } from '../../nemesis/faults/transfer.ts';
 import {
+  getNemesisKind,
   hasSchedule,
-  kindNamed,
   type NemesisSpec,
   nemesisKinds,
   nemesisSpec,
@@ -19,45 +19,53 @@ import { dependenciesOf, type SystemDefinition } from '../../system/definition.t
 import { stepKinds } from '../../system/observer.ts';
 import { broadcast } from '../../workload/catalog/broadcast.ts';
 import { sessions } from '../../workload/catalog/sessions.ts';
-import { firstWorkloadOf, workloadNamed, workloadsOf } from '../../workload/workloads.ts';
-import { type FaultSubject, faultsOfDependencies, faultsOfSwarm, withNemesisOptions } from '../spec/default-faults.ts';
+import { defaultWorkload, getWorkload, supportedWorkloads } from '../../workload/workloads.ts';
+import { dependencyFaults, type SystemConfig, swarmFaults, withNemesisOptions } from '../spec/default-faults.ts';
 import { type RunRequest, resolveSpec, resolveSystemOptions, systemOverrides } from '../spec/resolve.ts';
 import { plainOptions } from '../spec/run-options.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
-import type { Mix } from './steering.ts';
+import type { OptionSeeds } from './coverage-guide.ts';
 
 /**
  * Chooses the options for one run in a swarm. Options that the user did not specify are randomized, so each run gets a different mix of faults,
  * sizes, rates and timeouts (swarm testing; Groce et al., 2012). Each option is drawn from its own random stream, so specifying one does not affect
  * the others.
  *
- * By default, the options are derived from the run's `seed`. Pass an earlier run's `mix` to reuse its options with a new seed.
+ * By default, the options are derived from the run's `seed`. Pass an earlier run's `optionSeeds` to reuse its options with a new seed.
  */
-export function drawSpec(request: RunRequest, seed: number, mix: Mix = { faults: seed, others: seed }): RunSpec {
-  const random = seededRandom(mix.others).fork('swarm');
-  const faultRandom = seededRandom(mix.faults).fork('swarm');
-  const given = withFaultsOfBug(request, faultRandom.fork('bug'));
-  const { bug } = systemOverrides(given);
-  const system = given.system.definition;
+export function drawSpec(
+  request: RunRequest,
+  seed: number,
+  optionSeeds: OptionSeeds = { faults: seed, others: seed },
+): RunSpec {
+  const random = seededRandom(optionSeeds.others).fork('swarm');
+  const faultRandom = seededRandom(optionSeeds.faults).fork('swarm');
+  const userRequest = withBugFaults(request, faultRandom.fork('bug'));
+  const { bug } = systemOverrides(userRequest);
+  const system = userRequest.system.definition;
   const { swarm, timing } = system.tuning ?? {};
-  const nodeCount = given.nodeCount ?? system.nodes ?? drawNodeCount(faultRandom.fork('nodes'), given);
-  const timed = { ...swarm?.drawTiming(random, given.systemOptions ?? {}), ...given.systemOptions };
-  const subject = { system, nodeCount, options: resolveSystemOptions(given.system, timed) };
-  const isAlone = faultRandom.fork('alone').integer(1, 6) === 1;
+  const nodeCount = userRequest.nodeCount ?? system.nodes ?? drawNodeCount(faultRandom.fork('nodes'), userRequest);
+  const timingOptions = {
+    ...swarm?.randomTiming(random, userRequest.systemOptions ?? {}),
+    ...userRequest.systemOptions,
+  };
+  const config = { system, nodeCount, options: resolveSystemOptions(userRequest.system, timingOptions) };
+  const isSingleFault = faultRandom.fork('alone').integer(1, 6) === 1;
   const drawnRate = random.fork('rate').pick(system.program === undefined ? ratesPerS : programRatesPerS);
-  const isMixed = !isAlone && given.nemeses === undefined;
-  const { rate = drawnRate, timeLimitMs = isMixed ? mixedMs(drawnRate) : plainOptions.timeLimitMs.default } = given;
-  const nemeses = given.nemeses ?? [
-    ...(isAlone ? [] : drawLostResponses(faultRandom.fork('lost responses'), system, timeLimitMs)),
-    ...drawNemeses(faultRandom.fork('nemeses'), subject, timeLimitMs, isAlone),
+  const isMixed = !isSingleFault && userRequest.nemeses === undefined;
+  const { rate = drawnRate, timeLimitMs = isMixed ? mixedDurationMs(drawnRate) : plainOptions.timeLimitMs.default } =
+    userRequest;
+  const nemeses = userRequest.nemeses ?? [
+    ...(isSingleFault ? [] : drawLostResponses(faultRandom.fork('lost responses'), system, timeLimitMs)),
+    ...drawNemeses(faultRandom.fork('nemeses'), config, timeLimitMs, isSingleFault),
   ];
   const {
-    link = drawLinkLatencyUs(random.fork('link latency'), timing?.(subject.options).electionTimeoutMs[0]),
+    link = drawLinkLatencyUs(random.fork('link latency'), timing?.(config.options).electionTimeoutMs[0]),
     sync = random.fork('sync latency').pick(syncLatenciesUs),
     read = random.fork('read latency').pick(readLatenciesUs),
-  } = given.latencyUs ?? {};
-  const workload = given.workload?.definition ?? workloadNamed(bug?.workload ?? drawWorkload(random, system));
-  const drawnOptions = swarm?.drawOptions(random, {
+  } = userRequest.latencyUs ?? {};
+  const workload = userRequest.workload?.definition ?? getWorkload(bug?.workload ?? drawWorkload(random, system));
+  const drawnOptions = swarm?.randomOptions(random, {
     bug: bug?.name ?? null,
     workload: workload.name,
     nemeses,
@@ -69,28 +77,30 @@ export function drawSpec(request: RunRequest, seed: number, mix: Mix = { faults:
     {
       workload: { module: null, definition: workload, options: {} },
       concurrency: { perNode },
-      ...given,
+      ...userRequest,
       nodeCount,
       nemeses,
       timeLimitMs,
       rate,
-      systemOptions: { ...drawnOptions, ...timed },
+      systemOptions: { ...drawnOptions, ...timingOptions },
       latencyUs: { link, sync, read },
     },
     seed,
   );
-  const undrawn = system.survives?.filter((claim) => kindNamed(parseNemesis(claim).name).draw === undefined);
-  if (given.nemeses !== undefined || !undrawn?.length) return spec;
-  throw new UsageError('bad-option', `survives: a swarm cannot draw ${undrawn.join(', ')}`, {
-    remedy: 'Name the faults with --nemesis, or use --backend docker.',
+  const unsupported = system.survives?.filter(
+    (fault) => getNemesisKind(parseNemesis(fault).name).randomOptions === undefined,
+  );
+  if (userRequest.nemeses !== undefined || !unsupported?.length) return spec;
+  throw new UsageError('bad-option', `survives: a swarm cannot generate ${unsupported.join(', ')}`, {
+    remedy: 'Specify the faults with --nemesis, or use --backend docker.',
   });
 }
 
 function drawWorkload(random: Random, system: SystemDefinition): string {
   const favored = system.tuning?.swarm?.favoredWorkload;
   if (favored !== undefined && random.fork('sessions').integer(1, 10) === 1) return favored;
-  const all = workloadsOf(system);
-  return (all.length === 0 ? firstWorkloadOf(system) : random.fork('workload').pick(all)).name;
+  const all = supportedWorkloads(system);
+  return (all.length === 0 ? defaultWorkload(system) : random.fork('workload').pick(all)).name;
 }
 
 /**
@@ -106,7 +116,7 @@ function ordersMessages(workload: string): boolean {
  * If the user enabled a planted bug with `--bug` but chose no nemeses, half of the runs get the faults known to expose that bug. Random faults would
  * rarely trigger some of these bugs.
  */
-function withFaultsOfBug(request: RunRequest, random: Random): RunRequest {
+function withBugFaults(request: RunRequest, random: Random): RunRequest {
   const { bug, overrides } = systemOverrides(request);
   if (bug === undefined || request.nemeses !== undefined || random.integer(1, 2) === 1) return request;
   return { ...request, nemeses: bug.nemeses.map(parseNemesis), systemOptions: overrides };
@@ -116,20 +126,22 @@ function withFaultsOfBug(request: RunRequest, random: Random): RunRequest {
  * The virtual duration of a run with multiple nemeses, in milliseconds. It is kept short, because many short runs reach more rare states than a few
  * long ones do.
  */
-function mixedMs(rate: number): number {
+function mixedDurationMs(rate: number): number {
   return rate >= 200 ? 5000 : 10_000;
 }
 
 /** Chooses the node count, usually three or five. If the user specified nemeses, the count is large enough to support them. */
-function drawNodeCount(random: Random, given: RunRequest): number {
+function drawNodeCount(random: Random, userRequest: RunRequest): number {
   const sizes = [3, 3, 3, 3, 5, 5, 5, 5, 4, 7, 2, 1];
-  const feasible = sizes.filter((nodeCount) => isFeasible({ ...given, nodeCount, nemeses: given.nemeses ?? [] }));
+  const feasible = sizes.filter((nodeCount) =>
+    isFeasible({ ...userRequest, nodeCount, nemeses: userRequest.nemeses ?? [] }),
+  );
   return random.pick(feasible.length > 0 ? feasible : sizes);
 }
 
-function isFeasible(given: RunRequest): boolean {
+function isFeasible(userRequest: RunRequest): boolean {
   try {
-    resolveSpec(given, 0);
+    resolveSpec(userRequest, 0);
     return true;
   } catch (error) {
     if (error instanceof UsageError) return false;
@@ -173,14 +185,14 @@ const readLatenciesUs = [
  * Raft requires message delivery to be much faster than that timeout (Raft paper, section 5.6). If the system does not state it, 300 ms is
  * assumed. Most real timeouts are longer.
  */
-function drawLinkLatencyUs(random: Random, shortestElectionMs = 300) {
-  return random.pick(linkLatenciesUs.filter(([, longestUs]) => 10 * longestUs <= shortestElectionMs * 1000));
+function drawLinkLatencyUs(random: Random, minElectionMs = 300) {
+  return random.pick(linkLatenciesUs.filter(([, maxUs]) => 10 * maxUs <= minElectionMs * 1000));
 }
 
 /**
  * Chooses a run's nemeses and their options.
  *
- * If `isAlone` is set, the run gets a single nemesis. Its faults are often long enough to test that the system makes progress during a fault.
+ * If `isSingleFault` is set, the run gets a single nemesis. Its faults are often long enough to test that the system makes progress during a fault.
  *
  * Otherwise, the run gets one of these, as far as the system supports them:
  * - In a third of the runs, a nemesis that attacks every newly elected leader.
@@ -190,84 +202,87 @@ function drawLinkLatencyUs(random: Random, shortestElectionMs = 300) {
  */
 function drawNemeses(
   random: Random,
-  subject: FaultSubject,
+  config: SystemConfig,
   timeLimitMs: number,
-  isAlone: boolean,
+  isSingleFault: boolean,
 ): readonly NemesisSpec[] {
-  const { system, nodeCount } = subject;
+  const { system, nodeCount } = config;
   const machineCount = nodeCount + dependenciesOf(system).size;
   const hasElections = system.tuning?.timing !== undefined;
   // A lone node, or two that need a majority, stop serving under any fault. They get few and short faults, or too little would succeed to check it.
   const isFragile = nodeCount <= (hasElections ? 2 : 1);
   // A system that does not state its timeouts may take a second or more to elect a leader. Under frequent faults it would never serve clients.
   const periodsMs = hasElections && !isFragile ? [600, 1200, 2000, 5000] : [2000, 5000];
-  const allowed = faultsOfSwarm(subject);
+  const allowed = swarmFaults(config);
   const feasible = nemesisKinds.flatMap((kind) => {
-    const claims = allowed.filter(({ name }) => name === kind.name);
-    if (claims.length === 0 || kind.draw === undefined || (kind.needsSeveralNodes && machineCount < 2)) return [];
-    // A claim with options, such as `kill:target=one`, fixes them.
-    const { options } = random.fork(`survives ${kind.name}`).pick(claims);
+    const tolerated = allowed.filter(({ name }) => name === kind.name);
+    if (tolerated.length === 0 || kind.randomOptions === undefined || (kind.needsMultipleNodes && machineCount < 2))
+      return [];
+    // If the `survives` entry has options, such as `kill:target=one`, they are not randomized.
+    const { options } = random.fork(`survives ${kind.name}`).pick(tolerated);
     return nemesisSpec(
       kind.name,
-      Object.keys(options).length > 0 ? options : kind.draw(random.fork(kind.name), machineCount),
+      Object.keys(options).length > 0 ? options : kind.randomOptions(random.fork(kind.name), machineCount),
     );
   });
-  const chosen = feasible.filter(() => !isAlone && random.integer(1, 3) === 1);
+  const chosen = feasible.filter(() => !isSingleFault && random.integer(1, 3) === 1);
   if (chosen.length === 0 && feasible.length > 0) chosen.push(random.pick(feasible));
   const specs = (isFragile ? random.shuffle(chosen).slice(0, 2) : chosen).map((spec) => {
     if (hasSchedule(spec)) return spec;
     // Cap the interval between faults at half the run's duration, so that at least one fault occurs.
-    const drawnMs = random.pick(isAlone ? [6000, 10_000, 14_000] : periodsMs);
+    const drawnMs = random.pick(isSingleFault ? [6000, 10_000, 14_000] : periodsMs);
     const everyMs = Math.min(drawnMs, Math.ceil(timeLimitMs / 2));
     const forMs = (everyMs * random.pick(isFragile ? [5, 10, 30] : [30, 60, 80])) / 100;
     return withNemesisOptions(spec, { every: everyMs / 1000, for: forMs / 1000 });
   });
   // Whether faults may deliberately target the leader. This needs at least three nodes and a `status` function to find the leader. The system must
   // also have no `survives` list, which would restrict the faults.
-  const canAim = system.status !== undefined && system.survives === undefined && nodeCount > 2;
-  const moment = random.integer(1, 12);
+  const canTargetLeader = system.status !== undefined && system.survives === undefined && nodeCount > 2;
+  const roll = random.integer(1, 12);
   // Faults at a node's steps need an observer that reports them, and the commands that cause them.
   const { changeMembers, transferLeadership } = system.administration ?? {};
-  const hasSteps = [system.observer?.watch, changeMembers, transferLeadership].every((part) => part !== undefined);
-  if (isAlone || !canAim || moment > (hasSteps ? 9 : 4)) return specs;
-  if (moment === 9) return drawPlannedChanges(random, timeLimitMs);
-  if (moment === 8) {
+  const hasSteps = [system.observer?.createMonitor, changeMembers, transferLeadership].every(
+    (part) => part !== undefined,
+  );
+  if (isSingleFault || !canTargetLeader || roll > (hasSteps ? 9 : 4)) return specs;
+  if (roll === 9) return drawPlannedChanges(random, timeLimitMs);
+  if (roll === 8) {
     const target = random.pick(['leader', 'one', 'all']);
     return [nemesisSpec(power.name, { target, call: random.integer(1, 4), every: 0.6, for: 0.1 })];
   }
-  if (moment > 4) return drawStepNemeses(random, specs);
-  const ofLeaders = nemesisKinds.filter(({ atLeader }) => atLeader !== undefined);
-  const { name, atLeader } = random.integer(1, 2) === 1 ? partition : random.pick(ofLeaders);
-  const spec = nemesisSpec(name, { ...atLeader, every: 'election' });
+  if (roll > 4) return drawStepNemeses(random, specs);
+  const leaderNemeses = nemesisKinds.filter(({ leaderOptions }) => leaderOptions !== undefined);
+  const { name, leaderOptions } = random.integer(1, 2) === 1 ? partition : random.pick(leaderNemeses);
+  const spec = nemesisSpec(name, { ...leaderOptions, every: 'election' });
   // Combine the leader-targeting nemesis with at most one other. With more, leaders would often be deposed before doing anything. The most likely
   // second nemesis delays or reorders messages, because only then can an old leader's requests arrive after the next leader has taken over.
-  const late = nemesisSpec(network.name, { fault: random.pick(['reorder', 'delay']), every: 1.2, for: 0.9 });
-  return [[spec], [spec, random.pick(specs)], [spec, late]][random.integer(0, 2)] ?? [spec];
+  const delayNemesis = nemesisSpec(network.name, { fault: random.pick(['reorder', 'delay']), every: 1.2, for: 0.9 });
+  return [[spec], [spec, random.pick(specs)], [spec, delayNemesis]][random.integer(0, 2)] ?? [spec];
 }
 
 /**
- * In a third of the runs, returns a nemesis that loses responses of the system's dependencies, as the default plans of single runs do. Unsafe retries
+ * In a third of the runs, returns a nemesis that loses responses of the system's dependencies, as the profiles of single runs do. Unsafe retries
  * are a common bug of services, and the other nemeses rarely expose them.
  */
 function drawLostResponses(random: Random, system: SystemDefinition, timeLimitMs: number): readonly NemesisSpec[] {
-  const faults = faultsOfDependencies(system);
+  const faults = dependencyFaults(system);
   if (faults === null || random.integer(1, 3) > 1) return [];
   return [withNemesisOptions(faults.lostResponses, { every: timeLimitMs / 4000, for: timeLimitMs / 8000 })];
 }
 
 /** Chooses leadership transfers or membership changes. In half of the runs, a minority is down most of the time, which leaves a bare majority. */
 function drawPlannedChanges(random: Random, timeLimitMs: number): readonly NemesisSpec[] {
-  const often = { every: 1.2, for: 0.6 };
+  const schedule = { every: 1.2, for: 0.6 };
   const changes = [
-    nemesisSpec(transfer.name, { hops: random.pick([1, 3]), ...often }),
-    nemesisSpec(membership.name, often),
+    nemesisSpec(transfer.name, { hops: random.pick([1, 3]), ...schedule }),
+    nemesisSpec(membership.name, schedule),
   ];
-  const down = nemesisSpec(kill.name, {
+  const killMinority = nemesisSpec(kill.name, {
     target: 'minority',
     every: timeLimitMs / 1000,
     for: (0.9 * timeLimitMs) / 1000,
   });
-  return random.integer(1, 2) === 1 ? [random.pick(changes)] : [random.pick(changes), down];
+  return random.integer(1, 2) === 1 ? [random.pick(changes)] : [random.pick(changes), killMinority];
 }
 
 /**
@@ -279,13 +294,13 @@ function drawStepNemeses(random: Random, specs: readonly NemesisSpec[]): readonl
   const kind = random.pick([kill, power, pause, partition]);
   const step = random.pick(stepKinds);
   // The fault targets either the node taking the step or the leader, which is often waiting for that node.
-  const place = random.integer(1, 3) === 1 ? 'leader' : 'one';
-  const whom = kind === partition ? { shape: `isolate-${place}` } : { target: place };
-  const spec = nemesisSpec(kind.name, { ...whom, every: step, for: random.pick([0.05, 0.2, 1]) });
+  const target = random.integer(1, 3) === 1 ? 'leader' : 'one';
+  const targetOptions = kind === partition ? { shape: `isolate-${target}` } : { target };
+  const spec = nemesisSpec(kind.name, { ...targetOptions, every: step, for: random.pick([0.05, 0.2, 1]) });
   const cause = {
     candidacy: random.integer(1, 2) === 1 ? null : nemesisSpec(transfer.name, { hops: 3, every: 1.2, for: 0.6 }),
     snapshot: null,
-    change: nemesisSpec(membership.name, { every: 1.2, for: 0.6 }),
+    'config-change': nemesisSpec(membership.name, { every: 1.2, for: 0.6 }),
     start: nemesisSpec(random.pick([kill, power]).name, { every: 1.2, for: 0.6 }),
     'catch-up': nemesisSpec(partition.name, { shape: 'isolate-one', every: 1.2, for: 0.8 }),
   }[step];

@@ -4,33 +4,33 @@ import { simulationCost } from '../simulation.ts';
 import { SimulationPool } from '../simulation-pool.ts';
 import type { RunRequest } from '../spec/resolve.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
+import { CoverageGuide, type OptionSeeds } from './coverage-guide.ts';
 import { drawSpec } from './draw.ts';
-import { type Mix, Steering } from './steering.ts';
 import type { SwarmRun, SwarmTask } from './worker.ts';
 
 export interface SwarmRequest {
-  readonly given: RunRequest;
+  readonly runRequest: RunRequest;
   readonly firstSeed: number;
   readonly count: number;
   /** Whether to continue after an invalid run or a harness failure. */
   readonly keepGoing: boolean;
   readonly interrupt: Interrupt;
-  readonly ended: (run: SwarmRun) => void;
+  readonly onRun: (run: SwarmRun) => void;
   /** Called when a repeated run produces the same result as the first time. */
-  readonly verified?: () => void;
+  readonly onVerified?: () => void;
   /** The module that worker processes load to execute runs. Defaults to `worker.js` in this folder. */
   readonly worker?: URL;
   /** The wall-clock timeout for a run on an idle machine, in milliseconds. The default depends on the simulated duration. */
-  readonly runLimitMs?: number;
+  readonly runTimeoutMs?: number;
 }
 
 /** One run in 50 is repeated to check that it is reproducible. */
-const verifyOneIn = 50;
-const waveLength = 50;
+const verifyInterval = 50;
+const waveSize = 50;
 
-interface Drawn {
-  readonly place: number;
-  readonly mix: Mix;
+interface PendingRun {
+  readonly index: number;
+  readonly optionSeeds: OptionSeeds;
   readonly options: RunSpec;
 }
 
@@ -38,63 +38,63 @@ interface Drawn {
  * Simulates runs with consecutive seeds, using all cores. A run that hangs or exhausts its memory counts as failed and does not affect the others.
  */
 export async function swarm(request: SwarmRequest): Promise<void> {
-  const { given, firstSeed, count, keepGoing, interrupt } = request;
+  const { runRequest, firstSeed, count, keepGoing, interrupt } = request;
   const pool = new SimulationPool<SwarmTask, SwarmRun>(
     request.worker ?? new URL('./worker.js', import.meta.url),
-    given,
+    runRequest,
     count,
   );
-  const make = async (options: RunSpec, withHistory = false): Promise<SwarmRun> => {
+  const execute = async (options: RunSpec, withHistory = false): Promise<SwarmRun> => {
     try {
-      return await pool.run({ options, withHistory }, options.timeLimitMs, request.runLimitMs);
+      return await pool.run({ options, withHistory }, options.timeLimitMs, request.runTimeoutMs);
     } catch (thrown) {
       const { message, remedy } = asChaosError(thrown, 'its process');
       const summary = remedy === undefined ? message : `${message}. ${remedy}`;
-      if (thrown instanceof UsageError) return { ...failedRun(options, summary), isRefused: true };
+      if (thrown instanceof UsageError) return { ...failedRun(options, summary), isUsageError: true };
       return { ...failedRun(options, summary), ...(thrown instanceof AbortedError && { abortCode: thrown.code }) };
     }
   };
-  const steering = new Steering();
+  const guide = new CoverageGuide();
   let stopped = false;
-  const one = async ({ place, options }: Drawn): Promise<SwarmRun | null> => {
+  const runOne = async ({ index, options }: PendingRun): Promise<SwarmRun | null> => {
     const run =
-      place % verifyOneIn === 0
-        ? await makeTwice((withHistory) => make(options, withHistory), request)
-        : await make(options);
+      index % verifyInterval === 0
+        ? await runTwice((withHistory) => execute(options, withHistory), request)
+        : await execute(options);
     if (interrupt.forced) return null;
     if (isFailure(run) && !keepGoing) stopped = true;
-    request.ended(run);
+    request.onRun(run);
     return run;
   };
   /**
    * Executes the next wave of up to 50 runs. All their options are chosen up front, from the results of earlier waves. This keeps the options
    * independent of the number of threads and of the order in which runs finish.
    */
-  const wave = async (from: number): Promise<void> => {
-    const drawn = Array.from({ length: Math.min(waveLength, count - from) }, (_, more): Drawn => {
-      const seed = (firstSeed + from + more) % 2 ** 32;
-      const mix = steering.mixOf(seed);
-      return { place: from + more, mix, options: drawSpec(given, seed, mix) };
+  const runWave = async (from: number): Promise<void> => {
+    const pending = Array.from({ length: Math.min(waveSize, count - from) }, (_, offset): PendingRun => {
+      const seed = (firstSeed + from + offset) % 2 ** 32;
+      const optionSeeds = guide.chooseSeeds(seed);
+      return { index: from + offset, optionSeeds, options: drawSpec(runRequest, seed, optionSeeds) };
     });
-    const waiting = drawn.toSorted((a, b) => rankOf(a.options) - rankOf(b.options));
-    const ended = new Map<Drawn, SwarmRun>();
-    const thread = async (): Promise<void> => {
+    const queue = pending.toSorted((a, b) => rankOf(a.options) - rankOf(b.options));
+    const results = new Map<PendingRun, SwarmRun>();
+    const runWorker = async (): Promise<void> => {
       while (!stopped && !interrupt.requested) {
-        const next = waiting.shift();
+        const next = queue.shift();
         if (next === undefined) return;
-        const run = await one(next);
-        if (run !== null) ended.set(next, run);
+        const run = await runOne(next);
+        if (run !== null) results.set(next, run);
       }
     };
-    await Promise.all(Array.from({ length: pool.count }, thread));
-    for (const each of drawn) steering.reached(each.mix, ended.get(each)?.reachedStates ?? []);
+    await Promise.all(Array.from({ length: pool.size }, runWorker));
+    for (const item of pending) guide.recordCoverage(item.optionSeeds, results.get(item)?.reachedStates ?? []);
   };
-  const forget = [interrupt.onRequest(() => pool.abortBlocked()), interrupt.onForce(() => void pool.end())];
+  const subscriptions = [interrupt.onRequest(() => pool.abortBlocked()), interrupt.onForce(() => void pool.close())];
   try {
-    for (let from = 0; from < count && !stopped && !interrupt.requested; from += waveLength) await wave(from);
+    for (let from = 0; from < count && !stopped && !interrupt.requested; from += waveSize) await runWave(from);
   } finally {
-    for (const each of forget) each();
-    await pool.end();
+    for (const item of subscriptions) item();
+    await pool.close();
   }
 }
 
@@ -111,21 +111,21 @@ export function isFailure({ valid }: SwarmRun): boolean {
 }
 
 /** Executes a run twice. If the histories differ, the simulation is nondeterministic and the run counts as failed. */
-async function makeTwice(
-  make: (withHistory: boolean) => Promise<SwarmRun>,
-  { verified, interrupt }: SwarmRequest,
+async function runTwice(
+  execute: (withHistory: boolean) => Promise<SwarmRun>,
+  { onVerified, interrupt }: SwarmRequest,
 ): Promise<SwarmRun> {
-  const run = await make(false);
+  const run = await execute(false);
   if (run.valid === null || interrupt.requested) return run;
-  const again = await make(false);
+  const rerun = await execute(false);
   if (interrupt.forced) return run;
   // The second run has no verdict if its process died or timed out. Report that failure rather than a difference between the histories.
-  if (again.valid === null) return again;
-  if (again.historySha256 !== run.historySha256) {
-    const difference = firstDifference(await make(true), await make(true));
-    return failedRun(run.options, `its repetition had a different history${difference}`);
+  if (rerun.valid === null) return rerun;
+  if (rerun.historySha256 !== run.historySha256) {
+    const difference = firstDifference(await execute(true), await execute(true));
+    return failedRun(run.options, `nondeterministic run: a rerun had a different history${difference}`);
   }
-  verified?.();
+  onVerified?.();
   return run;
 }
 
@@ -133,16 +133,21 @@ async function makeTwice(
  * Describes the first difference between the histories from two executions of the same run. The executions that revealed the nondeterminism kept only
  * their hashes, so the arguments come from two further executions, which may happen to agree.
  */
-function firstDifference({ operations: some = [] }: SwarmRun, { operations: others = [] }: SwarmRun): string {
-  const [one, other] = [some, others].map((operations) => operations.map((operation) => JSON.stringify(operation)));
-  const longer = (one?.length ?? 0) < (other?.length ?? 0) ? other : one;
-  const place = longer?.findIndex((_, at) => one?.[at] !== other?.[at]) ?? -1;
-  if (place === -1) return ', but two more repetitions had the same';
-  const found = [one, other].map((lines) => lines?.[place] ?? 'none');
-  return `. Two more repetitions first differ in operation ${place}: ${found.join(' and ')}`;
+function firstDifference({ operations: a = [] }: SwarmRun, { operations: b = [] }: SwarmRun): string {
+  const linesAt = (index: number) => [a, b].map((operations) => JSON.stringify(operations[index]) ?? 'none');
+  const index = (a.length < b.length ? b : a).findIndex((_, i) => new Set(linesAt(i)).size > 1);
+  if (index === -1) return ', but two more reruns were identical';
+  return `. Two more reruns first differ at operation ${index}: ${linesAt(index).join(' and ')}`;
 }
 
 function failedRun(options: RunSpec, summary: string): SwarmRun {
-  const nothing = { anomalies: [], historySha256: '', virtualNs: 0, eventCount: 0, fairWindows: 0, reachedStates: [] };
-  return { options, valid: null, summary, ...nothing };
+  const empty = {
+    anomalies: [],
+    historySha256: '',
+    virtualNs: 0,
+    eventCount: 0,
+    livenessWindows: 0,
+    reachedStates: [],
+  };
+  return { options, valid: null, summary, ...empty };
 }

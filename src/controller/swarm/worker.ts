@@ -19,10 +19,10 @@ export interface SwarmRun {
   readonly valid: Validity | null;
   /** The code of the AbortedError that ended the run, if any. Such a run must not be repeated outside of the pool. */
   readonly abortCode?: string;
-  /** Set if the run ended with a UsageError, as when a simulation refuses what it would get wrong. */
-  readonly isRefused?: true;
+  /** Set if the run ended with a UsageError, for example because the program uses an API that the simulator does not support. */
+  readonly isUsageError?: true;
   readonly summary: string;
-  /** The limits of the verdict that other runs cannot make up for. */
+  /** Caveats on the verdict that hold regardless of other runs. */
   readonly warnings?: readonly string[];
   /** The kinds of faults that were injected, and whether one of each took effect. */
   readonly faultKinds?: Readonly<Record<string, boolean>>;
@@ -31,7 +31,7 @@ export interface SwarmRun {
   /** The hash of the run's history. Empty if the harness failed. */
   readonly historySha256: string;
   /** The number of faults that left a healthy majority for long enough that the checker required the system to make progress. */
-  readonly fairWindows: number;
+  readonly livenessWindows: number;
   readonly virtualNs: number;
   readonly eventCount: number;
   readonly reachedStates: readonly string[];
@@ -39,7 +39,7 @@ export interface SwarmRun {
 }
 
 /** Executes one run of a swarm. Rejects if it has no verdict. */
-export default async function runOfSwarm(
+export default async function executeSwarmTask(
   { options, withHistory = false }: SwarmTask,
   definitions: Definitions,
 ): Promise<SwarmRun> {
@@ -54,7 +54,7 @@ export default async function runOfSwarm(
     ...(withHistory ? { operations } : {}),
     warnings: [...(hasRestarts(results) ? [restartsWarning] : []), ...skippedFeatures(operations)],
     faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
-    fairWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),
+    livenessWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),
     anomalies: firstOfEachKind(results.anomalies),
   };
 }

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../base/multimap.ts';
 import { type Fields, isRecord, recordOf } from '../../base/value-checks.ts';
 import { isMissing, operationTypes } from '../fields.ts';
 
@@ -238,18 +239,16 @@ const candidates = new Map<string, readonly NativeField[]>();
 
 /** The native fields that an unknown name might refer to. Tries the full name first, then its last component. */
 function candidateFields(name: string): readonly NativeField[] {
-  const cached = candidates.get(name);
-  if (cached !== undefined) return cached;
-  const match = (text: string): NativeField[] => {
-    const plain = text.toLowerCase().replace(/[^a-z0-9]/g, '');
-    return (Object.keys(aliasPatterns) as NativeField[]).filter(
-      (native) => native === plain || aliasPatterns[native].test(plain),
-    );
-  };
-  const whole = match(name);
-  const found = whole.length > 0 ? whole : match(name.slice(name.lastIndexOf('.') + 1));
-  candidates.set(name, found);
-  return found;
+  return getOrCreate(candidates, name, () => {
+    const whole = matchFields(name);
+    return whole.length > 0 ? whole : matchFields(name.slice(name.lastIndexOf('.') + 1));
+  });
+}
+
+function matchFields(name: string): NativeField[] {
+  const plain = name.toLowerCase().replace(/[^a-z0-9]/g, '');
+  const natives = Object.keys(aliasPatterns) as NativeField[];
+  return natives.filter((native) => native === plain || aliasPatterns[native].test(plain));
 }
 
 /** The required fields that an operation is missing. */

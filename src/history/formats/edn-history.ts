@@ -1,6 +1,6 @@
 import { HistoryBuilder, type ParsedHistory } from '../history-builder.ts';
 import { EdnReader } from './edn.ts';
-import { EdnError, type EdnLocation } from './edn-values.ts';
+import { EdnError } from './edn-values.ts';
 
 /**
  * Parses a Jepsen history: a vector or list of operations, or a sequence of top-level operations. Each operation is a map or record whose field names
@@ -21,26 +21,20 @@ export class EdnHistoryParser {
 
   /** Parses the next chunk of text. Chunk boundaries may fall anywhere. */
   push(text: string): void {
-    try {
-      this.#reader.push(text);
-    } catch (thrown) {
-      throw this.#withLocation(thrown);
-    }
+    this.#withLocation(() => this.#reader.push(text));
   }
 
   /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last chunk. */
   end(): ParsedHistory {
-    let truncatedAt: EdnLocation | null;
-    try {
-      truncatedAt = this.#reader.end();
-    } catch (thrown) {
-      throw this.#withLocation(thrown);
-    }
-    return this.history.end(truncatedAt);
+    return this.history.end(this.#withLocation(() => this.#reader.end()));
   }
 
-  #withLocation(thrown: unknown): unknown {
-    return thrown instanceof EdnError ? this.history.parseError(thrown.message, thrown.location) : thrown;
+  #withLocation<T>(read: () => T): T {
+    try {
+      return read();
+    } catch (thrown) {
+      throw thrown instanceof EdnError ? this.history.parseError(thrown.message, thrown.location) : thrown;
+    }
   }
 }
 

@@ -39,7 +39,6 @@ function formatEdnOperation(operation: Operation, isKeyed: boolean): string {
   return `{${fields.join(', ')}}`;
 }
 
-/** Formats a value as EDN. */
 export function formatEdn(value: unknown): string {
   if (value === null || value === undefined) return 'nil';
   if (typeof value === 'string') return JSON.stringify(value);

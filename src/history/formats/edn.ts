@@ -11,7 +11,7 @@ import {
   taggedValue,
   unescapeString,
 } from './edn-values.ts';
-import { maxNestingDepth } from './json.ts';
+import { endOfString, maxNestingDepth } from './json.ts';
 
 /** Parses a string that contains exactly one form. Throws an EdnError on invalid input. */
 export function parseEdn(text: string): EdnValue {
@@ -190,11 +190,11 @@ export class EdnReader {
 
   #readString(location: EdnLocation, isPattern: boolean): boolean {
     const start = this.#offset + (isPattern ? 2 : 1);
-    const end = this.#stringEnd(start);
-    if (end > start + maxStringLength || (end < 0 && this.#text.length > start + maxStringLength)) {
+    const end = endOfString(this.#text, start);
+    if (end > start + maxStringLength) {
       throw new EdnError(`string exceeds ${maxStringLength} characters; its closing quote may be missing`, location);
     }
-    if (end < 0) return false;
+    if (end === this.#text.length) return false;
     for (
       let offset = this.#text.indexOf('\n', start);
       offset >= 0 && offset < end;
@@ -206,16 +206,6 @@ export class EdnReader {
     this.#offset = end + 1;
     this.#deliver(isPattern ? copyString(raw) : unescapeString(raw), location);
     return true;
-  }
-
-  /** The offset of the closing quote, or -1 if it is not in the buffered text. */
-  #stringEnd(start: number): number {
-    for (let offset = start; offset < this.#text.length; offset++) {
-      const code = this.#text.charCodeAt(offset);
-      if (code === quote) return offset;
-      if (code === backslash) offset++;
-    }
-    return -1;
   }
 
   #readCharacter(location: EdnLocation, isLast: boolean): boolean {
@@ -301,10 +291,10 @@ export class EdnReader {
     const frame = this.#stack.pop();
     if (frame === undefined) throw new EdnError(`unmatched ${character}`, location);
     if (!kindsByCloser[character]?.includes(frame.kind)) {
-      const mode = frame.kind === 'skip' || frame.kind === 'tag' ? 'a form' : `the end of the ${frame.kind}`;
+      const expected = frame.kind === 'skip' || frame.kind === 'tag' ? 'a form' : `the end of the ${frame.kind}`;
       const { line, column } = frame.location;
       throw new EdnError(
-        `expected ${mode} that begins at line ${line}, column ${column}, found ${character}`,
+        `expected ${expected} that begins at line ${line}, column ${column}, found ${character}`,
         location,
       );
     }
@@ -339,8 +329,6 @@ const newline = 0x0a;
 const space = 0x20;
 const comma = 0x2c;
 const byteOrderMark = 0xfeff;
-const backslash = 0x5c;
-const quote = 0x22;
 
 /** A lookup table by ASCII code: 1 if the character ends a token. Non-ASCII characters never end a token. */
 const terminators = new Uint8Array(128).fill(1, 0, space + 1);

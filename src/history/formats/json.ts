@@ -1,6 +1,9 @@
 /** The maximum nesting depth for arrays and objects. No real history reaches it, and serializing deeper values could overflow the stack. */
 export const maxNestingDepth = 1000;
 
+const quote = 0x22;
+const backslash = 0x5c;
+
 /** Thrown for valid JSON that is nested too deeply. */
 export class NestingDepthError extends Error {
   override readonly name = 'NestingDepthError';
@@ -55,7 +58,7 @@ function checkDepth(text: string): void {
   let depth = 0;
   for (let offset = 0; offset < text.length; offset++) {
     const character = text[offset];
-    if (character === '"') offset = endOfString(text, offset);
+    if (character === '"') offset = endOfString(text, offset + 1);
     else if (character === '[' || character === '{') {
       depth++;
       if (depth > maxNestingDepth) throw new NestingDepthError(offset + 1);
@@ -73,11 +76,12 @@ function hasMoreBracketsThan(text: string, count: number): boolean {
   return found > count;
 }
 
-/** The offset of the closing quote for the string that begins at `start`. */
-function endOfString(text: string, start: number): number {
-  for (let offset = start + 1; offset < text.length; offset++) {
-    if (text[offset] === '"') return offset;
-    if (text[offset] === '\\') offset++;
+/** The offset of the closing quote of a string whose contents begin at `start`, or the length of the text if there is none. */
+export function endOfString(text: string, start: number): number {
+  for (let offset = start; offset < text.length; offset++) {
+    const code = text.charCodeAt(offset);
+    if (code === quote) return offset;
+    if (code === backslash) offset++;
   }
   return text.length;
 }
@@ -103,8 +107,7 @@ const stringOrBigintPattern = /"(?:[^"\\]|\\.)*"|(?<![\d.eE+-])(-?\d{16,})(?![\d
 
 function reviveBigint(value: unknown, mark: string): unknown {
   if (typeof value !== 'string' || !value.startsWith(mark)) return value;
-  const digits = value.slice(mark.length);
-  return BigInt(digits);
+  return BigInt(value.slice(mark.length));
 }
 
 /** Formats a value as JSON, including bigints. */

@@ -1,3 +1,4 @@
+import { recordOf } from '../../base/value-checks.ts';
 import type { OperationError } from '../operation.ts';
 import { bigintReplacer } from './json.ts';
 
@@ -17,8 +18,7 @@ export function normalizeError(error: unknown): OperationError {
 }
 
 export function isError(error: unknown): error is OperationError {
-  if (typeof error !== 'object' || error === null) return false;
-  const { code, message } = error as Readonly<Record<string, unknown>>;
+  const { code, message } = recordOf(error);
   return typeof code === 'string' && typeof message === 'string';
 }
 

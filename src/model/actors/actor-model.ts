@@ -180,7 +180,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   #sentBy(state: SystemState, action: ActorAction): readonly number[] {
     if (action.kind === 'drop') return [];
     if (action.kind === 'deliver') {
-      const { to } = this.#transitions.envelope(action.envelope);
+      const { to } = this.envelope(action.envelope);
       return this.#transitions.deliver(this.#nodeOf(state, to), action.envelope)?.sent ?? [];
     }
     const { kind, node, index } = action;

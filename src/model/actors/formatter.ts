@@ -28,11 +28,10 @@ export class SystemFormatter<Local, Message, Input, History> {
         return `dropped from ${this.#name(from)} to ${this.#name(to)}: ${this.#system.formatter.message(message)}`;
       }
       case 'timeout':
+      case 'choice':
         return `${this.#name(action.node)}: ${this.#describeEvent(action)}`;
       case 'input':
         return `${this.#name(action.node)} receives a request: ${this.#describeEvent(action)}`;
-      case 'choice':
-        return `${this.#name(action.node)}: ${action.description}`;
       case 'crash':
         return `${this.#name(action.node)} crashes${action.description === '' ? '' : `, ${action.description}`}`;
       case 'recover':

@@ -23,7 +23,8 @@ export class Permutations<Local, Message, Input, History> {
   readonly #permutations: readonly (readonly number[])[];
   readonly #inputMappings: readonly (readonly number[])[];
   readonly #inputs = new Map<number, readonly number[]>();
-  #hashes: Int32Array;
+  /** The hashes of all parts under all permutations. `hashesOf` may reallocate this array, so read it again after each call. */
+  hashes: Int32Array;
   #isHashed = new Uint8Array(initialCapacity);
   readonly #hash = newFingerprint();
 
@@ -36,7 +37,7 @@ export class Permutations<Local, Message, Input, History> {
     this.#symmetry = symmetry;
     this.#permutations = permutationsOf(system.names.map((_, id) => id));
     this.#inputMappings = this.#permutations.map((permutation) => permuteInputs(system, symmetry, permutation));
-    this.#hashes = new Int32Array(2 * this.count * initialCapacity);
+    this.hashes = new Int32Array(2 * this.count * initialCapacity);
   }
 
   /** The number of permutations. Permutation 0 is the identity. */
@@ -68,26 +69,21 @@ export class Permutations<Local, Message, Input, History> {
     return offset;
   }
 
-  /** The hashes of all parts under all permutations. `hashesOf` may reallocate this array, so read it again after each call. */
-  get hashes(): Int32Array {
-    return this.#hashes;
-  }
-
   #hashAllPermutations(part: number, offset: number): void {
     while (part >= this.#isHashed.length) this.#grow();
     for (const [index, permutation] of this.#permutations.entries()) {
       hashPlain(this.#permute(this.#store.value(part), permutation), this.#hash);
-      this.#hashes.set(this.#hash, offset + 2 * index);
+      this.hashes.set(this.#hash, offset + 2 * index);
     }
     this.#isHashed[part] = 1;
   }
 
   #grow(): void {
-    const hashes = new Int32Array(2 * this.#hashes.length);
+    const hashes = new Int32Array(2 * this.hashes.length);
     const isHashed = new Uint8Array(2 * this.#isHashed.length);
-    hashes.set(this.#hashes);
+    hashes.set(this.hashes);
     isHashed.set(this.#isHashed);
-    this.#hashes = hashes;
+    this.hashes = hashes;
     this.#isHashed = isHashed;
   }
 

@@ -76,7 +76,7 @@ export class ActorTransitions<Local, Message, Input, History> {
     const cached = this.#cache.get(node, envelope);
     return cached === 0
       ? this.#cacheOutcome(node, envelope, this.#receive(node, envelope))
-      : this.#cachedOutcome(cached);
+      : (this.#outcomes[cached] as ActorOutcome | null);
   }
 
   /** The effect of a non-message event. `index` is the index of the timer, input, choice or crash. */
@@ -86,7 +86,7 @@ export class ActorTransitions<Local, Message, Input, History> {
     const cached = this.#cache.get(node, event);
     return cached === 0
       ? this.#cacheOutcome(node, event, this.#runEvent(node, kind, index))
-      : this.#cachedOutcome(cached);
+      : (this.#outcomes[cached] as ActorOutcome | null);
   }
 
   enabledEvents(node: number): EnabledEvents {
@@ -169,8 +169,8 @@ export class ActorTransitions<Local, Message, Input, History> {
         assert(actor.choose !== undefined, 'an actor with choices has `choose`');
         return this.#outcome(view, actor.choose(id, local, index));
       case 'crash': {
-        const crashStates = actor.crash?.(id, local)[index]?.state ?? local;
-        return this.#outcome({ id, up: false, timers: [] }, { local: crashStates, commands: [] });
+        const crashed = actor.crash?.(id, local)[index]?.state ?? local;
+        return this.#outcome({ id, up: false, timers: [] }, { local: crashed, commands: [] });
       }
       case 'recover':
         return this.#outcome({ id, up: true, timers: [] }, actor.recover?.(id, local) ?? actor.start(id));
@@ -219,10 +219,6 @@ export class ActorTransitions<Local, Message, Input, History> {
       }
       return isSet;
     });
-  }
-
-  #cachedOutcome(cached: number): ActorOutcome | null {
-    return this.#outcomes[cached] as ActorOutcome | null;
   }
 
   #cacheOutcome(node: number, event: number, outcome: ActorOutcome | null): ActorOutcome | null {

@@ -13,7 +13,7 @@ export function toDisplayState<State, Action>(model: Model<State, Action>, state
 
 /** Describes the differences between two states as text for screen readers. */
 export function describeChanges(before: DisplayState, after: DisplayState, lifelines: readonly string[]): string[] {
-  if (before.kind === 'lines' || after.kind === 'lines') return changedLines(before, after);
+  if (before.kind === 'lines' || after.kind === 'lines') return newLines(linesOf(before), linesOf(after));
   const changes = after.nodes.flatMap((node, index) => {
     const previous = before.nodes[index];
     return previous === undefined ? [] : cardChanges(previous, node).map((change) => `${node.name}: ${change}`);
@@ -59,10 +59,6 @@ function logChanges(before: readonly LogBox[], after: readonly LogBox[]): string
 
 export function isSameEntry(box: LogBox, other: LogBox | undefined): boolean {
   return other !== undefined && box.term === other.term && box.label === other.label;
-}
-
-function changedLines(before: DisplayState, after: DisplayState): string[] {
-  return newLines(linesOf(before), linesOf(after));
 }
 
 function linesOf(state: DisplayState): readonly string[] {

@@ -45,21 +45,21 @@ export function explorerPage(): string {
 <div id="messages"></div>
 <ul id="notes" class="note"></ul>
 </section>
-<section id="drawn" aria-labelledby="drawn-title" hidden>
-<h2 id="drawn-title">Sequence diagram</h2>
-<div id="diagram" class="scroll" tabindex="0" role="group" aria-labelledby="drawn-title"></div>
+<section id="diagram-panel" aria-labelledby="diagram-panel-title" hidden>
+<h2 id="diagram-panel-title">Sequence diagram</h2>
+<div id="diagram" class="scroll" tabindex="0" role="group" aria-labelledby="diagram-panel-title"></div>
 </section>
 </div>
 <div class="column">
-<section id="promises" aria-labelledby="promises-title">
-<h2 id="promises-title">Properties</h2>
+<section id="property-panel" aria-labelledby="property-panel-title">
+<h2 id="property-panel-title">Properties</h2>
 <div id="properties"></div>
 <h3>Background search</h3>
-<p id="search-words" role="status"></p>
+<p id="search-status" role="status"></p>
 <dl id="search"></dl>
 </section>
-<section id="way" aria-labelledby="way-title">
-<h2 id="way-title">Path so far</h2>
+<section id="path-panel" aria-labelledby="path-panel-title">
+<h2 id="path-panel-title">Path so far</h2>
 <ol id="path" start="0"></ol>
 </section>
 </div>

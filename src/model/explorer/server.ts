@@ -8,7 +8,7 @@ import {
   serveOnLoopback,
 } from '../../base/real/loopback-server.ts';
 import type { Model } from '../model.ts';
-import type { ModelResponse, SearchResponse, StateResponse } from './api.ts';
+import type { ModelResponse, SearchResponse } from './api.ts';
 import { BackgroundSearch, describeProperty, describeStatus, type SearchBounds } from './background-search.ts';
 import { contentPolicy, explorerPage } from './page.ts';
 import { getStateResponse } from './responses.ts';
@@ -29,12 +29,15 @@ export async function serveExplorer<State, Action>(
   { port, bounds, command }: ExplorerOptions,
 ): Promise<LoopbackServer> {
   const search = new BackgroundSearch(model, bounds, realClock());
-  const routes: Routes = {
-    state: (fingerprints) => getStateResponse(model, fingerprints),
-    model: () => ({ name: model.name, command, lifelines: model.lifelines ?? [] }),
-    search: () => getSearchResponse(model, search, bounds),
+  const route = (path: string): LoopbackResponse => {
+    if (path === '/api/model')
+      return jsonResponse({ name: model.name, command, lifelines: model.lifelines ?? [] } satisfies ModelResponse);
+    if (path === '/api/search') return jsonResponse(getSearchResponse(model, search, bounds));
+    const match = /^\/api\/state(?:\/(.*))?$/s.exec(path);
+    if (match !== null) return jsonResponse(getStateResponse(model, match[1] ? match[1].split('/') : []));
+    return jsonErrorResponse(404, 'not-found', 'not found; the routes are /, /api/model, /api/search and /api/state/…');
   };
-  const { url, close } = await serveOnLoopback(port, (target) => handleRequest(target, routes));
+  const { url, close } = await serveOnLoopback(port, (target) => handleRequest(target, route));
   search.start();
   return {
     url,
@@ -45,33 +48,18 @@ export async function serveExplorer<State, Action>(
   };
 }
 
-interface Routes {
-  state(fingerprints: readonly string[]): StateResponse;
-  model(): ModelResponse;
-  search(): SearchResponse;
-}
-
-function handleRequest(target: string, routes: Routes): LoopbackResponse {
+function handleRequest(target: string, route: (path: string) => LoopbackResponse): LoopbackResponse {
   const path = target.split('?')[0] ?? '';
   if (path === '/') {
     return { status: 200, type: 'text/html; charset=utf-8', body: explorerPage(), policy: contentPolicy() };
   }
   try {
-    return routeRequest(path, routes);
+    return route(path);
   } catch (thrown) {
     if (thrown instanceof ChaosError) return jsonErrorResponse(400, thrown.code, thrown.message);
     // The model's code threw while this request was being handled. Fail only this request, because the model may still work in other states.
     return jsonErrorResponse(500, 'model-failed', asChaosError(thrown, 'the model failed').message);
   }
-}
-
-function routeRequest(path: string, routes: Routes): LoopbackResponse {
-  if (path === '/api/model') return jsonResponse(routes.model());
-  if (path === '/api/search') return jsonResponse(routes.search());
-  const [, fingerprints] = /^\/api\/state(?:\/(.*))?$/s.exec(path) ?? [null, null];
-  if (fingerprints === null)
-    return jsonErrorResponse(404, 'not-found', 'not found; the routes are /, /api/model, /api/search and /api/state/…');
-  return jsonResponse(routes.state(fingerprints === undefined || fingerprints === '' ? [] : fingerprints.split('/')));
 }
 
 function getSearchResponse<State, Action>(

@@ -1,5 +1,6 @@
 import { LevelSearch } from '../breadth-first.ts';
-import type { Discovery, SearchCounts } from '../expander.ts';
+import type { Discovery } from '../expander.ts';
+import { mergeCounts } from '../expander.ts';
 import type { Model } from '../model.ts';
 import {
   collectFindings,
@@ -220,15 +221,9 @@ class ParallelSearch<State, Action> {
   }
 
   #progress(): SearchProgress {
-    const { states, unique, depth, outOfBounds } = this.#startedThreads?.counts ?? zeroCounts;
     const local = this.#local.progress;
-    return {
-      states: states + local.states,
-      unique: unique + local.unique,
-      depth: Math.max(depth, local.depth),
-      outOfBounds: outOfBounds + local.outOfBounds,
-      bytes: this.#queue.reduce((sum, { block }) => sum + block.byteLength, local.bytes),
-    };
+    const counts = mergeCounts(this.#startedThreads === null ? [local] : [local, this.#startedThreads.counts]);
+    return { ...counts, bytes: this.#queue.reduce((sum, { block }) => sum + block.byteLength, local.bytes) };
   }
 
   #result(completeDepth: number): SearchResult<State, Action> {
@@ -250,7 +245,6 @@ const walksPerTask = 64;
  */
 const statesBeforeThreads = 100_000;
 const statesPerCheck = 16_384;
-const zeroCounts: SearchCounts = { states: 0, unique: 0, depth: 0, outOfBounds: 0 };
 
 function toWorkItem(block: SharedArrayBuffer): WorkItem {
   return { block, from: null };

@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads';
 import { asChaosError } from '../../base/errors.ts';
 import { builtModule } from '../../base/real/built-module.ts';
-import { type Discovery, recordDiscovery, type SearchCounts } from '../expander.ts';
+import { type Discovery, mergeCounts, recordDiscovery, type SearchCounts } from '../expander.ts';
 import type { WalkPaths } from '../simulation.ts';
 import type { Reply, Task, ThreadData } from './messages.ts';
 
@@ -41,18 +41,11 @@ export class ThreadPool {
 
   /** The counts aggregated across all threads. */
   get counts(): SearchCounts {
-    const sum: SearchCounts = { states: 0, unique: 0, depth: 0, outOfBounds: 0 };
-    for (const { counts } of this.#threads) {
-      sum.states += counts.states;
-      sum.unique += counts.unique;
-      sum.outOfBounds += counts.outOfBounds;
-      sum.depth = Math.max(sum.depth, counts.depth);
-    }
-    return sum;
+    return mergeCounts(this.#threads.map(({ counts }) => counts));
   }
 
   async terminate(): Promise<void> {
-    await Promise.all(this.#threads.map((thread) => thread.terminate()));
+    await Promise.all(this.#threads.map(({ worker }) => worker.terminate()));
   }
 
   async #request(thread: Thread, task: Task): Promise<Reply> {
@@ -68,31 +61,27 @@ export class ThreadPool {
 }
 
 class Thread {
-  counts: SearchCounts = { states: 0, unique: 0, depth: 0, outOfBounds: 0 };
-  readonly #worker: Worker;
+  counts = mergeCounts([]);
+  readonly worker: Worker;
   #pendingReply: { resolve(reply: Reply): void; reject(error: Error): void } | null = null;
   #error: Error | null = null;
 
   constructor(data: ThreadData) {
-    this.#worker = new Worker(new URL(builtModule(new URL(threadModule, import.meta.url).href)), { workerData: data });
-    this.#worker.on('message', (reply: Reply) => {
+    this.worker = new Worker(new URL(builtModule(new URL(threadModule, import.meta.url).href)), { workerData: data });
+    this.worker.on('message', (reply: Reply) => {
       this.counts = reply.counts;
       this.#pendingReply?.resolve(reply);
     });
-    this.#worker.on('error', (error) => this.#fail(asChaosError(error, 'model checker worker thread')));
-    this.#worker.on('exit', () => this.#fail(new Error('a model checker worker thread exited unexpectedly')));
+    this.worker.on('error', (error) => this.#fail(asChaosError(error, 'model checker worker thread')));
+    this.worker.on('exit', () => this.#fail(new Error('a model checker worker thread exited unexpectedly')));
   }
 
   request(task: Task): Promise<Reply> {
     return new Promise((resolve, reject) => {
       if (this.#error !== null) reject(this.#error);
       this.#pendingReply = { resolve, reject };
-      this.#worker.postMessage(task);
+      this.worker.postMessage(task);
     });
-  }
-
-  async terminate(): Promise<void> {
-    await this.#worker.terminate();
   }
 
   #fail(error: Error): void {

@@ -12,7 +12,7 @@ export interface ExpectedDeliveries {
   readonly log: PlainLog;
   /** The messages, identified by number, in the order in which every node must deliver them to its application. */
   readonly messages: readonly number[];
-  /** `upTo[i]` is the number of messages delivered up to and including log index `i`, starting at index 0. */
+  /** `positionByIndex[i]` is the number of messages delivered up to and including log index `i`, starting at index 0. */
   readonly positionByIndex: readonly number[];
 }
 

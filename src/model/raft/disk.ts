@@ -48,8 +48,9 @@ export function storeSnapshot(disk: DiskContent, { snapshot, data }: StoredSnaps
 /** Returns the disk contents as a node reads them at startup. See `RecoveredState` in raft/storage/storage.ts. */
 export function recoverDisk(disk: DiskContent): DiskContent {
   const newest = disk.snapshots.at(-1)?.snapshot;
-  if (newest === undefined || startsAt(disk, newest)) return disk;
+  if (newest === undefined) return disk;
   const { index, term } = newest;
+  if (disk.logStart.index === index && disk.logStart.term === term) return disk;
   return { ...disk, logStart: { index, term }, entries: [] };
 }
 
@@ -71,10 +72,6 @@ function compact(disk: DiskContent): DiskContent {
   const i = index - disk.logStart.index;
   if (disk.entries[i - 1]?.term !== term) return disk;
   return { ...disk, logStart: { index, term }, entries: disk.entries.slice(i) };
-}
-
-function startsAt({ logStart }: DiskContent, { index, term }: LogStart): boolean {
-  return logStart.index === index && logStart.term === term;
 }
 
 /**

@@ -4,9 +4,7 @@ import { messageNumberOf } from './deliveries.ts';
 
 /** Returns a human-readable description of a message. */
 export function formatMessage(message: Message): string {
-  return `${message.kind} (term ${message.term}${detailsOf(message)
-    .map((detail) => `, ${detail}`)
-    .join('')})`;
+  return `${message.kind} (${[`term ${message.term}`, ...detailsOf(message)].join(', ')})`;
 }
 
 function detailsOf(message: Message): string[] {

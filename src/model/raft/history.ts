@@ -17,7 +17,7 @@ export type Observation =
   | { readonly type: 'rewrote-log'; readonly term: number }
   | { readonly type: 'commits'; readonly from: number; readonly entries: readonly Entry[]; readonly term: number }
   | { readonly type: 'read-started'; readonly requestId: number }
-  /** A client learns that its request succeeded. See `Answer`. */
+  /** A client learns that its request succeeded. */
   | { readonly type: 'answered'; readonly requestId: number; readonly index: number; readonly position: number }
   /** A client learns that its request definitely had no effect. */
   | { readonly type: 'refused'; readonly requestId: number };
@@ -169,39 +169,29 @@ function recordResponse(
 ) {
   const purpose = purposeOf(requestId);
   const maxReportedPosition = scope.reads > 0 ? Math.max(history.maxReportedPosition, position) : 0;
+  const next = { ...history, maxReportedPosition };
+  const completed = [...history.completed, requestId].sort((a, b) => a - b);
   const { messages } = expectedDeliveries(history.committed);
+  const isInLog = index <= history.committed.length;
   switch (purpose.kind) {
     case 'message': {
-      const isCommitted = index <= history.committed.length && messages[position - 1] === purpose.number;
-      return isCommitted
-        ? { ...history, maxReportedPosition }
-        : withViolation({ ...history, maxReportedPosition }, 'Acknowledged Is Committed');
-    }
-    case 'change': {
-      const next = {
-        ...history,
-        maxReportedPosition,
-        completed: [...history.completed, requestId].sort((a, b) => a - b),
-      };
-      const activeMembers = configurationAt(history.committed, index, initialMembers(scope));
-      const isCommitted =
-        index <= history.committed.length && sameConfiguration(activeMembers, scope.changes[purpose.index] ?? []);
+      const isCommitted = isInLog && messages[position - 1] === purpose.number;
       return isCommitted ? next : withViolation(next, 'Acknowledged Is Committed');
     }
+    case 'change': {
+      const activeMembers = configurationAt(history.committed, index, initialMembers(scope));
+      const isCommitted = isInLog && sameConfiguration(activeMembers, scope.changes[purpose.index] ?? []);
+      return { ...(isCommitted ? next : withViolation(next, 'Acknowledged Is Committed')), completed };
+    }
     case 'transfer':
-      return { ...history, maxReportedPosition, completed: [...history.completed, requestId].sort((a, b) => a - b) };
+      return { ...next, completed };
     case 'read': {
       const read = history.reads.find((pending) => pending.requestId === requestId);
-      const next = {
-        ...history,
-        maxReportedPosition,
-        reads: history.reads.filter((pending) => pending !== read),
-        servedReads: history.servedReads + 1,
-      };
+      const reads = history.reads.filter((pending) => pending !== read);
+      const served = { ...next, reads, servedReads: history.servedReads + 1 };
       // A read must see every message that any client knew about when the read began, and it must see only committed messages.
       const isFresh = read !== undefined && checkReadFreshness('', position, read.maxReportedPosition) === null;
-      const isValid = isFresh && position <= messages.length;
-      return isValid ? next : withViolation(next, 'Linearizable Reads');
+      return isFresh && position <= messages.length ? served : withViolation(served, 'Linearizable Reads');
     }
     default:
       return unreachable(purpose);

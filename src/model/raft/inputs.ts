@@ -1,4 +1,4 @@
-import type { Configuration, Request } from '../../raft/protocol/messages.ts';
+import type { Configuration, Request, SessionStamp } from '../../raft/protocol/messages.ts';
 import type { ActorSystem } from '../actors/actor.ts';
 import { type RaftScope, sessionId } from './scope.ts';
 
@@ -41,16 +41,12 @@ export function inputsOf(scope: RaftScope): Inputs {
   for (let index = 0; index < retries; index++)
     add([sessionBroadcast(index, firstRequestId.stamped), sessionBroadcast(index, firstRequestId.retry)]);
   add(times(snapshots, () => ({ kind: 'snapshot' })));
-  add(changes.map((members, index) => change(firstRequestId.change + index, members)));
+  add(changes.map((members, index) => change(changeRequestId(index), members)));
   return inputs;
 }
 
-function broadcast(number: number): RaftInput {
-  return {
-    kind: 'request',
-    requestId: number,
-    request: { type: 'broadcast', payload: payloadOf(number), stamp: null },
-  };
+function broadcast(requestId: number, number = requestId, stamp: SessionStamp | null = null): RaftInput {
+  return { kind: 'request', requestId, request: { type: 'broadcast', payload: Uint8Array.of(number), stamp } };
 }
 
 /**
@@ -59,16 +55,11 @@ function broadcast(number: number): RaftInput {
  */
 function sessionBroadcast(index: number, first: number): RaftInput {
   const stamp = { session: sessionId, sequence: index + 1, acknowledged: 0 };
-  const request: Request = { type: 'broadcast', payload: payloadOf(firstRequestId.stamped + index), stamp };
-  return { kind: 'request', requestId: first + index, request };
+  return broadcast(first + index, firstRequestId.stamped + index, stamp);
 }
 
 function change(requestId: number, members: Configuration): RaftInput {
   return { kind: 'request', requestId, request: { type: 'change-membership', members } };
-}
-
-function payloadOf(number: number): Uint8Array {
-  return Uint8Array.of(number);
 }
 
 function times<T>(count: number, create: (index: number) => T): T[] {

@@ -96,21 +96,17 @@ function coverageProperties(scope: RaftScope): RaftProperty[] {
     ...(reads > 0 ? [sometimes('Read Served', (_, { servedReads }) => servedReads > 0)] : []),
     ...(retries > 0 ? [sometimes('Retry Committed', (_, { committed }) => hasRetry(committed))] : []),
     ...(hasSnapshots(scope) && nodes > 1 ? [sometimes('Snapshot Installed', ({ local }) => local.installed)] : []),
-    ...(changes.length > 0
-      ? [sometimes('Membership Changed', (_, { completed }) => completed.some((id) => purposeOf(id).kind === 'change'))]
-      : []),
-    ...(transfers > 0
-      ? [
-          sometimes('Leadership Transferred', (_, { completed }) =>
-            completed.some((id) => purposeOf(id).kind === 'transfer'),
-          ),
-        ]
-      : []),
+    ...(changes.length > 0 ? [sometimes('Membership Changed', hasCompleted('change'))] : []),
+    ...(transfers > 0 ? [sometimes('Leadership Transferred', hasCompleted('transfer'))] : []),
   ];
 }
 
-function hasSnapshots({ snapshots, initialCluster: beginning }: RaftScope): boolean {
-  return snapshots > 0 || (beginning !== null && beginning.committed.length > 0);
+function hasCompleted(kind: 'change' | 'transfer') {
+  return (_: unknown, { completed }: RaftHistory) => completed.some((id) => purposeOf(id).kind === kind);
+}
+
+function hasSnapshots({ snapshots, initialCluster }: RaftScope): boolean {
+  return snapshots > 0 || (initialCluster !== null && initialCluster.committed.length > 0);
 }
 
 function always(name: string, holds: (system: View) => boolean): RaftProperty {

@@ -4,6 +4,7 @@ import type { Configuration, Entry } from '../../raft/protocol/messages.ts';
 import type { recover } from '../../raft/protocol/step.ts';
 import type { NetworkKind } from '../actors/actor.ts';
 import type { DiskContent } from './disk.ts';
+import { emptyDisk } from './disk.ts';
 
 /** The bounds of the model. Smaller bounds make an exhaustive search faster. */
 export interface RaftScope {
@@ -128,10 +129,8 @@ export function initialMembers({ members }: RaftScope): Configuration {
  */
 export function initialClusterOf(scope: RaftScope): InitialCluster | null {
   if (scope.initialCluster !== null || scope.retries === 0) return scope.initialCluster;
-  const log = { logStart: { index: 0, term: 0 }, entries: openedSession, snapshots: [] };
-  const emptyDisk = { ...log, term: 0, votedFor: null, entries: [] };
   const disks = nodeNames(scope.nodes).map((_, index) =>
-    index < scope.members ? { ...log, term: 1, votedFor: 'n1' } : emptyDisk,
+    index < scope.members ? { ...emptyDisk, term: 1, votedFor: 'n1', entries: openedSession } : emptyDisk,
   );
   return { disks, committed: [] };
 }

@@ -13,13 +13,8 @@ export interface RaftParameters {
 
 /** The factory that threads call to create the model. See `ModelSource`. */
 export function createRaftModel({ scope, bug }: RaftParameters, memory?: unknown): RaftModel {
-  const planted =
-    bug === null
-      ? step
-      : present(
-          protocolBugs.find(({ name }) => name === bug),
-          bug,
-        ).plant(step);
+  const plantedBug = protocolBugs.find(({ name }) => name === bug);
+  const planted = bug === null ? step : present(plantedBug, bug).plant(step);
   return raftModel(scope, { step: planted, recover }, memory as ComponentMemory | undefined);
 }
 

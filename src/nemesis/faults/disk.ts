@@ -2,11 +2,11 @@ import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import type { DiskCounters, DiskFault } from '../../base/ports/conditions.ts';
 import type { Cluster, DiskFaults } from '../../cluster/cluster.ts';
-import { choiceNamed, choicesIn, Rotation } from '../choices.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
-import { drawTarget, leavesQuorum, NodeTargets, nodesOf, targetOption } from '../targets.ts';
+import { allowedChoices, parseChoice, ShuffledCycle } from '../options.ts';
+import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 
-const troubles = ['slow', 'full', 'eio', 'flip'] as const;
+const faultTypes = ['slow', 'full', 'eio', 'bitflip'] as const;
 
 /** The nemesis that makes disks slow, full or faulty, or flips a bit in previously written data. */
 export const disk: NemesisKind = {
@@ -14,51 +14,47 @@ export const disk: NemesisKind = {
   summary: 'makes the disks of some nodes slow, full or faulty, or flips a bit in their logs while they are down',
   options: {
     ...targetOption,
-    fault: `one of ${troubles.join(', ')} (each in turn, in random order)`,
-    delay: 'mean of what a slow disk adds to each sync, exponentially distributed (200ms)',
+    fault: `one of ${faultTypes.join(', ')} (default: all, in random order)`,
+    delay: 'mean latency that a slow disk adds to each sync, exponentially distributed (200ms)',
   },
   create: (options, context) => {
     const { random } = context;
-    const rotation = new Rotation(choicesIn(options, 'fault', troubles), random);
+    const cycle = new ShuffledCycle(allowedChoices(options, 'fault', faultTypes), random);
     const targets = new NodeTargets(options, 'disk', context);
     const delayMs = parseDurationMs(options.get('delay') ?? '200ms', 'nemesis option delay');
     return async (cluster, first) => {
-      const fault = rotation.next();
+      const fault = cycle.next();
       const chosen = await targets.choose(cluster, first);
-      const flips = chosen.nodes.map(() => ({ share: random.fraction(), bit: random.integer(0, 7) }));
-      return { fault, ...chosen, delayMs, ...(fault === 'flip' ? { flips } : {}) };
+      const flips = chosen.nodes.map(() => ({ fraction: random.fraction(), bit: random.integer(0, 7) }));
+      return { fault, ...chosen, delayMs, ...(fault === 'bitflip' ? { flips } : {}) };
     };
   },
-  hurtsDisks: true,
+  needsDiskFaults: true,
   isInjectable: ({ disks }) => disks !== null,
-  aim: (target, cluster) => {
-    const fault = choiceNamed(target['fault'], troubles, 'fault');
-    const nodes = nodesOf(target, cluster);
-    if (fault !== 'flip') return impaired(fault, nodes, Number(target['delayMs']), cluster);
-    const listed = Array.isArray(target['flips']) ? (target['flips'] as Partial<Flip>[]) : [];
-    return flipped(
-      nodes,
-      listed.map(({ share = 0, bit = 0 }) => ({ share, bit })),
-      cluster,
-    );
+  createFault: (target, cluster) => {
+    const fault = parseChoice(target['fault'], faultTypes, 'fault');
+    const nodes = targetedNodes(target, cluster);
+    if (fault !== 'bitflip') return createImpairment(fault, nodes, Number(target['delayMs']), cluster);
+    const recorded = Array.isArray(target['flips']) ? (target['flips'] as Partial<BitFlip>[]) : [];
+    return createBitFlips(nodes, recorded, cluster);
   },
-  draw: (random) => ({
-    ...drawTarget(random),
-    ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(troubles) }),
+  randomOptions: (random) => ({
+    ...randomTargetOption(random),
+    ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(faultTypes) }),
     delay: `${random.pick([20, 200, 1000])}ms`,
   }),
 };
 
-/** The position of a bit in a node's log. `share` is the relative offset, from 0 (start) to 1 (end), and `bit` is the bit's index within its byte. */
-interface Flip {
-  readonly share: number;
+/** The position of a bit in a node's log. `fraction` is the relative offset, from 0 (start) to 1 (end), and `bit` is the bit's index within its byte. */
+interface BitFlip {
+  readonly fraction: number;
   readonly bit: number;
 }
 
-type Impairment = Exclude<(typeof troubles)[number], 'flip'>;
+type Impairment = Exclude<(typeof faultTypes)[number], 'bitflip'>;
 
 /** Returns the disk settings that produce the given fault. `delayMs` is the mean sync delay on a slow disk, in milliseconds. */
-function impairmentOf(fault: Impairment, delayMs: number): DiskFault {
+function toDiskFault(fault: Impairment, delayMs: number): DiskFault {
   switch (fault) {
     case 'slow': {
       const meanNs = Math.round(delayMs * 1e6);
@@ -76,8 +72,8 @@ function impairmentOf(fault: Impairment, delayMs: number): DiskFault {
  * Creates a fault that makes some nodes' disks slow, full or faulty. Exiting on a disk error is correct behavior, and a node that does so is
  * restarted when the fault ends.
  */
-function impaired(fault: Impairment, nodes: readonly string[], delayMs: number, cluster: Cluster): Fault {
-  const disks = present(cluster.disks, 'only what can be injected is aimed');
+function createImpairment(fault: Impairment, nodes: readonly string[], delayMs: number, cluster: Cluster): Fault {
+  const disks = present(cluster.disks, 'the backend supports this fault');
   const before = new Map<string, DiskCounters>();
   return {
     description: `${fault} on ${nodes.join(' ')}`,
@@ -85,14 +81,14 @@ function impaired(fault: Impairment, nodes: readonly string[], delayMs: number, 
     hit: nodes,
     inject: async (name) => {
       for (const node of nodes) before.set(node, await disks.counters(node));
-      for (const [place, node] of nodes.entries()) {
-        await disks.impair(`${name} ${place}`, node, impairmentOf(fault, delayMs));
+      for (const [index, node] of nodes.entries()) {
+        await disks.impair(`${name} ${index}`, node, toDiskFault(fault, delayMs));
       }
       return { evidence: [], effective: false, observed: {} };
     },
     heal: async (name) => {
-      const evidence = await effectOn(cluster, disks, fault, before);
-      for (const place of nodes.keys()) await disks.heal(`${name} ${place}`);
+      const evidence = await collectEvidence(cluster, disks, fault, before);
+      for (const index of nodes.keys()) await disks.heal(`${name} ${index}`);
       for (const node of nodes) await cluster.restart(node);
       return evidence;
     },
@@ -103,103 +99,113 @@ function impaired(fault: Impairment, nodes: readonly string[], delayMs: number, 
  * Collects evidence that the fault affected the nodes. A full or faulty disk counts as effective if a node's last output mentions the error. A slow
  * disk counts as effective if syncs took more than 1.5 times as long as before.
  */
-async function effectOn(
+async function collectEvidence(
   cluster: Cluster,
   disks: DiskFaults,
   fault: Impairment,
   before: ReadonlyMap<string, DiskCounters>,
 ): Promise<Evidence> {
-  const seen = await Promise.all(
-    [...before].map(async ([node, then]) => {
+  const results = await Promise.all(
+    [...before].map(async ([node, baseline]) => {
       const now = await disks.counters(node);
       const { detail } = await cluster.observe(node);
-      const words = await cluster.lastOutput(node, fault === 'slow' ? undefined : errorWords[fault]);
-      const { isVisible, sentence } = fault === 'slow' ? slowness(then, now) : refusal(fault, then, now, words);
+      const output = await cluster.lastOutput(node, fault === 'slow' ? undefined : errorPatterns[fault]);
+      const { isVisible, sentence } =
+        fault === 'slow' ? slowdownEffect(baseline, now) : errorEffect(fault, baseline, now, output);
       return {
         isVisible,
-        sentence: `${node}: its disk ${sentence}; process ${detail}, last words: ${words.slice(-200)}`,
+        sentence: `${node}: disk ${sentence}; process ${detail}, last output: ${output.slice(-200)}`,
       };
     }),
   );
   return {
-    evidence: seen.map(({ sentence }) => sentence),
-    effective: seen.some(({ isVisible }) => isVisible),
-    observed: { felt: seen.map(({ isVisible }) => isVisible) },
+    evidence: results.map(({ sentence }) => sentence),
+    effective: results.some(({ isVisible }) => isVisible),
+    observed: { affected: results.map(({ isVisible }) => isVisible) },
   };
 }
 
-const errorWords = { full: /ENOSPC|no space left/i, eio: /\bEIO\b|input\/output error|i\/o error/i };
+const errorPatterns = { full: /ENOSPC|no space left/i, eio: /\bEIO\b|input\/output error|i\/o error/i };
 
 interface DiskEffect {
   readonly isVisible: boolean;
   readonly sentence: string;
 }
 
-function slowness(then: DiskCounters, now: DiskCounters): DiskEffect {
-  const slowed = now.slowed - then.slowed;
-  const meanMs = slowed === 0 ? 0 : (now.slowedNs - then.slowedNs) / slowed / 1e6;
-  const soundMs = now.normalSyncs === 0 ? 0 : now.normalSyncsNs / now.normalSyncs / 1e6;
+function slowdownEffect(baseline: DiskCounters, now: DiskCounters): DiskEffect {
+  const slowed = now.slowed - baseline.slowed;
+  const meanMs = slowed === 0 ? 0 : (now.slowedNs - baseline.slowedNs) / slowed / 1e6;
+  const normalMs = now.normalSyncs === 0 ? 0 : now.normalSyncsNs / now.normalSyncs / 1e6;
   return {
-    isVisible: meanMs > 1.5 * soundMs,
-    sentence: `took ${meanMs.toFixed(1)} ms for each of ${slowed} syncs on average, ${soundMs.toFixed(1)} ms when it was sound`,
+    isVisible: meanMs > 1.5 * normalMs,
+    sentence: `took ${meanMs.toFixed(1)} ms for each of ${slowed} syncs on average, ${normalMs.toFixed(1)} ms normally`,
   };
 }
 
-function refusal(fault: 'full' | 'eio', then: DiskCounters, now: DiskCounters, words: string): DiskEffect {
+function errorEffect(fault: 'full' | 'eio', baseline: DiskCounters, now: DiskCounters, output: string): DiskEffect {
   const code = fault === 'full' ? 'ENOSPC' : 'EIO';
-  const refused = now.refused[code] - then.refused[code];
+  const refused = now.refused[code] - baseline.refused[code];
   return {
-    isVisible: refused > 0 && errorWords[fault].test(words),
-    sentence: `refused ${refused} of ${now.operations - then.operations} calls`,
+    isVisible: refused > 0 && errorPatterns[fault].test(output),
+    sentence: `refused ${refused} of ${now.operations - baseline.operations} calls`,
   };
 }
 
 /** Matches what programs print when they find a damaged file. */
-const damageWords = /cannot start|corrupted|(checksum|crc) (mismatch|error)|incorrect .*checksum|bad file format/i;
-/** Matches the state of a process that has ended with an error, and not by SIGKILL. */
-const endedByItself = /^exited with (?!0|137)/;
+const corruptionPattern =
+  /cannot start|corrupted|(checksum|crc) (mismatch|error)|incorrect .*checksum|bad file format/i;
+/** Matches the state of a process that exited with an error, and not by SIGKILL. */
+const errorExitPattern = /^exited with (?!0|137)/;
 
 /** Shortens a node's last output to 200 characters: its beginning, unless damage is mentioned later. */
-function excerptOf(words: string): string {
-  const found = damageWords.exec(words);
-  return words.slice(0, Math.max(200, found === null ? 0 : found.index + found[0].length)).slice(-200);
+function excerpt(output: string): string {
+  const match = corruptionPattern.exec(output);
+  return output.slice(0, Math.max(200, match === null ? 0 : match.index + match[0].length)).slice(-200);
 }
 
 /**
  * Creates a fault that kills nodes and flips one bit in each node's log. A node may refuse to start until the bit is flipped back. The fault counts
- * as effective if a node ends with an error, or its last output mentions damage.
+ * as effective if a node exits with an error, or its last output mentions damage.
  */
-function flipped(nodes: readonly string[], flips: readonly Flip[], cluster: Cluster): Fault {
-  const disks = present(cluster.disks, 'only what can be injected is aimed');
+function createBitFlips(nodes: readonly string[], flips: readonly Partial<BitFlip>[], cluster: Cluster): Fault {
+  const disks = present(cluster.disks, 'the backend supports this fault');
   return {
-    description: `flip on ${nodes.join(' ')}`,
+    description: `bitflip on ${nodes.join(' ')}`,
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
     inject: async (name) => {
       await Promise.all(nodes.map((node) => cluster.kill(node)));
       const flipped = await Promise.all(
-        nodes.map((node, at) => disks.flipBit(`${name} ${at}`, node, flips[at]?.share ?? 0, flips[at]?.bit ?? 0)),
+        nodes.map((node, index) =>
+          disks.flipBit(`${name} ${index}`, node, flips[index]?.fraction ?? 0, flips[index]?.bit ?? 0),
+        ),
       );
       await Promise.all(nodes.map((node) => cluster.restart(node)));
-      const evidence = nodes.map((node, at) => {
-        const bit = flipped[at];
-        return bit == null ? `${node}: nothing to flip` : `${node}: bit ${bit.bit} of byte ${bit.byte} of ${bit.path}`;
+      const evidence = nodes.map((node, index) => {
+        const bit = flipped[index];
+        return bit == null
+          ? `${node}: no data to corrupt`
+          : `${node}: flipped bit ${bit.bit} of byte ${bit.byte} of ${bit.path}`;
       });
       return { evidence, effective: false, observed: { flipped } };
     },
     heal: async (name) => {
-      const seen = await Promise.all(
+      const results = await Promise.all(
         nodes.map(async (node) => ({
           ...(await cluster.observe(node)),
-          words: excerptOf(await cluster.lastOutput(node, damageWords)),
+          output: excerpt(await cluster.lastOutput(node, corruptionPattern)),
         })),
       );
-      for (const place of nodes.keys()) await disks.heal(`${name} ${place}`);
+      for (const index of nodes.keys()) await disks.heal(`${name} ${index}`);
       await Promise.all(nodes.map((node) => cluster.restart(node)));
       return {
-        evidence: seen.map(({ detail, words }, at) => `${nodes[at]}: process ${detail}, last words: ${words}`),
-        effective: seen.some(({ detail, words }) => damageWords.test(words) || endedByItself.test(detail)),
-        observed: { states: seen.map(({ state }) => state) },
+        evidence: results.map(
+          ({ detail, output }, index) => `${nodes[index]}: process ${detail}, last output: ${output}`,
+        ),
+        effective: results.some(
+          ({ detail, output }) => corruptionPattern.test(output) || errorExitPattern.test(detail),
+        ),
+        observed: { states: results.map(({ state }) => state) },
       };
     },
   };

@@ -7,51 +7,51 @@ import {
   membersReporting,
   restoreMembership,
 } from '../../cluster/membership.ts';
-import { choicesIn, Rotation } from '../choices.ts';
 import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
-import { isNodes, leavesQuorum, NodeTargets, nodesOption, notOfThisCluster, type Target } from '../targets.ts';
-import { inWords, membershipShapes, notVoting, stagesOf } from './memberships.ts';
+import { allowedChoices, ShuffledCycle } from '../options.ts';
+import { isNodeList, leavesQuorum, NodeTargets, nodesOption, type Target, unknownNodesError } from '../targets.ts';
+import { describeMembership, membershipShapes, membershipStages, nonVoters } from './membership-shapes.ts';
 
 const targets = ['one', 'minority', 'majority', 'leader'] as const satisfies readonly Target[];
 
 /** The timeout for each membership change, in milliseconds. The request is retried while there is no leader or another change is in progress. */
-const changePatienceMs = 5000;
-const seeingPatienceMs = 2000;
+const changeTimeoutMs = 5000;
+const confirmTimeoutMs = 2000;
 /**
  * How long to keep trying to add removed nodes back to the cluster while they are still down, in milliseconds. The nodes are restarted afterwards.
  */
-const absencePatienceMs = 1000;
+const offlineAddTimeoutMs = 1000;
 /**
  * The timeout for making every node a voter again when the fault ends, in milliseconds. This needs a quorum, so the timeout is longer than other
  * faults usually keep a majority down.
  */
-const healPatienceMs = 30_000;
+const healTimeoutMs = 30_000;
 
 /** The nemesis that removes nodes from the cluster or demotes them to learners. All nodes become voters again when the fault ends. */
 export const membership: NemesisKind = {
   name: 'membership',
   summary: 'removes nodes from the cluster, replaces them or makes them learners; all become voters again afterwards',
   options: {
-    target: `one of ${targets.join(', ')} (each in turn, in random order); at least one voter always remains`,
+    target: `one of ${targets.join(', ')} (default: all, in random order); at least one voter always remains`,
     ...nodesOption,
-    shape: `one of ${membershipShapes.join(', ')} (each in turn, in random order)`,
+    shape: `one of ${membershipShapes.join(', ')} (default: all, in random order)`,
   },
   create: (options, context) => {
     const { random } = context;
-    const shapes = new Rotation(choicesIn(options, 'shape', membershipShapes), random);
-    const who = new NodeTargets(options, 'membership', context, targets);
+    const shapes = new ShuffledCycle(allowedChoices(options, 'shape', membershipShapes), random);
+    const chooser = new NodeTargets(options, 'membership', context, targets);
     return async (cluster, first) => {
       const shape = shapes.next();
-      const { target, nodes, ...note } = await who.choose(cluster, first);
+      const { target, nodes, ...note } = await chooser.choose(cluster, first);
       const all = servingNodes(cluster);
-      const leftOut = nodes.slice(0, all.length - 1);
-      return { shape, target, stages: stagesOf(shape, all, leftOut, random), ...note };
+      const excluded = nodes.slice(0, all.length - 1);
+      return { shape, target, stages: membershipStages(shape, all, excluded, random), ...note };
     };
   },
-  needsSeveralNodes: true,
-  takes: 'changeMembers',
-  aim: (target, cluster) => faultOf(String(target['shape']), stagesIn(target, cluster), cluster),
-  draw: (random) => ({
+  needsMultipleNodes: true,
+  requiredAdminAction: 'changeMembers',
+  createFault: (target, cluster) => createFault(String(target['shape']), parseStages(target, cluster), cluster),
+  randomOptions: (random) => ({
     ...(random.integer(1, 2) === 1 ? {} : { target: random.pick(targets) }),
     ...(random.integer(1, 2) === 1 ? {} : { shape: random.pick(membershipShapes) }),
   }),
@@ -64,70 +64,77 @@ export const membership: NemesisKind = {
  * The fault counts as leaving a quorum only if the unaffected nodes are a majority of all nodes. They vote in every stage, so they are then also a
  * majority of each stage's voters. This covers both halves of each joint configuration too.
  */
-function faultOf(shape: string, stages: readonly MemberNames[], cluster: Cluster): Fault {
+function createFault(shape: string, stages: readonly MemberNames[], cluster: Cluster): Fault {
   const nodes = servingNodes(cluster);
-  const hit = notVoting(nodes, stages);
+  const hit = nonVoters(nodes, stages);
   const last = stages.at(-1) as MemberNames;
   /**
    * The nodes that are killed once they have been removed. They stay down during the first attempt to add them back. Empty unless the shape is
-   * `absent`.
+   * `offline`.
    */
-  const absent = shape === 'absent' ? hit : [];
+  const offline = shape === 'offline' ? hit : [];
   /** The memberships that were already in effect before this fault. Observing one of them does not prove that the fault had an effect. */
-  const found: MemberNames[] = [];
-  const isEffect = (stage: MemberNames, seeing: readonly string[]): boolean =>
-    isMajority(seeing, stage) && !found.includes(stage);
+  const preexisting: MemberNames[] = [];
+  const provesEffect = (stage: MemberNames, confirmedBy: readonly string[]): boolean =>
+    isMajority(confirmedBy, stage) && !preexisting.includes(stage);
   return {
-    description: `${shape}: ${stages.map((stage) => inWords(nodes, stage)).join('; then ')}`,
+    description: `${shape}: ${stages.map((stage) => describeMembership(nodes, stage)).join('; then ')}`,
     leavesQuorum: leavesQuorum(cluster, hit),
     hit,
     inject: async () => {
-      for (const stage of stages) if (isMajority(await membersReporting(cluster, stage), stage)) found.push(stage);
+      for (const stage of stages)
+        if (isMajority(await membersReporting(cluster, stage), stage)) preexisting.push(stage);
       const evidence: string[] = [];
       const observed: (readonly string[])[] = [];
       for (const stage of stages) {
-        const changed = await changeMembership(cluster, stage, changePatienceMs);
-        const seeing = await awaitMembership(cluster, stage, changed.ok ? seeingPatienceMs : 0);
-        evidence.push(sightOf(cluster, stage, seeing, changed.ok ? null : changed.error.message));
-        observed.push(seeing);
+        const changed = await changeMembership(cluster, stage, changeTimeoutMs);
+        const confirmedBy = await awaitMembership(cluster, stage, changed.ok ? confirmTimeoutMs : 0);
+        evidence.push(describeConfirmation(cluster, stage, confirmedBy, changed.ok ? null : changed.error.message));
+        observed.push(confirmedBy);
       }
-      const effective = stages.some((stage, place) => isEffect(stage, observed[place] ?? []));
-      await Promise.all(absent.map((node) => cluster.kill(node)));
-      return { evidence, effective, observed: { seen: observed } };
+      const effective = stages.some((stage, index) => provesEffect(stage, observed[index] ?? []));
+      await Promise.all(offline.map((node) => cluster.kill(node)));
+      return { evidence, effective, observed: { confirmedBy: observed } };
     },
     heal: async () => {
       const before = await membersReporting(cluster, last);
-      if (absent.length > 0) await restoreMembership(cluster, absencePatienceMs);
-      await Promise.all(absent.map((node) => cluster.restart(node)));
-      const done = await restoreMembership(cluster, healPatienceMs);
-      const error = done.ok ? null : done.error.message;
+      if (offline.length > 0) await restoreMembership(cluster, offlineAddTimeoutMs);
+      await Promise.all(offline.map((node) => cluster.restart(node)));
+      const result = await restoreMembership(cluster, healTimeoutMs);
+      const error = result.ok ? null : result.error.message;
       const restored =
-        error === null ? 'a majority of all nodes says that all of them vote again' : `not all vote again: ${error}`;
+        error === null
+          ? 'a majority confirms that all nodes are voters again'
+          : `failed to restore all voters: ${error}`;
       return {
-        evidence: [`before its end, ${sightOf(cluster, last, before, null)}`, restored],
+        evidence: [`before healing, ${describeConfirmation(cluster, last, before, null)}`, restored],
         // A membership change may take effect even after its request has timed out.
-        effective: isEffect(last, before),
-        ...(error === null ? {} : { stillInForce: true }),
+        effective: provesEffect(last, before),
+        ...(error === null ? {} : { stillActive: true }),
         observed: { before, error },
       };
     },
   };
 }
 
-function sightOf(cluster: Cluster, stage: MemberNames, seen: readonly string[], error: string | null): string {
-  const who = seen.length === 0 ? 'no member says' : `${seen.join(' ')} ${seen.length === 1 ? 'says' : 'say'}`;
-  const asked = error === null ? '' : `, which could not be had in time (${error})`;
-  return `${who} that this is committed: ${inWords(servingNodes(cluster), stage)}${asked}`;
+function describeConfirmation(
+  cluster: Cluster,
+  stage: MemberNames,
+  confirmedBy: readonly string[],
+  error: string | null,
+): string {
+  const failure = error === null ? '' : ` (change failed: ${error})`;
+  return `committed according to ${confirmedBy.join(' ') || 'no member'}: ${describeMembership(servingNodes(cluster), stage)}${failure}`;
 }
 
-function stagesIn(target: FaultTarget, cluster: Cluster): readonly MemberNames[] {
+function parseStages(target: FaultTarget, cluster: Cluster): readonly MemberNames[] {
   const { stages } = target;
   if (Array.isArray(stages) && stages.length > 0 && stages.every((stage) => isMembership(stage, cluster)))
     return stages;
-  throw notOfThisCluster(stages, cluster);
+  throw unknownNodesError(stages, cluster);
 }
 
 function isMembership(stage: unknown, cluster: Cluster): stage is MemberNames {
   const { voters, learners } = (stage ?? {}) as Partial<MemberNames>;
-  return isNodes(voters, cluster) && voters.length > 0 && isNodes(learners, cluster);
+  return isNodeList(voters, cluster) && voters.length > 0 && isNodeList(learners, cluster);
 }

@@ -2,23 +2,22 @@ import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import type { LinkCondition, LinkTraffic } from '../../base/ports/conditions.ts';
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
-import { choiceNamed, choicesIn, Rotation } from '../choices.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
-import { numberIn } from '../numbers.ts';
-import { drawTarget, leavesQuorum, NodeTargets, nodesOf, targetOption } from '../targets.ts';
+import { allowedChoices, parseChoice, parseNumberOption, ShuffledCycle } from '../options.ts';
+import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 
-const troubles = ['delay', 'loss', 'duplicate', 'reorder', 'bandwidth', 'answers'] as const;
-type Trouble = (typeof troubles)[number];
+const faultTypes = ['delay', 'loss', 'duplicate', 'reorder', 'bandwidth', 'drop-responses'] as const;
+type FaultType = (typeof faultTypes)[number];
 
-const echoCount = 40;
+const pingCount = 40;
 /**
  * The number of messages that a fault must affect, according to the network's counters, to count as effective. The counters decide only if the
- * harness's test messages showed no effect. For the `answers` fault, one lost response is enough, because it breaks a connection.
+ * harness's test messages showed no effect. For the `drop-responses` fault, one lost response is enough, because it breaks a connection.
  */
-const fewestAffected = (fault: Trouble): number => (fault === 'answers' ? 1 : 10);
+const minAffected = (fault: FaultType): number => (fault === 'drop-responses' ? 1 : 10);
 
 /**
- * The nemesis that degrades all links to and from some nodes without cutting them. Its `answers` fault resets a connection instead of delivering the
+ * The nemesis that degrades all links to and from some nodes without cutting them. Its `drop-responses` fault resets a connection instead of delivering the
  * response, so the client cannot tell whether its request took effect.
  *
  * To prove that a fault had an effect, the nemesis pings one link before and during the fault. It looks for new loss, duplication or reordering, or
@@ -29,36 +28,36 @@ const fewestAffected = (fault: Trouble): number => (fault === 'answers' ? 1 : 10
  */
 export const network: NemesisKind = {
   name: 'network',
-  summary: 'delays, loses, duplicates or reorders messages on the links of some nodes, or limits their bandwidth',
+  summary: 'delays, drops, duplicates or reorders messages on the links of some nodes, or limits their bandwidth',
   options: {
     ...targetOption,
-    fault: `one of ${troubles.join(', ')} (each in turn, in random order)`,
-    delay: 'mean of the delay that is added to each message, exponentially distributed (50ms)',
-    percent: 'percentage of messages that are lost, duplicated or reordered, or of answers that are lost (20)',
+    fault: `one of ${faultTypes.join(', ')} (default: all, in random order)`,
+    delay: 'mean delay added to each message, exponentially distributed (50ms)',
+    percent: 'percentage of messages that are lost, duplicated or reordered, or of responses that are dropped (20)',
     bandwidth: 'bandwidth of a link in kilobytes per second (32)',
   },
   create: (options, context) => {
-    const rotation = new Rotation(choicesIn(options, 'fault', troubles), context.random);
+    const cycle = new ShuffledCycle(allowedChoices(options, 'fault', faultTypes), context.random);
     const targets = new NodeTargets(options, 'network', context);
     const delayMs = parseDurationMs(options.get('delay') ?? '50ms', 'nemesis option delay');
-    const percent = numberIn('network', 'percent', options.get('percent') ?? '20', 1, 100);
-    const kilobytes = numberIn('network', 'bandwidth', options.get('bandwidth') ?? '32', 1, 1_000_000);
+    const percent = parseNumberOption('network', 'percent', options.get('percent') ?? '20', 1, 100);
+    const kilobytes = parseNumberOption('network', 'bandwidth', options.get('bandwidth') ?? '32', 1, 1_000_000);
     return async (cluster, first) => {
-      const fault = rotation.next();
+      const fault = cycle.next();
       return { fault, ...(await targets.choose(cluster, first)), delayMs, percent, kilobytes };
     };
   },
-  needsSeveralNodes: true,
+  needsMultipleNodes: true,
   isInjectable: (cluster) => cluster.network !== null,
-  aim: (target, cluster) => {
-    const fault = choiceNamed(target['fault'], troubles, 'fault');
+  createFault: (target, cluster) => {
+    const fault = parseChoice(target['fault'], faultTypes, 'fault');
     const { delayMs, percent, kilobytes } = target;
     const amounts = { delayMs: Number(delayMs), percent: Number(percent), kilobytes: Number(kilobytes) };
-    return faultOf({ fault, nodes: nodesOf(target, cluster), ...amounts }, cluster);
+    return createFault({ fault, nodes: targetedNodes(target, cluster), ...amounts }, cluster);
   },
-  draw: (random) => ({
-    ...drawTarget(random),
-    ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(troubles) }),
+  randomOptions: (random) => ({
+    ...randomTargetOption(random),
+    ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(faultTypes) }),
     delay: `${random.pick([2, 10, 50, 200])}ms`,
     percent: String(random.pick([1, 5, 20, 50])),
     bandwidth: String(random.pick([8, 32, 256])),
@@ -66,15 +65,15 @@ export const network: NemesisKind = {
 };
 
 interface Impairment {
-  readonly fault: Trouble;
+  readonly fault: FaultType;
   readonly nodes: readonly string[];
   readonly delayMs: number;
   readonly percent: number;
   readonly kilobytes: number;
 }
 
-function faultOf(target: Impairment, cluster: Cluster): Fault {
-  const faults = present(cluster.network, 'only what can be injected is aimed');
+function createFault(target: Impairment, cluster: Cluster): Fault {
+  const faults = present(cluster.network, 'the backend supports this fault');
   const { fault, nodes } = target;
   const links = cluster.nodes
     .flatMap((from) =>
@@ -83,10 +82,10 @@ function faultOf(target: Impairment, cluster: Cluster): Fault {
         .map((to) => ({ from, to })),
     )
     .filter((link) => cluster.partitions.hasLink(link));
-  const counted = new Map<Link, LinkTraffic>();
-  const bytes = echoBytes(target);
+  const baseline = new Map<Link, LinkTraffic>();
+  const bytes = pingBytes(target);
   let probed: Link | undefined;
-  let seen = false;
+  let isDetected = false;
   return {
     description: `${fault} on all links of ${nodes.join(' ')}`,
     // The links between the other nodes stay healthy, so those nodes can make progress if they form a majority.
@@ -96,25 +95,28 @@ function faultOf(target: Impairment, cluster: Cluster): Fault {
     inject: async (name) => {
       const open = await cluster.partitions.probe();
       probed = links.find(({ from, to }) => open.some((link) => link.from === from && link.to === to));
-      const before = await echoed(faults, probed, bytes);
-      await faults.degrade(name, links, conditionOf(target));
-      const under = await echoed(faults, probed, bytes);
-      seen = isSeen(fault, before, under);
+      const before = await ping(faults, probed, bytes);
+      await faults.degrade(name, links, toLinkCondition(target));
+      const during = await ping(faults, probed, bytes);
+      isDetected = showsEffect(fault, before, during);
       // Read the network counters after sending the test messages, so that only the nodes' own messages are counted.
-      for (const link of links) counted.set(link, await faults.traffic(link));
-      const evidence = [inWords('before it', probed, before), inWords('under it', probed, under)];
-      return { evidence, effective: seen, observed: { before, under } };
+      for (const link of links) baseline.set(link, await faults.traffic(link));
+      const evidence = [
+        describePings('before the fault', probed, before),
+        describePings('during the fault', probed, during),
+      ];
+      return { evidence, effective: isDetected, observed: { before, during } };
     },
     heal: async (name) => {
-      const { sentence, all, affected } = await countedSince(faults, fault, counted);
+      const { sentence, all, affected } = await countAffected(faults, fault, baseline);
       await faults.restore(name);
-      const after = await echoed(faults, probed, bytes);
-      const sentences = seen
+      const after = await ping(faults, probed, bytes);
+      const sentences = isDetected
         ? [sentence]
-        : [sentence, 'only these counters of the network can show it: the echoes do not'];
+        : [sentence, 'pings show no effect, so only the link counters are evidence'];
       return {
-        evidence: [...sentences, inWords('after it', probed, after)],
-        effective: seen || affected >= fewestAffected(fault),
+        evidence: [...sentences, describePings('after healing', probed, after)],
+        effective: isDetected || affected >= minAffected(fault),
         observed: { all, affected, after },
       };
     },
@@ -124,33 +126,33 @@ function faultOf(target: Impairment, cluster: Cluster): Fault {
 /**
  * Returns the size of each test message, in bytes. For the `bandwidth` fault, the messages are sized to need about three times the bandwidth limit.
  */
-function echoBytes({ fault, kilobytes }: Impairment): number {
+function pingBytes({ fault, kilobytes }: Impairment): number {
   return fault === 'bandwidth' ? Math.min(60_000, Math.max(64, Math.ceil(kilobytes * 15))) : 64;
 }
 
 /** Whether the test messages show a problem during the fault that was absent before it. */
-function isSeen(fault: Trouble, before: EchoStats | null, under: EchoStats | null): boolean {
-  if (before === null || under === null || before.sent === 0 || under.sent === 0) return false;
-  const slower = before.medianMs !== null && under.medianMs !== null && under.medianMs > 1.5 * before.medianMs;
-  const lost = before.received === before.sent && under.received < under.sent;
+function showsEffect(fault: FaultType, before: EchoStats | null, during: EchoStats | null): boolean {
+  if (before === null || during === null || before.sent === 0 || during.sent === 0) return false;
+  const slower = before.medianMs !== null && during.medianMs !== null && during.medianMs > 1.5 * before.medianMs;
+  const lost = before.received === before.sent && during.received < during.sent;
   switch (fault) {
     case 'delay':
       return slower;
     case 'loss':
       return lost;
     case 'duplicate':
-      return before.duplicated === 0 && under.duplicated > 0;
+      return before.duplicated === 0 && during.duplicated > 0;
     case 'reorder':
-      return before.reordered === 0 && under.reordered > 0;
+      return before.reordered === 0 && during.reordered > 0;
     case 'bandwidth':
       return slower || lost;
-    case 'answers':
-      // The `answers` fault only breaks connections. Test messages are connectionless, so they can never show its effect.
+    case 'drop-responses':
+      // The `drop-responses` fault only breaks connections. Test messages are connectionless, so they can never show its effect.
       return false;
   }
 }
 
-function conditionOf({ fault, delayMs, percent, kilobytes }: Impairment): LinkCondition {
+function toLinkCondition({ fault, delayMs, percent, kilobytes }: Impairment): LinkCondition {
   const ratio = percent / 100;
   switch (fault) {
     case 'delay': {
@@ -165,64 +167,46 @@ function conditionOf({ fault, delayMs, percent, kilobytes }: Impairment): LinkCo
       return { reorderRatio: ratio };
     case 'bandwidth':
       return { bandwidthBytesPerS: kilobytes * 1000 };
-    case 'answers':
+    case 'drop-responses':
       return { responseLossRatio: ratio };
   }
 }
 
 /** Sends test messages over a link. Resolves to null if there is no link to test. */
-async function echoed(faults: NetworkFaults, link: Link | undefined, messageBytes: number): Promise<EchoStats | null> {
-  return link === undefined ? null : faults.echo(link, echoCount, messageBytes);
+async function ping(faults: NetworkFaults, link: Link | undefined, messageBytes: number): Promise<EchoStats | null> {
+  return link === undefined ? null : faults.echo(link, pingCount, messageBytes);
 }
 
 /** Counts the messages affected by the fault since the `before` counters were read. */
-async function countedSince(faults: NetworkFaults, fault: Trouble, before: ReadonlyMap<Link, LinkTraffic>) {
+async function countAffected(faults: NetworkFaults, fault: FaultType, before: ReadonlyMap<Link, LinkTraffic>) {
+  const [label, count] = effects[fault];
   let all = 0;
   let affected = 0;
-  for (const [link, then] of before) {
+  for (const [link, baseline] of before) {
     const now = await faults.traffic(link);
     // Count the total in the unit that the fault acts on. Delays and bandwidth limits act on every transmission, including retransmissions. Loss,
     // duplication and reordering act on messages, each of which is counted once.
-    all += fault === 'delay' || fault === 'bandwidth' ? now.sent - then.sent : now.messages - then.messages;
-    affected += affectedBy(fault, now) - affectedBy(fault, then);
+    all += fault === 'delay' || fault === 'bandwidth' ? now.sent - baseline.sent : now.messages - baseline.messages;
+    affected += count(now) - count(baseline);
   }
-  const sentence = `link counters, echoes aside: ${affected} of ${all} transmissions ${participles[fault]} on ${before.size} links`;
+  const sentence = `link counters (excluding pings): ${affected} of ${all} transmissions ${label} on ${before.size} links`;
   return { sentence, all, affected };
 }
 
-const participles: Readonly<Record<Trouble, string>> = {
-  delay: 'delayed',
-  loss: 'lost',
-  duplicate: 'duplicated',
-  reorder: 'reordered',
-  bandwidth: 'held up or lost',
-  answers: 'replaced by a reset of the connection',
+/** For each fault, what happens to a message, and the counter that records it. */
+const effects: Readonly<Record<FaultType, readonly [label: string, count: (traffic: LinkTraffic) => number]>> = {
+  delay: ['delayed', ({ delayed }) => delayed],
+  loss: ['lost', ({ lost }) => lost],
+  duplicate: ['duplicated', ({ duplicated }) => duplicated],
+  reorder: ['reordered', ({ reordered }) => reordered],
+  bandwidth: ['delayed or lost', ({ delayed, lost }) => delayed + lost],
+  'drop-responses': ['replaced by a connection reset', ({ lostResponses }) => lostResponses],
 };
 
-function affectedBy(
-  fault: Trouble,
-  { delayed, lost, duplicated, reordered, lostResponses: lostAnswers }: LinkTraffic,
-): number {
-  switch (fault) {
-    case 'delay':
-      return delayed;
-    case 'loss':
-      return lost;
-    case 'duplicate':
-      return duplicated;
-    case 'reorder':
-      return reordered;
-    case 'bandwidth':
-      return delayed + lost;
-    case 'answers':
-      return lostAnswers;
-  }
-}
-
-function inWords(when: string, link: Link | undefined, echoes: EchoStats | null): string {
-  if (link === undefined || echoes === null) return `${when}, no link could be reached, for another fault's sake`;
-  const { sent, received: answered, duplicated: repeated, reordered: overtaken, medianMs } = echoes;
-  if (sent === 0) return `${when}, ${link.to} could not be reached from ${link.from}, for another fault's sake`;
+function describePings(phase: string, link: Link | undefined, stats: EchoStats | null): string {
+  if (link === undefined || stats === null) return `${phase}, no link was reachable because of another fault`;
+  const { sent, received, duplicated, reordered, medianMs } = stats;
+  if (sent === 0) return `${phase}, ${link.to} was unreachable from ${link.from} because of another fault`;
   const median = medianMs === null ? '' : `, median ${medianMs.toFixed(1)} ms`;
-  return `${when}, echoes ${link.from}→${link.to}: ${answered} of ${sent} came back in time, ${repeated} repeated, ${overtaken} overtaken${median}`;
+  return `${phase}, pings ${link.from}→${link.to}: ${received} of ${sent} received, ${duplicated} duplicated, ${reordered} reordered${median}`;
 }

@@ -15,12 +15,12 @@ export type PartitionShape = (typeof shapes)[number];
 export function feasibleShapes(
   nodeCount: number,
   hostCount: number,
-  asked: readonly PartitionShape[] = shapes,
+  requested: readonly PartitionShape[] = shapes,
 ): readonly PartitionShape[] {
-  return asked.filter((shape) => fewestNodes[shape] <= nodeCount && (shape !== 'hosts' || hostCount > 1));
+  return requested.filter((shape) => minNodes[shape] <= nodeCount && (shape !== 'hosts' || hostCount > 1));
 }
 
-export const fewestNodes: Readonly<Record<PartitionShape, number>> = {
+export const minNodes: Readonly<Record<PartitionShape, number>> = {
   halves: 2,
   'isolate-one': 2,
   'isolate-leader': 2,
@@ -34,34 +34,28 @@ type Groups = readonly (readonly string[])[];
 
 export function cutLinks(shape: PartitionShape, groups: Groups): Link[] {
   switch (shape) {
-    case 'halves':
-    case 'isolate-one':
-    case 'isolate-leader':
-    case 'hosts':
-      return groups.flatMap((group) => groups.filter((other) => other !== group).flatMap((to) => links(group, to)));
     case 'one-way':
       return links(groups[0] ?? [], groups[1] ?? []);
     case 'bridge':
       return [...links(groups[0] ?? [], groups[2] ?? []), ...links(groups[2] ?? [], groups[0] ?? [])];
     case 'ring':
       return ringLinks(groups[0] ?? []);
+    default:
+      return groups.flatMap((group) => groups.filter((other) => other !== group).flatMap((to) => links(group, to)));
   }
 }
 
-export function describe(shape: PartitionShape, groups: Groups): string {
-  const words = groups.map((group) => group.join(' '));
+export function describePartition(shape: PartitionShape, groups: Groups): string {
+  const labels = groups.map((group) => group.join(' '));
   switch (shape) {
-    case 'halves':
-    case 'isolate-one':
-    case 'isolate-leader':
-    case 'hosts':
-      return words.join(' | ');
     case 'one-way':
-      return `${words[0]} ↛ ${words[1]}`;
+      return `${labels[0]} ↛ ${labels[1]}`;
     case 'bridge':
-      return `${words[0]} | ${words[2]}, bridged by ${words[1]}`;
+      return `${labels[0]} | ${labels[2]}, bridged by ${labels[1]}`;
     case 'ring':
-      return `ring ${words[0]}`;
+      return `ring ${labels[0]}`;
+    default:
+      return labels.join(' | ');
   }
 }
 
@@ -69,23 +63,25 @@ export function describe(shape: PartitionShape, groups: Groups): string {
  * The effect of a partition, as seen from the best-connected node (the one with the fewest cut links): which nodes are cut off from it, and whether
  * the rest can still reach each other.
  */
-export interface Cutting {
+export interface Connectivity {
   /**
    * The nodes whose link to the best-connected node is cut in at least one direction. They count as cut off, and cannot be expected to have a leader.
    */
-  readonly off: readonly string[];
+  readonly isolated: readonly string[];
   /** The best-connected node, if some of the nodes that it reaches cannot reach each other, as in a `bridge` partition. Null if they all can. */
   readonly hub: string | null;
 }
 
-export function cutting(nodes: readonly string[], cut: readonly Link[]): Cutting {
-  const parted = new Set(cut.flatMap(({ from, to }) => [`${from} ${to}`, `${to} ${from}`]));
-  const beyond = (hub: string): string[] => nodes.filter((node) => parted.has(`${hub} ${node}`));
-  const hub = nodes.reduce((best, other) => (beyond(other).length < beyond(best).length ? other : best));
-  const off = beyond(hub);
-  const left = nodes.filter((node) => !off.includes(node));
-  const isWhole = left.every((node) => beyond(node).every((other) => off.includes(other)));
-  return { off, hub: isWhole ? null : hub };
+export function connectivity(nodes: readonly string[], cut: readonly Link[]): Connectivity {
+  const cutPairs = new Set(cut.flatMap(({ from, to }) => [`${from} ${to}`, `${to} ${from}`]));
+  const unreachableFrom = (hub: string): string[] => nodes.filter((node) => cutPairs.has(`${hub} ${node}`));
+  const hub = nodes.reduce((best, other) =>
+    unreachableFrom(other).length < unreachableFrom(best).length ? other : best,
+  );
+  const isolated = unreachableFrom(hub);
+  const connected = nodes.filter((node) => !isolated.includes(node));
+  const isFullyConnected = connected.every((node) => unreachableFrom(node).every((other) => isolated.includes(other)));
+  return { isolated, hub: isFullyConnected ? null : hub };
 }
 
 function links(group: readonly string[], others: readonly string[]): Link[] {
@@ -97,10 +93,10 @@ function links(group: readonly string[], others: readonly string[]): Link[] {
  */
 function ringLinks(ring: readonly string[]): Link[] {
   const reach = Math.ceil(Math.floor(ring.length / 2) / 2);
-  return ring.flatMap((from, at) =>
-    ring.flatMap((to, other) => {
-      const steps = Math.abs(at - other);
-      return Math.min(steps, ring.length - steps) > reach ? [{ from, to }] : [];
+  return ring.flatMap((from, fromIndex) =>
+    ring.flatMap((to, toIndex) => {
+      const distance = Math.abs(fromIndex - toIndex);
+      return Math.min(distance, ring.length - distance) > reach ? [{ from, to }] : [];
     }),
   );
 }

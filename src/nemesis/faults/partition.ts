@@ -2,15 +2,22 @@ import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { Cluster, Link } from '../../cluster/cluster.ts';
-import { choiceNamed, choicesIn } from '../choices.ts';
 import type { Evidence, Fault, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
-import { Aiming, isNodes, leavesQuorum, namedNodes, notOfThisCluster, withFirst } from '../targets.ts';
+import { allowedChoices, parseChoice } from '../options.ts';
 import {
+  isNodeList,
+  leavesQuorum,
+  moveFirst,
+  parseNodesOption,
+  TargetSelector,
+  unknownNodesError,
+} from '../targets.ts';
+import {
+  connectivity,
   cutLinks,
-  cutting,
-  describe,
+  describePartition,
   feasibleShapes,
-  fewestNodes,
+  minNodes,
   type PartitionShape,
   shapes,
 } from './partition-shapes.ts';
@@ -20,64 +27,61 @@ export const partition: NemesisKind = {
   name: 'partition',
   summary: 'drops all packets on some links between nodes, in one or both directions',
   options: {
-    shape: `one of ${shapes.join(', ')} (each in turn, in random order)`,
-    nodes: 'cuts off these nodes, such as n2 or n2+n3; with shape=one-way they still receive messages',
+    shape: `one of ${shapes.join(', ')} (default: all, in random order)`,
+    nodes: 'the nodes to isolate, such as n2 or n2+n3; with shape=one-way they still receive messages',
   },
   create: (options, context) => {
-    const named = sideOf(options, context);
-    const aiming = new Aiming(shapesOf(options, context), 'isolate-leader', context.random);
+    const named = parseSide(options, context);
+    const selector = new TargetSelector(parseShapes(options, context), 'isolate-leader', context.random);
     // Start with the `hosts` shape (a partition between machines), because no other nemesis affects the network between machines.
-    aiming.advance('hosts');
+    selector.moveToFront('hosts');
     return async (cluster, first) => {
       if (named !== undefined) return { shape: named.shape, groups: split(cluster.nodes, named.nodes) };
-      const shape = aiming.next();
-      const shuffled = aiming.leastHitFirst(context.random.shuffle(cluster.nodes));
-      const ordered = first === undefined ? shuffled : withFirst(first, shuffled);
-      const chosen = await chooseGroups(shape, cluster, ordered, context.random, aiming);
-      aiming.count(cutting(cluster.nodes, cutLinks(shape, chosen.groups)).off);
+      const shape = selector.next();
+      const shuffled = selector.leastHitFirst(context.random.shuffle(cluster.nodes));
+      const ordered = first === undefined ? shuffled : moveFirst(first, shuffled);
+      const chosen = await chooseGroups(shape, cluster, ordered, context.random, selector);
+      selector.recordHits(connectivity(cluster.nodes, cutLinks(shape, chosen.groups)).isolated);
       return { shape, ...chosen };
     };
   },
-  needsSeveralNodes: true,
-  atLeader: { shape: 'isolate-leader' },
-  aim: ({ shape: name, groups }, cluster) => {
-    const shape = choiceNamed(name, shapes, 'shape');
-    if (!isGroups(groups, cluster)) throw notOfThisCluster(groups, cluster);
-    return faultOf(shape, groups, cluster);
+  needsMultipleNodes: true,
+  leaderOptions: { shape: 'isolate-leader' },
+  createFault: ({ shape: name, groups }, cluster) => {
+    const shape = parseChoice(name, shapes, 'shape');
+    if (!isGroups(groups, cluster)) throw unknownNodesError(groups, cluster);
+    return createFault(shape, groups, cluster);
   },
-  draw: (random, nodeCount) => (random.integer(1, 2) === 1 ? {} : { shape: random.pick(feasibleShapes(nodeCount, 1)) }),
+  randomOptions: (random, nodeCount) =>
+    random.integer(1, 2) === 1 ? {} : { shape: random.pick(feasibleShapes(nodeCount, 1)) },
 };
 
 /** Returns the nodes named by the `nodes` option, which form one side of the partition. Returns undefined if the option is unset. */
-function sideOf(options: NemesisOptions, context: NemesisContext) {
-  const nodes = namedNodes(options, 'partition', context);
+function parseSide(options: NemesisOptions, context: NemesisContext) {
+  const nodes = parseNodesOption(options, 'partition', context);
   if (nodes === undefined) return undefined;
   const shape = options.get('shape') ?? 'halves';
   if ((shape === 'halves' || shape === 'one-way') && nodes.length < context.nodes.length) {
     return { shape, nodes } as const;
   }
-  throw new UsageError('bad-nemesis', `nemesis partition: nodes=${nodes.join('+')} with shape=${shape}`, {
-    remedy: 'Name some of the nodes, not all, with shape=halves (which is the default then) or shape=one-way.',
+  throw new UsageError('bad-nemesis', `nemesis partition: cannot use nodes=${nodes.join('+')} with shape=${shape}`, {
+    remedy: 'List a subset of the nodes, with shape=halves (the default) or shape=one-way.',
   });
 }
 
-function shapesOf(options: NemesisOptions, context: NemesisContext): readonly PartitionShape[] {
+function parseShapes(options: NemesisOptions, context: NemesisContext): readonly PartitionShape[] {
   const nodeCount = context.nodes.length;
-  const chosen = choicesIn(options, 'shape', shapes);
+  const chosen = allowedChoices(options, 'shape', shapes);
   const feasible = feasibleShapes(nodeCount, context.hosts?.length ?? 1, chosen);
   if (feasible.length > 0) return feasible;
   const [shape = 'halves'] = chosen;
   if (shape === 'hosts') {
-    throw new UsageError(
-      'bad-nemesis',
-      'nemesis partition: all nodes run on one machine, so there is no other machine to cut off',
-      {
-        remedy: 'Spread them over several engines with --engines, or ask for another shape.',
-      },
-    );
+    throw new UsageError('bad-nemesis', 'nemesis partition: shape=hosts requires more than one machine', {
+      remedy: 'Spread the nodes with --engines, or use another shape.',
+    });
   }
-  throw new UsageError('bad-nemesis', `nemesis partition: shape ${shape} takes ${fewestNodes[shape]} nodes or more`, {
-    remedy: 'Ask for more nodes, such as --nodes 5, or for another shape.',
+  throw new UsageError('bad-nemesis', `nemesis partition: shape ${shape} requires at least ${minNodes[shape]} nodes`, {
+    remedy: 'Add nodes (--nodes 5), or use another shape.',
   });
 }
 
@@ -91,7 +95,7 @@ async function chooseGroups(
   cluster: Cluster,
   shuffled: readonly string[],
   random: Random,
-  aiming: Aiming<PartitionShape>,
+  selector: TargetSelector<PartitionShape>,
 ): Promise<ChosenGroups> {
   const half = Math.floor(cluster.nodes.length / 2);
   const [first = ''] = shuffled;
@@ -101,7 +105,7 @@ async function chooseGroups(
     case 'isolate-one':
       return { groups: split(cluster.nodes, [first]) };
     case 'isolate-leader': {
-      const { node, ...note } = await aiming.leaderOr(first, cluster);
+      const { node, ...note } = await selector.leaderOr(first, cluster);
       return { groups: split(cluster.nodes, [node]), ...note };
     }
     case 'one-way': {
@@ -123,12 +127,12 @@ function split(nodes: readonly string[], group: readonly string[]): readonly (re
   return [nodes.filter((node) => group.includes(node)), nodes.filter((node) => !group.includes(node))];
 }
 
-function faultOf(shape: PartitionShape, groups: readonly (readonly string[])[], cluster: Cluster): Fault {
+function createFault(shape: PartitionShape, groups: readonly (readonly string[])[], cluster: Cluster): Fault {
   const links = cutLinks(shape, groups).filter((link) => cluster.partitions.hasLink(link));
-  const { off: hit, hub } = cutting(cluster.nodes, links);
+  const { isolated: hit, hub } = connectivity(cluster.nodes, links);
   let leaked = false;
   return {
-    description: describe(shape, groups),
+    description: describePartition(shape, groups),
     leavesQuorum: leavesQuorum(cluster, hit, links),
     hit,
     ...(hub === null ? {} : { hub }),
@@ -147,7 +151,7 @@ function faultOf(shape: PartitionShape, groups: readonly (readonly string[])[], 
 }
 
 function isGroups(groups: unknown, cluster: Cluster): groups is readonly (readonly string[])[] {
-  return Array.isArray(groups) && groups.every((group) => isNodes(group, cluster));
+  return Array.isArray(groups) && groups.every((group) => isNodeList(group, cluster));
 }
 
 async function inject(cluster: Cluster, fault: string, links: readonly Link[]): Promise<Evidence> {
@@ -156,8 +160,8 @@ async function inject(cluster: Cluster, fault: string, links: readonly Link[]): 
   const leaking = links.filter((link) => includes(open, link));
   const sentence =
     leaking.length === 0
-      ? `probes: none of the ${links.length} links that were cut lets a connection through`
-      : `probes: ${leaking.length} of the ${links.length} links that were cut still let connections through: ${format(leaking)}`;
+      ? `probes: all ${links.length} cut links are blocked`
+      : `probes: ${leaking.length} of ${links.length} cut links are still open: ${format(leaking)}`;
   return { evidence: [sentence], effective: links.length > 0 && leaking.length === 0, observed: { leaking } };
 }
 
@@ -165,14 +169,14 @@ async function heal(cluster: Cluster, fault: string, links: readonly Link[]): Pr
   const dropped = (await cluster.partitions.dropped()).filter((count) => count.packets > 0 && includes(links, count));
   const packets = dropped.reduce((sum, count) => sum + count.packets, 0);
   await cluster.partitions.heal(fault);
-  const healed = await probeUntilOpen(cluster, links);
+  const stillClosed = await probeUntilOpen(cluster, links);
   const evidence = [
     `packet counters: ${packets} packets dropped on ${dropped.length} of ${links.length} links`,
-    healed.length === 0
-      ? 'probes: every link lets connections through again'
-      : `probes: still closed after the heal (another fault may hold them): ${format(healed)}`,
+    stillClosed.length === 0
+      ? 'probes: all links are open again'
+      : `probes: still blocked after healing (possibly by another fault): ${format(stillClosed)}`,
   ];
-  return { evidence, effective: dropped.length === links.length, observed: { dropped, stillClosed: healed } };
+  return { evidence, effective: dropped.length === links.length, observed: { dropped, stillClosed } };
 }
 
 /**

@@ -1,9 +1,9 @@
 import { present } from '../../base/assert.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
-import { numberIn } from '../numbers.ts';
-import { drawTarget, nodesOf, nodeTargets, targetOption } from '../targets.ts';
-import { outage } from './outage.ts';
+import { parseNumberOption } from '../options.ts';
+import { nodeTargetChooser, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
+import { createOutage } from './outage.ts';
 
 /** The nemesis that cuts power to nodes. Like `kill`, except that unsynced writes are lost or torn. */
 export const power: NemesisKind = {
@@ -11,27 +11,28 @@ export const power: NemesisKind = {
   summary: 'cuts the power of nodes, so that unsynced writes are lost or torn, and restarts them afterwards',
   options: {
     ...targetOption,
-    call: 'cuts it just before a node writes, syncs, renames or removes a file for the n-th time from then on; n grows by 1 from fault to fault',
+    call: "cut power just before the node's n-th write, sync, rename or unlink; n increases by 1 with each fault",
   },
   create: (options, context) => {
-    const choose = nodeTargets(options, 'power', context);
-    const asked = options.get('call');
-    const firstCall = asked === undefined ? null : Math.floor(numberIn('power', 'call', asked, 1, 1_000_000));
+    const choose = nodeTargetChooser(options, 'power', context);
+    const callOption = options.get('call');
+    const firstCall =
+      callOption === undefined ? null : Math.floor(parseNumberOption('power', 'call', callOption, 1, 1_000_000));
     return async (cluster, first, round = 1) => {
       const target = await choose(cluster, first);
       return firstCall === null ? target : { ...target, call: firstCall + round - 1 };
     };
   },
-  atLeader: { target: 'leader' },
-  hurtsDisks: true,
+  leaderOptions: { target: 'leader' },
+  needsDiskFaults: true,
   isInjectable: ({ power: faults }) => faults !== null,
-  aim: ({ call, ...target }, cluster) =>
-    faultOf(nodesOf(target, cluster), typeof call === 'number' ? call : null, cluster),
-  draw: drawTarget,
+  createFault: ({ call, ...target }, cluster) =>
+    createFault(targetedNodes(target, cluster), typeof call === 'number' ? call : null, cluster),
+  randomOptions: randomTargetOption,
 };
 
 /** How long to wait for a node to make this number of disk calls, in milliseconds. */
-function callWithinMs(call: number): number {
+function callTimeoutMs(call: number): number {
   return 3000 + 100 * (call - 1);
 }
 
@@ -39,37 +40,37 @@ function callWithinMs(call: number): number {
  * Creates a fault that cuts power to all of `nodes` simultaneously. If `call` is set, the cut happens just before the first listed node makes its
  * `call`-th disk call.
  */
-function faultOf(nodes: readonly string[], call: number | null, cluster: Cluster): Fault {
-  const faults = present(cluster.power, 'only what can be injected is aimed');
+function createFault(nodes: readonly string[], call: number | null, cluster: Cluster): Fault {
+  const faults = present(cluster.power, 'the backend supports this fault');
   const [first, ...others] = nodes;
   let stoppedAt: Promise<string | null> | null = null;
-  const end = async (node: string): Promise<void> => {
+  const cutPower = async (node: string): Promise<void> => {
     if (call !== null && first !== undefined) {
-      stoppedAt ??= faults.cutBefore(first, call, callWithinMs(call), others);
+      stoppedAt ??= faults.cutBefore(first, call, callTimeoutMs(call), others);
       await stoppedAt;
     }
     await faults.cut(node);
   };
-  const lost = async (node: string): Promise<string> => {
+  const describeLoss = async (node: string): Promise<string> => {
     const { lostWrites, tornWrites } = (await cluster.disks?.counters(node)) ?? { lostWrites: 0, tornWrites: 0 };
-    return `${node}: its disk has lost ${lostWrites} unsynced writes so far, and torn ${tornWrites}`;
+    return `${node}: disk lost ${lostWrites} unsynced writes and tore ${tornWrites} so far`;
   };
-  const moment = async (): Promise<readonly string[]> => {
+  const describeCrashPoint = async (): Promise<readonly string[]> => {
     if (stoppedAt === null || call === null) return [];
-    const what = await stoppedAt;
-    const early = `${first}: made fewer than ${call} calls to its disk, so its power was cut after ${callWithinMs(call)} ms`;
-    return [what === null ? early : `${first}: its power was cut before call ${call} to its disk, ${what}`];
+    const diskCall = await stoppedAt;
+    const notReached = `${first}: fewer than ${call} disk calls, power cut after ${callTimeoutMs(call)} ms`;
+    return [diskCall === null ? notReached : `${first}: power cut before disk call ${call} (${diskCall})`];
   };
-  const fault = outage(nodes, cluster, end, async (hit) => [
-    ...(await moment()),
-    ...(await Promise.all(hit.map(lost))),
+  const fault = createOutage(nodes, cluster, cutPower, async (hit) => [
+    ...(await describeCrashPoint()),
+    ...(await Promise.all(hit.map(describeLoss))),
   ]);
   if (call === null) return fault;
   return {
     ...fault,
     inject: async (name) => {
-      const seen = await fault.inject(name);
-      return { ...seen, observed: { ...seen.observed, stoppedAt: await stoppedAt } };
+      const evidence = await fault.inject(name);
+      return { ...evidence, observed: { ...evidence.observed, stoppedAt: await stoppedAt } };
     },
   };
 }

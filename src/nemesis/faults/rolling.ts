@@ -4,19 +4,20 @@ import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { awaitResponse, findLeader, leaderStatus, nodeStatus } from '../../cluster/status.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import type { Fault } from '../nemesis.ts';
+import { describeConnection } from './outage.ts';
 
-const questionTimeoutMs = 1000;
-const pauseMs = 200;
+const requestTimeoutMs = 1000;
+const pollIntervalMs = 200;
 /**
  * How long to wait for a restarted node to serve clients again, in milliseconds. After that, the next node is restarted anyway, as an impatient
  * operator would do.
  */
-const patienceMs = 15_000;
+const readyTimeoutMs = 15_000;
 
 /** Returns all client-serving nodes in random order with the leader last, which is the order operators use to restart a cluster. */
 export async function leaderLast(cluster: Cluster, random: Random): Promise<readonly string[]> {
   const shuffled = random.shuffle(servingNodes(cluster));
-  const leader = await findLeader(cluster, questionTimeoutMs);
+  const leader = await findLeader(cluster, requestTimeoutMs);
   return [...shuffled.filter((node) => node !== leader), ...shuffled.filter((node) => node === leader)];
 }
 
@@ -24,7 +25,7 @@ export async function leaderLast(cluster: Cluster, random: Random): Promise<read
  * Creates a fault that restarts nodes one at a time. Before each restart, it waits for the previous node to serve clients again. `restart` restarts
  * one node and returns a note for the evidence.
  */
-export function rolling(
+export function rollingRestart(
   cluster: Cluster,
   nodes: readonly string[],
   description: string,
@@ -41,19 +42,19 @@ export function rolling(
       let restarts = 0;
       for (const node of nodes) {
         const before = await cluster.observe(node);
-        const how = await restart(node);
-        const isBack = await pollUntil(clock, pauseMs, deadlineAfter(clock, patienceMs), async () =>
+        const note = await restart(node);
+        const isReady = await pollUntil(clock, pollIntervalMs, deadlineAfter(clock, readyTimeoutMs), async () =>
           (await isServing(cluster, node)) ? true : null,
         );
         const after = await cluster.observe(node);
         if (after.startCount > before.startCount) restarts++;
-        const serves = isBack ? 'serves again' : `does not serve within ${patienceMs / 1000} s`;
-        const seen = `start ${after.startCount}, process ${after.detail}, a connection is ${after.connection}`;
-        evidence.push(`${node}: ${seen}, ${serves}, ${how}`);
+        const readiness = isReady ? 'ready' : `not ready within ${readyTimeoutMs / 1000} s`;
+        const state = `start count ${after.startCount}, process ${after.detail}, ${describeConnection(after.connection)}`;
+        evidence.push(`${node}: ${state}, ${readiness}, ${note}`);
       }
       return { evidence, effective: restarts > 0, observed: { restarts } };
     },
-    heal: async () => ({ evidence: ['a restart is not undone'], effective: false, observed: {} }),
+    heal: async () => ({ evidence: ['nothing to heal after a restart'], effective: false, observed: {} }),
   };
 }
 
@@ -61,30 +62,30 @@ export function rolling(
 async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   const { plan, system } = cluster;
   const { ready = {} } = system;
-  const tested = (name: string) => new TestedNode(name, cluster, questionTimeoutMs);
+  const testedNode = (name: string) => new TestedNode(name, cluster, requestTimeoutMs);
   const { state, connection } = await cluster.observe(node);
   const serving = servingNodes(cluster);
   if (!serving.includes(node)) return state === 'running';
   if (connection !== 'accepted') return false;
   try {
-    if (ready.node !== undefined) await awaitResponse(cluster, questionTimeoutMs, ready.node(tested(node), plan));
+    if (ready.node !== undefined) await awaitResponse(cluster, requestTimeoutMs, ready.node(testedNode(node), plan));
     if (ready.cluster !== undefined) {
-      await awaitResponse(cluster, questionTimeoutMs, ready.cluster(serving.map(tested), plan));
+      await awaitResponse(cluster, requestTimeoutMs, ready.cluster(serving.map(testedNode), plan));
     }
   } catch {
     return false;
   }
-  return system.status === undefined || isLed(cluster, node);
+  return system.status === undefined || hasLeader(cluster, node);
 }
 
 /**
  * Whether the cluster has a leader, and this node either is that leader or follows one. A node that the leader does not list as a member also passes,
  * because it cannot be expected to follow.
  */
-async function isLed(cluster: Cluster, node: string): Promise<boolean> {
-  const leader = await leaderStatus(cluster, questionTimeoutMs);
+async function hasLeader(cluster: Cluster, node: string): Promise<boolean> {
+  const leader = await leaderStatus(cluster, requestTimeoutMs);
   if (leader === null) return false;
   if (leader.node === node || leader.members?.some(({ id }) => id === node) === false) return true;
-  const status = await nodeStatus(cluster, node, questionTimeoutMs);
+  const status = await nodeStatus(cluster, node, requestTimeoutMs);
   return status !== null && status.leader !== null;
 }

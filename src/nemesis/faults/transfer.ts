@@ -4,26 +4,26 @@ import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { plannedNodes, runAdmin } from '../../cluster/membership.ts';
 import { leaderStatus, nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
-import { numberIn } from '../numbers.ts';
-import { nodesOf } from '../targets.ts';
+import { parseNumberOption } from '../options.ts';
+import { targetedNodes } from '../targets.ts';
 
 const statusTimeoutMs = 500;
-const patienceMs = 2000;
-const pauseMs = 20;
+const transferTimeoutMs = 2000;
+const pollIntervalMs = 20;
 
 /** The nemesis that transfers leadership from node to node. It breaks nothing, so clients should notice no more than a short delay. */
 export const transfer: NemesisKind = {
   name: 'transfer',
   summary: 'transfers the leadership to another random voter, several times in a row',
-  options: { hops: 'how many times in a row; from 1 to 20 (3)' },
-  needsSeveralNodes: true,
+  options: { hops: 'number of consecutive transfers, from 1 to 20 (3)' },
+  needsMultipleNodes: true,
   create: (options, { random }) => {
-    const hops = Math.round(numberIn('transfer', 'hops', options.get('hops') ?? '3', 1, 20));
+    const hops = Math.round(parseNumberOption('transfer', 'hops', options.get('hops') ?? '3', 1, 20));
     return async (cluster) => ({ nodes: await chooseTransferees(hops, cluster, random) });
   },
-  takes: 'transferLeadership',
-  aim: (target, cluster) => faultOf(nodesOf(target, cluster), cluster),
-  draw: (random) => ({ hops: String(random.pick([1, 3, 10])) }),
+  requiredAdminAction: 'transferLeadership',
+  createFault: (target, cluster) => createFault(targetedNodes(target, cluster), cluster),
+  randomOptions: (random) => ({ hops: String(random.pick([1, 3, 10])) }),
 };
 
 /**
@@ -42,31 +42,31 @@ async function chooseTransferees(hops: number, cluster: Cluster, random: Random)
   return transferees;
 }
 
-function faultOf(transferees: readonly string[], cluster: Cluster): Fault {
+function createFault(transferees: readonly string[], cluster: Cluster): Fault {
   return {
     description: `to ${transferees.join(', then ')}`,
     leavesQuorum: true,
     hit: [],
     inject: async () => {
-      const seen: HandOver[] = [];
-      for (const transferee of transferees) seen.push(await handOver(cluster, transferee));
+      const results: TransferResult[] = [];
+      for (const transferee of transferees) results.push(await transferTo(cluster, transferee));
       return {
-        evidence: seen.map(({ sentence }) => sentence),
-        effective: seen.some(({ witness }) => witness !== null),
-        observed: { witnesses: seen.map(({ witness }) => witness) },
+        evidence: results.map(({ sentence }) => sentence),
+        effective: results.some(({ witness }) => witness !== null),
+        observed: { witnesses: results.map(({ witness }) => witness) },
       };
     },
     // `heal` only records the current leader. It does not transfer leadership back.
     heal: async () => {
       const leader = await leaderStatus(cluster, statusTimeoutMs);
       const sentence =
-        leader === null ? 'in the end no node leads' : `in the end ${leadership(leader.node, leader.term)}`;
+        leader === null ? 'afterwards, no leader' : `afterwards, ${describeLeader(leader.node, leader.term)}`;
       return { evidence: [sentence], effective: false, observed: { leader: leader?.node ?? null } };
     },
   };
 }
 
-interface HandOver {
+interface TransferResult {
   readonly sentence: string;
   /**
    * Another node whose status confirms that the transfer succeeded, usually by naming the new leader in a later term. Null if no node confirmed it.
@@ -74,44 +74,46 @@ interface HandOver {
   readonly witness: string | null;
 }
 
-async function handOver(cluster: Cluster, transferee: string): Promise<HandOver> {
-  const patience = deadlineAfter(cluster.clock, patienceMs);
-  const leader = await pollUntil(cluster.clock, pauseMs, patience, () => leaderStatus(cluster, statusTimeoutMs));
-  if (leader === null) return { sentence: `${transferee}: there was no leader to hand over to it`, witness: null };
-  const before = leadership(leader.node, leader.term);
+async function transferTo(cluster: Cluster, transferee: string): Promise<TransferResult> {
+  const deadline = deadlineAfter(cluster.clock, transferTimeoutMs);
+  const leader = await pollUntil(cluster.clock, pollIntervalMs, deadline, () => leaderStatus(cluster, statusTimeoutMs));
+  if (leader === null) return { sentence: `transfer to ${transferee} skipped: no leader`, witness: null };
+  const before = describeLeader(leader.node, leader.term);
   const [to] = plannedNodes(cluster, [transferee]);
-  const asked = await runAdmin(
+  const result = await runAdmin(
     cluster,
     leader.node,
     ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan),
   );
-  const seen = await untilFollowed(cluster, transferee, leader, asked.ok ? patienceMs : 0);
-  const refused = asked.ok ? '' : `, who was asked in vain (${asked.error.message})`;
-  if (seen === null)
-    return { sentence: `${before}${refused}; no other node says that ${transferee} leads since`, witness: null };
+  const witness = await waitForWitness(cluster, transferee, leader, result.ok ? transferTimeoutMs : 0);
+  const failure = result.ok ? '' : `, transfer request failed (${result.error.message})`;
+  if (witness === null)
+    return { sentence: `${before}${failure}; no other node confirms ${transferee} as leader`, witness: null };
   return {
-    sentence: `${before}${refused}; then, as ${seen.node} says, ${leadership(transferee, seen.term)}`,
-    witness: seen.node,
+    sentence: `${before}${failure}; then ${witness.node} reports that ${describeLeader(transferee, witness.term)}`,
+    witness: witness.node,
   };
 }
 
-function leadership(node: string, term: number): string {
-  return term === 0 ? `${node} leads` : `${node} leads term ${term}`;
+function describeLeader(node: string, term: number): string {
+  return term === 0 ? `${node} is leader` : `${node} is leader in term ${term}`;
 }
 
 /** Waits for another node to confirm the leadership transfer. Resolves to null on timeout. */
-async function untilFollowed(cluster: Cluster, transferee: string, before: ReportedStatus, withinMs: number) {
+async function waitForWitness(cluster: Cluster, transferee: string, before: ReportedStatus, timeoutMs: number) {
   const others = servingNodes(cluster).filter((node) => node !== transferee);
-  const isSince = ({ term }: ReportedStatus): boolean => term > before.term || term === 0;
-  return pollUntil(cluster.clock, pauseMs, deadlineAfter(cluster.clock, withinMs), async () => {
+  const isLaterTerm = ({ term }: ReportedStatus): boolean => term > before.term || term === 0;
+  return pollUntil(cluster.clock, pollIntervalMs, deadlineAfter(cluster.clock, timeoutMs), async () => {
     const statuses = await Promise.all(others.map((node) => nodeStatus(cluster, node, statusTimeoutMs)));
-    const known = statuses.filter((status) => status !== null);
-    const witness = known.find((status) => status.leader === transferee && isSince(status));
+    const responses = statuses.filter((status) => status !== null);
+    const witness = responses.find((status) => status.leader === transferee && isLaterTerm(status));
     if (witness !== undefined) return witness;
     // Some systems do not report which leader a node follows. In that case, the old leader must report that it has stepped down, and the new leader
     // must report that it has taken over.
-    const former = known.find(({ node, leads, leader }) => node === before.node && !leads && leader === undefined);
-    if (former !== undefined && (await nodeStatus(cluster, transferee, statusTimeoutMs))?.leads) return former;
+    const oldLeader = responses.find(
+      ({ node, isLeader, leader }) => node === before.node && !isLeader && leader === undefined,
+    );
+    if (oldLeader !== undefined && (await nodeStatus(cluster, transferee, statusTimeoutMs))?.isLeader) return oldLeader;
     return null;
   });
 }

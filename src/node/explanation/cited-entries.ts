@@ -1,7 +1,7 @@
 import { addToList } from '../../base/multimap.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import type { Focus } from '../../system/story.ts';
+import type { AnomalyFocus } from '../../system/explanation.ts';
 import type { AppendTrace } from '../trace.ts';
 
 /** A log entry involved in an anomaly. */
@@ -56,7 +56,7 @@ export class CitedEntries {
   readonly #queries: readonly EntryQuery[];
   readonly #index: number | undefined;
 
-  constructor({ operations, anomaly, rule, cited }: Focus) {
+  constructor({ operations, anomaly, rule, cited }: AnomalyFocus) {
     this.#cited = cited;
     this.#index = rule?.entry;
     const operationQueries = operations.map((operation) => ({
@@ -85,14 +85,14 @@ export class CitedEntries {
   }
 
   /** Called for each entry that a node appends. */
-  onAppend(timeNs: number, index: number, { term, what }: AppendTrace['entries'][number]): void {
+  onAppend(timeNs: number, index: number, { term, summary }: AppendTrace['entries'][number]): void {
     if (this.#queries.length === 0 && index !== this.#index) return;
     if (this.all.some((entry) => entry.index === index && entry.term === term)) return;
     if (index === this.#index) {
       this.#add({ index, term, operation: null });
       return;
     }
-    const entryValues = new Set(what.match(/"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?|true|false/g));
+    const entryValues = new Set(summary.match(/"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?|true|false/g));
     const inWindow = this.#queries.filter(
       ({ sinceNs, untilNs, remainingMatches }) => remainingMatches > 0 && sinceNs <= timeNs && timeNs <= untilNs,
     );

@@ -78,7 +78,7 @@ export class ClusterView {
     return this.nodes.find((node) => node.role === 'leader' && node.term === term);
   }
 
-  /** Whether `replicasOf` form a majority of the voters known to node `observer`. */
+  /** Whether `replicas` form a majority of the voters known to node `observer`. */
   isMajority(replicas: readonly string[], observer: NodeView): boolean {
     const voters = observer.voters ?? this.nodes.map(({ name }) => name);
     return 2 * voters.filter((name) => replicas.includes(name)).length > voters.length;
@@ -183,7 +183,7 @@ export class ClusterView {
   /** Returns the entry with this index and term from any node that has it. A `recovered` trace line contains only the entries' terms. */
   #entry(index: number, term: number): TracedEntry {
     const replica = this.nodes.find(({ log }) => log.get(index)?.term === term);
-    return replica?.log.get(index) ?? { term, what: 'recovered from disk' };
+    return replica?.log.get(index) ?? { term, summary: 'recovered from disk' };
   }
 }
 

@@ -9,6 +9,6 @@ export function formatEntryRange(from: number, to: number): string {
 }
 
 /** Describes a log entry, such as `entry 7 of term 2 (write "x" 5)`. */
-export function formatTracedEntry(index: number, { term, what }: TracedEntry): string {
-  return `entry ${index} of term ${term} (${truncateText(what, maxEntryLength)})`;
+export function formatTracedEntry(index: number, { term, summary }: TracedEntry): string {
+  return `entry ${index} of term ${term} (${truncateText(summary, maxEntryLength)})`;
 }

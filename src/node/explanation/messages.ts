@@ -1,11 +1,11 @@
 import { formatDuration } from '../../base/format.ts';
-import type { StoryStep } from '../../system/story.ts';
+import type { ExplanationStep } from '../../system/explanation.ts';
 import type { MessageTrace } from '../trace.ts';
 import type { NodeView } from './cluster-view.ts';
 import type { ExplanationContext } from './context.ts';
 import { formatEntryRange } from './format.ts';
 
-type MessageDescription = Pick<StoryStep, 'words' | 'weight' | 'isWrong' | 'alike' | 'election'>;
+type MessageDescription = Pick<ExplanationStep, 'text' | 'priority' | 'isViolation' | 'groupKey' | 'election'>;
 
 interface InFlight {
   readonly sentNs: number;
@@ -32,7 +32,7 @@ export class MessageTracker {
     this.#context = context;
   }
 
-  record(timeNs: number, node: NodeView, message: MessageTrace): StoryStep[] {
+  record(timeNs: number, node: NodeView, message: MessageTrace): ExplanationStep[] {
     const { event, id } = message;
     const sent = this.#inFlight.get(id);
     if (event === 'receive') {
@@ -45,7 +45,7 @@ export class MessageTracker {
     if (this.#receivedEarly.delete(id)) return [deliveredStep(timeNs, timeNs, message, description)];
     const inFlight = { sentNs: timeNs, message, description };
     this.#inFlight.set(id, inFlight);
-    const isAck = message.kind === 'append-accepted' && description.isWrong !== true;
+    const isAck = message.kind === 'append-accepted' && description.isViolation !== true;
     if (isAck && this.#context.view.isExact) this.#uncheckedAcks.push(inFlight);
     return [];
   }
@@ -68,7 +68,7 @@ export class MessageTracker {
   }
 
   /** The messages that were sent but have not arrived by `nowNs`. */
-  lostMessages(nowNs: number): StoryStep[] {
+  lostMessages(nowNs: number): ExplanationStep[] {
     const overdue = [...this.#inFlight.values()].filter(({ sentNs }) => nowNs - sentNs >= slowAfterNs);
     return overdue.map(({ sentNs, message, description }) => lostStep(sentNs, message, description));
   }
@@ -79,22 +79,21 @@ function deliveredStep(
   sentNs: number,
   { from, to }: MessageTrace,
   description: MessageDescription,
-): StoryStep {
+): ExplanationStep {
   const delayNs = timeNs - sentNs;
-  const words =
-    delayNs > slowAfterNs ? `${description.words}: delayed by ${formatDuration(delayNs)}` : description.words;
-  return { ...description, timeNs, sentNs, kind: 'message', nodes: [to], from, words };
+  const text = delayNs > slowAfterNs ? `${description.text}: delayed by ${formatDuration(delayNs)}` : description.text;
+  return { ...description, timeNs, sentNs, kind: 'message', nodes: [to], from, text };
 }
 
 /**
  * Describes a message that never arrives. A lost vote or prevote request gets a higher priority in the explanation than a delivered one, because its loss
  * may prevent an election.
  */
-function lostStep(timeNs: number, { kind, from, to }: MessageTrace, description: MessageDescription): StoryStep {
-  const weight = kind.startsWith('request-') ? 3 : description.weight;
-  const alike = `${description.alike ?? `${kind} ${from} ${to}`} lost`;
-  const words = `${description.words}: message lost`;
-  return { ...description, timeNs, kind: 'lost', nodes: [to], from, words, weight, alike };
+function lostStep(timeNs: number, { kind, from, to }: MessageTrace, description: MessageDescription): ExplanationStep {
+  const priority = kind.startsWith('request-') ? 3 : description.priority;
+  const groupKey = `${description.groupKey ?? `${kind} ${from} ${to}`} lost`;
+  const text = `${description.text}: message lost`;
+  return { ...description, timeNs, kind: 'lost', nodes: [to], from, text, priority, groupKey };
 }
 
 /** Describes a message at the time it is sent. */
@@ -103,18 +102,18 @@ function describeMessage(context: ExplanationContext, sender: NodeView, message:
   switch (kind) {
     case 'request-prevote':
       return {
-        words: `${from} requests a pre-vote from ${to} for term ${term}`,
-        weight: 5,
-        election: 'considered',
+        text: `${from} requests a pre-vote from ${to} for term ${term}`,
+        priority: 5,
+        election: 'pre-vote',
       };
     case 'prevote':
       return describePrevote(message);
     case 'request-vote':
-      return { words: `${from} requests a vote from ${to} in term ${term}`, weight: 4, alike: `ask ${from} ${to}` };
+      return { text: `${from} requests a vote from ${to} in term ${term}`, priority: 4, groupKey: `ask ${from} ${to}` };
     case 'vote':
       return describeVote(sender, message);
     case 'timeout-now':
-      return { words: `${from} sends ${to} TimeoutNow to transfer leadership`, weight: 2 };
+      return { text: `${from} sends ${to} TimeoutNow to transfer leadership`, priority: 2 };
     case 'append-entries':
       return describeAppend(context, message);
     case 'append-accepted':
@@ -123,46 +122,46 @@ function describeMessage(context: ExplanationContext, sender: NodeView, message:
       return describeRejection(context, sender, message);
     case 'install-snapshot':
       return {
-        words: `${from} sends ${to} a snapshot up to entry ${index}`,
-        weight: 3,
-        alike: `snapshot ${from} ${to}`,
+        text: `${from} sends ${to} a snapshot up to entry ${index}`,
+        priority: 3,
+        groupKey: `snapshot ${from} ${to}`,
       };
     case 'snapshot-ack':
-      return { words: `${from} acknowledges to ${to} a chunk of the snapshot up to entry ${index}`, weight: 6 };
+      return { text: `${from} acknowledges to ${to} a chunk of the snapshot up to entry ${index}`, priority: 6 };
     case 'commit':
-      return { words: `${from} sends ${to} commit index ${index}`, weight: 6 };
+      return { text: `${from} sends ${to} commit index ${index}`, priority: 6 };
     case 'forward':
-      return { words: `${from} forwards client requests to ${to}`, weight: 6 };
+      return { text: `${from} forwards client requests to ${to}`, priority: 6 };
     case 'forward-responses':
-      return { words: `${from} responds to the requests forwarded by ${to}`, weight: 6 };
+      return { text: `${from} responds to the requests forwarded by ${to}`, priority: 6 };
     case 'forward-read':
-      return { words: `${from} requests a read index from ${to}`, weight: 6 };
+      return { text: `${from} requests a read index from ${to}`, priority: 6 };
     case 'read-index':
       return {
-        words: `${from} sends ${to} ${index === null ? 'a read index rejection' : `read index ${index}`}`,
-        weight: 6,
+        text: `${from} sends ${to} ${index === null ? 'a read index rejection' : `read index ${index}`}`,
+        priority: 6,
       };
     default:
-      return { words: `${from} sends ${to} a message: ${kind}`, weight: 6 };
+      return { text: `${from} sends ${to} a message: ${kind}`, priority: 6 };
   }
 }
 
 /** Describes a prevote response. It is marked as part of an attempted election, and is worth showing only if no actual election follows. */
 function describePrevote({ from, to, term, granted }: MessageTrace): MessageDescription {
-  const words =
+  const text =
     granted === true ? `${from} grants ${to} a pre-vote for term ${term}` : `${from} denies ${to} a pre-vote`;
-  return { words, weight: 3, alike: `prevote ${from} ${to} ${granted}`, election: 'considered' };
+  return { text, priority: 3, groupKey: `prevote ${from} ${to} ${granted}`, election: 'pre-vote' };
 }
 
 function describeVote({ votes }: NodeView, { from, to, term, granted }: MessageTrace): MessageDescription {
   if (granted !== true) {
-    return { words: `${from} denies ${to} its vote in term ${term}`, weight: 3, alike: `refusal ${from} ${to}` };
+    return { text: `${from} denies ${to} its vote in term ${term}`, priority: 3, groupKey: `refusal ${from} ${to}` };
   }
   const other = votes.get(term);
-  if (other === undefined || other === to) return { words: `${from} votes for ${to} in term ${term}`, weight: 2 };
+  if (other === undefined || other === to) return { text: `${from} votes for ${to} in term ${term}`, priority: 2 };
   const before = other === from ? 'itself' : other;
-  const words = `${from} votes for ${to} in term ${term}, although it already voted for ${before} in that term`;
-  return { words, weight: 1, isWrong: true };
+  const text = `${from} votes for ${to} in term ${term}, although it already voted for ${before} in that term`;
+  return { text, priority: 1, isViolation: true };
 }
 
 function describeAppend(
@@ -170,9 +169,10 @@ function describeAppend(
   { from, to, index, entries = 0 }: MessageTrace,
 ): MessageDescription {
   const last = index ?? 0;
-  if (entries === 0) return { words: `${from} sends ${to} a heartbeat`, weight: 6, alike: `heartbeat ${from} ${to}` };
+  if (entries === 0)
+    return { text: `${from} sends ${to} a heartbeat`, priority: 6, groupKey: `heartbeat ${from} ${to}` };
   const isCited = cited.primary.some((entry) => entry.index <= last && entry.index > last - entries);
-  return { words: `${from} sends ${to} ${formatEntryRange(last - entries + 1, last)}`, weight: isCited ? 2 : 5 };
+  return { text: `${from} sends ${to} ${formatEntryRange(last - entries + 1, last)}`, priority: isCited ? 2 : 5 };
 }
 
 /** Describes why a follower rejects entries: either they come from a stale leader, or the follower lacks the entry that precedes them. */
@@ -190,7 +190,7 @@ function describeRejection(
   else if (prevIndex > last) reason += `, because its log ends at ${last}`;
   else if (followerTerm !== undefined && leaderTerm !== undefined && followerTerm !== leaderTerm)
     reason = `has entry ${prevIndex} of term ${followerTerm} instead of term ${leaderTerm}`;
-  return { words: `${from} rejects entries from ${to}: it ${reason}`, weight: 3, alike: `refusal ${from} ${to}` };
+  return { text: `${from} rejects entries from ${to}: it ${reason}`, priority: 3, groupKey: `refusal ${from} ${to}` };
 }
 
 /**
@@ -201,7 +201,7 @@ function describeAck(context: ExplanationContext, sender: NodeView, message: Mes
   const { log, pendingSnapshot } = sender;
   const { from, to, index, term } = message;
   const upTo = index ?? 0;
-  if (upTo === 0) return { words: `${from} responds to ${to} without acknowledging any entry`, weight: 6 };
+  if (upTo === 0) return { text: `${from} responds to ${to} without acknowledging any entry`, priority: 6 };
   const isFirstMention = context.cited.primary.some(
     (entry) =>
       entry.index <= upTo &&
@@ -209,21 +209,21 @@ function describeAck(context: ExplanationContext, sender: NodeView, message: Mes
       !context.committedNs.has(entry.index) &&
       context.isFirstMention(`accepted ${from} ${entry.index} ${entry.term} ${term}`),
   );
-  const words = `${from} acknowledges entries up to ${upTo} to ${to}`;
+  const text = `${from} acknowledges entries up to ${upTo} to ${to}`;
   const description: MessageDescription =
     pendingSnapshot?.from === to && upTo <= pendingSnapshot.index
       ? {
-          words: `${words}, in response to the snapshot up to ${pendingSnapshot.index}`,
-          weight: 2,
-          alike: `answer ${from} ${to} ${upTo === pendingSnapshot.index}`,
+          text: `${text}, in response to the snapshot up to ${pendingSnapshot.index}`,
+          priority: 2,
+          groupKey: `answer ${from} ${to} ${upTo === pendingSnapshot.index}`,
         }
-      : { words, weight: isFirstMention ? 2 : 6 };
+      : { text, priority: isFirstMention ? 2 : 6 };
   const reason = findAckDiscrepancy(context, sender, message);
   return reason === null ? description : describeFalseAck(context, message, description, reason);
 }
 
 /**
- * Checks whether a follower really has the entries that it acknowledges. Returns the discrepancy, such as `its log ends prevIndex 7`, or null if none is
+ * Checks whether a follower really has the entries that it acknowledges. Returns the discrepancy, such as `its log ends at 7`, or null if none is
  * found.
  *
  * An acknowledgement from an earlier term is not checked. The log may have changed while that message was waiting for a disk write.
@@ -257,7 +257,7 @@ function describeFalseAck(
   const isFirstMention = [null, ...cited]
     .map((entry) => context.isFirstMention(`false ${from} ${term} ${entry?.index}`))
     .includes(true);
-  const words = `${description.words}, although ${reason}`;
-  if (isFirstMention) return { words, weight: 1, isWrong: true };
-  return { words, weight: 3, isWrong: true, alike: `false ${from} ${to}` };
+  const text = `${description.text}, although ${reason}`;
+  if (isFirstMention) return { text, priority: 1, isViolation: true };
+  return { text, priority: 3, isViolation: true, groupKey: `false ${from} ${to}` };
 }

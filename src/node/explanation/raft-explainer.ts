@@ -1,7 +1,7 @@
 import { formatList } from '../../checker/verdict.ts';
 import type { Pair } from '../../history/operation.ts';
-import type { TraceStory } from '../../system/observer.ts';
-import { type Focus, isRead, type StoryStep } from '../../system/story.ts';
+import { type AnomalyFocus, type ExplanationStep, isRead } from '../../system/explanation.ts';
+import type { TraceExplainer } from '../../system/observer.ts';
 import {
   formatTracedMembers,
   type MembersTrace,
@@ -26,8 +26,8 @@ const slowAfterNs = 200e6;
  * Explains an anomaly using the traces of the built-in Raft nodes. Checks each event against the state of all nodes and points out events that
  * violate Raft.
  */
-export class RaftExplainer implements TraceStory {
-  readonly #emit: (step: StoryStep) => void;
+export class RaftExplainer implements TraceExplainer {
+  readonly #emit: (step: ExplanationStep) => void;
   readonly #electionTimeoutNs: number;
   readonly #context: ExplanationContext;
   readonly #messages: MessageTracker;
@@ -38,14 +38,19 @@ export class RaftExplainer implements TraceStory {
   #nowNs = 0;
 
   /** `electionTimeoutMs` is the minimum election timeout. `view` starts out empty and is updated from the traces. */
-  constructor(view: ClusterView, electionTimeoutMs: number, focus: Focus, emit: (step: StoryStep) => void) {
+  constructor(
+    view: ClusterView,
+    electionTimeoutMs: number,
+    focus: AnomalyFocus,
+    emit: (step: ExplanationStep) => void,
+  ) {
     this.#emit = emit;
     this.#electionTimeoutNs = electionTimeoutMs * 1e6;
     this.#context = new ExplanationContext(view, new CitedEntries(focus));
     this.#messages = new MessageTracker(this.#context);
   }
 
-  take(timeNs: number, event: TraceEvent): void {
+  addEvent(timeNs: number, event: TraceEvent): void {
     const node = this.#context.view.node(event.node);
     if (node === undefined) return;
     this.#nowNs = timeNs;
@@ -72,7 +77,7 @@ export class RaftExplainer implements TraceStory {
    * Describes what is wrong with an operation that was acknowledged to a client, or returns an empty string. A write's entries must be durable on a
    * majority of nodes. A read must see everything committed before it began.
    */
-  objectionTo(pair: Pair): string {
+  describeConflict(pair: Pair): string {
     const { invocation, completion } = pair;
     const entries = this.#context.cited.writtenBy(pair);
     // A retry after a leader change can put one request in the log several times. Treat the copies that a majority holds as the ones acknowledged to
@@ -130,8 +135,8 @@ export class RaftExplainer implements TraceStory {
     if (boot === 1) return;
     const violation = durable > index ? `, although entry ${durable} was durable` : '';
     const from = snapshot > 0 ? `the snapshot up to entry ${snapshot} and ` : '';
-    const words = `${name} restarts in term ${term}, from ${from}a log up to entry ${index}${violation}`;
-    this.#emit({ timeNs: this.#nowNs, kind: 'start', nodes: [name], words, weight: 2, isWrong: violation !== '' });
+    const text = `${name} restarts in term ${term}, from ${from}a log up to entry ${index}${violation}`;
+    this.#emit({ timeNs: this.#nowNs, kind: 'start', nodes: [name], text, priority: 2, isViolation: violation !== '' });
   }
 
   #explainRoleChange(node: NodeView, { role, term, leader, time }: RoleTrace): void {
@@ -139,18 +144,18 @@ export class RaftExplainer implements TraceStory {
     if (role === 'leader') {
       const votes = this.#describeVotes(node, term);
       const violation = votes.violation || this.#electionViolation(node, term);
-      const words = `${name} becomes the leader of term ${term}${votes.words}${violation}`;
-      this.#emitEvent(name, 1, words, { isWrong: violation !== '', election: 'won' });
+      const text = `${name} becomes the leader of term ${term}${votes.text}${violation}`;
+      this.#emitEvent(name, 1, text, { isViolation: violation !== '', election: 'won' });
     } else if (role === 'candidate') {
-      const words = `${name} starts an election in term ${term}`;
-      this.#emitEvent(name, 2, words, { alike: `election of ${name}`, election: 'begun' });
+      const text = `${name} starts an election in term ${term}`;
+      this.#emitEvent(name, 2, text, { groupKey: `election of ${name}`, election: 'started' });
     } else if (role === 'pre-candidate') {
-      const words = `${name} times out and requests pre-votes`;
-      this.#emitEvent(name, 3, words, { alike: `prevotes of ${name}`, election: 'considered' });
+      const text = `${name} times out and requests pre-votes`;
+      this.#emitEvent(name, 3, text, { groupKey: `prevotes of ${name}`, election: 'pre-vote' });
     } else if (node.role === 'leader') {
       const reason = term > node.term ? `: it has seen term ${term}` : '';
       const violation = reason === '' ? this.#stepDownViolation(node, time) : '';
-      this.#emitEvent(name, 2, `${name} steps down${reason}${violation}`, { isWrong: violation !== '' });
+      this.#emitEvent(name, 2, `${name} steps down${reason}${violation}`, { isViolation: violation !== '' });
     } else if (leader !== null) {
       this.#emitEvent(name, 4, `${name} follows ${leader} in term ${term}`);
     }
@@ -168,22 +173,22 @@ export class RaftExplainer implements TraceStory {
     if (!isElectable) this.#electable.delete(name);
     else if (last === undefined) this.#electable.set(name, this.#nowNs);
     else if (this.#nowNs - last > slowAfterNs && this.#context.isFirstMention(`${name} could lead term ${term + 1}`)) {
-      const words = `${name} does not start an election in term ${term + 1}, although ${formatList([...prevotesFor])} granted it a pre-vote, which makes a majority`;
-      this.#emitEvent(name, 1, words, { isWrong: true });
+      const text = `${name} does not start an election in term ${term + 1}, although ${formatList([...prevotesFor])} granted it a pre-vote, which makes a majority`;
+      this.#emitEvent(name, 1, text, { isViolation: true });
     }
   }
 
   /**
-   * Describes the votes that a node received in a term. `words` is the tally, such as ` with 2 of 5 votes`. `violation` is `, although that is not a majority`
+   * Describes the votes that a node received in a term. `text` is the tally, such as ` with 2 of 5 votes`. `violation` is `, although that is not a majority`
    * if the votes fall short, and empty otherwise. Both are empty in a joint configuration, where one tally cannot express the two majorities needed.
    */
-  #describeVotes(node: NodeView, term: number): { readonly words: string; readonly violation: string } {
+  #describeVotes(node: NodeView, term: number): { readonly text: string; readonly violation: string } {
     const voters = node.voters ?? this.#context.view.nodes.map(({ name }) => name);
-    if (node.isJoint || !voters.includes(node.name)) return { words: '', violation: '' };
+    if (node.isJoint || !voters.includes(node.name)) return { text: '', violation: '' };
     const supporters = [node.name, ...(node.votesFor.get(term) ?? [])].filter((name) => voters.includes(name));
-    const words = voters.length === 1 ? '' : ` with ${supporters.length} of ${voters.length} votes`;
+    const text = voters.length === 1 ? '' : ` with ${supporters.length} of ${voters.length} votes`;
     return {
-      words,
+      text,
       violation: this.#context.view.isMajority(supporters, node) ? '' : ', although that is not a majority',
     };
   }
@@ -225,8 +230,10 @@ export class RaftExplainer implements TraceStory {
     for (const { index, term } of this.#context.cited.all) {
       const entry = node.log.get(index);
       if (index < from || index > to || entry?.term !== term) continue;
-      const weight = node.role === 'leader' ? 1 : 4;
-      this.#emitEvent(node.name, weight, `${node.name} appends ${formatTracedEntry(index, entry)}`, { isCited: true });
+      const priority = node.role === 'leader' ? 1 : 4;
+      this.#emitEvent(node.name, priority, `${node.name} appends ${formatTracedEntry(index, entry)}`, {
+        isCited: true,
+      });
     }
   }
 
@@ -249,8 +256,8 @@ export class RaftExplainer implements TraceStory {
       // skew, a correct commit may appear to happen before the other nodes stored the entry.
       const missingQuorum = isFirst ? this.#context.describeMissingQuorum(index, entry.term) : '';
       const violation = this.#context.view.isExact ? missingQuorum : '';
-      const words = `${node.name} commits ${formatTracedEntry(index, entry)}${violation}`;
-      this.#emitEvent(node.name, isFirst ? 1 : 3, words, { isWrong: violation !== '', isCited: true });
+      const text = `${node.name} commits ${formatTracedEntry(index, entry)}${violation}`;
+      this.#emitEvent(node.name, isFirst ? 1 : 3, text, { isViolation: violation !== '', isCited: true });
     }
   }
 
@@ -265,15 +272,15 @@ export class RaftExplainer implements TraceStory {
     const dropped = log.get(after + 1);
     const isSame = dropped !== undefined && leader?.log.get(after + 1)?.term === dropped.term;
     const reason = isSame ? `despite no conflict with leader ${leader?.name}` : 'due to a conflict with the leader';
-    const words = `${name} truncates ${formatEntryRange(after + 1, last)}, ${reason}${committed || client}`;
-    const isWrong = isSame || (committed || client) !== '';
-    this.#emitEvent(name, cited.length > 0 ? 1 : 3, words, { isWrong, isCited: cited.length > 0 });
+    const text = `${name} truncates ${formatEntryRange(after + 1, last)}, ${reason}${committed || client}`;
+    const isViolation = isSame || (committed || client) !== '';
+    this.#emitEvent(name, cited.length > 0 ? 1 : 3, text, { isViolation, isCited: cited.length > 0 });
   }
 
   #explainSnapshot({ name }: NodeView, { index, installed }: SnapshotTrace): void {
     if (installed) {
-      const words = `${name} installs a snapshot from the leader, replacing entries up to ${index}`;
-      this.#emitEvent(name, 2, words, { alike: `snapshot of ${name}` });
+      const text = `${name} installs a snapshot from the leader, replacing entries up to ${index}`;
+      this.#emitEvent(name, 2, text, { groupKey: `snapshot of ${name}` });
       return;
     }
     const covered = this.#context.cited.all.find((entry) => entry.index <= index);
@@ -298,11 +305,16 @@ export class RaftExplainer implements TraceStory {
     // Whether this node is the first to switch to these members. Followers that switch later get a lower priority in the explanation, because they only
     // repeat the same change.
     const isFirst = this.#context.isFirstMention(`members ${JSON.stringify(members)}`);
-    const words = `${name} applies a new configuration: ${formatTracedMembers(members)}${violation}`;
-    this.#emitEvent(name, role === 'leader' || isFirst ? 2 : 4, words, { isWrong: skipsJointConsensus });
+    const text = `${name} applies a new configuration: ${formatTracedMembers(members)}${violation}`;
+    this.#emitEvent(name, role === 'leader' || isFirst ? 2 : 4, text, { isViolation: skipsJointConsensus });
   }
 
-  #emitEvent(node: string, weight: StoryStep['weight'], words: string, overrides: Partial<StoryStep> = {}): void {
-    this.#emit({ timeNs: this.#nowNs, kind: 'event', nodes: [node], words, weight, ...overrides });
+  #emitEvent(
+    node: string,
+    priority: ExplanationStep['priority'],
+    text: string,
+    overrides: Partial<ExplanationStep> = {},
+  ): void {
+    this.#emit({ timeNs: this.#nowNs, kind: 'event', nodes: [node], text, priority, ...overrides });
   }
 }

@@ -6,6 +6,7 @@ import { type Random, seededRandom } from '../../base/random.ts';
 import type { AnyStateMachine, StateMachine, StreamedStateMachine } from '../../raft/config.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { AppliedMessage } from '../../raft/local-application.ts';
+import { unknownResultError } from '../../raft/local-application.ts';
 import type { SessionStamp } from '../../raft/protocol/messages.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Session } from '../../raft/requests/session.ts';
@@ -13,6 +14,7 @@ import { Waiters } from '../../raft/requests/waiters.ts';
 import type { ChangeResult } from './commands.ts';
 import type { NodeObserver } from './node-observer.ts';
 import { encodeSnapshot, type NodeState, type Snapshot } from './node-state.ts';
+import type { ApplicationKind } from './settings.ts';
 import { clientPort, type NodeSettings, requestTimeoutMs } from './settings.ts';
 import { StoredState } from './stored-state.ts';
 
@@ -46,52 +48,47 @@ interface ApplicationContext {
   readonly onFatalError: (error: Error) => void;
 }
 
-export function createApplication(context: ApplicationContext): Promise<NodeApplication> {
-  return factories[context.settings.application](context);
-}
+export const applicationFactories: Record<ApplicationKind, (context: ApplicationContext) => Promise<NodeApplication>> =
+  {
+    memory: async ({ machine }) => ({ stateMachine: machine, started: (raft) => raft, stopped: async () => {} }),
 
-const factories: Readonly<
-  Record<NodeSettings['application'], (context: ApplicationContext) => Promise<NodeApplication>>
-> = {
-  memory: async ({ machine }) => ({ stateMachine: machine, started: (raft) => raft, stopped: async () => {} }),
+    disk: async (context) => {
+      const stored = await StoredState.open(storageOptions(context));
+      return {
+        stateMachine: createStreamedMachine(context, stored),
+        started: (raft) => new SessionAccess(raft),
+        stopped: () => stored.close(),
+      };
+    },
 
-  disk: async (context) => {
-    const stored = await StoredState.open(storageOptions(context));
-    return {
-      stateMachine: createStreamedMachine(context, stored),
-      started: (raft) => new SessionAccess(raft),
-      stopped: () => stored.close(),
-    };
-  },
-
-  deliveries: async (context) => {
-    let node: Raft<ChangeResult> | null = null;
-    const stored = await StoredState.open({
-      ...storageOptions(context),
-      onDurable: (position) => {
-        context.ports.observer?.onPersisted(position);
-        node?.trim(position);
-      },
-      onError: context.onFatalError,
-    });
-    return {
-      stateMachine: null,
-      started: (raft) => {
-        node = raft;
-        // Report the stored position and trim the log up to it now. The previous process may have written these messages to its database and exited
-        // before it could do either.
-        if (stored.position > 0) {
-          context.ports.observer?.onPersisted(stored.position);
-          raft.trim(stored.position);
-        }
-        const consumer = new DeliveryConsumer(raft, context, stored);
-        consumer.consume().catch(context.onFatalError);
-        return consumer;
-      },
-      stopped: () => stored.close(),
-    };
-  },
-};
+    deliveries: async (context) => {
+      let node: Raft<ChangeResult> | null = null;
+      const stored = await StoredState.open({
+        ...storageOptions(context),
+        onDurable: (position) => {
+          context.ports.observer?.onPersisted(position);
+          node?.trim(position);
+        },
+        onError: context.onFatalError,
+      });
+      return {
+        stateMachine: null,
+        started: (raft) => {
+          node = raft;
+          // Report the stored position and trim the log up to it now. The previous process may have written these messages to its database and exited
+          // before it could do either.
+          if (stored.position > 0) {
+            context.ports.observer?.onPersisted(stored.position);
+            raft.trim(stored.position);
+          }
+          const consumer = new DeliveryConsumer(raft, context, stored);
+          consumer.consume().catch(context.onFatalError);
+          return consumer;
+        },
+        stopped: () => stored.close(),
+      };
+    },
+  };
 
 function storageOptions({ settings, ports: { clock, disk }, state }: ApplicationContext) {
   return { clock, disk, directory: `${settings.dataDirectory}-state`, state };
@@ -271,7 +268,7 @@ class DeliveryConsumer implements StateAccess {
     const position = await this.#raft.broadcast(payload, timeoutMs);
     await this.#waitUntilApplied(position, deadlineMs);
     const result = this.#results.get(position);
-    if (result === undefined) throw unknownResultError(position);
+    if (result === undefined) throw unknownResultError(position, missingResultReason);
     return { position, result };
   }
 
@@ -281,7 +278,7 @@ class DeliveryConsumer implements StateAccess {
 
   #waitUntilApplied(position: number, deadlineMs: number): Promise<unknown> {
     const onTimeout = () => {
-      throw unknownResultError(position);
+      throw unknownResultError(position, missingResultReason);
     };
     const limit = { timeoutMs: deadlineMs - nowMs(this.#context.ports.clock), onTimeout };
     return this.#waiters.until(() => this.#context.state.position >= position || null, limit);
@@ -312,14 +309,7 @@ class DeliveryConsumer implements StateAccess {
   }
 }
 
-function unknownResultError(position: number): RaftError {
-  const reason = 'it was not applied on this node in time, or the state was replaced by a copy from a peer';
-  return new RaftError(
-    'result-unknown',
-    `message ${position} is committed, but its result is unknown: ${reason}`,
-    false,
-  );
-}
+const missingResultReason = 'it was not applied on this node in time, or the state was replaced by a copy from a peer';
 
 /** Fetches the state of the node at `address`. Resolves to null if the node does not respond. */
 function fetchState(clock: Clock, client: RequestClient, address: string): Promise<ApiResponse | null> {

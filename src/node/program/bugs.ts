@@ -21,7 +21,6 @@ interface ProcedureBug extends BugDescription {
   readonly executeProcedure: ProcedureExecutor;
 }
 
-/** Planted bug: a node performs a non-atomic read-modify-write, overwriting concurrent changes. */
 const lostUpdate: ProcedureBug = {
   target: 'procedures',
   name: 'lost-update',
@@ -82,7 +81,6 @@ const snapshotReads: TransactionBug = {
   },
 };
 
-/** Planted bug: a transaction is split into two log entries, so other transactions can see the first half without the second. */
 const halfApplied: TransactionBug = {
   name: 'half-applied',
   summary: 'a transaction is applied in two parts, so others can see a partial result',

@@ -66,18 +66,11 @@ async function handleRequest(
   }
 }
 
-export interface StatusResponse {
+export interface StatusResponse
+  extends Pick<RaftStatus, 'boot' | 'role' | 'term' | 'leader' | 'lastIndex' | 'commitIndex' | 'snapshotIndex'> {
   readonly node: string;
-  readonly boot: number;
-  readonly role: RaftStatus['role'];
-  readonly term: number;
-  readonly leader: string | null;
-  readonly lastIndex: number;
-  readonly commitIndex: number;
   /** On a leader, the index of the last entry acknowledged by each of the other members. Null on other nodes. */
   readonly matchIndexes: Readonly<Record<string, number>> | null;
-  /** The index of the last entry covered by the stored snapshot, or 0 if there is no snapshot. */
-  readonly snapshotIndex: number;
   /** The members in the node's latest configuration, which may not be committed yet. */
   readonly members: RaftStatus['members'];
   readonly membersCommitted: boolean;
@@ -136,7 +129,7 @@ const openSession: Route = async ({ raft }) => {
  * `POST /broadcast` responds once the message is committed.
  *
  * To make retries safe, a client passes a `session` ID and the message's sequence `number`. The message is then delivered only once. With
- * `acknowledged`, the client promises not to resend any message up to that number. It defaults to `number - 1`.
+ * `acknowledged`, the client guarantees not to resend any message up to that number. It defaults to `number - 1`.
  */
 const broadcast: Route = async ({ messages }, { body }) => {
   const { message, session, number, acknowledged } = (body ?? {}) as Readonly<Record<string, unknown>>;

@@ -24,7 +24,7 @@ export type Change =
  */
 export type MicroOperation =
   | readonly ['append' | 'w', key: string, value: Scalar]
-  | readonly ['r', key: string, found: Scalar | readonly Scalar[]];
+  | readonly ['r', key: string, value: Scalar | readonly Scalar[]];
 
 export interface ProcedureCall {
   readonly procedure: string;
@@ -32,7 +32,7 @@ export interface ProcedureCall {
   readonly argument: unknown;
 }
 
-/** The result of applying a command. In a `mismatch`, `found` is the value that the compare-and-set saw instead of `from`. */
+/** The result of applying a command. In a `mismatch`, `actual` is the value that the compare-and-set saw instead of `from`. */
 export type ChangeResult =
   | { readonly kind: 'done' }
   | { readonly kind: 'mismatch'; readonly actual: Scalar | readonly Scalar[] }

@@ -9,7 +9,7 @@ import type { ProtocolHooks, RaftPorts, ThreadHooks } from '../../raft/member.ts
 import type { NoticeCode } from '../../raft/notices.ts';
 import { step } from '../../raft/protocol/step.ts';
 import { Raft } from '../../raft/raft.ts';
-import { createApplication, randomBytesUpTo, type StateAccess } from './applications.ts';
+import { applicationFactories, randomBytesUpTo, type StateAccess } from './applications.ts';
 import { plantedBug } from './bugs.ts';
 import { clientApi, executeProcedure } from './client-api.ts';
 import { type ChangeResult, formatCommand } from './commands.ts';
@@ -59,6 +59,7 @@ export async function startNode(settings: NodeSettings, ports: NodePorts): Promi
     ports.exit(error);
   };
   const machine = bug?.target === 'snapshots' ? bug.plant(state) : state;
+  const createApplication = applicationFactories[settings.application];
   const application = await createApplication({ settings, ports, state, machine, onFatalError });
   const { stateMachine } = application;
   const members = bug?.target === 'addresses' ? bug.plant(settings) : settings.members;

@@ -51,7 +51,6 @@ function positionOf({ log, commitIndex, applied }: State, index: number): number
   return applied.position + log.slice(commitIndex + 1, index).filter(({ kind }) => kind === 'message').length;
 }
 
-/** Planted bug: every node serves reads from its local state, without checking for newer commits. */
 const staleRead: ProtocolBug = {
   target: 'protocol',
   name: 'stale-read',

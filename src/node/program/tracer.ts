@@ -110,9 +110,9 @@ export class Tracer implements DriverTrace {
 
   #toTracedEntry(entry: Entry): TracedEntry {
     const { kind, term } = entry;
-    if (kind === 'configuration') return { term, what: kind, members: toTracedMembers(entry.configuration) };
-    if (kind === 'message') return { term, what: this.#formatPayload(entry.payload) };
-    return { term, what: kind === 'noop' || kind === 'log-id' ? 'no-op' : kind };
+    if (kind === 'configuration') return { term, summary: kind, members: toTracedMembers(entry.configuration) };
+    if (kind === 'message') return { term, summary: this.#formatPayload(entry.payload) };
+    return { term, summary: kind === 'noop' || kind === 'log-id' ? 'no-op' : kind };
   }
 
   #write(event: Untimed<TraceEvent>): void {

@@ -6,7 +6,7 @@ import { type Message, type NodeId, payloadBytesOf } from '../../raft/protocol/m
 import type { Leader, State } from '../../raft/protocol/state.ts';
 import { linkTimeouts, maxReconnectDelayMs, pingIntervalMs } from '../../raft/transport/limits.ts';
 import { isUrgent } from '../../raft/transport/transport.ts';
-import type { ActiveFaults, WatchedCluster } from '../../system/observer.ts';
+import type { ActiveFaults, MonitorContext } from '../../system/observer.ts';
 import type { NodeObserver, ProtocolObserver } from '../program/node-observer.ts';
 import { adminTimeoutMs, type NodeTiming, requestTimeoutMs } from '../program/settings.ts';
 import { hasMajority } from './liveness-monitor.ts';
@@ -63,7 +63,7 @@ export class AvailabilityMonitor {
   readonly #lastEventMs = new Map<NodeId, { configured: number; installed: number; failed: number }>();
   readonly #admin = { active: 0, overlappedMs: Number.NEGATIVE_INFINITY };
 
-  constructor(timing: NodeTiming, { nowMs, maxLatencyMs }: WatchedCluster, check: (violation: RuleViolation) => void) {
+  constructor(timing: NodeTiming, { nowMs, maxLatencyMs }: MonitorContext, check: (violation: RuleViolation) => void) {
     const { link, disk } = maxLatencyMs;
     const [electionMs] = timing.electionTimeoutMs;
     const { connectMs, idleMs: silenceMs } = linkTimeouts(timing.electionTimeoutMs);
@@ -77,7 +77,7 @@ export class AvailabilityMonitor {
     this.#timeoutsSuffice = { heartbeats, elections: heartbeats && 4 * (link + disk) < slackMs };
   }
 
-  faultsChanged({ nodes, links }: ActiveFaults): void {
+  onFaultsChanged({ nodes, links }: ActiveFaults): void {
     const active = new Set([...nodes, ...links.map(({ from, to }) => pairOf(from, to))]);
     const nowMs = this.#nowMs();
     for (const [key, fromMs] of this.#healthyFromMs) {

@@ -246,7 +246,7 @@ interface Incarnation {
   /** Unanswered requests from the node's callers. */
   readonly waiting: Set<number>;
   /**
-   * The reads that this node received as leader, keyed by originating node and request ID. Each has two arrival times: `index` on the monitor's logical
+   * The reads that this node received as leader, keyed by originating node and request ID. Each has two arrival times: `logicalTime` on the monitor's logical
    * clock, and `nowMs` on this node's clock.
    */
   readonly reads: Map<string, { readonly logicalTime: number; readonly nowMs: number }>;

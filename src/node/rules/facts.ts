@@ -43,7 +43,7 @@ export class ProtocolFacts<E extends { readonly term: number }> {
   readonly #entries = new Map<number, LoggedEntry<E>>();
   /** The committed entries by index, each with a node that has committed it. */
   readonly #committed = new Map<number, CommittedEntry<E> & { readonly node: string }>();
-  #lastCommitted = 0;
+  lastCommitted = 0;
   /** The highest index up to which every committed entry is known. */
   #contiguousIndex = 0;
   /** For each log index, the number of messages that a node had delivered up to that entry. */
@@ -55,10 +55,6 @@ export class ProtocolFacts<E extends { readonly term: number }> {
   constructor(kind: EntryKind<E>, onViolation: (rule: RuleViolation) => void) {
     this.#kind = kind;
     this.#onViolation = onViolation;
-  }
-
-  get lastCommitted(): number {
-    return this.#lastCommitted;
   }
 
   leaderOf(term: number): string | undefined {
@@ -81,8 +77,8 @@ export class ProtocolFacts<E extends { readonly term: number }> {
   recordElection(node: string, term: number, log: LogView): void {
     this.check(checkElectionSafety(node, term, this.#leaders.get(term)));
     this.#leaders.set(term, node);
-    const last = this.#committed.get(this.#lastCommitted);
-    if (last !== undefined) this.check(checkLeaderCompleteness(node, term, log, this.#lastCommitted, last, last.node));
+    const last = this.#committed.get(this.lastCommitted);
+    if (last !== undefined) this.check(checkLeaderCompleteness(node, term, log, this.lastCommitted, last, last.node));
   }
 
   recordEntry(node: string, index: number, entry: E, previousTerm: number): void {
@@ -100,7 +96,7 @@ export class ProtocolFacts<E extends { readonly term: number }> {
       return;
     }
     this.#committed.set(index, { entry, term, node });
-    this.#lastCommitted = Math.max(this.#lastCommitted, index);
+    this.lastCommitted = Math.max(this.lastCommitted, index);
     const members = this.#kind.membersOf(entry);
     if (members !== null) this.#configurations.set(index, members);
     while (this.#committed.has(this.#contiguousIndex + 1)) this.#contiguousIndex++;

@@ -1,14 +1,12 @@
-import type { RuleViolation } from '../../checker/protocol.ts';
 import { formatList } from '../../checker/verdict.ts';
 import type { TracedMember } from '../trace.ts';
+import type { Verdict } from './rules.ts';
 import { missingMajority } from './rules.ts';
 
 /*
  * The Raft library's guarantees to its callers. As in rules.ts, each function takes an observation and the relevant history, and
  * returns the violation, or null. Positions number the delivered messages, from 1.
  */
-
-type Verdict = RuleViolation | null;
 
 /**
  * Checks that a read sees every message that had been committed on any node when the read was requested. `committed` is the position of the last such
@@ -135,7 +133,7 @@ export function checkStopsAfterFailure(node: string, hasFailed: boolean): Verdic
   return { rule: 'application', nodes: [node], sentence };
 }
 
-/** Reports a caller that is waiting for a response that will never arrive. `reason` gives the reason. */
+/** Reports a caller that is waiting for a response that will never arrive. */
 export function stuckRequestViolation(node: string, reason: string): Verdict {
   return {
     rule: 'stuck-request',

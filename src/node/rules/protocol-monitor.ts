@@ -61,7 +61,7 @@ export class ProtocolMonitor {
   }
 
   /** Returns the leader with the highest term among these nodes, or null if none of them is a leader. */
-  leaderAmong(nodes: readonly NodeId[]): NodeId | null {
+  findLeader(nodes: readonly NodeId[]): NodeId | null {
     let latest: { readonly node: NodeId; readonly term: number } | null = null;
     for (const node of nodes) {
       const state = this.#starting.has(node) ? undefined : this.#states.get(node);
@@ -90,7 +90,7 @@ export class ProtocolMonitor {
         steps.stepped({ before, after, events, effects });
         this.#callers.stepped(node, before, after, events, effects);
         liveness.stepped({ before, after, events, effects });
-        this.coverage.received(after, events);
+        this.coverage.onReceive(after, events);
       },
       onRequest: (message) => this.#callers.onRequest(node, message),
       onNotice: (code) => this.coverage.onNotice(node, code),
@@ -118,7 +118,7 @@ export class ProtocolMonitor {
       this.#checkEntries(node, null, recovered);
       return;
     }
-    this.coverage.restarted(node, last, recovered);
+    this.coverage.onRestart(node, last, recovered);
     const { term, votedFor, durableWrite, durableIndex } = last;
     if (durableWrite >= last.termWrite) this.#facts.check(checkDurableVote(node, { term, votedFor: null }, recovered));
     if (votedFor !== null && recovered.term === term && this.#hasStoredVote(node, last))
@@ -144,7 +144,7 @@ export class ProtocolMonitor {
     if (after.commitIndex !== before.commitIndex) this.#checkCommit(node, before, after);
     if (after.applied.sessions !== before.applied.sessions) this.#checkSessions(node, before, after);
     if (after.snapshot !== before.snapshot) this.#checkSnapshot(node, after);
-    this.coverage.stepped(node, before, after, this.#states);
+    this.coverage.onStep(node, before, after, this.#states);
   }
 
   #checkVote(voter: NodeId, before: State, after: State): void {

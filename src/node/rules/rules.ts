@@ -8,7 +8,7 @@ import { formatTracedMembers, type TracedMember } from '../trace.ts';
  * the protocol cannot mask its own detection.
  */
 
-type Verdict = RuleViolation | null;
+export type Verdict = RuleViolation | null;
 
 /** A view of a node's log, limited to the entries that have not been compacted into a snapshot. */
 export interface LogView {

@@ -30,7 +30,7 @@ export class StepMonitor {
   readonly #node: NodeId;
   readonly #check: (violation: RuleViolation | null) => void;
   readonly #storedLog: () => LogView | null;
-  /** The time at which the node last promised a leader not to vote, on its own clock. A start counts, because the node has forgotten its promises. */
+  /** The time at which the node last granted a leader a lease, on its own clock. A start counts, because the node has forgotten the leases it granted. */
   #leaseGrantedMs: number;
   /** The last log index after each write that is not durable yet, oldest first. */
   readonly #unsynced: { readonly write: number; lastIndex: number }[] = [];

@@ -30,7 +30,7 @@ export class TraceMonitor {
   readonly #facts: ProtocolFacts<TracedEntry>;
   readonly #nodes = new Map<string, TracedNode>();
   /** The nodes whose traces have gaps. */
-  readonly incomplete = new Set<string>();
+  readonly incompleteNodes = new Set<string>();
 
   /** Calls `onViolation` at most once per rule. */
   constructor(onViolation: (rule: RuleViolation) => void) {
@@ -38,12 +38,12 @@ export class TraceMonitor {
   }
 
   /** Checks the next line of a node's trace. */
-  take(event: TraceEvent): void {
+  addEvent(event: TraceEvent): void {
     const node = this.#nodes.get(event.node);
     if (event.event === 'recovered') this.#onRecovered(event, node);
     // Checking starts only after the `recovered` line, which describes what was on the node's disk at startup.
     else if (node?.boot === event.boot) this.#checkEvent(node, event);
-    else if (event.event !== 'start') this.incomplete.add(event.node);
+    else if (event.event !== 'start') this.incompleteNodes.add(event.node);
   }
 
   /**
@@ -51,8 +51,8 @@ export class TraceMonitor {
    * trace is marked as incomplete. Otherwise, one line was unreadable. That does not mark the trace, because a killed node often leaves a partial
    * line.
    */
-  missed(name: string, hasGap: boolean): void {
-    if (hasGap) this.incomplete.add(name);
+  markGap(name: string, hasGap: boolean): void {
+    if (hasGap) this.incompleteNodes.add(name);
     const node = this.#nodes.get(name);
     if (node !== undefined) node.boot = 0;
   }
@@ -117,7 +117,7 @@ export class TraceMonitor {
     for (const { index: entryIndex, members: configured } of configurations) {
       if (entryIndex === 0) this.#facts.recordInitialMembers(configured);
       else if (entryIndex > log.start)
-        log.setEntry(entryIndex, { term: log.termAt(entryIndex) ?? 0, what: 'configuration', members: configured });
+        log.setEntry(entryIndex, { term: log.termAt(entryIndex) ?? 0, summary: 'configuration', members: configured });
     }
     for (let entryIndex = log.start + 1; entryIndex <= log.last; entryIndex++) this.#recordEntry(node, entryIndex);
     if (before !== undefined) this.#checkRestart(before, node, votedFor);
@@ -149,7 +149,7 @@ export class TraceMonitor {
   #onAppend(node: TracedNode, { index, entries }: AppendTrace): void {
     const { log, name, term } = node;
     if (index !== log.last + 1) {
-      this.missed(name, true);
+      this.markGap(name, true);
       return;
     }
     for (const [offset, entry] of entries.entries()) {
@@ -244,6 +244,6 @@ interface TracedNode {
 const entryKind = {
   /** Whether two entries are equal, as far as their content is known. A trace omits the content of entries recovered from disk. */
   isSame: (a: TracedEntry, b: TracedEntry) =>
-    a.term === b.term && (a.what === '' || b.what === '' || a.what === b.what),
+    a.term === b.term && (a.summary === '' || b.summary === '' || a.summary === b.summary),
   membersOf: ({ members }: TracedEntry) => members ?? null,
 };

@@ -25,7 +25,7 @@ export class TracedLog implements LogView {
     for (let index = start + 1; index <= last; index++) {
       if (changes[0]?.[0] === index) term = changes.shift()?.[1] ?? term;
       const previous = before?.get(index);
-      log.append(previous?.term === term ? previous : { term, what: '' });
+      log.append(previous?.term === term ? previous : { term, summary: '' });
     }
     return log;
   }

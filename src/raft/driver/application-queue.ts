@@ -20,7 +20,11 @@ export class ApplicationQueue {
   /** Calls a function and stops the node if that function throws. */
   readonly #runGuarded: (task: () => void) => void;
   #queued: (() => void)[] = [];
-  #paused = false;
+  /**
+   * Whether the application is behind the protocol, because a batch of messages or a snapshot restore is unfinished. Further work is queued in the
+   * meantime.
+   */
+  paused = false;
   /**
    * The deadline for delivering messages in the current event loop turn, in milliseconds. Null if the application has not used any time in this turn.
    */
@@ -30,14 +34,6 @@ export class ApplicationQueue {
     this.#application = application;
     this.#clock = clock;
     this.#runGuarded = runGuarded;
-  }
-
-  /**
-   * Whether the application is behind the protocol, because a batch of messages or a snapshot restore is unfinished. Further work is queued in the
-   * meantime.
-   */
-  get paused(): boolean {
-    return this.#paused;
   }
 
   snapshot(): ReturnType<Application['snapshot']> {
@@ -57,7 +53,7 @@ export class ApplicationQueue {
         onRestored();
       });
     this.enqueue(() => {
-      this.#paused = true;
+      this.paused = true;
       const { restoreFrom } = this.#application;
       // A whole snapshot is restored by `end`, so that nothing is restored after the node has stopped.
       const reading = restoreFrom === undefined ? readAll(chunks) : restoreFrom(chunks, position).then(() => null);
@@ -76,7 +72,7 @@ export class ApplicationQueue {
 
   /** Calls `task` once the application has received all earlier messages and snapshots. */
   enqueue(task: () => void): void {
-    if (this.#paused) this.#queued.push(task);
+    if (this.paused) this.#queued.push(task);
     else task();
   }
 
@@ -96,15 +92,15 @@ export class ApplicationQueue {
       });
     }
     if (next >= deliveries.length) {
-      if (this.#paused) this.#resume();
+      if (this.paused) this.#resume();
       return;
     }
-    this.#paused = true;
+    this.paused = true;
     this.#clock.soon(() => this.#runGuarded(() => this.#deliverFrom(deliveries, next)));
   }
 
   #resume(): void {
-    this.#paused = false;
+    this.paused = false;
     const queued = this.#queued;
     this.#queued = [];
     for (const task of queued) this.enqueue(task);

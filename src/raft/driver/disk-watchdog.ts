@@ -31,8 +31,10 @@ export class DiskWatchdog {
   readonly #pending = new Set<PendingCall>();
   readonly #stallListeners = new Set<(error: ChaosError) => void>();
   #timer: Timer | null = null;
-  #writes = 0;
-  #writesMs = 0;
+  /** The number of completed writes and syncs. */
+  writes = 0;
+  /** The total duration of all completed writes and syncs, in milliseconds. */
+  writesMs = 0;
   /**
    * The most recently reported hung call, or null if no call is hung. `nextReportMs` is the age, in milliseconds, at which the call will be reported again.
    */
@@ -42,16 +44,6 @@ export class DiskWatchdog {
     this.#clock = clock;
     this.#notify = notify;
     this.disk = instrumentDisk(disk, (operation, path, done) => this.#track(operation, path, done));
-  }
-
-  /** The number of completed writes and syncs. */
-  get writes(): number {
-    return this.#writes;
-  }
-
-  /** The total duration of all completed writes and syncs, in milliseconds. */
-  get writesMs(): number {
-    return this.#writesMs;
   }
 
   /** The age of the oldest call in progress, or 0 if there is none. */
@@ -90,8 +82,8 @@ export class DiskWatchdog {
       this.#pending.delete(call);
       // Writes of the mark never wait for the disk, so counting them would understate its latency.
       if ((operation === 'write' || operation === 'sync') && !path.endsWith(`/${markFileName}`)) {
-        this.#writes++;
-        this.#writesMs += this.#ageMs(call);
+        this.writes++;
+        this.writesMs += this.#ageMs(call);
       }
       if (this.#reported?.call === call) {
         this.#reported = null;

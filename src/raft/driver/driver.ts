@@ -189,9 +189,7 @@ export class RaftDriver {
     const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
     this.#backoff = new ElectionBackoff(this.#ports.clock, maxElectionMs, recovered.state);
     this.#state = recovered.state;
-    this.#runGuarded(() => {
-      this.#effects.submit(recovered.effects);
-    });
+    this.#runGuarded(() => this.#effects.submit(recovered.effects));
     this.#scheduleStep();
   }
 
@@ -248,7 +246,8 @@ export class RaftDriver {
       this.#effects.submit(effects);
       // If the step committed a membership change, disconnect the removed members. Their responses have already been sent.
       if (state.configurations.length < before.configurations.length) this.#updatePeers(state);
-      for (const event of events) if (isLeaderSnapshotStored(event)) this.#snapshots.release();
+      for (const event of events)
+        if (event.type === 'snapshot-stored' && event.origin === 'leader') this.#snapshots.release();
       if (!this.#stopped) this.#compactor.maybeCompact(state, (snapshot) => this.#onSnapshotStored(snapshot, 'local'));
     });
   }
@@ -372,10 +371,6 @@ export class RaftDriver {
 function forwardedRequestIds(message: Message): readonly number[] {
   if (message.kind === 'forward') return message.requests.map(({ requestId }) => requestId);
   return message.kind === 'forward-read' ? [message.requestId] : [];
-}
-
-function isLeaderSnapshotStored(event: Event): boolean {
-  return event.type === 'snapshot-stored' && event.origin === 'leader';
 }
 
 function logMismatchError(): ChaosError {

@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import type { AnyStateMachine, StoredPosition } from '../config.ts';
+import { isIntegerAtLeast } from '../config-validation.ts';
 import type { DeliveredMessage } from '../deliveries.ts';
 
 /** Calls the user's state machine and annotates its errors with the operation that failed. */
@@ -25,7 +26,7 @@ export class GuardedStateMachine<Result> {
     const action = () => 'report its stored position';
     const stored: unknown = guardSync(action, () => machine.storedPosition?.());
     const { position, logId = null } = (isRecord(stored) ? stored : { position: stored }) as Partial<StoredPosition>;
-    if (isNonNegativeInteger(position) && (logId === null || isNonNegativeInteger(logId))) return { position, logId };
+    if (isIntegerAtLeast(position, 0) && (logId === null || isIntegerAtLeast(logId, 0))) return { position, logId };
     throw stateMachineError(
       action(),
       new Error('it must return a position or 0, or an object with `position` and `logId`'),
@@ -56,10 +57,6 @@ export class GuardedStateMachine<Result> {
       guardSync(action, (): unknown => machine.restore(snapshot, position)),
     );
   }
-}
-
-function isNonNegativeInteger(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
 function restoreAction(position: number): () => string {

@@ -6,19 +6,11 @@ const requestOverheadBytes = 1024;
 /** Tracks this node's pending user requests and their approximate memory usage. */
 export class RequestLimiter {
   readonly #maxBytes: number;
-  #requests = 0;
-  #bytes = 0;
+  requests = 0;
+  bytes = 0;
 
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes;
-  }
-
-  get requests(): number {
-    return this.#requests;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
   }
 
   /**
@@ -27,17 +19,17 @@ export class RequestLimiter {
    */
   async track<T>(messageBytes: number, wait: () => Promise<T>): Promise<T> {
     const bytes = requestOverheadBytes + messageBytes;
-    if (this.#requests > 0 && this.#bytes + bytes > this.#maxBytes) {
-      const usage = `${this.#requests} requests (${this.#bytes} bytes) are already pending`;
+    if (this.requests > 0 && this.bytes + bytes > this.#maxBytes) {
+      const usage = `${this.requests} requests (${this.bytes} bytes) are already pending`;
       throw new RaftError('overloaded', `${usage}: retry later`, true);
     }
-    this.#requests++;
-    this.#bytes += bytes;
+    this.requests++;
+    this.bytes += bytes;
     try {
       return await wait();
     } finally {
-      this.#requests--;
-      this.#bytes -= bytes;
+      this.requests--;
+      this.bytes -= bytes;
     }
   }
 }

@@ -37,8 +37,8 @@ export class SnapshotStore {
    * acknowledgements this way, so that the leader cannot outpace the disk.
    */
   readonly #drainCallbacks: (() => void)[] = [];
-  #saving = false;
-  #stats: SnapshotStats = { count: 0, lastMs: 0 };
+  saving = false;
+  stats: SnapshotStats = { count: 0, lastMs: 0 };
   /**
    * The number of `hold` calls not yet matched by a `release`. While this is nonzero, a stored snapshot is still in use. No received snapshot is
    * completed in the meantime, because that deletes older ones.
@@ -51,25 +51,17 @@ export class SnapshotStore {
     this.#onFailure = onFailure;
   }
 
-  get saving(): boolean {
-    return this.#saving;
-  }
-
-  get stats(): SnapshotStats {
-    return this.#stats;
-  }
-
   /** Stores a snapshot of this node's application. `onStored` is called once it is complete and durable. */
   save(snapshot: SnapshotMeta, state: Uint8Array | AsyncIterable<Uint8Array>, onStored: () => void): void {
-    this.#saving = true;
+    this.saving = true;
     const startedMs = nowMs(this.#clock);
     const onSaved = (outcome: Outcome<void>): void => {
-      this.#saving = false;
+      this.saving = false;
       if (!outcome.ok) {
         this.#onFailure(outcome.error);
         return;
       }
-      this.#stats = { count: this.#stats.count + 1, lastMs: nowMs(this.#clock) - startedMs };
+      this.stats = { count: this.stats.count + 1, lastMs: nowMs(this.#clock) - startedMs };
       onStored();
     };
     if (state instanceof Uint8Array && state.length <= chunkBytes) {
@@ -160,7 +152,7 @@ export class SnapshotStore {
     to: NodeId,
     index: number,
     offset: number,
-    [minChunkBytes, maxChunkBytes]: readonly [least: number, most: number],
+    [minChunkBytes, maxChunkBytes]: readonly [min: number, max: number],
     done: (chunk: SnapshotChunk | null) => void,
   ): void {
     const previous = this.#sent.get(to);
@@ -213,14 +205,10 @@ export class SnapshotStore {
       const chunk = await toPromise<SnapshotChunk | null>(this.#clock, (done) =>
         this.#storage.readSnapshot(index, offset, chunkBytes, done),
       );
-      if (chunk === null) throw missingSnapshotError(index);
+      if (chunk === null) throw new ChaosError('no-snapshot', `the snapshot at index ${index} no longer exists`);
       yield chunk.data;
       offset += chunk.data.length;
       isLast = chunk.last;
     }
   }
-}
-
-function missingSnapshotError(index: number): ChaosError {
-  return new ChaosError('no-snapshot', `the snapshot at index ${index} no longer exists`);
 }

@@ -150,20 +150,11 @@ function handleAsLeader(context: StepContext, origin: NodeId, requests: readonly
 }
 
 function handleAdminRequest(context: StepContext, origin: NodeId, { requestId, request }: ClientRequest): void {
+  if (request.type === 'broadcast' || request.type === 'open-session') return;
   const requester = { origin, requestId };
-  switch (request.type) {
-    case 'transfer-leadership':
-      if (isSteppingDown(context)) reply(context, requester, definiteFailure('transferring'));
-      else startTransfer(context, requester, request.to);
-      return;
-    case 'change-membership':
-      if (isSteppingDown(context)) reply(context, requester, definiteFailure('transferring'));
-      else startChange(context, requester, request.members);
-      return;
-    case 'broadcast':
-    case 'open-session':
-      return;
-  }
+  if (isSteppingDown(context)) reply(context, requester, definiteFailure('transferring'));
+  else if (request.type === 'transfer-leadership') startTransfer(context, requester, request.to);
+  else startChange(context, requester, request.members);
 }
 
 /** Whether this leader is rejecting requests because it is transferring leadership or being removed. */

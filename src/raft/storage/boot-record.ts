@@ -1,8 +1,8 @@
-import { ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { Random } from '../../base/random.ts';
 import { directoryIds, type KnownCluster } from '../codec/directories.ts';
 import { configuration } from '../codec/entries.ts';
+import { record, text, u53 } from '../codec/values.ts';
 import type { Configuration, NodeId } from '../protocol/messages.ts';
 import type { Directory } from './directory.ts';
 import { bootFile, decodeFile, encodeFile, logFile } from './file-format.ts';
@@ -71,21 +71,21 @@ export async function recordBoot(
       `has no log, although its node was started ${previous.count} times`,
     );
   }
-  const record = {
+  const boot = {
     count: (previous?.count ?? 0) + 1,
     initialMembers: previous?.initialMembers ?? initialMembers,
     directoryId: previous?.directoryId ?? newId(random),
     peerDirectoryIds: previous?.peerDirectoryIds ?? new Map<NodeId, number>(),
   };
-  await storeBoot(directory, owner, record);
-  const identity = nextIdentity(record.count, await readIdentity(directory), random);
+  await storeBoot(directory, owner, boot);
+  const identity = nextIdentity(boot.count, await readIdentity(directory), random);
   await storeIdentity(directory, identity);
   const { incarnationIds, logId, peerIncarnations } = identity;
   const peers = Array.from(
-    record.peerDirectoryIds,
+    boot.peerDirectoryIds,
     ([id, peerDirectoryId]) => [id, { directoryId: peerDirectoryId, start: peerIncarnations.get(id) ?? null }] as const,
   );
-  return { ...record, incarnationIds, cluster: { logId, peers: new Map(peers) } };
+  return { ...boot, incarnationIds, cluster: { logId, peers: new Map(peers) } };
 }
 
 /**
@@ -121,7 +121,7 @@ function directoryIdsOf({ peers }: KnownCluster): ReadonlyMap<NodeId, number> {
 
 /** Replaces the boot record without incrementing the boot count. */
 export async function storeBoot(directory: Directory, owner: DirectoryOwner, boot: BootRecord): Promise<void> {
-  await directory.replace('boot', encode(owner, boot));
+  await directory.replace('boot', encodeFile(bootFile, bootCodec, { ...boot, owner }));
 }
 
 /** Reads the `boot` file. Returns null if it does not exist. */
@@ -130,25 +130,18 @@ export async function readBoot(directory: Directory): Promise<(BootRecord & { ow
   return bytes === null ? null : decodeBoot(directory.pathOf('boot'), bytes);
 }
 
-function encode(
-  { id, clusterId }: DirectoryOwner,
-  { count, initialMembers, directoryId, peerDirectoryIds }: BootRecord,
-): Uint8Array {
-  const content = new ByteWriter().string(id).string(clusterId).u53(count);
-  configuration.write(content, initialMembers);
-  directoryIds.write(content.u53(directoryId), peerDirectoryIds);
-  return encodeFile(bootFile, content);
-}
+const ownerCodec = record<DirectoryOwner>((field) => ({ id: field(text), clusterId: field(text) }));
+const bootCodec = record<BootRecord & { owner: DirectoryOwner }>((field) => ({
+  owner: field(ownerCodec),
+  count: field(u53),
+  initialMembers: field(configuration),
+  directoryId: field(u53),
+  peerDirectoryIds: field(directoryIds),
+}));
 
 /** Decodes the contents of the `boot` file. Throws `corrupt-boot` if it is corrupt. */
 export function decodeBoot(path: string, bytes: Uint8Array): BootRecord & { owner: DirectoryOwner } {
-  return decodeFile(bootFile, path, bytes, (reader) => {
-    const owner = { id: reader.string(), clusterId: reader.string() };
-    const count = reader.u53();
-    const initialMembers = configuration.read(reader);
-    const directoryId = reader.u53();
-    return { owner, count, initialMembers, directoryId, peerDirectoryIds: directoryIds.read(reader) };
-  });
+  return decodeFile(bootFile, bootCodec, path, bytes);
 }
 
 /** Throws if the directory is a backup, complete or not. It needs no lock, which would leave a file in the backup. */

@@ -1,6 +1,6 @@
-import { ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { type Clock, cancellableSleep, nowMs } from '../../base/ports/clock.ts';
+import { record, u53 } from '../codec/values.ts';
 import type { Directory } from './directory.ts';
 import { decodeFile, encodeFile, logFile, markFile } from './file-format.ts';
 import type { SegmentOffset } from './fragments.ts';
@@ -13,6 +13,7 @@ export const markFileName = 'durable';
 /** The rate limit of the mark: a burst of `maxBurst` writes, then one per `intervalMs`. One write per group would slow down a busy log. */
 const intervalMs = 50;
 const maxBurst = 100;
+const markCodec = record<SegmentOffset>((field) => ({ segment: field(u53), offset: field(u53) }));
 
 export type DurableMark = Awaited<ReturnType<typeof openMark>>;
 
@@ -35,7 +36,7 @@ export async function openMark(clock: Clock, directory: Directory) {
       const timeMs = nowMs(clock);
       nextWriteMs = Math.max(nextWriteMs, timeMs - maxBurst * intervalMs) + intervalMs;
       if (nextWriteMs > timeMs) await pause.sleep(nextWriteMs - timeMs);
-      const bytes = encodeFile(markFile, new ByteWriter(16).u53(pending.segment).u53(pending.offset));
+      const bytes = encodeFile(markFile, markCodec, pending);
       pending = null;
       await file.write(0, bytes).catch(() => undefined);
     }
@@ -60,7 +61,7 @@ export async function openMark(clock: Clock, directory: Directory) {
 export async function readMark(directory: Directory): Promise<SegmentOffset | null> {
   const bytes = await directory.read(markFileName);
   try {
-    return bytes && decodeFile(markFile, markFileName, bytes, (mark) => ({ segment: mark.u53(), offset: mark.u53() }));
+    return bytes && decodeFile(markFile, markCodec, markFileName, bytes);
   } catch (error) {
     if (error instanceof ChaosError) return null;
     throw error;

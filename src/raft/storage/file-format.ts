@@ -1,6 +1,7 @@
 import { ByteReader, ByteWriter, readU32, writeU32 } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { checksum } from '../checksum.ts';
+import type { Codec } from '../codec/values.ts';
 
 /**
  * Every storage file begins with a preamble. Its layout must never change, so that any version can recognize files written by any other:
@@ -16,41 +17,41 @@ export interface FileKind {
   readonly corruptionError: (path: string, offset: number, problem: string) => ChaosError;
 }
 
-export const logFile: FileKind = {
-  magic: 'RAFTCLOG',
-  version: 1,
-  corruptionError: (path, offset, problem) =>
-    new ChaosError('corrupt-log', `${path} ${problem} (offset ${offset})`, {
-      remedy:
-        'A node cannot start with a corrupt log, because it may have lost votes or acknowledged entries. Restore the file, or wipe the data directory and rejoin under a new name.',
-    }),
-};
+function fileKind(magic: string, code: string, explanation: string): FileKind {
+  const remedy = `${explanation} Restore the file, or wipe the data directory and rejoin under a new name.`;
+  return {
+    magic,
+    version: 1,
+    corruptionError: (path, offset, problem) =>
+      new ChaosError(code, `${path} ${problem} (offset ${offset})`, { remedy }),
+  };
+}
 
-export const snapshotFile: FileKind = {
-  magic: 'RAFTSNAP',
-  version: 1,
-  corruptionError: (path, offset, problem) =>
-    new ChaosError('corrupt-snapshot', `${path} ${problem} (offset ${offset})`, {
-      remedy:
-        'The log entries that it covers were compacted, so this node has no other copy. Restore the file, or wipe the data directory and rejoin under a new name.',
-    }),
-};
+export const logFile = fileKind(
+  'RAFTCLOG',
+  'corrupt-log',
+  'A node cannot start with a corrupt log, because it may have lost votes or acknowledged entries.',
+);
 
-export const bootFile: FileKind = {
-  magic: 'RAFTBOOT',
-  version: 1,
-  corruptionError: (path, offset, problem) =>
-    new ChaosError('corrupt-boot', `${path} ${problem} (offset ${offset})`, {
-      remedy:
-        'This file stores the node ID, the initial members and the boot count. Restore the file, or wipe the data directory and rejoin under a new name.',
-    }),
-};
+export const snapshotFile = fileKind(
+  'RAFTSNAP',
+  'corrupt-snapshot',
+  'The log entries that it covers were compacted, so this node has no other copy.',
+);
+
+export const bootFile = fileKind(
+  'RAFTBOOT',
+  'corrupt-boot',
+  'This file stores the node ID, the initial members and the boot count.',
+);
 
 export const identityFile: FileKind = { ...bootFile, magic: 'RAFTIDEN' };
 export const markFile: FileKind = { ...logFile, magic: 'RAFTMARK' };
 
 /** Encodes a complete file: preamble | checksum of the content (u32) | content. */
-export function encodeFile(kind: FileKind, content: ByteWriter): Uint8Array {
+export function encodeFile<T>(kind: FileKind, codec: Codec<T>, value: T): Uint8Array {
+  const content = new ByteWriter();
+  codec.write(content, value);
   const body = content.finish();
   const writer = new ByteWriter();
   writePreamble(writer, kind);
@@ -58,14 +59,14 @@ export function encodeFile(kind: FileKind, content: ByteWriter): Uint8Array {
 }
 
 /** Decodes a file produced by `encodeFile`. Throws if the file is corrupt. */
-export function decodeFile<T>(kind: FileKind, path: string, bytes: Uint8Array, read: (content: ByteReader) => T): T {
+export function decodeFile<T>(kind: FileKind, codec: Codec<T>, path: string, bytes: Uint8Array): T {
   checkPreamble(kind, path, bytes);
   try {
     const reader = new ByteReader(bytes, preambleBytes);
     if (reader.u32() !== checksum(bytes, preambleBytes + 4)) {
       throw kind.corruptionError(path, preambleBytes, 'has a checksum mismatch');
     }
-    const content = read(reader);
+    const content = codec.read(reader);
     reader.finish();
     return content;
   } catch (error) {

@@ -31,20 +31,20 @@ export interface Checkpoint {
 export type LoggedWrite = Omit<Write, 'write'>;
 
 const votedFor = orNull(text, '');
-const checkpointCodec = record<Checkpoint>((take) => ({
-  term: take(u53),
-  votedFor: take(votedFor),
-  lastIndex: take(u53),
+const checkpointCodec = record<Checkpoint>((field) => ({
+  term: field(u53),
+  votedFor: field(votedFor),
+  lastIndex: field(u53),
 }));
-const logStart = optional(record<LogStart>((take) => ({ index: take(u53), term: take(u53) })));
+const logStart = optional(record<LogStart>((field) => ({ index: field(u53), term: field(u53) })));
 // A null `truncateFrom` is encoded as 0, because log indices start at 1.
 const truncateFrom = orNull(u53, 0);
-const writeCodec = record<LoggedWrite>((take) => ({
-  term: take(u53),
-  votedFor: take(votedFor),
-  restartAfter: take(logStart),
-  truncateFrom: take(truncateFrom),
-  entries: take(entries),
+const writeCodec = record<LoggedWrite>((field) => ({
+  term: field(u53),
+  votedFor: field(votedFor),
+  restartAfter: field(logStart),
+  truncateFrom: field(truncateFrom),
+  entries: field(entries),
 }));
 
 const sealsFlag = 1;

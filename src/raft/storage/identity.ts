@@ -1,14 +1,13 @@
-import { ByteWriter } from '../../base/bytes.ts';
 import type { Random } from '../../base/random.ts';
 import { type Incarnation, incarnationsByNode } from '../codec/directories.ts';
-import { list, optional, u53 } from '../codec/values.ts';
+import { list, optional, record, u53 } from '../codec/values.ts';
 import type { NodeId } from '../protocol/messages.ts';
 import type { Directory } from './directory.ts';
 import { decodeFile, encodeFile, identityFile } from './file-format.ts';
 
 /** The contents of the `identity` file: random IDs that distinguish a directory from its copies, and the cluster's log from other logs. */
 export interface StoredIdentity {
-  /** How many times the node had started when this file was written. The last ID in `startIds` belongs to that start. */
+  /** How many times the node had started when this file was written. The last ID in `incarnationIds` belongs to that start. */
   readonly count: number;
   readonly incarnationIds: readonly number[];
   readonly logId: number | null;
@@ -51,21 +50,16 @@ export async function readIdentity(directory: Directory): Promise<StoredIdentity
 
 /** Decodes the contents of the `identity` file. Throws `corrupt-boot` if it is corrupt. */
 export function decodeIdentity(path: string, bytes: Uint8Array): StoredIdentity {
-  return decodeFile(identityFile, path, bytes, (reader) => ({
-    count: reader.u53(),
-    incarnationIds: ids.read(reader),
-    logId: idOrNull.read(reader),
-    peerIncarnations: incarnationsByNode.read(reader),
-  }));
+  return decodeFile(identityFile, identityCodec, path, bytes);
 }
 
 export async function storeIdentity(directory: Directory, identity: StoredIdentity): Promise<void> {
-  const content = new ByteWriter().u53(identity.count);
-  ids.write(content, identity.incarnationIds);
-  idOrNull.write(content, identity.logId);
-  incarnationsByNode.write(content, identity.peerIncarnations);
-  await directory.replace('identity', encodeFile(identityFile, content));
+  await directory.replace('identity', encodeFile(identityFile, identityCodec, identity));
 }
 
-const ids = list(u53);
-const idOrNull = optional(u53);
+const identityCodec = record<StoredIdentity>((field) => ({
+  count: field(u53),
+  incarnationIds: field(list(u53)),
+  logId: field(optional(u53)),
+  peerIncarnations: field(incarnationsByNode),
+}));

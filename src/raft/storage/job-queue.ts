@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import type { Outcome } from '../../base/errors.ts';
 import { asChaosError, type Callback, failure, success } from '../../base/errors.ts';
 
 /** Runs jobs sequentially and counts the operations in progress, so that the storage can wait for them before closing. */
@@ -19,27 +20,22 @@ export class JobQueue {
   /** Runs a job after all earlier jobs have finished. `context` describes the job in messages about unexpected errors. */
   enqueue<T>(context: string, job: () => Promise<T>, done: Callback<T>): void {
     const finish = this.begin();
-    const runNext = (): void => {
+    const settle = (outcome: Outcome<T>): void => {
+      done(outcome);
       this.#jobs.shift();
       this.#jobs[0]?.();
       finish();
     };
     this.#jobs.push(() => {
       job().then(
-        (value) => {
-          done(success(value));
-          runNext();
-        },
-        (error: unknown) => {
-          done(failure(asChaosError(error, context)));
-          runNext();
-        },
+        (value) => settle(success(value)),
+        (error: unknown) => settle(failure(asChaosError(error, context))),
       );
     });
     if (this.#jobs.length === 1) this.#jobs[0]?.();
   }
 
-  /** Calls `then` as soon as no operation is in progress. May be called only once, and no operation may begin afterwards. */
+  /** Calls `callback` as soon as no operation is in progress. May be called only once, and no operation may begin afterwards. */
   whenIdle(callback: () => void): void {
     assert(this.#onIdle === null, 'whenIdle is called once');
     this.#onIdle = callback;

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { list, record, text, u53 } from '../codec/values.ts';
 import type { Directory } from './directory.ts';
@@ -21,8 +20,12 @@ export interface Manifest {
 }
 
 const readChunkBytes = 1024 * 1024;
-const summaries = list(record<FileSummary>((take) => ({ name: take(text), bytes: take(u53), sha256: take(text) })));
-const manifest = record<Manifest>((take) => ({ lastTerm: take(u53), lastIndex: take(u53), files: take(summaries) }));
+const summaries = list(record<FileSummary>((field) => ({ name: field(text), bytes: field(u53), sha256: field(text) })));
+const manifest = record<Manifest>((field) => ({
+  lastTerm: field(u53),
+  lastIndex: field(u53),
+  files: field(summaries),
+}));
 const manifestFile: FileKind = {
   magic: 'RAFTBACK',
   version: 1,
@@ -39,16 +42,14 @@ export function corruptBackupError(path: string, problem: string): ChaosError {
 export async function storeManifest(backup: Directory, last: Omit<Manifest, 'files'>): Promise<void> {
   const files: FileSummary[] = [];
   for (const name of await backup.listDataFiles()) files.push(await summarize(backup, name));
-  const content = new ByteWriter();
-  manifest.write(content, { ...last, files });
-  await backup.replace(manifestName, encodeFile(manifestFile, content));
+  await backup.replace(manifestName, encodeFile(manifestFile, manifest, { ...last, files }));
 }
 
 /** Returns the directory's manifest, or null if it has none. Throws `corrupt-backup` if a file is missing, changed or not listed. */
 export async function verifyManifest(backup: Directory): Promise<Manifest | null> {
   const stored = await backup.read(manifestName);
   if (stored === null) return null;
-  const decoded = decodeFile(manifestFile, backup.pathOf(manifestName), stored, (reader) => manifest.read(reader));
+  const decoded = decodeFile(manifestFile, manifest, backup.pathOf(manifestName), stored);
   const names = await backup.listDataFiles();
   for (const { name, bytes, sha256 } of decoded.files) {
     const path = backup.pathOf(name);

@@ -19,7 +19,7 @@ export interface OpenedLog {
 
 /**
  * The write side of the log. Writes that arrive while the disk is busy are batched into a group and synced together (group commit). A failed write is
- * never retried, because the contents of the disk are unknown after a failed fdatasync. Instead, the log reports `failed` and accepts no more writes.
+ * never retried, because the contents of the disk are unknown after a failed fdatasync. Instead, the log calls `onFailure` and accepts no more writes.
  *
  * The next segment is created in the background once the current one is half full. The group that fills a segment is marked as the segment's last
  * group, so switching segments needs no extra write.

@@ -7,7 +7,7 @@ import type { DurableState } from '../protocol/state.ts';
 export interface Storage {
   /** Locks the storage and reads its contents. Called once, before any other method. */
   open(events: StorageEvents, done: Callback<RecoveredState>): void;
-  /** Appends a write. Writes become durable in order, as reported by `StorageEvents.durable`. */
+  /** Appends a write. Writes become durable in order, as reported by `StorageEvents.onDurable`. */
   append(write: Write): void;
   /**
    * Stores a chunk of a snapshot taken by this node. Chunks arrive in order, and offset 0 starts a new snapshot. Once `done` is called, the caller

@@ -24,13 +24,9 @@ export function serializeError(error: ChaosError): SerializedError {
 }
 
 export function deserializeError({ code, message, remedy, cause, request }: SerializedError): ChaosError {
-  const options = {
-    ...(remedy === undefined ? {} : { remedy }),
-    cause: isSerializedError(cause) ? deserializeError(cause) : cause,
-  };
+  const options = { remedy, cause: isSerializedError(cause) ? deserializeError(cause) : cause };
   if (request === null) return new ChaosError(code, message, options);
-  const { definite, position } = request;
-  return new RaftError(code, message, definite, { ...options, ...(position === null ? {} : { position }) });
+  return new RaftError(code, message, request.definite, { ...options, position: request.position });
 }
 
 function isSerializedError(cause: unknown): cause is SerializedError {

@@ -41,7 +41,7 @@ let lastStream = 0;
 class RemoteApplication implements Application {
   readonly #restoring = new Map<number, () => void>();
   #position = 0;
-  /** The highest message position that this thread has reported in an answer to a request. */
+  /** The highest message position that this thread has reported in a response to a request. */
   #repliedPosition = 0;
 
   onReplied(position: number): void {
@@ -93,7 +93,7 @@ let status: MemberView['status'] = null;
 
 function currentView(): MemberMessage {
   const metrics = member.metrics();
-  // A stopped node keeps its last status, because the batch may have deliveries before its `ended`.
+  // A stopped node keeps its last status, because the batch may have deliveries before its `stopped`.
   if (metrics.up === 1) status = member.status();
   return { type: 'view', view: { status, metrics } };
 }

@@ -55,8 +55,7 @@ export type MemberMessage =
   | { readonly type: 'notice'; readonly message: string; readonly code: NoticeCode; readonly count: number }
   | { readonly type: 'leader-changed'; readonly change: LeaderChange }
   | { readonly type: 'compacted'; readonly index: number }
-  | { readonly type: 'stopped'; readonly error: SerializedError }
-  | { readonly type: 'failed'; readonly error: SerializedError }
+  | { readonly type: 'stopped' | 'failed'; readonly error: SerializedError }
   | { readonly type: 'view'; readonly view: MemberView }
   | { readonly type: 'ping' };
 

@@ -7,7 +7,7 @@ const batchDelayMs = 5;
  * Sends items to the other thread in order. All items added in one event loop turn are batched into a single message, because every message wakes the
  * other thread. An item's `payloads` are packed into one buffer, because a message with many buffers is expensive to send.
  */
-export class Outbox<Item extends object> {
+export class Outbox<Item extends { readonly type: string; payloads?: Uint8Array[] }> {
   readonly #port: Pick<MessagePort | Worker, 'postMessage'>;
   readonly #atEndOfTurn: (flush: () => void) => void;
   readonly #header: (() => Item) | null;
@@ -63,29 +63,21 @@ export class Outbox<Item extends object> {
     const [items, buffers] = [this.#items, this.#buffers];
     this.#items = [];
     this.#buffers = [];
-    for (const item of items) if (hasPayloads(item)) buffers.push(pack(item));
+    for (const item of items) if (item.payloads !== undefined) buffers.push(pack(item.payloads));
     if (this.#header !== null) items.unshift(this.#header());
     this.#port.postMessage(items, buffers);
   }
 }
 
-interface WithPayloads {
-  payloads: Uint8Array[];
-}
-
-function hasPayloads(item: object): item is WithPayloads {
-  return 'payloads' in item;
-}
-
-/** Copies an item's payloads into a single buffer. */
-function pack(item: WithPayloads): ArrayBuffer {
-  const buffer = new ArrayBuffer(totalLength(item.payloads));
+/** Copies the payloads into a single buffer, and replaces each with its copy. */
+function pack(payloads: Uint8Array[]): ArrayBuffer {
+  const buffer = new ArrayBuffer(totalLength(payloads));
   let end = 0;
-  item.payloads = item.payloads.map((payload) => {
+  for (const [index, payload] of payloads.entries()) {
     const copy = new Uint8Array(buffer, end, payload.length);
     copy.set(payload);
+    payloads[index] = copy;
     end += payload.length;
-    return copy;
-  });
+  }
   return buffer;
 }

@@ -36,7 +36,8 @@ export class InboundConnection {
   readonly #events: InboundEvents;
   readonly #reader = new FrameReader(maxHelloBytes);
   readonly #handshakeTimer: Timer;
-  #from: NodeId | null = null;
+  /** The remote node's id; null until that node has sent its hello. */
+  from: NodeId | null = null;
   #isAccepted = false;
   #ended = false;
   /** The rest of the fragment whose bytes are arriving. */
@@ -50,7 +51,7 @@ export class InboundConnection {
     this.#connection = connection;
     this.#events = events;
     this.#handshakeTimer = clock.setTimer(handshakeTimeoutMs, () =>
-      this.#reject('a connection that did not complete the handshake', 'handshake-timeout'),
+      this.#reject('handshake timed out', 'handshake-timeout'),
     );
     connection.observe({
       opened: () => {},
@@ -61,11 +62,6 @@ export class InboundConnection {
 
   get host(): string {
     return this.#connection.remoteHost ?? 'an unknown host';
-  }
-
-  /** The remote node's id; null until that node has sent its hello. */
-  get from(): NodeId | null {
-    return this.#from;
   }
 
   close(): void {
@@ -108,7 +104,7 @@ export class InboundConnection {
       return reader.next();
     } catch (error) {
       if (!(error instanceof ChaosError)) throw error;
-      if (error.code !== 'newer-version') this.#reject(`a malformed frame: ${error.message}`);
+      if (error.code !== 'newer-version') this.#reject(`malformed frame: ${error.message}`);
       else {
         this.#write(versionFrame);
         this.close();
@@ -118,13 +114,13 @@ export class InboundConnection {
   }
 
   #onFrame(frame: Frame): void {
-    if (this.#from === null) this.#onFirstFrame(frame);
+    if (this.from === null) this.#onFirstFrame(frame);
     else if (frame.kind === 'message') this.#events.onMessage(frame, this);
     else if (frame.kind === 'fragment') this.#fragment = frame;
     else if (frame.kind === 'ping') {
       this.#pingSequence = Math.max(this.#pingSequence, frame.sequence);
       this.#schedulePong();
-    } else this.#reject(`${formatName(this.#from)}, which sent an unexpected ${frame.kind}`);
+    } else this.#reject(`${formatName(this.from)} sent an unexpected ${frame.kind} frame`);
   }
 
   /**
@@ -145,7 +141,7 @@ export class InboundConnection {
       current.reader.push(data);
       for (let frame = this.#nextFrame(current.reader); frame !== null; frame = this.#nextFrame(current.reader)) {
         if (frame.kind === 'message') this.#events.onMessage(frame, this);
-        else this.#reject(`a ${frame.kind} in fragments`);
+        else this.#reject(`fragmented ${frame.kind} frame`);
       }
       // After a malformed frame the reader is unusable.
       if (this.#ended) reassembly.current = null;
@@ -155,18 +151,18 @@ export class InboundConnection {
 
   #onFirstFrame(frame: Frame): void {
     if (frame.kind !== 'hello') {
-      this.#reject(`a ${frame.kind} before hello`);
+      this.#reject(`${frame.kind} frame before hello`);
       return;
     }
     const { kind, version, ...hello } = frame;
     this.#write(versionFrame);
     const rejection = this.#checkCertificate(frame.from) ?? this.#events.onHello(hello, this);
     if (rejection !== null) {
-      this.#events.onNotice(`refused ${rejection.description}`, rejection.code);
+      this.#events.onNotice(`rejected connection: ${rejection.description}`, rejection.code);
       this.sendRejection(rejection);
       return;
     }
-    this.#from = frame.from;
+    this.from = frame.from;
     this.#handshakeTimer.cancel();
     this.#reader.maxBodyBytes = maxFrameBytes;
   }
@@ -176,7 +172,7 @@ export class InboundConnection {
     if (peerNames === null || peerNames.includes(from)) return null;
     return {
       code: 'untrusted',
-      description: `${formatName(from)}, whose certificate is of ${peerNames.map(formatName).join(', ')}`,
+      description: `${formatName(from)} presented a certificate issued to ${peerNames.map(formatName).join(', ')}`,
     };
   }
 
@@ -193,7 +189,7 @@ export class InboundConnection {
   #sendPong(): void {
     this.#lastPongMs = nowMs(this.#clock);
     if (this.#connection.bufferedBytes > maxUnreadReplyBytes) {
-      this.#reject(`${formatName(this.#from ?? '')}, which does not read its replies`);
+      this.#reject(`${formatName(this.from ?? '')} is not reading its replies`);
       return;
     }
     const fragments = this.#events.reassembly(this).current;
@@ -205,7 +201,7 @@ export class InboundConnection {
   }
 
   #reject(description: string, code: NoticeCode = 'bad-connection'): void {
-    this.#events.onNotice(`refused ${description}`, code);
+    this.#events.onNotice(`rejected connection: ${description}`, code);
     this.close();
   }
 

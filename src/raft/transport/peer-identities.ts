@@ -24,7 +24,7 @@ type Identity = Omit<Hello, keyof NodeInfo>;
  * Checks that a peer is the same node as before, with its data intact. It uses three kinds of random id:
  * - The directory id is created with a node's data directory. If it changes, the node has lost its votes and log entries, or belongs to another
  *   cluster.
- * - A incarnation id is created each time a node starts. A directory that lacks the node's latest incarnation id is a copy or an old backup. It is missing the
+ * - An incarnation id is created each time a node starts. A directory that lacks the node's latest incarnation id is a copy or an old backup. It is missing the
  *   votes and entries stored since.
  * - The log id is created with a cluster's log. It distinguishes two clusters that use the same names and addresses.
  *
@@ -46,11 +46,11 @@ export class PeerIdentities {
   readonly #claimed = new Map<NodeId, number>();
 
   constructor(store: IdentityStore, boot: number) {
-    const { incarnationIds = [], logId = null, peers: peer = new Map() } = store;
+    const { incarnationIds = [], logId = null, peers = new Map() } = store;
     this.#store = store;
     this.#boot = boot;
     this.#incarnationIds = incarnationIds;
-    this.#cluster = { logId, peers: peer };
+    this.#cluster = { logId, peers };
   }
 
   get directoryId(): number {
@@ -77,27 +77,26 @@ export class PeerIdentities {
   checkDirectoryId(id: NodeId, directoryId: number): ConnectionRejection | null {
     const peer = this.#cluster.peers.get(id);
     if (peer === undefined || peer.directoryId === directoryId) return null;
-    const description = `${formatName(id)}, which has another directory than before: if it has lost its directory, let it join under a new name`;
+    const description = `${formatName(id)} has a different data directory than before. ${rejoinRemedy(id)}`;
     return { code: 'directory-mismatch', description };
   }
 
   /** Returns a rejection if the hello's sender remembers a different directory id for this node. */
   checkLocalDirectoryId({ from, to, toDirectoryId }: Hello): ConnectionRejection | null {
     if (toDirectoryId === null || toDirectoryId === this.directoryId) return null;
-    const description = `${formatName(from)}, which knows ${formatName(to)} with another directory: if that is lost, let ${formatName(to)} join under a new name`;
+    const description = `${formatName(from)} has recorded a different data directory for ${formatName(to)}. ${rejoinRemedy(to)}`;
     return { code: 'directory-mismatch', description };
   }
 
   /** Returns a rejection if either node's directory is a copy or an old backup. */
   checkIncarnations({ from, to, boot, incarnationIds, toIncarnation }: Hello): ConnectionRejection | null {
     const [sender, receiver] = [formatName(from), formatName(to)];
-    const rejoin = (name: string) => `let ${name} join under a new name, on an empty directory`;
     if (!includesIncarnation(boot, incarnationIds, this.#cluster.peers.get(from)?.start ?? null)) {
-      const description = `${sender}, whose directory is a copy or an old backup, since it lacks the last start of ${sender}: ${rejoin(sender)}`;
+      const description = `the data directory of ${sender} is a copy or an old backup: it lacks the latest incarnation. ${rejoinRemedy(from)}`;
       return { code: 'directory-mismatch', description };
     }
     if (!includesIncarnation(this.#boot, this.#incarnationIds, toIncarnation)) {
-      const description = `${sender}, which has met a later start of ${receiver}, so the directory of ${receiver} is a copy or an old backup: ${rejoin(receiver)}`;
+      const description = `the data directory of ${receiver} is a copy or an old backup: ${sender} has seen a newer incarnation. ${rejoinRemedy(to)}`;
       return { code: 'stale-directory', description };
     }
     return null;
@@ -109,7 +108,7 @@ export class PeerIdentities {
    */
   checkLogId({ from, logId }: Pick<Hello, 'from' | 'logId'>): ConnectionRejection | null {
     if (logId === null || this.logId === null || logId === this.logId) return null;
-    const description = `${formatName(from)} of another cluster with the same names, whose log has another beginning: keep one of them, and let the nodes of the other join it under new names`;
+    const description = `${formatName(from)} belongs to another cluster with the same names (log ID mismatch). Keep one cluster, and add the nodes of the other to it under new names`;
     return { code: 'cluster-mismatch', description };
   }
 
@@ -159,8 +158,8 @@ export class PeerIdentities {
     this.#cluster = { ...this.#cluster, peers: new Map([...known, ...members]) };
     this.#store.saveCluster(this.#cluster, (outcome) => {
       if (!outcome.ok) {
-        const peer = [...this.#cluster.peers].filter(([id]) => known.has(id) || !members.has(id));
-        this.#cluster = { ...this.#cluster, peers: new Map(peer) };
+        const remaining = [...this.#cluster.peers].filter(([id]) => known.has(id) || !members.has(id));
+        this.#cluster = { ...this.#cluster, peers: new Map(remaining) };
       }
       done(outcome);
     });
@@ -181,6 +180,10 @@ export class PeerIdentities {
     this.#cluster = { ...this.#cluster, logId };
     this.#store.saveCluster(this.#cluster, done);
   }
+}
+
+function rejoinRemedy(id: NodeId): string {
+  return `Rejoin ${formatName(id)} under a new name with an empty directory`;
 }
 
 /**

@@ -182,7 +182,7 @@ export class PeerLink {
     const { peerNames } = connection;
     if (peerNames !== null && !peerNames.includes(this.#to)) {
       this.#onRejection(
-        `refuses to connect to ${this.#describePeer()}, whose certificate was issued to ${peerNames.map(formatName).join(', ')}`,
+        `closed its connection to ${this.#describePeer()}: the certificate was issued to ${peerNames.map(formatName).join(', ')}`,
         'untrusted',
       );
       connection.close();
@@ -209,16 +209,16 @@ export class PeerLink {
     else if (frame.kind === 'pong') this.#onPong(connection, frame);
     else if (frame.kind === 'refused') {
       const code = frame.isRemoved ? 'removed' : 'refused';
-      this.#onRejection(`is refused by ${this.#describePeer()}, as ${quote(frame.reason)}`, code);
+      this.#onRejection(`was rejected by ${this.#describePeer()}: ${quote(frame.reason)}`, code);
     } else connection.close();
   }
 
   /** Handles the peer's reply stating the newest protocol version it understands. If that is too old, the peer closes the connection. */
   #onPeerVersion(newest: number): void {
     if (newest >= protocolVersion) return;
-    const remedy = `upgrade it first to a release that supports version ${protocolVersion}`;
+    const remedy = `Upgrade it to a release that supports version ${protocolVersion}`;
     this.#onRejection(
-      `cannot connect to ${this.#describePeer()}, whose protocol version is too old: ${remedy}`,
+      `cannot connect to ${this.#describePeer()}: its protocol version is too old. ${remedy}`,
       'refused',
     );
   }
@@ -226,7 +226,7 @@ export class PeerLink {
   #onPong(connection: Connection, pong: Frame & { kind: 'pong' }): void {
     const rejection = this.#ports.onPong(pong);
     if (rejection !== null) {
-      this.#onRejection(`refuses to connect to ${rejection.description}`, rejection.code);
+      this.#onRejection(`closed its connection to ${formatName(this.#to)}: ${rejection.description}`, rejection.code);
       connection.close();
       return;
     }
@@ -284,7 +284,7 @@ export class PeerLink {
 
   #onClosed(error: ChaosError | null): void {
     if (error?.code === 'untrusted')
-      this.#onRejection(`refuses to connect to ${this.#describePeer()}: ${error.message}`, 'untrusted');
+      this.#onRejection(`closed its connection to ${this.#describePeer()}: ${error.message}`, 'untrusted');
     this.#outage.onFailure(
       this.#formatAddress(),
       explainClose(this.#phase !== 'connecting', this.#expiredTimeoutMs, error),

@@ -159,10 +159,7 @@ export class PeerTransport implements Transport {
     if (link === undefined) return false;
     const frame = encodeFrame({ kind: 'message', number, message });
     if (frame.length - headerBytes <= maxFrameBytes) return link.send(frame, isUrgent(message));
-    this.#notices.report(
-      `dropped a ${message.kind} to ${to} that is longer than ${maxFrameBytes} bytes`,
-      'bad-message',
-    );
+    this.#notices.report(`dropped ${message.kind} message to ${to}: exceeds ${maxFrameBytes} bytes`, 'bad-message');
     return false;
   }
 
@@ -373,7 +370,7 @@ export class PeerTransport implements Transport {
   /** Refuses a previously accepted node and closes the connections to and from it. Does nothing if `rejection` is null. */
   #disconnect(id: NodeId, rejection: ConnectionRejection | null): void {
     if (rejection === null) return;
-    this.#notices.report(`refused ${rejection.description}`, rejection.code);
+    this.#notices.report(`rejected connection: ${rejection.description}`, rejection.code);
     this.#admitted.get(id)?.sendRejection(rejection);
     this.#links.get(id)?.stop();
     this.#links.delete(id);
@@ -383,7 +380,7 @@ export class PeerTransport implements Transport {
   /** Turns an `unknown-node` rejection into the more precise `former-member` if the node used to be a member. */
   #refineRejection(from: NodeId, rejection: ConnectionRejection): ConnectionRejection {
     if (rejection.code !== 'unknown-node' || !this.#identities.isKnown(from)) return rejection;
-    return { code: 'former-member', description: `${formatName(from)}, which was removed from the members` };
+    return { code: 'former-member', description: `${formatName(from)} was removed from the cluster` };
   }
 
   #rejectUnknownNodes(): void {
@@ -406,7 +403,7 @@ export class PeerTransport implements Transport {
     if (window.accept(number)) this.#events.onReceived(from, message, id);
     else if (sender.duplicateReportedOn !== connection) {
       sender.duplicateReportedOn = connection;
-      this.#events.onNotice(`dropped ${id}, which is a duplicate or too old`, 'bad-message', 1);
+      this.#events.onNotice(`dropped message ${id}: duplicate or too old`, 'bad-message', 1);
     }
   }
 }

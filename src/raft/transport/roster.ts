@@ -35,7 +35,7 @@ export interface Hello extends NodeInfo {
   readonly logId: number | null;
 }
 
-/** The fields of an hello that are the same for all receivers. */
+/** The fields of a hello that are the same for all receivers. */
 export type LocalNodeInfo = Omit<NodeInfo, 'to' | 'configurationIndex'>;
 
 interface AdmittedNode {
@@ -66,7 +66,7 @@ export class Roster {
   /**
    * Whether this node's address differs from the one recorded for it in the log. If so, the addresses in the `peers` setting replace those in the
    * log. The node has either been moved or been started from a copy, and a copy must not connect to the original cluster at the old addresses.
-   * A node that is no member has no recorded address, so it must assume that it is a copy.
+   * A non-member has no recorded address, so it must assume that it is a copy.
    */
   #hasMoved = false;
   /** The latest hello from each accepted node, oldest first. */
@@ -96,11 +96,11 @@ export class Roster {
   checkRecipient({ clusterId, from, to }: NodeInfo): ConnectionRejection | null {
     const { clusterId: localCluster, from: localId } = this.#self;
     if (clusterId !== localCluster) {
-      return { code: 'cluster-mismatch', description: `a node of another cluster, ${formatName(clusterId)}` };
+      return { code: 'cluster-mismatch', description: `the peer belongs to another cluster, ${formatName(clusterId)}` };
     }
     if (to !== localId)
-      return { code: 'wrong-node', description: `${formatName(from)}, which looks for ${formatName(to)}` };
-    return from === localId ? { code: 'wrong-node', description: `another node that says it is ${localId}` } : null;
+      return { code: 'wrong-node', description: `${formatName(from)} is trying to reach ${formatName(to)}` };
+    return from === localId ? { code: 'wrong-node', description: `another node claims to be ${localId}` } : null;
   }
 
   /** Returns a rejection if the node is not accepted. `isAuthenticated` is true if the hello is proven to come from a member. */
@@ -111,7 +111,7 @@ export class Roster {
     // A hello with a lower boot count than the previous one was probably delayed from before a restart. Refuse it, but only for a few seconds. The
     // higher count may have come from some other process using the node's name, which must not lock the real node out forever.
     if (admitted !== undefined && admitted.info.boot > boot && nowMs - admitted.admittedMs < staleHelloWindowMs) {
-      return { code: 'stale-incarnation', description: `an earlier life of ${formatName(from)}` };
+      return { code: 'stale-incarnation', description: `stale incarnation of ${formatName(from)}` };
     }
     return null;
   }
@@ -184,7 +184,7 @@ export class Roster {
 }
 
 function rejectUnknownNode(id: NodeId): ConnectionRejection {
-  return { code: 'unknown-node', description: `${formatName(id)}, which is no member` };
+  return { code: 'unknown-node', description: `${formatName(id)} is not a cluster member` };
 }
 
 /** Quotes a name for use in a notice, unless it is short and contains only safe characters. */

@@ -120,7 +120,6 @@ export class SendQueue {
     ];
   }
 
-  /** Handles a pong. */
   onPong(sequence: number): void {
     this.#tickBytes += this.#window.onPong(sequence, nowMs(this.#clock), this.#ordered.bytes > 0);
   }

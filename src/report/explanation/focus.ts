@@ -1,8 +1,8 @@
 import { isRecord } from '../../base/value-checks.ts';
 import { isProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
-import { type Operation, type Pair, pairOperations } from '../../history/operation.ts';
-import { type Focus, isRead } from '../../system/story.ts';
+import { indicesOf, type Operation, type Pair, pairOperations, writtenValue } from '../../history/operation.ts';
+import { type AnomalyFocus, isRead } from '../../system/explanation.ts';
 import type { RunData } from '../input.ts';
 
 /** The maximum number of an anomaly's operations in the explanation. An anomaly may cite hundreds, but the first few prove it. */
@@ -14,14 +14,12 @@ const maxRelatedWrites = 6;
  * Chooses the subject of the report's explanation, which is the step-by-step account of how an anomaly came about. Returns the run's first anomaly with its
  * operations and time range, or null if the run has no anomaly.
  */
-export function chooseFocus({ results, operations }: RunData): Focus | null {
+export function chooseFocus({ results, operations }: RunData): AnomalyFocus | null {
   const [anomaly] = results.anomalies;
   if (results.valid !== false || anomaly === undefined) return null;
   const cited = new Set(anomaly.operations);
   const allPairs = pairOperations(operations);
-  const pairs = allPairs.filter(
-    ({ invocation, completion }) => cited.has(invocation.index) || (completion !== null && cited.has(completion.index)),
-  );
+  const pairs = allPairs.filter((pair) => indicesOf(pair).some((index) => cited.has(index)));
   const clientPairs = pairs.filter(({ invocation }) => invocation.process !== 'nemesis').slice(0, maxOperations);
   const rule = parseRuleViolation(anomaly, pairs);
   const times =
@@ -57,16 +55,11 @@ function relatedWrites({ details }: Anomaly, allPairs: readonly Pair[], cited: r
     (pair) =>
       !cited.includes(pair) &&
       keysWritten(pair.invocation).includes(key) &&
-      (!citesWrites || valuesRead.has(valueWritten(pair.invocation))) &&
+      (!citesWrites || valuesRead.has(writtenValue(pair.invocation))) &&
       pair.completion?.type !== 'fail' &&
       (pair.invocation.time ?? 0) <= untilNs,
   );
   return related.slice(-maxRelatedWrites);
-}
-
-/** Returns the value written to a register. For a compare-and-set, this is the second element of `[from, to]`. */
-function valueWritten({ f, value }: Operation): unknown {
-  return f === 'cas' && Array.isArray(value) ? value[1] : value;
 }
 
 function keysWritten(operation: Operation): readonly unknown[] {

@@ -1,5 +1,5 @@
-import type { Continuations, NoReturn } from '../../controller/shrink/no-return.ts';
-import type { StoryStep } from '../../system/story.ts';
+import type { Continuations, PointOfNoReturn } from '../../controller/shrink/no-return.ts';
+import type { ExplanationStep } from '../../system/explanation.ts';
 import { formatTime } from '../format.ts';
 
 /**
@@ -9,12 +9,12 @@ import { formatTime } from '../format.ts';
 const minDecisiveIncrease = 0.3;
 
 /** Whether a single event made the failure inevitable. If not, the failure became more likely gradually. */
-function isDecisive({ after, before }: NoReturn): boolean {
+function isDecisive({ after, before }: PointOfNoReturn): boolean {
   return before === null || after.failed / after.count - before.failed / before.count >= minDecisiveIncrease;
 }
 
 /** Describes the point at which the failure became inevitable. */
-export function describeNoReturn(noReturn: NoReturn): string {
+export function describeNoReturn(noReturn: PointOfNoReturn): string {
   const { after, before } = noReturn;
   if (before === null) return `Point of no return: the beginning. From there on, ${formatFailedCount(after)} fail.`;
   const time = formatTime(after.fromMs * 1e6);
@@ -29,21 +29,21 @@ function formatFailedCount({ failed, count }: Continuations): string {
 
 /**
  * Returns the explanation step that made the failure inevitable. This is the most important step in the millisecond before the point of no return. Returns
- * null if that millisecond contains only minor steps (weight above 3), or if the failure became likely gradually rather than at one moment.
+ * null if that millisecond contains only minor steps (priority above 3), or if the failure became likely gradually rather than at one moment.
  */
-export function decisiveStep(steps: readonly StoryStep[], noReturn: NoReturn): StoryStep | null {
+export function decisiveStep(steps: readonly ExplanationStep[], noReturn: PointOfNoReturn): ExplanationStep | null {
   const { after, before } = noReturn;
   if (before === null || !isDecisive(noReturn)) return null;
   const candidates = steps.filter(({ timeNs }) => timeNs >= before.fromMs * 1e6 && timeNs < after.fromMs * 1e6);
-  const [mostImportant = null] = candidates.toSorted((a, b) => a.weight - b.weight);
-  return mostImportant !== null && mostImportant.weight <= 3 ? mostImportant : null;
+  const [mostImportant = null] = candidates.toSorted((a, b) => a.priority - b.priority);
+  return mostImportant !== null && mostImportant.priority <= 3 ? mostImportant : null;
 }
 
 /**
  * Returns the index of the first step after the point of no return, which is where the explanation draws a dividing line. Returns -1 if there is no line to
  * draw, because the failure was inevitable from the start or became likely only gradually.
  */
-export function firstStepAfter(steps: readonly StoryStep[], noReturn: NoReturn): number {
+export function firstStepAfter(steps: readonly ExplanationStep[], noReturn: PointOfNoReturn): number {
   const { after, before } = noReturn;
   const isShown = before !== null && isDecisive(noReturn);
   return isShown ? steps.findIndex(({ timeNs }) => timeNs >= after.fromMs * 1e6) : -1;

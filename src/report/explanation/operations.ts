@@ -2,7 +2,7 @@ import { plural, truncateText } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { isRead } from '../../system/story.ts';
+import { isRead } from '../../system/explanation.ts';
 import { isDeliveries, previewValue } from '../format.ts';
 import { formatTransaction } from '../micro-operations.ts';
 import { resultHighlights } from '../sections/cited-operations.ts';

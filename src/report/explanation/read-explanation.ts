@@ -3,20 +3,25 @@ import type { NodeCrashValue } from '../../checker/health/crashes.ts';
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
 import { MergedTraces } from '../../controller/store/merged-traces.ts';
-import type { Focus, Story, StoryStep } from '../../system/story.ts';
+import { nemesisEvents } from '../../history/operation.ts';
+import type { AnomalyFocus, Explanation, ExplanationStep } from '../../system/explanation.ts';
 import type { RunData } from '../input.ts';
 import { ExplanationBuilder } from './explanation-builder.ts';
 import { chooseFocus } from './focus.ts';
 
 /** Returns the steps that led to a run's first anomaly, or null if the run has no anomaly or its folder has no traces. */
-export async function readExplanation(folder: string, run: RunData): Promise<Story | null> {
+export async function readExplanation(folder: string, run: RunData): Promise<Explanation | null> {
   const focus = chooseFocus(run);
   const steps = focus === null ? null : await readSteps(folder, run, focus);
   return focus === null || steps === null ? null : chooseSteps(steps, focus);
 }
 
 /** Everything that happened before an anomaly, according to the traces and the history. Null if there are no traces. */
-export async function readSteps(folder: string, run: RunData, focus: Focus): Promise<readonly StoryStep[] | null> {
+export async function readSteps(
+  folder: string,
+  run: RunData,
+  focus: AnomalyFocus,
+): Promise<readonly ExplanationStep[] | null> {
   const { options } = run.test;
   const observer = traceObserverOf(options, run.observer);
   if (observer === undefined) return null;
@@ -53,7 +58,11 @@ interface HistoryEvent {
  * Returns the history events up to the anomaly: faults, crashes and client operations. If the anomaly is a protocol rule violation, the violation
  * comes last.
  */
-function historyEvents({ results, operations }: RunData, focus: Focus, builder: ExplanationBuilder): HistoryEvent[] {
+function historyEvents(
+  { results, operations }: RunData,
+  focus: AnomalyFocus,
+  builder: ExplanationBuilder,
+): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   for (const [index, fault] of results.faults.entries()) {
     const { startTime, endTime, stopTime = endTime } = fault;
@@ -61,9 +70,8 @@ function historyEvents({ results, operations }: RunData, focus: Focus, builder: 
     if (stopTime !== undefined)
       events.push({ timeNs: stopTime, apply: () => builder.addFaultEnd(fault, index, stopTime) });
   }
-  for (const { process, f, type, time = 0, value } of operations) {
-    if (process !== 'nemesis' || f !== 'node-crash' || type !== 'info' || !isCrash(value)) continue;
-    events.push({ timeNs: time, apply: () => builder.addCrash(value, time) });
+  for (const { time = 0, value } of nemesisEvents(operations, 'node-crash')) {
+    if (isCrash(value)) events.push({ timeNs: time, apply: () => builder.addCrash(value, time) });
   }
   for (const pair of focus.operations) {
     const { invocation, completion } = pair;
@@ -86,7 +94,7 @@ export const maxSteps = 60;
  * about them or they start a fault that is still active. If there are too many steps, the most important ones are kept, with ties going to the most
  * recent.
  */
-export function chooseSteps(allSteps: readonly StoryStep[], focus: Focus): Story {
+export function chooseSteps(allSteps: readonly ExplanationStep[], focus: AnomalyFocus): Explanation {
   const startNs = findStartNs(allSteps, focus);
   const activeFaults = activeFaultSteps(allSteps, startNs);
   const inRange = allSteps.filter(
@@ -94,14 +102,16 @@ export function chooseSteps(allSteps: readonly StoryStep[], focus: Focus): Story
   );
   const relevant = withoutPrevotes(inRange);
   const candidates =
-    relevant.length <= maxSteps ? relevant : collapseRepeats(relevant.filter(({ weight }) => weight <= 3));
-  const chosen = new Set(candidates.toSorted((a, b) => a.weight - b.weight || b.timeNs - a.timeNs).slice(0, maxSteps));
+    relevant.length <= maxSteps ? relevant : collapseRepeats(relevant.filter(({ priority }) => priority <= 3));
+  const chosen = new Set(
+    candidates.toSorted((a, b) => a.priority - b.priority || b.timeNs - a.timeNs).slice(0, maxSteps),
+  );
   const steps = candidates.filter((step) => chosen.has(step));
   const messages = countMessages(inRange) - countMessages(steps);
-  return { steps, leftOut: { messages, others: inRange.length - steps.length - messages } };
+  return { steps, omitted: { messages, others: inRange.length - steps.length - messages } };
 }
 
-function countMessages(steps: readonly StoryStep[]): number {
+function countMessages(steps: readonly ExplanationStep[]): number {
   return steps.filter(({ kind }) => kind === 'message' || kind === 'lost').length;
 }
 
@@ -109,50 +119,50 @@ function countMessages(steps: readonly StoryStep[]): number {
  * Returns the time at which the explanation starts: the beginning of the last successful election before the anomaly. If the anomaly is a protocol rule
  * violation, the explanation goes back one more successful election.
  */
-function findStartNs(allSteps: readonly StoryStep[], { fromNs, rule }: Focus): number {
+function findStartNs(allSteps: readonly ExplanationStep[], { fromNs, rule }: AnomalyFocus): number {
   const elected = allSteps.filter(({ election, timeNs }) => election === 'won' && timeNs <= fromNs);
   const winningStep = elected.at(rule === null ? -1 : -2) ?? elected[0];
   if (winningStep === undefined) return 0;
   const campaignStart = allSteps.findLast(
     ({ election, timeNs, nodes }) =>
-      election === 'begun' && timeNs <= winningStep.timeNs && nodes[0] === winningStep.nodes[0],
+      election === 'started' && timeNs <= winningStep.timeNs && nodes[0] === winningStep.nodes[0],
   );
   return campaignStart?.timeNs ?? winningStep.timeNs;
 }
 
 /** Returns the starting step of each fault that was still active at `atNs`. */
-function activeFaultSteps(allSteps: readonly StoryStep[], atNs: number): StoryStep[] {
+function activeFaultSteps(allSteps: readonly ExplanationStep[], atNs: number): ExplanationStep[] {
   const before = allSteps.filter(({ fault, timeNs }) => fault !== undefined && timeNs < atNs);
   return before.filter(({ fault }) => before.filter((step) => step.fault === fault).length === 1);
 }
 
 /** Removes pre-vote steps that were closely followed by an election. */
-function withoutPrevotes(allSteps: readonly StoryStep[]): readonly StoryStep[] {
-  const electionStartsNs = allSteps.filter(({ election }) => election === 'begun').map(({ timeNs }) => timeNs);
+function withoutPrevotes(allSteps: readonly ExplanationStep[]): readonly ExplanationStep[] {
+  const electionStartsNs = allSteps.filter(({ election }) => election === 'started').map(({ timeNs }) => timeNs);
   const isFollowed = (preVoteNs: number): boolean =>
     electionStartsNs.some((timeNs) => Math.abs(timeNs - preVoteNs) < 100e6);
-  return allSteps.filter(({ election, timeNs }) => election !== 'considered' || !isFollowed(timeNs));
+  return allSteps.filter(({ election, timeNs }) => election !== 'pre-vote' || !isFollowed(timeNs));
 }
 
 /** Keeps only the first and last step in each series of similar steps. */
-function collapseRepeats(steps: readonly StoryStep[]): StoryStep[] {
-  const kept: StoryStep[] = [];
+function collapseRepeats(steps: readonly ExplanationStep[]): ExplanationStep[] {
+  const kept: ExplanationStep[] = [];
   const openSeries = new Map<string, { index: number; count: number }>();
   for (const step of steps) {
-    const { alike } = step;
-    if (alike === undefined) {
+    const { groupKey } = step;
+    if (groupKey === undefined) {
       openSeries.clear();
       kept.push(step);
       continue;
     }
-    const before = openSeries.get(alike);
+    const before = openSeries.get(groupKey);
     if (before === undefined || before.count === 1) {
       kept.push(step);
-      openSeries.set(alike, { index: kept.length - 1, count: (before?.count ?? 0) + 1 });
+      openSeries.set(groupKey, { index: kept.length - 1, count: (before?.count ?? 0) + 1 });
       continue;
     }
     before.count++;
-    kept[before.index] = { ...step, words: `${step.words} (the last of ${before.count} times)` };
+    kept[before.index] = { ...step, text: `${step.text} (the last of ${before.count} times)` };
   }
   return kept.toSorted((a, b) => a.timeNs - b.timeNs);
 }

@@ -1,5 +1,5 @@
 import { formatCount, plural } from '../../base/format.ts';
-import type { FailureRate, NightMark, RunCounts } from '../../controller/nightly/record.ts';
+import type { FailureRate, NightlyRef, RunCounts } from '../../controller/nightly/record.ts';
 
 /** Formats how often a failure occurred, such as `7 of 20 runs`. */
 export function formatRate({ failed, runs }: FailureRate): string {
@@ -16,17 +16,17 @@ function percent(fraction: number): string {
   return String(Number((fraction * 100).toPrecision(2)));
 }
 
-export function dateOf({ startedAt }: NightMark): string {
+export function dateOf({ startedAt }: NightlyRef): string {
   return startedAt.slice(0, 10);
 }
 
 /** The date and commit of a nightly run, such as `2026-12-18 at commit 3f2a9c01be`. */
-export function formatNightlyRun(nightly: NightMark): string {
+export function formatNightlyRun(nightly: NightlyRef): string {
   return dateOf(nightly) + commitSuffix(nightly);
 }
 
 /** Returns a suffix such as ` at commit 3f2a9c01be`, or an empty string if the nightly run did not run in a repository. */
-export function commitSuffix({ commit }: NightMark): string {
+export function commitSuffix({ commit }: NightlyRef): string {
   return commit === null ? '' : ` at commit ${shortCommit(commit)}`;
 }
 
@@ -34,15 +34,9 @@ export function shortCommit(commit: string): string {
   return commit.slice(0, 10);
 }
 
-/**
- * Formats run counts, omitting any that are zero. For example: `412 valid, 7 INVALID, 3 unknown`.
- */
-export function formatRunCounts({ valid, invalid, disturbed }: RunCounts): string {
-  const parts = [
-    { count: valid, word: 'valid' },
-    { count: invalid, word: 'INVALID' },
-    { count: disturbed, word: 'unknown' },
-  ];
-  const labels = parts.filter(({ count }) => count > 0).map(({ count, word }) => `${formatCount(count)} ${word}`);
+/** Formats run counts, omitting any that are zero. For example: `412 valid, 7 INVALID, 3 unknown`. */
+export function formatRunCounts({ valid, invalid, inconclusive }: RunCounts): string {
+  const counts = Object.entries({ valid, INVALID: invalid, unknown: inconclusive });
+  const labels = counts.filter(([, count]) => count > 0).map(([label, count]) => `${formatCount(count)} ${label}`);
   return labels.length === 0 ? 'none' : labels.join(', ');
 }

@@ -1,6 +1,6 @@
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { truncateText } from '../../base/format.ts';
-import type { FailureGroup, Night } from '../../controller/nightly/record.ts';
+import type { FailureGroup, NightlyRecord } from '../../controller/nightly/record.ts';
 import { formatNightlyRun } from './format.ts';
 import { renderFailure } from './summary.ts';
 
@@ -38,7 +38,7 @@ const label = 'raft-chaos';
  * failure is fixed. `reportUrl` is the URL of the nightly report.
  */
 export async function reportFailures(
-  nightly: Night,
+  nightly: NightlyRecord,
   repository: Repository,
   reportUrl: string | null,
 ): Promise<readonly ReportedFailure[]> {
@@ -82,7 +82,7 @@ function issueMarker({ fingerprint }: FailureGroup): string {
   return `<!-- raft-chaos: ${encodeURIComponent(fingerprint)} -->`;
 }
 
-function issueBody(group: FailureGroup, nightly: Night, reportUrl: string | null): string {
+function issueBody(group: FailureGroup, nightly: NightlyRecord, reportUrl: string | null): string {
   const reportLink =
     reportUrl === null ? '' : ` [The nightly report](${reportUrl}) is among the artifacts of that run.`;
   return [
@@ -93,19 +93,8 @@ function issueBody(group: FailureGroup, nightly: Night, reportUrl: string | null
   ].join('\n\n');
 }
 
-interface ApiPage {
-  readonly content: unknown;
-  /** Whether this is the last page of a paginated response. */
-  readonly isLastPage: boolean;
-}
-
 /** Sends a request to GitHub. Rejects with a ChaosError if it fails. */
-async function request(
-  { api, name, token }: Repository,
-  method: string,
-  path: string,
-  body?: object,
-): Promise<ApiPage> {
+async function request({ api, name, token }: Repository, method: string, path: string, body?: object) {
   const url = `${api}/repos/${name}/${path}`;
   let response: Response;
   try {

@@ -1,10 +1,10 @@
-import type { Night, NightTest } from '../../controller/nightly/record.ts';
+import type { NightlyRecord, NightlyTest } from '../../controller/nightly/record.ts';
 import { isUnknownTest } from '../../controller/nightly/triage.ts';
 import { type JunitCase, junitDocument } from '../junit-document.ts';
 import { formatRunCounts } from './format.ts';
 
 /** Renders a nightly run's results as JUnit XML, with one case per test. A test with no conclusive runs is reported as an error. */
-export function renderNightlyJunit(nightly: Night): string {
+export function renderNightlyJunit(nightly: NightlyRecord): string {
   const { id, startedAt, endedAt, commit, command, tests } = nightly;
   return junitDocument({
     name: `nightly ${id}`,
@@ -15,7 +15,7 @@ export function renderNightlyJunit(nightly: Night): string {
   });
 }
 
-function toJunitCase(test: NightTest, { groups, disturbances }: Night): JunitCase {
+function toJunitCase(test: NightlyTest, { groups, inconclusive }: NightlyRecord): JunitCase {
   const { name, system, backend, counts } = test;
   const identity = { group: `${system} ${backend}`, name };
   const failures = groups.filter(({ tests }) => tests.includes(name));
@@ -27,9 +27,9 @@ function toJunitCase(test: NightTest, { groups, disturbances }: Night): JunitCas
     });
     return { ...identity, valid: false, message, text: text.join('\n\n') };
   }
-  if (counts.valid > 0 && !isUnknownTest(test, disturbances))
+  if (counts.valid > 0 && !isUnknownTest(test, inconclusive))
     return { ...identity, valid: true, message: '', text: '' };
-  const reasons = disturbances.filter(({ tests }) => tests.includes(name));
+  const reasons = inconclusive.filter(({ tests }) => tests.includes(name));
   const text = reasons.map(({ code, sentence, remedy }) => [`${code}: ${sentence}`, remedy ?? ''].join('\n').trim());
   return { ...identity, valid: 'unknown', message: reasons[0]?.sentence ?? 'not run', text: text.join('\n\n') };
 }

@@ -3,13 +3,13 @@ import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { readBrowserAsset } from '../../base/real/browser-asset.ts';
 import type {
   FailureGroup,
-  Night,
-  NightTest,
-  PastNight,
+  NightlyRecord,
+  NightlyTest,
+  PastNightly,
   ReportLink,
   RunCounts,
 } from '../../controller/nightly/record.ts';
-import { remembered, sumOfCounts } from '../../controller/nightly/triage.ts';
+import { sumCounts, toPastNightly } from '../../controller/nightly/triage.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
 import { describeAnomalyKind } from '../anomaly-descriptions.ts';
 import { copyableCommand } from '../command.ts';
@@ -33,13 +33,13 @@ import { trendsData, trendsSection } from './trends-section.ts';
 const maxTrendRuns = 31;
 
 /** Renders a nightly report. `past` lists earlier nightly runs, oldest first. `folder` is its folder, which appears in the commands on the page. */
-export function renderNightlyReport(nightly: Night, past: readonly PastNight[], folder: string): string {
-  const nightlyRuns = [...past, remembered(nightly)];
+export function renderNightlyReport(nightly: NightlyRecord, past: readonly PastNightly[], folder: string): string {
+  const nightlyRuns = [...past, toPastNightly(nightly)];
   const recentRuns = nightlyRuns.slice(-maxTrendRuns);
   const hasTrends = recentRuns.length > 1;
   return renderDocument({
     title: `${verdictLabel(nightly.valid)} · nightly run of ${dateOf(nightly)}`,
-    style: readBrowserAsset('night.css'),
+    style: readBrowserAsset('nightly.css'),
     body: html`${header(nightly)}
 ${failuresSection(nightly, nightlyRuns, folder)}
 ${inconclusiveSection(nightly)}
@@ -48,11 +48,11 @@ ${hasTrends && trendsSection(recentRuns)}
 ${aboutSection(nightly)}
 ${hasTrends && dataElement(trendsData(recentRuns))}`,
     footer: 'Written by raft-chaos. Times are in UTC.',
-    script: hasTrends ? 'night' : 'plain',
+    script: hasTrends ? 'nightly' : 'plain',
   });
 }
 
-function header(nightly: Night): Html {
+function header(nightly: NightlyRecord): Html {
   const { valid, summary, startedAt, endedAt, commit, tests } = nightly;
   const durationMs = Date.parse(endedAt) - Date.parse(startedAt);
   return html`<header class="top ${verdictClass(valid)}">
@@ -61,13 +61,13 @@ function header(nightly: Night): Html {
 <dl class="facts">
 ${fact('Started', formatTimestamp(startedAt))}
 ${commit !== null && fact('Commit', html`<code>${shortCommit(commit)}</code>`)}
-${fact('Runs', formatRunCounts(sumOfCounts(tests)))}
+${fact('Runs', formatRunCounts(sumCounts(tests)))}
 ${Number.isFinite(durationMs) && fact('Duration', formatDuration(durationMs * 1e6))}
 </dl>
 </header>`;
 }
 
-function aboutSection({ machines, versions, command }: Night): Html {
+function aboutSection({ machines, versions, command }: NightlyRecord): Html {
   const facts = [...machines.map((machine) => ['machine', machine]), ...Object.entries(versions), ['command', command]];
   return html`<section aria-labelledby="about-title"><h2 id="about-title">About this nightly run</h2>
 <dl class="environment">${facts.map(([name = '', value = '']) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl></section>`;
@@ -80,8 +80,8 @@ const maxReportLinks = 10;
  * Renders the test matrix, with one table per backend. A row is a system, workload and cluster size, and a column is a nemesis. A table is collapsed
  * if all of its runs were valid.
  */
-function matrixSection({ tests, untried }: Night): Content {
-  if (tests.length + untried.length === 0) return null;
+function matrixSection({ tests, skippedTests: notRun }: NightlyRecord): Content {
+  if (tests.length + notRun.length === 0) return null;
   const backends = [
     { backend: 'docker', title: 'In containers' },
     { backend: 'sim', title: 'Simulated' },
@@ -92,7 +92,7 @@ function matrixSection({ tests, untried }: Night): Content {
   return html`<section id="matrix" aria-labelledby="matrix-title"><h2 id="matrix-title">${matrixTitle(tests.length)}</h2>
 ${!allValid(tests) && html`<p class="note">Each cell counts runs: ✓ 20 means that all 20 were valid, ✗ 7 of 20 that 7 failed, and ? 3 that 3 were inconclusive. It links to reports.</p>`}
 ${tables.map((table) => matrix(table.title, table.tests))}
-${untried.length > 0 && skippedTests(untried)}</section>`;
+${notRun.length > 0 && skippedTests(notRun)}</section>`;
 }
 
 function matrixTitle(count: number): string {
@@ -106,23 +106,23 @@ function skippedTests(names: readonly string[]): Html {
 <ul class="tests">${names.map((name) => html`<li>${name}</li>`)}</ul></details>`;
 }
 
-function allValid(tests: readonly NightTest[]): boolean {
-  return tests.every(({ counts }) => counts.invalid + counts.disturbed === 0);
+function allValid(tests: readonly NightlyTest[]): boolean {
+  return tests.every(({ counts }) => counts.invalid + counts.inconclusive === 0);
 }
 
-function matrix(title: string, tests: readonly NightTest[]): Html {
+function matrix(title: string, tests: readonly NightlyTest[]): Html {
   const nemeses = [...new Set(tests.map(({ nemesis }) => nemesis))];
-  const rowKey = ({ system, bug, workload, nodes }: NightTest): string =>
+  const rowKey = ({ system, bug, workload, nodes }: NightlyTest): string =>
     JSON.stringify([system, bug, workload, nodes]);
   const rows = [...new Set(tests.map(rowKey))].map((key) => tests.filter((test) => rowKey(test) === key));
-  return html`<details class="backend"${!allValid(tests) && html` open`}><summary><b>${title}</b>: ${plural(tests.length, 'test')}, ${formatRunCounts(sumOfCounts(tests))}</summary>
+  return html`<details class="backend"${!allValid(tests) && html` open`}><summary><b>${title}</b>: ${plural(tests.length, 'test')}, ${formatRunCounts(sumCounts(tests))}</summary>
 <div class="scroll" role="group" aria-label="${title}" tabindex="0"><table class="matrix">
 <thead><tr><th scope="col">test</th>${nemeses.map((nemesis) => html`<th scope="col">${nemesis ?? 'any fault'}</th>`)}</tr></thead>
 <tbody>${rows.map((rowTests) => row(rowTests, nemeses))}</tbody></table></div></details>
 `;
 }
 
-function row(tests: readonly NightTest[], nemeses: readonly (string | null)[]): Content {
+function row(tests: readonly NightlyTest[], nemeses: readonly (string | null)[]): Content {
   const [first] = tests;
   if (first === undefined) return null;
   const { system, bug, workload, nodes } = first;
@@ -130,7 +130,7 @@ function row(tests: readonly NightTest[], nemeses: readonly (string | null)[]): 
     const cellTests = tests.filter((test) => test.nemesis === nemesis);
     return cell(
       nemesis ?? 'any fault',
-      sumOfCounts(cellTests),
+      sumCounts(cellTests),
       cellTests.flatMap(({ reports }) => reports),
     );
   });
@@ -139,17 +139,17 @@ function row(tests: readonly NightTest[], nemeses: readonly (string | null)[]): 
 }
 
 function cell(nemesis: string, counts: RunCounts, reports: readonly ReportLink[]): Html {
-  const { valid, invalid, disturbed } = counts;
+  const { valid, invalid, inconclusive } = counts;
   const checked = valid + invalid;
-  if (checked + disturbed === 0) return html`<td></td>`;
+  if (checked + inconclusive === 0) return html`<td></td>`;
   const [kind, text] =
     invalid > 0
       ? ['invalid', `✗ ${formatCount(invalid)} of ${formatCount(checked)}`]
       : checked > 0
         ? ['valid', `✓ ${formatCount(checked)}`]
-        : ['unknown', `? ${formatCount(disturbed)}`];
+        : ['unknown', `? ${formatCount(inconclusive)}`];
   const [worst, ...others] = reports.toSorted((a, b) => verdictRank(a) - verdictRank(b)).slice(0, maxReportLinks);
-  return html`<td class="${kind}" data-label="${nemesis}">${worst === undefined ? html`<span>${text}</span>` : html`<a href="${linkTo(worst.path)}">${text}</a>`}${checked > 0 && disturbed > 0 && html` <span class="note">? ${disturbed}</span>`}
+  return html`<td class="${kind}" data-label="${nemesis}">${worst === undefined ? html`<span>${text}</span>` : html`<a href="${linkTo(worst.path)}">${text}</a>`}${checked > 0 && inconclusive > 0 && html` <span class="note">? ${inconclusive}</span>`}
 ${others.length > 0 && html`<details class="more"><summary aria-label="${plural(others.length, 'more report')}">+${others.length}</summary>${others.map(reportLink)}</details>`}</td>`;
 }
 
@@ -169,7 +169,7 @@ const maxListedTests = 10;
  * Renders the failures section: how often each failure occurs, when it first appeared and how to reproduce it. `nightlyRuns` contains all known nightly runs,
  * including this one.
  */
-function failuresSection(nightly: Night, nightlyRuns: readonly PastNight[], folder: string): Content {
+function failuresSection(nightly: NightlyRecord, nightlyRuns: readonly PastNightly[], folder: string): Content {
   const { groups } = nightly;
   if (groups.length === 0) return null;
   return html`<section id="failures" aria-labelledby="failures-title"><h2 id="failures-title">${groups.length === 1 ? 'Failure' : `${formatCount(groups.length)} failures`}</h2>
@@ -179,18 +179,18 @@ ${groups.map((group, index) => failureEntry(group, index, nightly, nightlyRuns, 
 function failureEntry(
   group: FailureGroup,
   index: number,
-  nightly: Night,
-  nightlyRuns: readonly PastNight[],
+  nightly: NightlyRecord,
+  nightlyRuns: readonly PastNightly[],
   folder: string,
 ): Html {
   const { fingerprint, kind, kinds, sentence, rate, runs, tests, bug } = group;
   const id = `failure-${index + 1}`;
   const kindDescription = describeAnomalyKind(kind);
   const others = kinds.filter((other) => other !== kind);
-  const isNew = group.first.id === nightly.id;
+  const isNew = group.firstSeen.id === nightly.id;
   const [example] = runs;
   const runFolder = runs.find(({ folder }) => folder !== null)?.folder ?? null;
-  const goodCommit = group.lastWithout?.commit ?? null;
+  const goodCommit = group.lastGood?.commit ?? null;
   return html`<details class="anomaly failure" id="${id}"${index < maxExpandedFailures && html` open`}>
 <summary><b>${fingerprint}</b> <span class="rate">${formatRate(rate)}</span>${isNew && html` <span class="new">new</span>`}</summary>
 <p class="sentence">${sentence}</p>
@@ -198,8 +198,8 @@ ${kindDescription !== null && html`<p class="note"><b>${kind}</b>: ${kindDescrip
 ${bug !== null && html`<p class="note">The bug ${bug} was planted.</p>`}
 <dl class="facts">
 ${fact('Failure rate', html`<b>${formatRate(rate)}</b>, ${formatInterval(rate)}${tests.length > 1 && html`<br>in the worst test`}`)}
-${fact('First seen', html`<b>${isNew ? `this nightly run${commitSuffix(group.first)}` : formatNightlyRun(group.first)}</b>${recurrence(group, nightlyRuns)}`)}
-${fact('Last nightly run without it', group.lastWithout === null ? 'none is known' : formatNightlyRun(group.lastWithout))}
+${fact('First seen', html`<b>${isNew ? `this nightly run${commitSuffix(group.firstSeen)}` : formatNightlyRun(group.firstSeen)}</b>${recurrence(group, nightlyRuns)}`)}
+${fact('Last nightly run without it', group.lastGood === null ? 'none is known' : formatNightlyRun(group.lastGood))}
 ${fact('A fix is 99 % certain after', `${plural(rate.cleanRunsNeeded, 'clean run')} in a row`)}
 </dl>
 ${example !== undefined && command(`${id}-again`, 'Run it again', example.command)}
@@ -211,7 +211,7 @@ ${others.length > 0 && html`<p class="note">Other anomalies in these runs: ${oth
 }
 
 /** Reports how many nightly runs have had this failure since it was first seen. */
-function recurrence({ first, fingerprint }: FailureGroup, nightlyRuns: readonly PastNight[]): Content {
+function recurrence({ firstSeen: first, fingerprint }: FailureGroup, nightlyRuns: readonly PastNightly[]): Content {
   const runs = nightlyRuns.filter(({ startedAt }) => startedAt >= first.startedAt);
   const failed = runs.filter(({ groups }) => groups.some((group) => group.fingerprint === fingerprint));
   return runs.length > 1 && html`<br>in ${failed.length} of ${plural(runs.length, 'nightly run')} since then`;
@@ -246,10 +246,10 @@ function testsWithReports({ tests, runs }: FailureGroup): Html {
 const maxTestsPerReason = 5;
 
 /** Renders the section that lists the runs that were inconclusive, and why. These are not failures of the systems under test. */
-function inconclusiveSection({ disturbances }: Night): Content {
-  if (disturbances.length === 0) return null;
-  const runs = disturbances.reduce((sum, disturbance) => sum + disturbance.runs, 0);
-  const rows = disturbances.map(
+function inconclusiveSection({ inconclusive }: NightlyRecord): Content {
+  if (inconclusive.length === 0) return null;
+  const runs = inconclusive.reduce((sum, reason) => sum + reason.runs, 0);
+  const rows = inconclusive.map(
     ({
       code,
       sentence,
@@ -261,7 +261,7 @@ function inconclusiveSection({ disturbances }: Night): Content {
 <td class="wide note">${tests.slice(0, maxTestsPerReason).join('; ')}${tests.length > maxTestsPerReason && `; and ${plural(tests.length - maxTestsPerReason, 'more test')}`}</td></tr>
 `,
   );
-  return html`<section id="disturbances" aria-labelledby="disturbances-title"><h2 id="disturbances-title">Runs without a verdict</h2>
+  return html`<section id="inconclusive" aria-labelledby="inconclusive-title"><h2 id="inconclusive-title">Runs without a verdict</h2>
 <p>${plural(runs, 'run')} could not be checked. ${runs === 1 ? 'It counts' : 'They count'} neither as valid nor as failed.</p>
-<table class="stack disturbances"><thead><tr><th class="num">runs</th><th>reason</th><th>tests</th></tr></thead><tbody>${rows}</tbody></table></section>`;
+<table class="stack inconclusive"><thead><tr><th class="num">runs</th><th>reason</th><th>tests</th></tr></thead><tbody>${rows}</tbody></table></section>`;
 }

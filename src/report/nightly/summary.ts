@@ -1,6 +1,6 @@
 import { plural, truncateText } from '../../base/format.ts';
-import type { Disturbance, FailureGroup, Night } from '../../controller/nightly/record.ts';
-import { sumOfCounts } from '../../controller/nightly/triage.ts';
+import type { FailureGroup, InconclusiveReason, NightlyRecord } from '../../controller/nightly/record.ts';
+import { sumCounts } from '../../controller/nightly/triage.ts';
 import { formatTimestamp } from '../format.ts';
 import { codeBlock, escapeMarkdown, verdictHeading } from '../markdown.ts';
 import { commitSuffix, formatInterval, formatNightlyRun, formatRate, formatRunCounts } from './format.ts';
@@ -9,15 +9,15 @@ const maxFailureGroups = 10;
 const maxInconclusiveReasons = 10;
 
 /** Renders a nightly run's results as Markdown, short enough for a CI step summary. */
-export function renderNightlySummary(nightly: Night): string {
-  const { valid, summary, startedAt, tests, groups, disturbances } = nightly;
-  const facts = `${formatTimestamp(startedAt)}${commitSuffix(nightly)} · ${plural(tests.length, 'test')} · runs: ${formatRunCounts(sumOfCounts(tests))}`;
+export function renderNightlySummary(nightly: NightlyRecord): string {
+  const { valid, summary, startedAt, tests, groups, inconclusive } = nightly;
+  const facts = `${formatTimestamp(startedAt)}${commitSuffix(nightly)} · ${plural(tests.length, 'test')} · runs: ${formatRunCounts(sumCounts(tests))}`;
   const parts = [
     verdictHeading(valid, truncateText(summary, 600)),
     escapeMarkdown(facts),
     ...groups.slice(0, maxFailureGroups).map(failureSection),
     ...(groups.length > maxFailureGroups ? [`And ${plural(groups.length - maxFailureGroups, 'more failure')}.`] : []),
-    ...(disturbances.length === 0 ? [] : [inconclusiveSection(disturbances)]),
+    ...(inconclusive.length === 0 ? [] : [inconclusiveSection(inconclusive)]),
     'See `index.html` in the folder of this nightly run for all tests, run reports and trends.',
   ];
   return `${parts.join('\n\n')}\n`;
@@ -28,11 +28,11 @@ function failureSection(failure: FailureGroup): string {
 }
 
 /** Describes a failure: how often it occurs, when it first appeared and how to reproduce it. */
-export function renderFailure({ sentence, rate, first, lastWithout, runs }: FailureGroup): string {
+export function renderFailure({ sentence, rate, firstSeen, lastGood, runs }: FailureGroup): string {
   const facts = [
     `**${formatRate(rate)}**, ${formatInterval(rate)}`,
-    `First seen: ${escapeMarkdown(formatNightlyRun(first))}`,
-    ...(lastWithout === null ? [] : [`Last nightly run without it: ${escapeMarkdown(formatNightlyRun(lastWithout))}`]),
+    `First seen: ${escapeMarkdown(formatNightlyRun(firstSeen))}`,
+    ...(lastGood === null ? [] : [`Last nightly run without it: ${escapeMarkdown(formatNightlyRun(lastGood))}`]),
     `${plural(rate.cleanRunsNeeded, 'clean run')} in a row make a fix 99 % certain`,
   ];
   const [example] = runs;
@@ -45,8 +45,8 @@ export function renderFailure({ sentence, rate, first, lastWithout, runs }: Fail
 }
 
 /** Lists the reasons why some runs were inconclusive. These are not failures of the systems under test. */
-function inconclusiveSection(disturbances: readonly Disturbance[]): string {
-  const lines = disturbances.slice(0, maxInconclusiveReasons).map(({ sentence, remedy, runs }) => {
+function inconclusiveSection(inconclusive: readonly InconclusiveReason[]): string {
+  const lines = inconclusive.slice(0, maxInconclusiveReasons).map(({ sentence, remedy, runs }) => {
     const text = remedy === null ? sentence : `${sentence} ${remedy}`;
     return `- ${plural(runs, 'run')}: ${escapeMarkdown(truncateText(text, 400))}`;
   });

@@ -1,5 +1,5 @@
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
-import type { PastNight, SuccessTally } from '../../controller/nightly/record.ts';
+import type { PastNightly, SuccessTally } from '../../controller/nightly/record.ts';
 import { verdictLabel } from '../format.ts';
 import { type Html, html } from '../html.ts';
 import type { TrendsData } from '../page-data.ts';
@@ -7,14 +7,14 @@ import { verdictClass, verdictSymbol } from '../sections/header-section.ts';
 import { dateOf, formatRunCounts, shortCommit } from './format.ts';
 
 /** Charts recent nightly runs, oldest first: verdicts, recovery times and the operation success rate during each kind of fault. */
-export function trendsSection(nightlyRuns: readonly PastNight[]): Html {
+export function trendsSection(nightlyRuns: readonly PastNightly[]): Html {
   const [hasRecovery, kinds] = [nightlyRuns.some(({ recoveryMs }) => recoveryMs !== null), faultKinds(nightlyRuns)];
   return html`<section id="trends" aria-labelledby="trends-title"><h2 id="trends-title">The last ${formatCount(nightlyRuns.length)} nightly runs</h2>
 <noscript><p class="note">The charts need JavaScript. The table below does not.</p></noscript>
-${chart('verdicts', 'Verdicts', 'the verdict of each nightly run, and how many of its runs failed or were inconclusive', ['failed', 'disturbed'])}
+${chart('verdicts', 'Verdicts', 'the verdict of each nightly run, and how many of its runs failed or were inconclusive', ['failed', 'inconclusive'])}
 ${hasRecovery && chart('recovery', 'Recovery', 'time from the last fault until each node served clients again', ['median', 'longest'])}
 ${kinds.length > 0 && successRateCharts(kinds, nightlyRuns)}
-<details class="others nights"><summary>Show as a table</summary>
+<details class="others nightlies"><summary>Show as a table</summary>
 ${nightlyRunsTable(nightlyRuns.toReversed())}</details>
 </section>`;
 }
@@ -26,7 +26,7 @@ function chart(id: string, title: string, description: string, series: readonly 
 }
 
 /** Draws one small chart for each kind of fault, because a single chart would have too many lines. */
-function successRateCharts(kinds: readonly string[], nightlyRuns: readonly PastNight[]): Html {
+function successRateCharts(kinds: readonly string[], nightlyRuns: readonly PastNightly[]): Html {
   const charts = kinds.map((kind, index) => {
     const rates = nightlyRuns.map(({ duringFaults }) => successPercent(duringFaults[kind]));
     const latest = rates.at(-1) ?? null;
@@ -43,8 +43,8 @@ function successRateCharts(kinds: readonly string[], nightlyRuns: readonly PastN
 
 /** Renders a table of nightly runs. `reportUrlOf` returns the URL of a nightly run's page, or null to omit the link. */
 export function nightlyRunsTable(
-  nightlyRuns: readonly PastNight[],
-  reportUrlOf: (nightly: PastNight) => string | null = () => null,
+  nightlyRuns: readonly PastNightly[],
+  reportUrlOf: (nightly: PastNightly) => string | null = () => null,
 ): Html {
   const rows = nightlyRuns.map((nightly) => {
     const { valid, counts, groups, recoveryMs } = nightly;
@@ -62,16 +62,16 @@ export function nightlyRunsTable(
 <tbody>${rows}</tbody></table>`;
 }
 
-export function trendsData(nightlyRuns: readonly PastNight[]): TrendsData {
+export function trendsData(nightlyRuns: readonly PastNightly[]): TrendsData {
   return {
-    nights: nightlyRuns.map((nightly) => ({
+    nightlies: nightlyRuns.map((nightly) => ({
       date: dateOf(nightly),
       verdict: verdictClass(nightly.valid),
       sign: verdictSymbol(nightly.valid),
       failed: nightly.counts.invalid,
-      disturbed: nightly.counts.disturbed,
+      inconclusive: nightly.counts.inconclusive,
       median: nightly.recoveryMs?.median ?? null,
-      max: nightly.recoveryMs?.longest ?? null,
+      max: nightly.recoveryMs?.max ?? null,
     })),
     kinds: faultKinds(nightlyRuns).map((kind) =>
       nightlyRuns.map(({ duringFaults }) => successPercent(duringFaults[kind])),
@@ -79,7 +79,7 @@ export function trendsData(nightlyRuns: readonly PastNight[]): TrendsData {
   };
 }
 
-function faultKinds(nightlyRuns: readonly PastNight[]): readonly string[] {
+function faultKinds(nightlyRuns: readonly PastNightly[]): readonly string[] {
   return [...new Set(nightlyRuns.flatMap(({ duringFaults }) => Object.keys(duringFaults)))].sort();
 }
 

@@ -110,8 +110,8 @@ ${details(anomaly, diagram !== null)}</details>
 }
 
 function showLink(mark: AnomalyMark, endNs: number): Html {
-  const [from, next] = anomalyZoomRange(mark, endNs);
-  return html`<a href="#timeline" data-range="${from / 1e9},${next / 1e9}">Show ${mark.id} on the timeline</a>`;
+  const [from, to] = anomalyZoomRange(mark, endNs);
+  return html`<a href="#timeline" data-range="${from / 1e9},${to / 1e9}">Show ${mark.id} on the timeline</a>`;
 }
 
 function nodesNote({ nodes }: Anomaly): Content {

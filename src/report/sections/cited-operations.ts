@@ -1,7 +1,7 @@
 import { plural, truncateText } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
-import { type Operation, type Pair, pairOperations, sessionOf } from '../../history/operation.ts';
+import { indicesOf, nodeOf, type Operation, type Pair, pairOperations, sessionOf } from '../../history/operation.ts';
 import { formatTime, isDeliveries, previewValue } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import { formatTransaction } from '../micro-operations.ts';
@@ -17,8 +17,7 @@ export type PairLookup = (index: number) => Pair | undefined;
 export function indexPairs(operations: readonly Operation[]): PairLookup {
   const pairs = new Map<number, Pair>();
   for (const pair of pairOperations(operations)) {
-    pairs.set(pair.invocation.index, pair);
-    if (pair.completion !== null) pairs.set(pair.completion.index, pair);
+    for (const index of indicesOf(pair)) pairs.set(index, pair);
   }
   return (index) => {
     const unpaired = operations[index];
@@ -27,9 +26,9 @@ export function indexPairs(operations: readonly Operation[]): PairLookup {
 }
 
 /** Describes the client that issued an operation, such as `process 3 on n1`. */
-export function describeClient({ invocation, completion }: Pair): string {
-  const node = completion?.node ?? invocation.node;
-  const process = sessionOf(invocation);
+export function describeClient(pair: Pair): string {
+  const node = nodeOf(pair);
+  const process = sessionOf(pair.invocation);
   const client = process === 'nemesis' ? 'nemesis' : `process ${process}`;
   return `${client}${node === undefined ? '' : ` on ${node}`}`;
 }

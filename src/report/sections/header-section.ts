@@ -1,7 +1,7 @@
 import { formatCount, formatDuration, truncateText } from '../../base/format.ts';
 import { formatPairs } from '../../base/options.ts';
 import { inconclusiveCheckers, type Results, type Validity } from '../../checker/verdict.ts';
-import { describePlan } from '../../controller/spec/plans.ts';
+import { describeProfile } from '../../controller/spec/profiles.ts';
 import type { TestRecord } from '../../controller/store/run-folder.ts';
 import { formatNemesis } from '../../nemesis/spec.ts';
 import { copyableCommand } from '../command.ts';
@@ -28,7 +28,6 @@ export function headerSection(run: RunData, pairs: readonly ClientOperation[]): 
   const { test, results } = run;
   const { options } = test;
   const { system, workload } = options;
-  const promise = system.guarantee;
   const formattedOptions = system.overridden.map((name) => `${name}=${system.options[name]}`).join(', ');
   const heading = `${workload.name} on ${system.name}`;
   return html`<header class="top ${verdictClass(results.valid)}">
@@ -39,11 +38,11 @@ ${inconclusiveNotes(results)}
 <dl class="facts">
 ${fact('System', describeSystem(test))}
 ${formattedOptions !== '' && fact('System options', formattedOptions)}
-${promise !== null && fact('Expected guarantee', promise)}
+${system.guarantee !== null && fact('Expected guarantee', system.guarantee)}
 ${fact('Workload', [workload.name, ...formatPairs(workload.options)].join(':'))}
 ${fact('Nodes', `${options.nodes.length}: ${options.nodes.join(' ')}`)}
 ${fact('Backend', options.backend)}
-${options.plan !== undefined && fact('Plan', describePlan(options.plan))}
+${options.profile !== undefined && fact('Profile', describeProfile(options.profile))}
 ${fact('Nemeses', options.nemeses.length === 0 ? 'none' : options.nemeses.map(formatNemesis).join(', '))}
 ${fact('Seed', String(options.seed))}
 ${fact('Duration', duration(run))}

@@ -1,7 +1,7 @@
 import { formatCount, formatDuration, plural, truncateText } from '../../base/format.ts';
 import { readBrowserAsset } from '../../base/real/browser-asset.ts';
 import type { Validity } from '../../checker/verdict.ts';
-import type { OperationCounts } from '../../controller/run-tally.ts';
+import type { OperationCounts } from '../../controller/run-counters.ts';
 import { recentSeconds } from '../../controller/store/live-run.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
 import type { ListedRun } from '../../controller/store/run-list.ts';

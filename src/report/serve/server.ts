@@ -11,9 +11,9 @@ import {
   type LoopbackServer,
   serveOnLoopback,
 } from '../../base/real/loopback-server.ts';
-import { nightFiles } from '../../controller/nightly/folder.ts';
-import { readPast } from '../../controller/nightly/memory.ts';
-import type { PastNight } from '../../controller/nightly/record.ts';
+import { nightlyFiles } from '../../controller/nightly/folder.ts';
+import { readPastNightlies } from '../../controller/nightly/past-results.ts';
+import type { PastNightly } from '../../controller/nightly/record.ts';
 import { readResults, runFiles } from '../../controller/store/run-folder.ts';
 import type { ListedRun } from '../../controller/store/run-list.ts';
 import { formatNemesis } from '../../nemesis/spec.ts';
@@ -27,7 +27,7 @@ import { type RunsOverview, type RunUnderWay, RunWatch } from './watch.ts';
 
 interface Directories {
   readonly runs: string;
-  readonly nights: string;
+  readonly nightly: string;
 }
 
 /**
@@ -41,7 +41,7 @@ const strangersPolicy = [
   "style-src 'unsafe-inline'",
 ].join('; ');
 
-/** Serves a project's runs and nights to browsers on this machine. Rejects with the same errors as `serveOnLoopback`. */
+/** Serves a project's runs and nightly runs to browsers on this machine. Rejects with the same errors as `serveOnLoopback`. */
 export function serveRuns(port: number, directories: Directories): Promise<LoopbackServer> {
   const watch = new RunWatch(directories);
   return serveOnLoopback(port, (target) => {
@@ -56,7 +56,7 @@ export function serveRuns(port: number, directories: Directories): Promise<Loopb
 
 function answer({ pathname, searchParams }: URL, watch: RunWatch, directories: Directories): LoopbackResponse {
   const [, first = '', rest = ''] = /^\/([^/]*)\/?(.*)$/s.exec(pathname) ?? [];
-  if (first === 'runs' || first === 'nights') return fileAnswer(directories[first], decoded(rest));
+  if (first === 'runs' || first === 'nightly') return fileAnswer(directories[first], decoded(rest));
   if (first === 'compare') return page(renderComparison(comparedRuns(searchParams.getAll('run'), watch)));
   if (first === 'live') return page(renderLive(...runAt(decoded(rest), watch)));
   if (first === 'now' && rest !== '') {
@@ -72,7 +72,7 @@ function answer({ pathname, searchParams }: URL, watch: RunWatch, directories: D
     const { runs, version } = watch.look();
     return jsonResponse({ html: html`${runRows(runs)}`.text, version } satisfies RunsAnswer);
   }
-  if (pathname === '/') return page(renderList(watch.look(true), nightsIn(directories.nights)));
+  if (pathname === '/') return page(renderList(watch.look(true), listNightlies(directories.nightly)));
   throw noSuch(pathname);
 }
 
@@ -107,23 +107,26 @@ function comparedRuns(paths: readonly string[], watch: RunWatch): readonly [Comp
   return [read(a), read(b)];
 }
 
-/** Returns the known nights, newest first. A damaged file is reported on the page instead of throwing, so that the runs are still listed. */
-function nightsIn(directory: string): ListedNights {
+/** Returns the known nightly runs, newest first. A damaged file is reported on the page instead of throwing, so that the runs are still listed. */
+function listNightlies(directory: string): NightlyList {
   try {
-    const nights = readPast(directory);
-    return { nights: nights.toReversed().map((night) => ({ night, page: pageOf(night, directory) })), trouble: null };
+    const nightlies = readPastNightlies(directory);
+    return {
+      nightlies: nightlies.toReversed().map((nightly) => ({ nightly, page: pageOf(nightly, directory) })),
+      trouble: null,
+    };
   } catch (thrown) {
-    return { nights: [], trouble: asChaosError(thrown, directory).message };
+    return { nightlies: [], trouble: asChaosError(thrown, directory).message };
   }
 }
 
 /**
- * Returns the URL of a night's page, or null if the night's folder was deleted. Such a night is still listed, because the record of past nights is
+ * Returns the URL of a nightly run's page, or null if the nightly run's folder was deleted. Such a nightly run is still listed, because the record of past nightly runs is
  * stored separately.
  */
-function pageOf({ id }: PastNight, directory: string): string | null {
-  const path = `${id}/${nightFiles.page}`;
-  return resolveFile(directory, path) === null ? null : addressOf(`nights/${path}`);
+function pageOf({ id }: PastNightly, directory: string): string | null {
+  const path = `${id}/${nightlyFiles.page}`;
+  return resolveFile(directory, path) === null ? null : addressOf(`nightly/${path}`);
 }
 
 function decoded(path: string): string {
@@ -138,25 +141,25 @@ function noSuch(what: string): UsageError {
   return new UsageError('not-found', `there is no ${what} here`);
 }
 
-/** The number of nights that the list shows initially. The rest are collapsed. */
-const mostOpenNights = 7;
+/** The number of nightly runs that the list shows initially. The rest are collapsed. */
+const maxVisibleNightlies = 7;
 /** The maximum length of a run's summary in the list, in characters. Only two lines are visible, but the filter also searches the hidden text. */
 const mostSentence = 400;
 
-interface ListedNights {
-  /** The nights, newest first, each with the URL of its page if it has one. */
-  readonly nights: readonly ShownNight[];
-  /** Why the nights could not be listed; null if there was no error. */
+interface NightlyList {
+  /** The nightly runs, newest first, each with the URL of its page if it has one. */
+  readonly nightlies: readonly NightlyListItem[];
+  /** Why the nightly runs could not be listed; null if there was no error. */
   readonly trouble: string | null;
 }
 
-interface ShownNight {
-  readonly night: PastNight;
+interface NightlyListItem {
+  readonly nightly: PastNightly;
   readonly page: string | null;
 }
 
-/** Renders the home page: running tests, nights and all other runs, newest first. */
-function renderList(overview: RunsOverview, nights: ListedNights): string {
+/** Renders the home page: running tests, nightly runs and all other runs, newest first. */
+function renderList(overview: RunsOverview, nightlies: NightlyList): string {
   return renderDocument({
     title: 'raft-chaos runs',
     style: readBrowserAsset('serve.css'),
@@ -164,7 +167,7 @@ function renderList(overview: RunsOverview, nights: ListedNights): string {
     body: html`<header><p class="brand">raft-chaos serve</p><h1>Runs</h1></header>
 <p id="problem" class="bad" role="alert" hidden>raft-chaos serve does not answer. This page shows the last known state.</p>
 <div id="now">${underWayPart(overview.underWay)}</div>
-${nightsSection(nights)}
+${nightliesSection(nightlies)}
 <section aria-labelledby="runs-title"><h2 id="runs-title">All runs</h2>
 ${overview.runs.length + overview.underWay.length === 0 && html`<p>There are none yet. <code>raft-chaos run</code> makes one.</p>`}
 <noscript><p class="note">Filters, comparison and runs under way need JavaScript.</p></noscript>
@@ -181,17 +184,17 @@ ${dataElement<WatchData>({ now: '/now', version: overview.version })}`,
   });
 }
 
-function nightsSection({ nights, trouble }: ListedNights): Content {
-  if (trouble !== null) return html`<p class="bad">The nights cannot be listed: ${trouble}</p>`;
-  if (nights.length === 0) return null;
-  const table = (some: readonly ShownNight[]): Html =>
+function nightliesSection({ nightlies, trouble }: NightlyList): Content {
+  if (trouble !== null) return html`<p class="bad">The nightly runs cannot be listed: ${trouble}</p>`;
+  if (nightlies.length === 0) return null;
+  const table = (some: readonly NightlyListItem[]): Html =>
     nightlyRunsTable(
-      some.map(({ night }) => night),
-      (night) => some.find((each) => each.night === night)?.page ?? null,
+      some.map(({ nightly }) => nightly),
+      (nightly) => some.find((each) => each.nightly === nightly)?.page ?? null,
     );
-  const older = nights.slice(mostOpenNights);
-  return html`<section aria-labelledby="nights-title"><h2 id="nights-title">Nights</h2>
-${table(nights.slice(0, mostOpenNights))}
+  const older = nightlies.slice(maxVisibleNightlies);
+  return html`<section aria-labelledby="nightly-title"><h2 id="nightly-title">Nightly runs</h2>
+${table(nightlies.slice(0, maxVisibleNightlies))}
 ${older.length > 0 && html`<details class="others"><summary>${formatCount(older.length)} earlier</summary>${table(older)}</details>`}</section>`;
 }
 

@@ -1,6 +1,6 @@
 import { LiveRun, type LiveState } from '../../controller/store/live-run.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
-import { changedMs, type ListedRun, RunList } from '../../controller/store/run-list.ts';
+import { type ListedRun, modifiedAtMs, RunList } from '../../controller/store/run-list.ts';
 
 /** A running test and its current state. */
 export interface RunUnderWay {
@@ -38,13 +38,13 @@ export class RunWatch {
 
   /** Reads the current state of all runs from their folders. If `again` is true, runs already known to be complete are reread as well. */
   look(again = false): RunsOverview {
-    const all = this.#list.look(again);
+    const all = this.#list.refresh(again);
     const underWay = all.filter(isUnderWay).map((run) => {
       return { run, live: this.#underWay.get(run.path) ?? new LiveRun(run.folder) };
     });
     this.#underWay = new Map(underWay.map(({ run, live }) => [run.path, live]));
     return {
-      underWay: underWay.map(({ run, live }) => ({ run, state: live.look() })),
+      underWay: underWay.map(({ run, live }) => ({ run, state: live.poll() })),
       runs: all.filter(({ path }) => !this.#underWay.has(path)),
       version: [this.#list.revision, ...this.#underWay.keys()].join(),
     };
@@ -57,8 +57,8 @@ export class RunWatch {
 }
 
 function isUnderWay({ folder, valid }: ListedRun): boolean {
-  if (valid !== null || changedMs(folder, runFiles.results) !== null) return false;
-  const grownMs = changedMs(folder, runFiles.history);
+  if (valid !== null || modifiedAtMs(folder, runFiles.results) !== null) return false;
+  const grownMs = modifiedAtMs(folder, runFiles.history);
   if (grownMs !== null) return Date.now() - grownMs < mostSilentMs;
-  return Date.now() - (changedMs(folder, runFiles.test) ?? 0) < mostStartingMs;
+  return Date.now() - (modifiedAtMs(folder, runFiles.test) ?? 0) < mostStartingMs;
 }

@@ -45,7 +45,7 @@ const commitSlices = 400;
 
 /** Splits a node's trace into periods with a constant role. The last period ends when the run or the trace ends. */
 export function roleSegments(trace: NodeTrace, offsetNs: number, endNs: number): RoleSegment[] {
-  const traceEndNs = trace.cutAt === null ? endNs : Math.min(endNs, trace.cutAt + offsetNs);
+  const traceEndNs = trace.truncatedAt === null ? endNs : Math.min(endNs, trace.truncatedAt + offsetNs);
   const segments: RoleSegment[] = [];
   for (const [index, change] of trace.roles.entries()) {
     const fromNs = Math.max(0, change.time + offsetNs);
@@ -95,7 +95,7 @@ function durationNs(segment: RoleSegment): number {
  */
 export function silentPeriods(trace: NodeTrace, offsetNs: number, endNs: number): TimeRange[] {
   const hasMessages = trace.sent + trace.received > 0;
-  const ranges = trace.silences
+  const ranges = trace.gaps
     .filter((silence) => hasMessages || silence.restarted)
     .map(({ from, to }) => ({ fromNs: from + offsetNs, toNs: to + offsetNs }));
   const last = trace.boots.at(-1);
@@ -126,7 +126,7 @@ export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): 
  */
 export function laneMarks(trace: NodeTrace, offsetNs: number, endNs: number): LaneMark[] {
   const marks = new Map<string, LaneMark>();
-  for (const { time, kind, what: description } of trace.milestones) {
+  for (const { time, kind, detail: description } of trace.milestones) {
     const atNs = time + offsetNs;
     if (atNs < 0 || atNs > endNs) continue;
     const slice = `${kind} ${Math.floor((atNs / endNs) * commitSlices)}`;

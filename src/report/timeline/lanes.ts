@@ -1,4 +1,3 @@
-import { unreachable } from '../../base/assert.ts';
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { describeEffect } from '../../checker/health/faults.ts';
 import type { NodeTrace } from '../../system/node-trace.ts';
@@ -136,17 +135,14 @@ function laneMark(node: string, mark: LaneMark, endNs: number): Html {
 
 function describeMark({ kind, description, count }: LaneMark): string {
   const last = count > 1 ? `, the last of ${count} in quick succession` : '';
-  switch (kind) {
-    case 'snapshot':
-      return `a snapshot was taken up to index ${description}${last}`;
-    case 'installed':
-      return `a snapshot from the leader was installed up to index ${description}${last}`;
-    case 'members':
-      return `the members are ${description}${last}`;
-    default:
-      return unreachable(kind);
-  }
+  return `${markPrefixes[kind]} ${description}${last}`;
 }
+
+const markPrefixes: Readonly<Record<LaneMark['kind'], string>> = {
+  snapshot: 'a snapshot was taken up to index',
+  installed: 'a snapshot from the leader was installed up to index',
+  members: 'the members are',
+};
 
 function describeRole(segment: RoleSegment): string {
   const term = segment.term === null ? '' : `, term ${segment.term}`;
@@ -203,8 +199,10 @@ export function traceNotes(input: ReportInput): string[] {
   for (const node of input.test.options.nodes) {
     const trace = input.traces.get(node);
     if (trace === undefined) continue;
-    if (trace.badLines > 0) notes.push(`${node}: ${plural(trace.badLines, 'line')} of its trace could not be read.`);
-    if (trace.cutAt !== null) notes.push(`${node}: its trace is too long to be read completely, so its lane has gaps.`);
+    if (trace.malformedLines > 0)
+      notes.push(`${node}: ${plural(trace.malformedLines, 'line')} of its trace could not be read.`);
+    if (trace.truncatedAt !== null)
+      notes.push(`${node}: its trace is too long to be read completely, so its lane has gaps.`);
   }
   return notes;
 }

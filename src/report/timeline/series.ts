@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../base/multimap.ts';
 import { quantile } from '../../base/quantile.ts';
+import { indicesOf } from '../../history/operation.ts';
 import type { ClientOperation, OperationOutcome } from '../outcomes.ts';
 import type { LatencyPoints, LatencySeries, Throughput } from '../page-data.ts';
 import type { Timeline } from './timeline.ts';
@@ -82,7 +83,7 @@ function sample(pairs: readonly ClientOperation[], timeline: Timeline, cited: Re
     getOrCreate(groups, `${slice} ${pair.outcome}`, () => []).push(pair);
   }
   const sampled = new Set<ClientOperation>();
-  for (const pair of pairs) if (isCited(pair, cited)) sampled.add(pair);
+  for (const pair of pairs) if (indicesOf(pair).some((index) => cited.has(index))) sampled.add(pair);
   for (const group of groups.values()) {
     const ranked = group.sort((a, b) => (b.latencyNs ?? 0) - (a.latencyNs ?? 0));
     const count = Math.ceil((ranked.length * maxPoints) / pairs.length);
@@ -92,10 +93,6 @@ function sample(pairs: readonly ClientOperation[], timeline: Timeline, cited: Re
     }
   }
   return [...sampled];
-}
-
-function isCited(pair: ClientOperation, cited: ReadonlySet<number>): boolean {
-  return cited.has(pair.invocation.index) || (pair.completion !== null && cited.has(pair.completion.index));
 }
 
 function sliceIndex(time: number, slices: number, endNs: number): number {

@@ -1,4 +1,5 @@
-import type { Pair } from '../../history/operation.ts';
+import { sortedIndices } from '../../checker/verdict.ts';
+import { indicesOf, type Pair } from '../../history/operation.ts';
 import { type Html, html } from '../html.ts';
 
 /**
@@ -10,27 +11,17 @@ export class TimeBars {
   readonly #positions: ReadonlyMap<number, number>;
 
   constructor(pairs: readonly Pair[]) {
-    const events = pairs.flatMap(({ invocation, completion }) =>
-      completion === null ? [invocation.index] : [invocation.index, completion.index],
-    );
-    this.#positions = new Map([...new Set(events)].sort((a, b) => a - b).map((index, position) => [index, position]));
+    const events = sortedIndices(...pairs.flatMap(indicesOf));
+    this.#positions = new Map(events.map((index, position) => [index, position]));
   }
 
-  draw(pair: Pair): Html {
-    const { from, to } = this.#span(pair);
-    const isOpen = pair.completion === null || pair.completion.type === 'info';
-    const [x, end] = [this.#percent(from), this.#percent(to)];
-    return html`<svg class="bar${isOpen && ' open'}" height="14" aria-hidden="true"><rect x="${x}%" y="3" width="${round(end - x)}%" height="8" rx="3"/></svg>`;
-  }
-
-  /**
-   * Returns the start and end of an operation's bar. An operation with an unknown outcome may take effect later, so its bar extends to the end of the
-   * axis.
-   */
-  #span({ invocation, completion }: Pair): { readonly from: number; readonly to: number } {
+  /** An operation with an unknown outcome may take effect later, so its bar extends to the end of the axis. */
+  draw({ invocation, completion }: Pair): Html {
     const from = this.#positions.get(invocation.index) ?? 0;
     const isOpen = completion === null || completion.type === 'info';
-    return { from, to: isOpen ? this.#positions.size : (this.#positions.get(completion.index) ?? from) };
+    const to = isOpen ? this.#positions.size : (this.#positions.get(completion.index) ?? from);
+    const [x, end] = [this.#percent(from), this.#percent(to)];
+    return html`<svg class="bar${isOpen && ' open'}" height="14" aria-hidden="true"><rect x="${x}%" y="3" width="${round(end - x)}%" height="8" rx="3"/></svg>`;
   }
 
   #percent(position: number): number {

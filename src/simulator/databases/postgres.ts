@@ -71,7 +71,7 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
     image: { packages: ['postgresql'] },
     command: () => ['sh', '-c', startScript, 'postgres', user, database, ...toSettingArgs(settings)],
     files: () => ({ [startFile]: sql }),
-    keep: /^$/,
+    keepFiles: /^$/,
     survives: isDurable ? ['pause', 'kill', 'power'] : ['pause'],
     simulate: async (machine) => {
       const simulate = await runInRealTime(machine, async () =>

@@ -8,34 +8,26 @@ import { createTraceDecoder } from '../tracing/traffic.ts';
  */
 export function traceSockets({ sockets, trace }: Pick<SimulatedMachine, 'sockets' | 'trace'>): Sockets {
   if (trace === null) return sockets;
+  const traceSocket = (socket: Socket): Socket => {
+    const sent = createTraceDecoder(trace, 'sent', socket);
+    const received = createTraceDecoder(trace, 'received', socket);
+    const { write, observe } = socket;
+    socket.write = (bytes) => {
+      sent.push(bytes);
+      write.call(socket, bytes);
+    };
+    socket.observe = (events) =>
+      observe.call(socket, {
+        ...events,
+        received: (bytes) => {
+          received.push(bytes);
+          events.received(bytes);
+        },
+      });
+    return socket;
+  };
   return {
     ...sockets,
-    listen: (port, accept, scope) =>
-      sockets.listen(
-        port,
-        (socket) => {
-          const sent = createTraceDecoder(trace, 'sent', socket);
-          const received = createTraceDecoder(trace, 'received', socket);
-          const write: Socket['write'] = (bytes) => {
-            sent.push(bytes);
-            socket.write(bytes);
-          };
-          const observe: Socket['observe'] = (events) =>
-            socket.observe({
-              ...events,
-              received: (bytes) => {
-                received.push(bytes);
-                events.received(bytes);
-              },
-            });
-          accept(new Proxy(socket, { get: (target, name) => getBoundProperty(target, name, { write, observe }) }));
-        },
-        scope,
-      ),
+    listen: (port, accept, scope) => sockets.listen(port, (socket) => accept(traceSocket(socket)), scope),
   };
-}
-
-function getBoundProperty(socket: Socket, name: string | symbol, overrides: Partial<Socket>): unknown {
-  const value: unknown = Reflect.get(overrides, name) ?? Reflect.get(socket, name);
-  return typeof value === 'function' ? value.bind(socket) : value;
 }

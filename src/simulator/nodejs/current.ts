@@ -237,10 +237,8 @@ function patchBlob(): void {
   const { stream, arrayBuffer } = prototype;
   const replace = (name: string, value: (this: Blob) => unknown): void =>
     void Object.defineProperty(prototype, name, { value, writable: true, enumerable: true, configurable: true });
-  const readAll = (blob: Blob): Promise<ArrayBuffer> => {
-    const read = (): Promise<ArrayBuffer> => Reflect.apply(arrayBuffer, blob, []) as Promise<ArrayBuffer>;
-    return current === null ? read() : current.runInThreadPool(read);
-  };
+  const readAll = (blob: Blob, reader = current): Promise<ArrayBuffer> =>
+    reader === null ? arrayBuffer.call(blob) : reader.runInThreadPool(() => arrayBuffer.call(blob));
   replace('arrayBuffer', function () {
     return readAll(this);
   });
@@ -258,7 +256,7 @@ function patchBlob(): void {
     const reader = current;
     if (reader === null) return Reflect.apply(stream, this, []);
     const pull = async (controller: ReadableByteStreamController): Promise<void> => {
-      const content = await reader.runInThreadPool(() => Reflect.apply(arrayBuffer, this, []) as Promise<ArrayBuffer>);
+      const content = await readAll(this, reader);
       if (content.byteLength > 0) controller.enqueue(new Uint8Array(content));
       controller.close();
       (controller.byobRequest as unknown as ReadableStreamBYOBRequest | null)?.respond(0);
@@ -306,10 +304,10 @@ export function shareGlobal(name: string): void {
 }
 
 /**
- * Patches a function to return the result of `patchedEmit`. If `patchedEmit` returns undefined, for example because no simulated program is running, the call falls
+ * Patches a function to return the result of `override`. If `override` returns undefined, for example because no simulated program is running, the call falls
  * through to the real function.
  */
-function intercept(owner: object, name: string, override: (args: number) => unknown): void {
+function intercept(owner: object, name: string, override: (arg: number) => unknown): void {
   const real = Reflect.get(owner, name) as () => unknown;
   const value = function (this: unknown, ...args: [number]): unknown {
     return override(...args) ?? Reflect.apply(real, this, args);

@@ -35,7 +35,7 @@ export interface ModuleLoaderOptions {
   /** Called with the location of each executed block in the program's own code, such as `server.ts:12`. Null if coverage is not needed. */
   readonly reached: ((location: string) => void) | null;
   /** Modules that the harness provides to the program, keyed by import specifier or by file. */
-  readonly providedModules?: ReadonlyMap<string, unknown>;
+  readonly providedModules: ReadonlyMap<string, unknown> | undefined;
 }
 
 /** Metadata shared by all copies of a module. */
@@ -206,17 +206,15 @@ export class ModuleLoader {
     this.#main ??= module;
     this.#modules[file] = module;
     try {
-      const result = file.endsWith('.json') ? this.#readJson(module) : this.#runCode(module, require, mustBeSync);
+      const isJson = file.endsWith('.json');
+      if (isJson) module.exports = loadJson(file);
+      const result = isJson ? undefined : this.#runCode(module, require, mustBeSync);
       module.loaded = true;
       return result;
     } catch (error) {
       delete this.#modules[file];
       throw error;
     }
-  }
-
-  #readJson(module: ProgramModule): void {
-    module.exports = loadJson(module.filename);
   }
 
   #runCode(module: ProgramModule, require: NodeJS.Require, mustBeSync: boolean): unknown {
@@ -252,12 +250,8 @@ export class ModuleLoader {
     if (isTranspiled && getSource(importer).usesEsModuleInterop) return exports;
     const isObject = (typeof exports === 'object' && exports !== null) || typeof exports === 'function';
     if (!isObject) return { __esModule: true, default: exports };
-    let namespace = this.#namespaces.get(exports);
-    if (namespace === undefined) {
-      const descriptors = { __esModule: { value: true }, default: { value: exports, enumerable: true } };
-      namespace = Object.create(exports, descriptors) as object;
-      this.#namespaces.set(exports, namespace);
-    }
-    return namespace;
+    return getOrCreate(this.#namespaces, exports, () =>
+      Object.create(exports, { __esModule: { value: true }, default: { value: exports, enumerable: true } }),
+    );
   }
 }

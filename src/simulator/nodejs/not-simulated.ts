@@ -49,7 +49,7 @@ export function stubModule(
 
 /** The stub shares nothing with the real function, whose prototype and `util.promisify.custom` would lead to the real machine. */
 export function stubFunction(feature: string): object {
-  return function refused(): never {
+  return function notSimulated(): never {
     return throwNotSimulated(feature);
   };
 }

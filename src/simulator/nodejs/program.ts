@@ -7,28 +7,22 @@ import { ModuleLoader } from './module-loader.ts';
 import { createBuiltins } from './modules/builtins.ts';
 import { createCryptoModule } from './modules/crypto.ts';
 import { createTimersModule } from './modules/timers.ts';
-import { createProcessObject } from './process-object.ts';
-import type { ProgramMachine } from './sim-process.ts';
-import { SimProcess } from './sim-process.ts';
+import { createProcessObject, type ProgramStart } from './process-object.ts';
+import { type ProgramMachine, SimProcess } from './sim-process.ts';
 
 /** The path to undici, the package that Node uses to implement `fetch`. */
 const undiciFile = createRequire(import.meta.url).resolve('undici');
 
-export interface ProgramOptions {
+export interface ProgramOptions extends ProgramStart {
   /** The path to the program, or to a module whose functions the harness calls. */
   readonly file: string;
-  /** Null for a system's module, which sees the variables of the harness. */
-  readonly environment: Readonly<Record<string, string>> | null;
-  readonly arguments: readonly string[];
-  /** How many times the node has been started, including this time. */
-  readonly start: number;
   /**
    * Whether the process exits when it has nothing left to wait for. False for a module that must stay loaded so that the harness can call its
    * functions.
    */
   readonly exitsWhenIdle?: boolean;
   /** Modules that the harness provides to the program, keyed by import specifier or by file. */
-  readonly providedModules?: ReadonlyMap<string, unknown>;
+  readonly providedModules?: ReadonlyMap<string, unknown> | undefined;
 }
 
 /** An unmodified Node.js program running on a simulated machine, with virtual time and a simulated network. */
@@ -55,12 +49,7 @@ export class Program {
       undici: (file) => requireFrom(undiciFile)(`./${file}`) as Record<string, unknown>,
     });
     simProcess.globals = globals;
-    const modules = new ModuleLoader({
-      globals,
-      builtin,
-      reached: machine.reached ?? null,
-      ...(providedModules === undefined ? {} : { providedModules }),
-    });
+    const modules = new ModuleLoader({ globals, builtin, reached: machine.onRareState ?? null, providedModules });
     // `import()` calls are rewritten to `jitiImport()`, which modules receive as a local variable. Define it as a global too, because code created
     // with `new Function` cannot see local variables.
     shareGlobal('jitiImport');

@@ -1,11 +1,8 @@
 import { AsyncResource } from 'node:async_hooks';
 import { dirname } from 'node:path';
-import type { Clock } from '../../base/ports/clock.ts';
-import { type EventLoop, ProcessExitError } from '../../base/ports/event-loop.ts';
-import type { FileSystem } from '../../base/ports/file-system.ts';
-import type { Sockets } from '../../base/ports/sockets.ts';
+import { ProcessExitError } from '../../base/ports/event-loop.ts';
 import type { Random } from '../../base/random.ts';
-import type { ClusterPlan } from '../../system/definition.ts';
+import type { ClusterInfo, SimulatedMachine } from '../../system/definition.ts';
 import { type ErrorOrigin, enterProcess, installPatches } from './current.ts';
 import { restoreTimeZone } from './locale.ts';
 import { HostAddresses } from './modules/host-addresses.ts';
@@ -34,24 +31,10 @@ export type NodeCallback = (error: unknown, ...results: readonly unknown[]) => v
 const realSetImmediate = globalThis.setImmediate;
 
 /** The simulated machine that a program runs on. */
-export interface ProgramMachine {
-  /** The name of the node. */
-  readonly node: string;
-  /** The nodes and their current addresses. */
-  readonly cluster: Pick<ClusterPlan, 'nodes' | 'dependencies'>;
-  readonly clock: Clock;
-  readonly sockets: Sockets;
-  readonly files: FileSystem;
-  readonly random: Random;
-  readonly eventLoop: EventLoop;
-  /** Called with the file name and line of each executed block in the program's own code. Null if coverage is not needed. */
-  readonly reached?: ((state: string) => void) | null;
-  /** Writes lines to the node's trace. Null if the run is not traced. */
-  readonly trace?: { nowNs(): number; append(lines: string): void } | null;
-  /** Prints a line. */
-  readonly log: (line: string) => void;
-  /** Terminates the node's process with an error. */
-  readonly exit: (error: Error) => void;
+export interface ProgramMachine
+  extends Pick<SimulatedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
+    Partial<Pick<SimulatedMachine, 'onRareState' | 'trace'>> {
+  readonly cluster: Pick<ClusterInfo, 'nodes' | 'dependencies'>;
 }
 
 /**
@@ -183,7 +166,7 @@ export class SimProcess {
    * Emulates a function that Node runs on its thread pool. Calls `compute`, then invokes the program's callback in a separate event. The callback
    * receives either an error, or null and the result.
    */
-  runWithCallback(compute: () => unknown, done: NodeCallback, delayMs = threadPoolTaskMs): void {
+  runWithCallback(compute: () => unknown, done: NodeCallback): void {
     const callback = AsyncResource.bind(done);
     let outcome: Parameters<NodeCallback>;
     try {
@@ -191,7 +174,7 @@ export class SimProcess {
     } catch (error) {
       outcome = [error];
     }
-    this.schedule(delayMs, () => callback(...outcome));
+    this.schedule(threadPoolTaskMs, () => callback(...outcome));
   }
 
   /** Runs work that takes real time, such as a task on Node's thread pool. Virtual time is paused until the work completes. */

@@ -3,7 +3,6 @@ import type { Clock } from '../../base/ports/clock.ts';
 import type { RequestClient } from '../../base/ports/network.ts';
 import { httpRequestClient } from '../../base/real/request-client.ts';
 import { defaultExportOf } from '../../base/value-checks.ts';
-import { askedDefinition } from '../../system/asked-definition.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
   dependenciesOf,
@@ -12,6 +11,7 @@ import {
   type SimulatedMachine,
   type SystemDefinition,
 } from '../../system/definition.ts';
+import { resolveNodeField } from '../../system/node-config.ts';
 import { programEnvironment, programFolder } from '../../system/program.ts';
 import { Program } from './program.ts';
 import { provideFiles, validateEnvironment } from './program-settings.ts';
@@ -53,16 +53,16 @@ export function simulatedSystem(definition: SystemDefinition, module: SystemModu
  * Starts a system's program on a simulated machine. Resolves once the program is listening on the system's port, and rejects if that takes too long.
  */
 async function startProgram(system: SystemDefinition, file: string, machine: SimulatedMachine): Promise<void> {
-  const { node: name, cluster, start } = machine;
+  const { node: name, cluster, incarnation } = machine;
   const node = { name, host: name };
   const environment = programEnvironment(system, node, cluster);
   validateEnvironment(name, environment);
-  provideFiles(machine.files, askedDefinition(system, 'files', node, cluster) ?? {}, programFolder(file));
+  provideFiles(machine.files, resolveNodeField(system, 'files', node, cluster) ?? {}, programFolder(file));
   const program = new Program(machine, {
     file,
-    start,
+    start: incarnation,
     environment,
-    arguments: askedDefinition(system, 'command', node, cluster) ?? [],
+    arguments: resolveNodeField(system, 'command', node, cluster) ?? [],
     exitsWhenIdle: true,
   });
   // A program that handles `SIGTERM` is responsible for exiting. Any other program is terminated immediately.
@@ -96,14 +96,8 @@ async function startFunction(
 async function loadSystemModule(machine: SimulatedMachine, definition: SystemDefinition, module: SystemModule | null) {
   const file = module?.file ?? process.argv[1] ?? process.cwd();
   const providedModules = module?.harnessModules;
-  const { start } = machine;
-  const program = new Program(machine, {
-    file,
-    start,
-    arguments: [],
-    environment: null,
-    ...(providedModules && { providedModules }),
-  });
+  const { incarnation } = machine;
+  const program = new Program(machine, { file, start: incarnation, arguments: [], environment: null, providedModules });
   const loadedSystem = module === null ? definition : (defaultExportOf(await program.run()) as SystemDefinition);
   return { program, loadedSystem };
 }

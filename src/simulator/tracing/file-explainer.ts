@@ -1,6 +1,6 @@
 import { plural } from '../../base/format.ts';
 import type { FileSyscalls } from '../../base/ports/file-system.ts';
-import type { StoryStep } from '../../system/story.ts';
+import type { ExplanationStep } from '../../system/explanation.ts';
 
 /** A trace entry for a system call on a node's disk. Times are in nanoseconds. */
 export interface TracedFileCall {
@@ -44,7 +44,7 @@ export class FileCallExplainer {
   }
 
   /** Returns the step for a call, or null if the call is not worth showing. Calls must be passed in chronological order. */
-  explain(timeNs: number, traced: TracedFileCall): StoryStep | null {
+  explain(timeNs: number, traced: TracedFileCall): ExplanationStep | null {
     const { node, call, path, to, text = '', error } = traced;
     const tracked = this.#files.get(`${node} ${path}`);
     const file = tracked ?? { isUnsynced: false, isRelevant: false, isUnread: false };
@@ -62,8 +62,8 @@ export class FileCallExplainer {
       if (call === 'rename') this.#files.set(`${node} ${path}`, { ...file, isUnsynced: false, isRelevant: false });
       this.#files.set(`${node} ${to ?? path}`, file);
     }
-    const weight = isRelevant || error === 'interrupted' ? 2 : this.#suspectNodes.includes(node) ? 3 : 5;
-    return { timeNs, kind: 'event', nodes: [node], words: description, weight, alike: `${node} ${call} ${path}` };
+    const priority = isRelevant || error === 'interrupted' ? 2 : this.#suspectNodes.includes(node) ? 3 : 5;
+    return { timeNs, kind: 'event', nodes: [node], text: description, priority, groupKey: `${node} ${call} ${path}` };
   }
 }
 

@@ -110,7 +110,7 @@ function isStartupCode(code: number): boolean {
   return code >> 16 === protocolVersion || code === 80_877_103 || code === 80_877_104;
 }
 
-/** The parameter values in a `Bind` message, as SQL literals. `from` is the offset just past the portal and statement names. */
+/** The parameter values in a `Bind` message, as SQL literals. `start` is the offset just past the portal and statement names. */
 function readBindValues(bind: PostgresMessage, start: number): readonly string[] {
   const formatCount = bind.readInt16BE(start);
   let offset = start + 2 + 2 * formatCount;

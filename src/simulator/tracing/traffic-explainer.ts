@@ -1,6 +1,6 @@
 import { isRecord } from '../../base/value-checks.ts';
-import type { TracedEvent, TraceObserver, TraceStory } from '../../system/observer.ts';
-import type { Focus, StoryStep } from '../../system/story.ts';
+import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
+import type { TracedEvent, TraceExplainer, TraceObserver } from '../../system/observer.ts';
 import { FileCallExplainer, type TracedFileCall } from './file-explainer.ts';
 import type { TracedMessage } from './traffic.ts';
 
@@ -23,10 +23,10 @@ interface InFlightMessage {
   readonly message: TracedMessage;
 }
 
-class TrafficExplainer implements TraceStory {
+class TrafficExplainer implements TraceExplainer {
   readonly #keys: readonly string[];
   readonly #nodes: readonly string[];
-  readonly #onStep: (step: StoryStep) => void;
+  readonly #onStep: (step: ExplanationStep) => void;
   readonly #files: FileCallExplainer;
   /** In-flight messages, keyed by the connection's two endpoints. */
   readonly #inFlight = new Map<string, InFlightMessage[]>();
@@ -36,7 +36,11 @@ class TrafficExplainer implements TraceStory {
    */
   readonly #relevantConnections = new Set<string>();
 
-  constructor({ anomaly, operations }: Focus, nodes: readonly string[], onStep: (step: StoryStep) => void) {
+  constructor(
+    { anomaly, operations }: AnomalyFocus,
+    nodes: readonly string[],
+    onStep: (step: ExplanationStep) => void,
+  ) {
     const element = anomaly.details?.['element'];
     const keys = operations.flatMap(({ invocation: { key } }) =>
       key === undefined || key === null ? [] : [String(key)],
@@ -51,7 +55,7 @@ class TrafficExplainer implements TraceStory {
     this.#files = new FileCallExplainer((text) => this.#keys.some((key) => containsWord(text, key)), suspectNodes);
   }
 
-  take(timeNs: number, event: TracedEvent): void {
+  addEvent(timeNs: number, event: TracedEvent): void {
     const message = event as TracedMessage | TracedFileCall;
     if (message.what === 'file') {
       const step = this.#files.explain(timeNs, message);
@@ -66,7 +70,7 @@ class TrafficExplainer implements TraceStory {
     else this.#addStep(message, timeNs, sent.shift()?.timeNs ?? timeNs);
   }
 
-  objectionTo(): string {
+  describeConflict(): string {
     return '';
   }
 
@@ -92,8 +96,8 @@ class TrafficExplainer implements TraceStory {
       nodes: [receiver],
       isCited,
       kind: timeNs === null ? 'lost' : 'message',
-      words: `${sender} ${isResponse ? 'responds to' : 'sends'} ${receiver} ${text}${timeNs === null ? ' (not delivered)' : ''}`,
-      weight: isCited ? 2 : isResponse ? 6 : 4,
+      text: `${sender} ${isResponse ? 'responds to' : 'sends'} ${receiver} ${text}${timeNs === null ? ' (not delivered)' : ''}`,
+      priority: isCited ? 2 : isResponse ? 6 : 4,
     });
   }
 }

@@ -36,7 +36,7 @@ export interface Wire {
 
 /**
  * An item sent in one direction of a connection: data, `establish` (the client's final handshake step, which opens the connection at the server),
- * `graceful` (a graceful close) or `reset`.
+ * `end` (a graceful close) or `reset`.
  */
 export type Segment = Uint8Array | 'establish' | 'end' | 'reset';
 
@@ -51,6 +51,12 @@ export interface PipeEnd {
   receive(segment: Segment): void;
   /** Closes the connection with an error. Must be called through `process.deliver`, which defers the call while the process is paused. */
   destroy(error: ChaosError): void;
+}
+
+/** A listener for either `Network` connections or sockets. */
+export interface HostListener<End> {
+  /** Creates the server end of a connection. */
+  createServerEnd(outbound: Pipe, client: End): End;
 }
 
 /** One end of a connection. */
@@ -189,10 +195,10 @@ export class Pipe {
   readonly #reverseLink: VirtualLink;
   readonly #sendQueue: Segment[] = [];
   /**
-   * `shut`: waiting for the connection to open. `flowing`: sending immediately. `stalled`: waiting for a retransmission. `dropped`: no longer
+   * `connecting`: waiting for the connection to open. `flowing`: sending immediately. `stalled`: waiting for a retransmission. `dropped`: no longer
    * sending.
    */
-  #state: 'shut' | 'flowing' | 'stalled' | 'dropped' = 'shut';
+  #state: 'connecting' | 'flowing' | 'stalled' | 'dropped' = 'connecting';
   #lastArrivalNs = 0;
   #arrivalCount = 0;
   #stalledSinceNs = 0;
@@ -218,7 +224,7 @@ export class Pipe {
 
   /** Starts sending: `first`, if given, followed by everything written so far. */
   open(first?: Segment): void {
-    if (this.#state !== 'shut') return;
+    if (this.#state !== 'connecting') return;
     if (first !== undefined) this.#sendQueue.unshift(first);
     this.#flush();
   }

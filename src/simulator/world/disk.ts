@@ -14,6 +14,7 @@ import {
   type DiskOperation,
   type FileOperation,
   fileAt,
+  fileOperation,
   makeDirectory,
   openFile,
   readFile,
@@ -190,8 +191,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     pendingCalls.clear();
   };
   return {
-    port: (process) =>
-      diskPort(root, performFor(process), () => impairments.checkSpace(), directoryLocks(locks, process)),
+    port: (process) => diskPort(root, process, performFor(process), () => impairments.checkSpace(), locks),
     files: (process, processClock) =>
       memoryFileSystem({
         store,
@@ -262,77 +262,56 @@ function runOperation<T>({ kind, path, effect, onError }: FileOperation<T>, erro
   } catch (error) {
     if (!(error instanceof ChaosError)) throw error;
     const { code, message, remedy } = error;
-    const options = remedy === undefined ? { cause: error } : { cause: error, remedy };
-    return failure(new ChaosError(code, `${kind} ${path}: ${message}`, options));
+    return failure(new ChaosError(code, `${kind} ${path}: ${message}`, { cause: error, remedy }));
   }
 }
 
 /** Maps each locked directory to the process holding the lock. */
 type Locks = Map<StoredDirectory, { readonly process: VirtualProcess }>;
 
-/** Locks a directory for a process, and returns a function that releases the lock. Throws if a running process holds the lock already. */
-type LockDirectory = (directory: StoredDirectory, path: string) => () => void;
-
-function directoryLocks(locks: Locks, process: VirtualProcess): LockDirectory {
-  return (directory, path) => {
-    if (locks.get(directory)?.process.alive) throw directoryInUse(path);
-    const lock = { process };
-    locks.set(directory, lock);
-    return () => {
-      if (locks.get(directory) === lock) locks.delete(directory);
-    };
-  };
-}
-
 /** Implements `Disk` for one process. `checkSpace` throws if the disk is full. */
-function diskPort(root: StoredDirectory, perform: Perform, checkSpace: () => void, lockDirectory: LockDirectory): Disk {
+function diskPort(
+  root: StoredDirectory,
+  process: VirtualProcess,
+  perform: Perform,
+  checkSpace: () => void,
+  locks: Locks,
+): Disk {
+  const call = <T>(kind: DiskOperationKind, path: string, done: Callback<T>, effect: () => T): void =>
+    perform(fileOperation(kind, path, effect), done);
   return {
-    open: (path, done, access) => {
-      const effect = () => {
+    open: (path, done, access) =>
+      call('open', path, done, () => {
         if (access === 'read' && fileAt(root, path) === null) throw new ChaosError('ENOENT', 'no such file');
         return createDiskFile(openFile(root, splitPath(path), checkSpace), path, perform, checkSpace);
-      };
-      perform({ kind: 'open', path, byteCount: 0, effect }, done);
-    },
-    readFile: (path, done) => {
-      perform({ kind: 'read', path, byteCount: 0, effect: () => readFile(root, splitPath(path)) }, done);
-    },
-    list: (path, done) => {
-      perform({ kind: 'list', path, byteCount: 0, effect: () => findDirectory(root, splitPath(path)).list() }, done);
-    },
-    makeDirectory: (path, done) => {
-      const effect = () => makeDirectory(root, splitPath(path), checkSpace);
-      perform({ kind: 'make-directory', path, byteCount: 0, effect }, done);
-    },
-    rename: (from, to, done) => {
-      perform(
-        { kind: 'rename', path: from, byteCount: 0, effect: () => rename(root, splitPath(from), splitPath(to)) },
-        done,
-      );
-    },
-    remove: (path, done) => {
-      perform({ kind: 'remove', path, byteCount: 0, effect: () => remove(root, splitPath(path)) }, done);
-    },
+      }),
+    readFile: (path, done) => call('read', path, done, () => readFile(root, splitPath(path))),
+    list: (path, done) => call('list', path, done, () => findDirectory(root, splitPath(path)).list()),
+    makeDirectory: (path, done) =>
+      call('make-directory', path, done, () => makeDirectory(root, splitPath(path), checkSpace)),
+    rename: (from, to, done) => call('rename', from, done, () => rename(root, splitPath(from), splitPath(to))),
+    remove: (path, done) => call('remove', path, done, () => remove(root, splitPath(path))),
     syncDirectory: (path, done) => {
       // The sync covers only changes made before it was called.
       const names = splitDiskPath(path);
       const directory = names.ok ? find(root, names.value) : undefined;
       const changeCount = directory?.changeCount ?? 0;
-      const effect = () => {
+      call('sync-directory', path, done, () => {
         const inode = findDirectory(root, splitPath(path));
         if (inode === directory) inode.markSynced(changeCount);
-      };
-      perform({ kind: 'sync-directory', path, byteCount: 0, effect }, done);
+      });
     },
-    lock: (path, done) => {
-      const effect = () => {
-        const unlock = lockDirectory(findDirectory(root, splitPath(path)), path);
-        const release = (onReleased: Callback<void>) =>
-          perform({ kind: 'lock', path, byteCount: 0, effect: unlock }, onReleased);
-        return { release };
-      };
-      perform({ kind: 'lock', path, byteCount: 0, effect }, done);
-    },
+    lock: (path, done) =>
+      call('lock', path, done, () => {
+        const directory = findDirectory(root, splitPath(path));
+        if (locks.get(directory)?.process.alive) throw directoryInUse(path);
+        const lock = { process };
+        locks.set(directory, lock);
+        const unlock = (): void => {
+          if (locks.get(directory) === lock) locks.delete(directory);
+        };
+        return { release: (onReleased) => call('lock', path, onReleased, unlock) };
+      }),
   };
 }
 

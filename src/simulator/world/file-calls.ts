@@ -16,6 +16,15 @@ export interface FileOperation<T> extends DiskOperation {
   readonly onError?: () => void;
 }
 
+export function fileOperation<T>(
+  kind: DiskOperationKind,
+  path: string,
+  effect: () => T,
+  byteCount = 0,
+): FileOperation<T> {
+  return { kind, path, byteCount, effect };
+}
+
 // The functions below implement the `Disk` calls on the file tree. They take effect immediately and throw errors with OS error codes.
 
 export function openFile(root: StoredDirectory, segments: readonly string[], checkSpace: () => void): StoredFile {
@@ -23,9 +32,8 @@ export function openFile(root: StoredDirectory, segments: readonly string[], che
   const existing = directory.get(name);
   if (existing instanceof StoredFile) return existing;
   if (existing !== undefined) throw new ChaosError('EISDIR', 'is a directory');
-  checkSpace();
   const file = new StoredFile();
-  directory.applyChange((entries) => entries.set(name, file));
+  addEntry(directory, [name], file, checkSpace);
   return file;
 }
 
@@ -50,8 +58,7 @@ export function makeDirectory(root: StoredDirectory, segments: readonly string[]
 export function rename(root: StoredDirectory, from: readonly string[], to: readonly string[]): void {
   const source = parentOf(root, from);
   const target = parentOf(root, to);
-  const moved = source.directory.get(source.name);
-  if (moved === undefined) throw new ChaosError('ENOENT', 'no such file');
+  const moved = findInode(source.directory, [source.name]);
   const replaced = target.directory.get(target.name);
   if (replaced === moved) return;
   if (moved instanceof StoredDirectory) {
@@ -122,9 +129,7 @@ export function removeDirectory(root: StoredDirectory, segments: readonly string
 
 export function remove(root: StoredDirectory, segments: readonly string[]): void {
   const { directory, name } = parentOf(root, segments);
-  const existing = directory.get(name);
-  if (existing === undefined) throw new ChaosError('ENOENT', 'no such file');
-  if (existing instanceof StoredDirectory) throw new ChaosError('EISDIR', 'is a directory');
+  if (findInode(directory, [name]) instanceof StoredDirectory) throw new ChaosError('EISDIR', 'is a directory');
   directory.applyChange((entries) => entries.delete(name));
 }
 

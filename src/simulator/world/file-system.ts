@@ -5,6 +5,7 @@ import type { DiskImage, FileStatus, FileSyscalls, FileSystem, OpenFlags } from 
 import {
   addEntry,
   type FileOperation,
+  fileOperation,
   findInode,
   link,
   parentOf,
@@ -145,8 +146,8 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
   };
 
   return {
-    open: (path, flags) => {
-      const effect = (): number => {
+    open: (path, flags) =>
+      fileOperation('open', path, (): number => {
         const names = splitPath(path);
         const existing = names.length === 0 ? root : parentOf(root, names).directory.get(names.at(-1) ?? '');
         if (existing === undefined && !flags.create) throw new ChaosError('ENOENT', 'no such file');
@@ -164,18 +165,14 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
         while (descriptors.has(fd)) fd += 1;
         descriptors.set(fd, { inode, flags, path, position: 0 });
         return fd;
-      };
-      return { kind: 'open', path, byteCount: 0, effect };
-    },
-    close: (fd) => {
-      const effect = (): void => {
+      }),
+    close: (fd) =>
+      fileOperation('close', pathOf(fd), (): void => {
         getDescriptor(fd);
         descriptors.delete(fd);
-      };
-      return { kind: 'close', path: pathOf(fd), byteCount: 0, effect };
-    },
-    read: (fd, position, length) => {
-      const effect = (): Uint8Array => {
+      }),
+    read: (fd, position, length) =>
+      fileOperation('read', pathOf(fd), (): Uint8Array => {
         const file = getDescriptor(fd);
         if (!file.flags.read) throw new ChaosError('EBADF', 'the file is not open for reading');
         if (file.inode instanceof StoredDirectory) throw new ChaosError('EISDIR', 'is a directory');
@@ -183,9 +180,7 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
         const bytes = file.inode.content(start, start + length);
         if (position === null) file.position += bytes.length;
         return bytes;
-      };
-      return { kind: 'read', path: pathOf(fd), byteCount: 0, effect };
-    },
+      }),
     write: (fd, position, bytes) => {
       const copy = bytes.slice();
       const effect = (): number => {
@@ -204,19 +199,17 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
         return copy.length;
       };
       const kind = descriptors.get(fd)?.flags.sync === true ? 'fdatasync' : 'write';
-      return { kind, path: pathOf(fd), byteCount: copy.length, effect };
+      return fileOperation(kind, pathOf(fd), effect, copy.length);
     },
-    truncate: (fd, length) => {
-      const effect = (): void => {
+    truncate: (fd, length) =>
+      fileOperation('truncate', pathOf(fd), (): void => {
         const { inode, flags } = getDescriptor(fd);
         if (!flags.write || inode instanceof StoredDirectory)
           throw new ChaosError('EINVAL', 'the file is not open for writing');
         if (length > inode.size) checkSpace();
         inode.applyChange({ kind: 'truncate', length });
         markModified(inode);
-      };
-      return { kind: 'truncate', path: pathOf(fd), byteCount: 0, effect };
-    },
+      }),
     sync: (fd) => {
       // The sync covers only changes made before it was called.
       const inode = descriptors.get(fd)?.inode;
@@ -235,53 +228,32 @@ function createOperations(store: FileStore, clock: Clock, checkSpace: () => void
         },
       };
     },
-    status: (file) => ({
-      kind: 'list',
-      path: pathOf(file),
-      byteCount: 0,
-      effect: () => store.statusOf(locate(file)),
-    }),
-    setStatus: (file, changes) => {
-      const effect = (): void => {
-        store.set(locate(file), { ...changes, ctimeMs: clock.wallMs() });
-      };
-      return { kind: 'list', path: pathOf(file), byteCount: 0, effect };
-    },
-    list: (path) => {
-      const effect = () => {
+    status: (file) => fileOperation('list', pathOf(file), () => store.statusOf(locate(file))),
+    setStatus: (file, changes) =>
+      fileOperation('list', pathOf(file), () => store.set(locate(file), { ...changes, ctimeMs: clock.wallMs() })),
+    list: (path) =>
+      fileOperation('list', path, () => {
         const directory = findDirectory(root, splitPath(path));
         return directory.list().map((name) => ({ name, isDirectory: directory.get(name) instanceof StoredDirectory }));
-      };
-      return { kind: 'list', path, byteCount: 0, effect };
-    },
-    makeDirectory: (path, mode) => {
-      const effect = (): void => {
+      }),
+    makeDirectory: (path, mode) =>
+      fileOperation('make-directory', path, (): void => {
         if (splitPath(path).length === 0) throw new ChaosError('EEXIST', 'the root directory already exists');
         const directory = new StoredDirectory();
         updateParent(path, () => addEntry(root, splitPath(path), directory, checkSpace));
         markCreated(directory, mode);
-      };
-      return { kind: 'make-directory', path, byteCount: 0, effect };
-    },
-    removeDirectory: (path) => {
-      const effect = () => updateParent(path, () => removeDirectory(root, splitPath(path)));
-      return { kind: 'remove', path, byteCount: 0, effect };
-    },
-    remove: (path) => {
-      const effect = () => updateParent(path, () => remove(root, splitPath(path)));
-      return { kind: 'remove', path, byteCount: 0, effect };
-    },
-    rename: (from, to) => {
-      const effect = () =>
-        updateParent(from, () => updateParent(to, () => rename(root, splitPath(from), splitPath(to))));
-      return { kind: 'rename', path: from, byteCount: 0, effect };
-    },
-    link: (from, to) => {
-      const effect = (): void => {
+      }),
+    removeDirectory: (path) =>
+      fileOperation('remove', path, () => updateParent(path, () => removeDirectory(root, splitPath(path)))),
+    remove: (path) => fileOperation('remove', path, () => updateParent(path, () => remove(root, splitPath(path)))),
+    rename: (from, to) =>
+      fileOperation('rename', from, () =>
+        updateParent(from, () => updateParent(to, () => rename(root, splitPath(from), splitPath(to)))),
+      ),
+    link: (from, to) =>
+      fileOperation('rename', from, (): void => {
         const file = findInode(root, splitPath(from));
         updateParent(to, () => link(root, file, splitPath(to), checkSpace));
-      };
-      return { kind: 'rename', path: from, byteCount: 0, effect };
-    },
+      }),
   };
 }

@@ -6,7 +6,15 @@ import { type Address, type Connection, formatAddress, type Listener, type Netwo
 import type { Sockets } from '../../base/ports/sockets.ts';
 import type { Random } from '../../base/random.ts';
 import type { VirtualClock } from './clock.ts';
-import { Endpoint, lostTransmission, Pipe, type PipeEnd, type TransmissionKind, type Wire } from './connection.ts';
+import {
+  Endpoint,
+  type HostListener,
+  lostTransmission,
+  Pipe,
+  type PipeEnd,
+  type TransmissionKind,
+  type Wire,
+} from './connection.ts';
 import { sampleDelayNs } from './delays.ts';
 import { invariant } from './invariant.ts';
 import { VirtualLink } from './link.ts';
@@ -91,12 +99,6 @@ interface Host {
   readonly endpoints: Set<Endpoint>;
   nextFreePort: number;
   readonly sockets: SocketTable;
-}
-
-/** A listener for either `Network` connections or sockets. */
-interface HostListener<End> {
-  /** Creates the server end of a connection. */
-  createServerEnd(outbound: Pipe, client: End): End;
 }
 
 interface ClientEnd extends PipeEnd {

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { ByteReader, ByteWriter, readU32 } from '../../base/bytes.ts';
+import { ByteReader, ByteWriter, concatBytes, readU32 } from '../../base/bytes.ts';
 import { type Callback, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
@@ -185,7 +185,7 @@ class FrameReader {
 
   /** Consumes a chunk. Returns the message text once it is complete, or null until then. */
   push(bytes: Uint8Array): string | null {
-    this.#buffer = this.#buffer.length === 0 ? bytes : new ByteWriter().raw(this.#buffer).raw(bytes).finish();
+    this.#buffer = this.#buffer.length === 0 ? bytes : concatBytes([this.#buffer, bytes]);
     const { length } = this.#buffer;
     if (length < lengthBytes || length < lengthBytes + readU32(this.#buffer, 0)) return null;
     const message = new ByteReader(this.#buffer);

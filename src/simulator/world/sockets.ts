@@ -3,7 +3,7 @@ import { concatBytes } from '../../base/bytes.ts';
 import { ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
 import { type Address, formatAddress } from '../../base/ports/network.ts';
 import type { Socket, SocketEvents, Sockets } from '../../base/ports/sockets.ts';
-import type { Pipe, PipeEnd, Segment } from './connection.ts';
+import type { HostListener, Pipe, PipeEnd, Segment } from './connection.ts';
 import { invariant } from './invariant.ts';
 import type { VirtualProcess } from './process.ts';
 
@@ -16,9 +16,9 @@ const [minEphemeralPort, maxEphemeralPort] = [32_768, 60_999];
 
 /** The sockets of one host. */
 export class SocketTable {
-  readonly listeners = new Map<number, SocketListener>();
+  readonly listeners = new Map<number, HostListener<SocketEnd>>();
   /** The listeners that other hosts can reach, by port. */
-  readonly publicListeners = new Map<number, SocketListener>();
+  readonly publicListeners = new Map<number, HostListener<SocketEnd>>();
   readonly #host: string;
   readonly #sockets = new Set<SocketEnd>();
   readonly #clients = new Map<number, SocketEnd>();
@@ -39,10 +39,21 @@ export class SocketTable {
     if (!process.alive) return fail('ESRCH', 'the process is dead');
     if (this.listeners.has(requestedPort)) return fail('EADDRINUSE', 'the port is in use');
     const port = requestedPort === 0 ? this.#allocatePort() : requestedPort;
-    const listener = new SocketListener({ host: this.#host, port }, process, this, accept);
+    const local = { host: this.#host, port };
+    const isOpen = (): boolean => this.listeners.get(port) === listener;
+    // The listener may have been closed before the client completed the handshake.
+    const acceptIfOpen = (socket: SocketEnd): void => (isOpen() ? accept(socket) : socket.close('reset'));
+    const listener: HostListener<SocketEnd> = {
+      createServerEnd: (outbound, client) => new SocketEnd(outbound, process, this, local, client.local, acceptIfOpen),
+    };
     this.listeners.set(port, listener);
     if (scope === 'everywhere') this.publicListeners.set(port, listener);
-    return success({ port, close: () => listener.close() });
+    const close = (): void => {
+      if (!isOpen()) return;
+      this.listeners.delete(port);
+      this.publicListeners.delete(port);
+    };
+    return success({ port, close });
   }
 
   /** Creates the client end of a connection. */
@@ -62,9 +73,10 @@ export class SocketTable {
     if (this.#clients.get(socket.local.port) === socket) this.#clients.delete(socket.local.port);
   }
 
-  /** Removes all sockets. If `end` is true, the peers are notified, as they would be by the kernel when a process dies. */
+  /** Removes all sockets. If `graceful` is true, the peers are notified, as they would be by the kernel when a process dies. */
   closeAll(graceful: boolean): void {
-    for (const listener of [...this.listeners.values()]) listener.close();
+    this.listeners.clear();
+    this.publicListeners.clear();
     for (const socket of [...this.#sockets]) socket.detach(graceful);
   }
 
@@ -76,41 +88,6 @@ export class SocketTable {
       if (!this.#clients.has(port) && !this.listeners.has(port)) return port;
     }
     throw new ChaosError('EADDRNOTAVAIL', `all ports of ${this.#host} are in use`);
-  }
-}
-
-class SocketListener {
-  readonly #address: Address;
-  readonly #process: VirtualProcess;
-  readonly #table: SocketTable;
-  readonly #accept: (socket: Socket) => void;
-
-  constructor(address: Address, process: VirtualProcess, table: SocketTable, accept: (socket: Socket) => void) {
-    this.#address = address;
-    this.#process = process;
-    this.#table = table;
-    this.#accept = accept;
-  }
-
-  get #isOpen(): boolean {
-    return this.#table.listeners.get(this.#address.port) === this;
-  }
-
-  close(): void {
-    if (!this.#isOpen) return;
-    this.#table.listeners.delete(this.#address.port);
-    this.#table.publicListeners.delete(this.#address.port);
-  }
-
-  /** Creates the server end of a connection. */
-  createServerEnd(outbound: Pipe, client: SocketEnd): SocketEnd {
-    return new SocketEnd(outbound, this.#process, this.#table, this.#address, client.local, this);
-  }
-
-  accept(socket: SocketEnd): void {
-    // The listener may have been closed before the client completed the handshake.
-    if (this.#isOpen) this.#accept(socket);
-    else socket.close('reset');
   }
 }
 
@@ -126,8 +103,8 @@ export class SocketEnd implements Socket, PipeEnd {
   readonly remote: Address;
   readonly #outbound: Pipe;
   readonly #table: SocketTable;
-  /** The listener that accepts the connection. Null on the client end. */
-  readonly #listener: SocketListener | null;
+  /** Hands the connection to the listening process. Null on the client end. */
+  readonly #accept: ((socket: SocketEnd) => void) | null;
   #events: SocketEvents | null = null;
   #peer: SocketEnd | null = null;
   /** Bytes written by the program but not yet accepted by the kernel. */
@@ -143,7 +120,7 @@ export class SocketEnd implements Socket, PipeEnd {
   /** Bytes received by the kernel but not yet read by the program. */
   readonly #unread: Uint8Array[] = [];
   #hasReceivedFin = false;
-  #readState: 'on' | 'paused' | 'over' = 'on';
+  #readState: 'reading' | 'paused' | 'ended' = 'reading';
   /** The error that broke the connection, or null if there is none. */
   #error: ChaosError | null = null;
   /** Whether the program has closed the socket or has been notified that the connection broke. */
@@ -157,20 +134,20 @@ export class SocketEnd implements Socket, PipeEnd {
     table: SocketTable,
     local: Address,
     remote: Address,
-    listener: SocketListener | null,
+    accept: ((socket: SocketEnd) => void) | null,
   ) {
     this.#outbound = outbound;
     this.process = process;
     this.#table = table;
     this.local = local;
     this.remote = remote;
-    this.#listener = listener;
+    this.#accept = accept;
     outbound.sender = this;
     table.add(this);
   }
 
   get isServer(): boolean {
-    return this.#listener !== null;
+    return this.#accept !== null;
   }
 
   observe(events: SocketEvents): void {
@@ -195,11 +172,11 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   pause(): void {
-    if (this.#readState === 'on') this.#readState = 'paused';
+    if (this.#readState === 'reading') this.#readState = 'paused';
   }
 
   resume(): void {
-    if (this.#readState === 'paused') this.#readState = 'on';
+    if (this.#readState === 'paused') this.#readState = 'reading';
     this.#scheduleNotify();
   }
 
@@ -216,7 +193,7 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   /**
-   * Detaches the socket from its dead process. Pass true for `end` if only the process died: the kernel then closes the connection. Pass false if the
+   * Detaches the socket from its dead process. Pass true for `graceful` if only the process died: the kernel then closes the connection. Pass false if the
    * host lost power: the peer is then not notified.
    */
   detach(graceful: boolean): void {
@@ -260,7 +237,7 @@ export class SocketEnd implements Socket, PipeEnd {
   destroy(error: ChaosError): void {
     if (this.state === 'closed') return;
     // A failed connection attempt is reported even if the program has paused reading.
-    if (this.state === 'connecting') this.#readState = 'on';
+    if (this.state === 'connecting') this.#readState = 'reading';
     this.#discard();
     this.#error =
       this.#hasReceivedFin && error.code === 'ECONNRESET'
@@ -274,11 +251,11 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   #establish(): void {
-    const listener = this.#listener;
-    invariant(listener !== null, 'only the server end can receive the final handshake segment');
+    const accept = this.#accept;
+    invariant(accept !== null, 'only the server end can receive the final handshake segment');
     this.state = 'open';
     this.#outbound.open();
-    this.process.deliver(() => listener.accept(this));
+    this.process.deliver(() => accept(this));
   }
 
   #reset(): void {
@@ -316,9 +293,9 @@ export class SocketEnd implements Socket, PipeEnd {
   /** The kind of the next event to report to the program. Null if there is nothing to report. */
   #nextEvent(): SocketEventKind | null {
     if (this.#isClosed) return null;
-    if (this.#readState === 'on' && this.#unread.length > 0) return 'received';
-    if (this.#readState === 'on' && this.#hasReceivedFin) return 'ended';
-    if (this.#error !== null && (this.#readState === 'on' || this.#unsent.length > 0)) return 'failed';
+    if (this.#readState === 'reading' && this.#unread.length > 0) return 'received';
+    if (this.#readState === 'reading' && this.#hasReceivedFin) return 'ended';
+    if (this.#error !== null && (this.#readState === 'reading' || this.#unsent.length > 0)) return 'failed';
     return this.#isBlocked && this.bufferedBytes === 0 ? 'drained' : null;
   }
 
@@ -349,7 +326,7 @@ export class SocketEnd implements Socket, PipeEnd {
         events.received(this.#read());
         break;
       case 'ended':
-        this.#readState = 'over';
+        this.#readState = 'ended';
         events.ended();
         break;
       case 'drained':

@@ -2,7 +2,7 @@ import { checkBank } from '../../checker/invariants/bank.ts';
 import type { BankClient } from '../../system/typed-clients.ts';
 import { readAt } from '../final-reads.ts';
 import { mix } from '../generators.ts';
-import { kinds, resultOf } from '../results.ts';
+import { expectResult, resultTypes } from '../results.ts';
 import type { OperationGenerator, Workload } from '../workload.ts';
 
 interface Transfer {
@@ -13,15 +13,15 @@ interface Transfer {
 
 export const bank: Workload<BankClient> = {
   name: 'bank',
-  summary: 'transfers money between accounts and reads all balances; judged by whether every read has the same total',
+  summary: 'transfers money between accounts and reads all balances; checks that every read has the same total',
   start: () => {
     /** The accounts used for transfers, with their initial balances. Null until a read has revealed which accounts exist. */
     let accounts: Balances | null = null;
     const read = () => ({ f: 'read' });
     const transfer: OperationGenerator = ({ random }) => {
-      if (accounts === null) return 'later';
+      if (accounts === null) return 'pending';
       const [from = '', to = ''] = random.shuffle([...accounts.keys()]);
-      return { f: 'transfer', value: { from, to, amount: random.integer(1, mostMoved(accounts.get(from))) } };
+      return { f: 'transfer', value: { from, to, amount: random.integer(1, maxTransfer(accounts.get(from))) } };
     };
     return {
       next: mix([1, transfer], [1, read]),
@@ -31,23 +31,23 @@ export const bank: Workload<BankClient> = {
         return from === undefined ? read() : { f: 'transfer', value: { from, to, amount: 1 } };
       },
       completed: ({ f }, { type, value }) => {
-        if (accounts === null && f === 'read' && type === 'ok') accounts = accountsOf(value);
+        if (accounts === null && f === 'read' && type === 'ok') accounts = initialBalances(value);
       },
       finalReads: (nodes) => readAt(nodes, read()),
     };
   },
   operations: {
     transfer: async (client, { from, to, amount }: Transfer) => void (await client.transfer(from, to, amount)),
-    read: async (client) => resultOf('read', await client.read(), kinds.numbersByName),
+    read: async (client) => expectResult('read', await client.read(), resultTypes.numbersByName),
   },
   // The default is the weaker guarantee, because many correct banks acknowledge a transfer before they apply it.
-  promises: ['eventual', 'linearizable'],
+  guarantees: ['eventual', 'linearizable'],
   converges: true,
   checkers: {
-    bank: (history, { promise }) => {
+    bank: (history, { guarantee }) => {
       const first = history.find(({ f, type }) => f === 'read' && type === 'ok');
-      const accounts = [...accountsOf(first?.value ?? {}).keys()];
-      return checkBank(history, { accounts, negativeBalances: true, linearizable: promise === 'linearizable' });
+      const accounts = [...initialBalances(first?.value ?? {}).keys()];
+      return checkBank(history, { accounts, negativeBalances: true, linearizable: guarantee === 'linearizable' });
     },
   },
 };
@@ -55,18 +55,18 @@ export const bank: Workload<BankClient> = {
 type Balances = ReadonlyMap<string, number>;
 
 /** The accounts that the workload uses if the system has none. They start at zero, so they do not need to be created first. */
-const madeUp: Balances = new Map(['a1', 'a2', 'a3', 'a4', 'a5', 'a6', 'a7', 'a8'].map((name) => [name, 0]));
+const defaultAccounts: Balances = new Map(['a1', 'a2', 'a3', 'a4', 'a5', 'a6', 'a7', 'a8'].map((name) => [name, 0]));
 
-/** Returns the accounts to use, given the result of the first read, which precedes all transfers. A transfer needs two, so `madeUp` fills in. */
-function accountsOf(firstResult: unknown): Balances {
+/** Returns the accounts to use, given the result of the first read, which precedes all transfers. A transfer needs two, so `defaultAccounts` fills in. */
+function initialBalances(firstResult: unknown): Balances {
   const existing = Object.entries(firstResult as Record<string, number>);
-  return new Map(existing.length < 2 ? [...madeUp, ...existing] : existing);
+  return new Map(existing.length < 2 ? [...defaultAccounts, ...existing] : existing);
 }
 
 /**
  * Returns the largest amount to transfer from an account: 5% of its initial balance, but at least 5. A wide range of amounts makes it easier to tell
  * from the balances which transfers took effect. The cap keeps the account from running dry after a few transfers.
  */
-function mostMoved(balance = 0): number {
+function maxTransfer(balance = 0): number {
   return Math.max(5, Math.floor(balance / 20));
 }

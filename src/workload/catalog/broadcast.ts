@@ -1,21 +1,22 @@
+import { getOrCreate } from '../../base/multimap.ts';
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { checkTotalOrder } from '../../checker/total-order.ts';
 import type { BroadcastValue, DeliveriesValue } from '../../history/operation.ts';
 import type { Completion, Invocation } from '../../system/tested-node.ts';
 import type { BroadcastClient } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
-import { kinds, resultOf } from '../results.ts';
+import { expectResult, resultTypes } from '../results.ts';
 import type { Perform, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
 /** Broadcasts unique messages through all nodes, and repeatedly reads which messages each node has delivered. */
 export const broadcast: Workload<BroadcastClient> = {
   name: 'broadcast',
-  summary: 'broadcasts unique messages and reads what every node delivers; judged by the total order of the deliveries',
+  summary: 'broadcasts unique messages and reads what every node delivers; checks that deliveries are totally ordered',
   start: (context) => new BroadcastRun(context),
   operations: {
     broadcast: async (client, message: string) => ({
       message,
-      position: resultOf('broadcast', await client.broadcast(message), kinds.number),
+      position: expectResult('broadcast', await client.broadcast(message), resultTypes.number),
     }),
     deliveries: async (client, { from }: { readonly from: number }, { node }) => {
       const { boot, messages } = await client.deliveries(from);
@@ -25,7 +26,7 @@ export const broadcast: Workload<BroadcastClient> = {
   checkers: { 'total-order': checkTotalOrder },
 };
 
-const finalReadPauseMs = 100;
+const retryDelayMs = 100;
 
 /**
  * The position at which the next read of a node's deliveries starts. It resets to 1 after a restart, to check that the node redelivers the same
@@ -45,7 +46,7 @@ class BroadcastRun implements WorkloadRun {
    * The highest position among the marker messages (probes) that are broadcast at the end of the run. A node has caught up once it has delivered this
    * position. Null if no probe has been acknowledged.
    */
-  #probed: number | null = null;
+  #markerPosition: number | null = null;
 
   constructor(context: WorkloadContext) {
     this.#context = context;
@@ -72,25 +73,26 @@ class BroadcastRun implements WorkloadRun {
     for (;;) {
       for (const node of nodes) {
         const { type, value } = await perform(node, this.probe(node));
-        if (type === 'ok') this.#probed = Math.max(this.#probed ?? 0, (value as BroadcastValue).position);
+        if (type === 'ok')
+          this.#markerPosition = Math.max(this.#markerPosition ?? 0, (value as BroadcastValue).position);
       }
-      if (this.#probed !== null || deadline.isExpired()) break;
+      if (this.#markerPosition !== null || deadline.isExpired()) break;
       // Without this pause, nodes that refuse immediately would receive thousands of requests per second.
-      await sleep(this.#context.clock, finalReadPauseMs);
+      await sleep(this.#context.clock, retryDelayMs);
     }
     await Promise.all(nodes.map((node) => this.#readToEnd(node, perform, deadline)));
   }
 
   async #readToEnd(node: string, perform: Perform, deadline: Deadline): Promise<void> {
-    const probed = this.#probed;
+    const markerPosition = this.#markerPosition;
     for (;;) {
       const before = this.#cursor(node).next;
-      const hasAll = probed !== null && before > probed;
-      const { type, value } = await perform(node, this.#read(node, hasAll));
+      const isCaughtUp = markerPosition !== null && before > markerPosition;
+      const { type, value } = await perform(node, this.#read(node, isCaughtUp));
       const isEmpty = type === 'ok' && (value as DeliveriesValue).messages.length === 0;
       // Without a successful probe, there is no way to tell when a node has delivered everything, so treat an empty read as the end.
-      if ((isEmpty && (hasAll || probed === null)) || deadline.isExpired()) return;
-      if (this.#cursor(node).next === before) await sleep(this.#context.clock, finalReadPauseMs);
+      if ((isEmpty && (isCaughtUp || markerPosition === null)) || deadline.isExpired()) return;
+      if (this.#cursor(node).next === before) await sleep(this.#context.clock, retryDelayMs);
     }
   }
 
@@ -111,10 +113,6 @@ class BroadcastRun implements WorkloadRun {
   }
 
   #cursor(node: string): ReadCursor {
-    const known = this.#cursors.get(node);
-    if (known !== undefined) return known;
-    const cursor = { boot: 0, next: 1 };
-    this.#cursors.set(node, cursor);
-    return cursor;
+    return getOrCreate(this.#cursors, node, () => ({ boot: 0, next: 1 }));
   }
 }

@@ -3,29 +3,29 @@ import { checkCounter } from '../../checker/invariants/counter.ts';
 import type { CounterClient } from '../../system/typed-clients.ts';
 import { readAt } from '../final-reads.ts';
 import { mix } from '../generators.ts';
-import { keyOptionsOf, type ObjectRun, perKey } from '../per-key.ts';
-import { kinds, resultOf } from '../results.ts';
+import { type KeyRun, keyOptions, perKey } from '../per-key.ts';
+import { expectResult, resultTypes } from '../results.ts';
 import type { Workload } from '../workload.ts';
 
 export const counter: Workload<CounterClient> = {
   name: 'counter',
-  summary: 'adds to counters and reads them; judged by whether each read lies within what may have been added',
+  summary: 'adds to counters and reads them; checks that each read is within the possible bounds',
   // Each key gets only a few operations, because an addition with an unknown outcome makes all later reads of that key less conclusive.
   options: { keys: 4, operations: 100 },
-  start: (context) => perKey(context, { ...keyOptionsOf(context), readsAllNodes: true }, oneCounter),
+  start: (context) => perKey(context, { ...keyOptions(context), readsAllNodes: true }, counterWorkload),
   operations: {
     add: async (client, amount: number, { key }) => void (await client.add(key, amount)),
-    read: async (client, _value, { key }) => resultOf('read', await client.read(key), kinds.number),
+    read: async (client, _value, { key }) => expectResult('read', await client.read(key), resultTypes.number),
   },
-  promises: ['linearizable', 'eventual'],
+  guarantees: ['linearizable', 'eventual'],
   converges: true,
   checkers: {
-    counter: (history, { promise }) =>
-      independently((part) => checkCounter(part, { eventual: promise === 'eventual' }))(history),
+    counter: (history, { guarantee }) =>
+      independently((keyHistory) => checkCounter(keyHistory, { eventual: guarantee === 'eventual' }))(history),
   },
 };
 
-function oneCounter(): ObjectRun {
+function counterWorkload(): KeyRun {
   const add = () => ({ f: 'add', value: 1 });
   const read = () => ({ f: 'read' });
   return { next: mix([3, add], [2, read]), nextRead: read, probe: add, finalReads: (nodes) => readAt(nodes, read()) };

@@ -5,7 +5,7 @@ import { AnomalyCollector, pluralize } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { LockClient } from '../../system/typed-clients.ts';
 import type { Workload } from '../workload.ts';
-import { holdMs, LockRun, lock, lockOptions, withoutGone } from './lock.ts';
+import { holdMs, LockRun, lock, lockOptions, markAbandonedLocks } from './lock.ts';
 
 /**
  * Jepsen's lock-set workload. While holding a lock, each owner reads a set and writes it back with one more element. If two owners held the lock at
@@ -16,13 +16,12 @@ import { holdMs, LockRun, lock, lockOptions, withoutGone } from './lock.ts';
  */
 export const lockSet: Workload<LockClient> = {
   name: 'lock-set',
-  summary:
-    'changes sets under locks that are at times held for longer than a lease; judged by whether a change is lost',
+  summary: 'updates sets under locks, sometimes holding them longer than a lease; checks for lost updates',
   client: 'lock',
   options: lockOptions,
-  start: (context) => new LockRun(context, holdMsOf),
+  start: (context) => new LockRun(context, holdDurationMs),
   operations: lock.operations,
-  checkers: { ...lock.checkers, 'lost-updates': (history) => checkLostUpdates(withoutGone(history)) },
+  checkers: { ...lock.checkers, 'lost-updates': (history) => checkLostUpdates(markAbandonedLocks(history)) },
 };
 
 /**
@@ -31,7 +30,7 @@ export const lockSet: Workload<LockClient> = {
  */
 const longHoldsMs = [1000, 3000, 7000, 15_000];
 
-function holdMsOf(acquired: number): number {
+function holdDurationMs(acquired: number): number {
   return acquired % 4 === 0 ? present(longHoldsMs[(acquired / 4) % 4], 'a time') : holdMs;
 }
 
@@ -46,7 +45,7 @@ interface GuardedSet {
 
 function checkLostUpdates(history: readonly Operation[]): CheckerResult {
   const sets = new Map<Operation['key'], GuardedSet>();
-  const findings = new AnomalyCollector();
+  const anomalies = new AnomalyCollector();
   let updates = 0;
   for (const operation of history) {
     const { type, f, key, value } = operation;
@@ -55,10 +54,10 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
     const read = f === 'release' && type === 'invoke' ? reads.get(value) : undefined;
     if (read === undefined) continue;
     for (const lost of writes.slice(read.writes)) {
-      findings.add('lost-update', () => ({
+      anomalies.add('lost-update', () => ({
         sentence:
-          `${value} read the set of ${key} at ${seconds(read.operation)} and wrote it back at ${seconds(operation)}: ` +
-          `the element that ${lost.value} had written at ${seconds(lost)} is lost.`,
+          `${value} read the set of ${key} at ${formatTime(read.operation)} and wrote it back at ${formatTime(operation)}: ` +
+          `the element that ${lost.value} had written at ${formatTime(lost)} is lost.`,
         operations: [read.operation.index, lost.index, operation.index],
       }));
     }
@@ -66,13 +65,13 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
     reads.delete(value);
     updates++;
   }
-  return findings.verdict({ updates }, () =>
+  return anomalies.verdict({ updates }, () =>
     updates === 0
-      ? ['unknown', 'no client got a lock']
+      ? ['unknown', 'no client acquired a lock']
       : [true, `none of ${pluralize(updates, 'update')} under locks was lost`],
   );
 }
 
-function seconds({ time = 0 }: Operation): string {
+function formatTime({ time = 0 }: Operation): string {
   return `${(time / 1e9).toFixed(1)} s`;
 }

@@ -1,9 +1,9 @@
 import { checkLinearizability, getModel } from '../../checker/linearizability/check.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type Completion, type Invocation, programEnded, Refused } from '../../system/tested-node.ts';
+import { type Completion, clientExitedCode, type Invocation, Refused } from '../../system/tested-node.ts';
 import type { LockClient } from '../../system/typed-clients.ts';
-import { keyOptionsOf, type ObjectRun, perKey } from '../per-key.ts';
-import { kinds, resultOf } from '../results.ts';
+import { type KeyRun, keyOptions, perKey } from '../per-key.ts';
+import { expectResult, resultTypes } from '../results.ts';
 import type { IdleClient, OperationGenerator, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
 /** The minimum time a lock is held, in milliseconds. It is long enough for a faulty service to grant the lock to a second client. */
@@ -13,19 +13,22 @@ export const lockOptions = { keys: 4, operations: 200 };
 
 export const lock: Workload<LockClient> = {
   name: 'lock',
-  summary: 'acquires and releases locks; judged by whether one client at a time holds each',
+  summary: 'acquires and releases locks; checks mutual exclusion',
   options: lockOptions,
   start: (context) => new LockRun(context, () => holdMs),
   operations: {
     acquire: async (client, owner: string, { key }) => {
-      const holds = resultOf('acquire', await client.acquire(key, owner), kinds.yesOrNo);
-      if (!holds) throw new Refused(`${key} was held by another`, 'held');
+      const acquired = expectResult('acquire', await client.acquire(key, owner), resultTypes.boolean);
+      if (!acquired) throw new Refused(`${key} was held by another owner`, 'held');
     },
     release: async (client, owner: string, { key }) => void (await client.release(key, owner)),
   },
   checkers: {
-    linearizability: (history, { budget, sideBySide }) =>
-      checkLinearizability(withoutGone(history), getModel('mutex'), { budget, checkParallel: sideBySide('mutex') }),
+    linearizability: (history, { budget, checkParallel }) =>
+      checkLinearizability(markAbandonedLocks(history), getModel('mutex'), {
+        budget,
+        checkParallel: checkParallel('mutex'),
+      }),
   },
 };
 
@@ -33,11 +36,11 @@ export const lock: Workload<LockClient> = {
  * Returns the history with an unknown outcome for each `acquire` whose client terminated while holding the lock. The service may release such a lock
  * at any time. The checker must therefore not object if another client acquires it.
  */
-export function withoutGone(history: readonly Operation[]): readonly Operation[] {
-  const gone = ownersGone(history);
+export function markAbandonedLocks(history: readonly Operation[]): readonly Operation[] {
+  const terminated = terminatedOwners(history);
   return history.map((operation) => {
     const { type, f, value } = operation;
-    return f === 'acquire' && type !== 'invoke' && gone.has(value) ? { ...operation, type: 'info' } : operation;
+    return f === 'acquire' && type !== 'invoke' && terminated.has(value) ? { ...operation, type: 'info' } : operation;
   });
 }
 
@@ -45,20 +48,20 @@ export function withoutGone(history: readonly Operation[]): readonly Operation[]
  * Returns the lock owners whose client terminated while holding the lock. Either the client's program died, or the client was closed after an unknown
  * outcome without having released the lock.
  */
-function ownersGone(history: readonly Operation[]): ReadonlySet<unknown> {
-  const gone = new Set<unknown>();
+function terminatedOwners(history: readonly Operation[]): ReadonlySet<unknown> {
+  const terminated = new Set<unknown>();
   const processes = new Map<unknown, Operation['process']>();
   for (const { type, process, f, value, error } of history) {
     if (f === 'acquire' && type === 'ok') processes.set(value, process);
-    if (f === 'release' && type !== 'invoke' && type !== 'fail' && error?.code !== programEnded)
+    if (f === 'release' && type !== 'invoke' && type !== 'fail' && error?.code !== clientExitedCode)
       processes.delete(value);
     if (type !== 'info') continue;
-    for (const [owner, its] of processes) if (its === process) gone.add(owner);
+    for (const [owner, ownerProcess] of processes) if (ownerProcess === process) terminated.add(owner);
   }
-  return gone;
+  return terminated;
 }
 
-interface Held {
+interface HeldLock {
   readonly key: string;
   readonly owner: string;
   /** The time until which the owner holds the lock, in nanoseconds on the run's clock. */
@@ -75,28 +78,28 @@ interface Held {
 export class LockRun implements WorkloadRun {
   readonly #context: WorkloadContext;
   readonly #locks: WorkloadRun;
-  readonly #holdMsOf: (acquired: number) => number;
+  readonly #holdDurationMs: (acquired: number) => number;
   /** The locks currently held, keyed by client number. */
-  readonly #held = new Map<number, Held>();
-  #owners = 0;
+  readonly #held = new Map<number, HeldLock>();
+  #ownerCount = 0;
   #acquired = 0;
 
-  /** `holdMsOf` returns how long to hold a lock, in milliseconds, given the number of acquisitions so far in this run. */
-  constructor(context: WorkloadContext, holdMsOf: (acquired: number) => number) {
+  /** `holdDurationMs` returns how long to hold a lock, in milliseconds, given the number of acquisitions so far in this run. */
+  constructor(context: WorkloadContext, holdDurationMs: (acquired: number) => number) {
     this.#context = context;
-    this.#holdMsOf = holdMsOf;
-    this.#locks = perKey(context, keyOptionsOf(context), (key) => this.#oneLock(key));
+    this.#holdDurationMs = holdDurationMs;
+    this.#locks = perKey(context, keyOptions(context), (key) => this.#lockWorkload(key));
   }
 
   next(client: IdleClient): ReturnType<OperationGenerator> {
     const held = this.#held.get(client.number);
     if (held === undefined) return this.#locks.next(client);
-    return this.#context.clock.nowNs() < held.untilNs ? 'later' : releaseOf(held);
+    return this.#context.clock.nowNs() < held.untilNs ? 'pending' : releaseOperation(held);
   }
 
-  owed(client: number): Invocation | undefined {
+  pendingCleanup(client: number): Invocation | undefined {
     const held = this.#held.get(client);
-    return held && releaseOf(held);
+    return held && releaseOperation(held);
   }
 
   /**
@@ -104,7 +107,7 @@ export class LockRun implements WorkloadRun {
    * healthy system.
    */
   probe(): Invocation {
-    return { ...this.#acquire(), key: `${this.#context.keyPrefix}probe-${this.#owners}` };
+    return { ...this.#acquire(), key: `${this.#context.keyPrefix}probe-${this.#ownerCount}` };
   }
 
   completed(invocation: Invocation, completion: Completion, client: number): void {
@@ -112,7 +115,7 @@ export class LockRun implements WorkloadRun {
     const key = String(invocation.key);
     this.#locks.completed?.(invocation, completion, client);
     if (f === 'acquire' && completion.type === 'ok') {
-      const untilNs = this.#context.clock.nowNs() + this.#holdMsOf(++this.#acquired) * 1e6;
+      const untilNs = this.#context.clock.nowNs() + this.#holdDurationMs(++this.#acquired) * 1e6;
       this.#held.set(client, { key, owner: String(value), untilNs });
     } else if (completion.type === 'info' || (f === 'release' && completion.type === 'ok')) this.#held.delete(client);
   }
@@ -121,24 +124,24 @@ export class LockRun implements WorkloadRun {
    * The workload for a single lock. After an operation with an unknown outcome, the lock may be stuck with an owner that will never release it. The
    * workload gives up on the lock if another operation then fails while no client is known to hold it.
    */
-  #oneLock(lock: string): ObjectRun {
+  #lockWorkload(lock: string): KeyRun {
     let isInDoubt = false;
-    let isOver = false;
+    let isAbandoned = false;
     return {
-      next: () => (isOver ? 'over' : this.#acquire()),
+      next: () => (isAbandoned ? 'done' : this.#acquire()),
       probe: () => this.#acquire(),
       completed: (_invocation, { type }) => {
-        if (isInDoubt && type !== 'ok' && ![...this.#held.values()].some(({ key }) => key === lock)) isOver = true;
+        if (isInDoubt && type !== 'ok' && ![...this.#held.values()].some(({ key }) => key === lock)) isAbandoned = true;
         if (type === 'info') isInDoubt = true;
       },
     };
   }
 
   #acquire(): Invocation {
-    return { f: 'acquire', value: `owner-${++this.#owners}` };
+    return { f: 'acquire', value: `owner-${++this.#ownerCount}` };
   }
 }
 
-function releaseOf({ key, owner }: Held): Invocation {
+function releaseOperation({ key, owner }: HeldLock): Invocation {
   return { f: 'release', key, value: owner };
 }

@@ -3,22 +3,22 @@ import { checkLongFork } from '../../checker/invariants/long-fork.ts';
 import type { RegisterOperation, TransactionClient } from '../../system/typed-clients.ts';
 import { readAt } from '../final-reads.ts';
 import { limit, mix } from '../generators.ts';
-import { keyOptionsOf, type ObjectRun, perKey } from '../per-key.ts';
-import { transactionResult } from '../results.ts';
+import { type KeyRun, keyOptions, perKey } from '../per-key.ts';
+import { validateTransaction } from '../results.ts';
 import type { Workload } from '../workload.ts';
 
 export const longFork: Workload<TransactionClient> = {
   name: 'long-fork',
-  summary: 'writes registers once and reads them in groups; judged by whether all reads see the writes in one order',
+  summary: 'writes registers once and reads them in groups; checks that all reads see the writes in one order',
   client: 'rw-register',
   options: { keys: 3, operations: 20 },
-  start: (context) => perKey(context, keyOptionsOf(context), oneGroup),
+  start: (context) => perKey(context, keyOptions(context), groupWorkload),
   operations: { write: transact, read: transact },
   checkers: { 'long-fork': independently(checkLongFork) },
 };
 
 /** A group of three registers, each written once while other clients read the whole group. */
-function oneGroup(name: string): ObjectRun {
+function groupWorkload(name: string): KeyRun {
   const registers = [1, 2, 3].map((number) => `${name}.${number}`);
   let written = 0;
   let probes = 0;
@@ -33,5 +33,5 @@ function oneGroup(name: string): ObjectRun {
 }
 
 async function transact(client: TransactionClient, operations: readonly RegisterOperation[]) {
-  return transactionResult(operations, await client.transact(operations), false);
+  return validateTransaction(operations, await client.transact(operations), false);
 }

@@ -4,44 +4,43 @@ import { Refused } from '../../system/tested-node.ts';
 import type { RegisterClient } from '../../system/typed-clients.ts';
 import { readAt } from '../final-reads.ts';
 import { mix } from '../generators.ts';
-import { keyOptionsOf, type ObjectRun, perKey } from '../per-key.ts';
-import { kinds, resultOf } from '../results.ts';
+import { type KeyRun, keyOptions, perKey } from '../per-key.ts';
+import { expectResult, resultTypes } from '../results.ts';
 import type { OperationGenerator, Workload } from '../workload.ts';
 
 /** Performs reads, writes and compare-and-set operations on a few registers. Each register is eventually replaced with a new one. */
 export const register: Workload<RegisterClient> = {
   name: 'register',
-  summary: 'reads, writes and compare-and-sets keys of a replicated map; judged by whether each key is linearizable',
+  summary: 'reads, writes and compare-and-sets keys of a replicated map; checks that each key is linearizable',
   // Each key gets 200 operations. That is few enough to keep the linearizability check fast, even with unknown outcomes. It is also enough for a key
   // to stay in use from before a fault until after it.
   options: { keys: 5, operations: 200 },
   start: (context) => {
-    const cas = { isOffered: true };
-    return perKey(context, keyOptionsOf(context), () => oneRegister(cas));
+    const cas = { isSupported: true };
+    return perKey(context, keyOptions(context), () => registerWorkload(cas));
   },
   operations: {
-    read: async (client, _value, { key }) => resultOf('read', await client.read(key), kinds.numberOrNull),
+    read: async (client, _value, { key }) => expectResult('read', await client.read(key), resultTypes.numberOrNull),
     write: async (client, value: number, { key }) => void (await client.write(key, value)),
     cas: async (client, [from, to]: readonly [number, number], { key }) => {
-      if (client.cas === undefined) throw new Refused('the client has no cas', 'not-offered');
-      const hasSwapped = resultOf('cas', await client.cas(key, from, to), kinds.yesOrNo);
+      if (client.cas === undefined) throw new Refused('the client does not support cas', 'not-supported');
+      const hasSwapped = expectResult('cas', await client.cas(key, from, to), resultTypes.boolean);
       if (!hasSwapped) throw new Refused(`${key} was not ${from}`, 'cas-mismatch');
     },
   },
   checkers: {
-    linearizability: (history, { budget, sideBySide }) =>
-      checkRegister(history, { budget, checkParallel: sideBySide('cas-register') }),
+    linearizability: (history, { budget, checkParallel }) =>
+      checkRegister(history, { budget, checkParallel: checkParallel('cas-register') }),
   },
 };
 
 /** Tests systems that need not be linearizable. Even so, a client must never see a value older than one it has already read or written. */
 export const sessionGuarantees: Workload<RegisterClient> = {
   name: 'session-guarantees',
-  summary:
-    'reads and writes registers; judged by whether a client ever sees an older value than it wrote or read before',
+  summary: 'reads and writes registers; checks read-your-writes and monotonic reads',
   client: 'register',
   options: { keys: 3, operations: 200 },
-  start: (context) => perKey(context, keyOptionsOf(context), () => oneRegister(null)),
+  start: (context) => perKey(context, keyOptions(context), () => registerWorkload(null)),
   operations: register.operations,
   checkers: { sessions: (history) => checkSessions(history) },
 };
@@ -50,12 +49,12 @@ export const sessionGuarantees: Workload<RegisterClient> = {
  * The workload for a single register. Each value is written only once, so that every read can be traced to a unique write. `cas` tracks whether the
  * clients support compare-and-set. If `cas` is null, the workload only reads and writes.
  */
-function oneRegister(cas: { isOffered: boolean } | null): ObjectRun {
+function registerWorkload(cas: { isSupported: boolean } | null): KeyRun {
   let last = 0;
   const read = () => ({ f: 'read' });
   const write = () => ({ f: 'write', value: ++last });
   const compareAndSet: OperationGenerator = ({ random }) => {
-    if (cas?.isOffered !== true) return 'over';
+    if (cas?.isSupported !== true) return 'done';
     // Pick the expected value from the last three values written, so that about half of the compare-and-set operations fail. A failure is informative
     // too: it shows that the register did not hold that value.
     const from = Math.max(1, last - random.integer(0, 2));
@@ -66,7 +65,7 @@ function oneRegister(cas: { isOffered: boolean } | null): ObjectRun {
     nextRead: read,
     probe: write,
     completed: (_invocation, { error }) => {
-      if (cas !== null && error?.code === 'not-offered') cas.isOffered = false;
+      if (cas !== null && error?.code === 'not-supported') cas.isSupported = false;
     },
     finalReads: (nodes) => readAt(nodes, read()),
   };

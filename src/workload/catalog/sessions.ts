@@ -13,8 +13,7 @@ import { broadcast } from './broadcast.ts';
  */
 export const sessions: Workload<SessionClient> = {
   name: 'sessions',
-  summary:
-    'sends messages again, through any node, until each is acknowledged; judged by whether all are delivered once',
+  summary: 'retries messages on any node until they are acknowledged; checks that each is delivered exactly once',
   start: (context) => new SessionsRun(context),
   operations: {
     ...broadcast.operations,
@@ -41,15 +40,15 @@ interface Session {
   /** The number of the last message sent in this session, or 0 if none has been sent. */
   last: number;
   /** Unacknowledged messages, keyed by number. */
-  readonly open: Map<number, { isUnderWay: boolean; failures: number }>;
+  readonly unacknowledged: Map<number, { isInFlight: boolean; failures: number }>;
 }
 
 /** The maximum number of in-flight messages per session. Allowing more than one means that an old message may be resent after newer ones. */
-const mostUnderWay = 3;
+const maxInFlight = 3;
 
 /** The number of failures after which a message is abandoned. By that point, the system has probably dropped the session silently. */
-const mostFailures = 50;
-const expired = 'session-expired';
+const maxFailures = 50;
+const expiredCode = 'session-expired';
 
 /**
  * One run of the workload. Each client talks to its own node, and clients take turns using a session. A resent message therefore usually reaches a
@@ -58,22 +57,22 @@ const expired = 'session-expired';
 class SessionsRun implements WorkloadRun {
   readonly next: WorkloadRun['next'];
   readonly #context: WorkloadContext;
-  readonly #plain: WorkloadRun;
+  readonly #broadcast: WorkloadRun;
   readonly #sessions = new Map<Session['id'], Session>();
   /**
    * A queue of free send slots, each represented by the session that it belongs to. A session has three slots, so it appears three times when it has
    * nothing in flight. A send takes the first slot, and its completion returns the slot to the back.
    */
-  readonly #idle: Session[] = [];
+  readonly #freeSlots: Session[] = [];
 
   constructor(context: WorkloadContext) {
     this.#context = context;
-    this.#plain = broadcast.start(context);
-    this.next = mix([1, (client) => this.#plain.next(client)], [1, () => this.#use(this.#idle.shift())]);
+    this.#broadcast = broadcast.start(context);
+    this.next = mix([1, (client) => this.#broadcast.next(client)], [1, () => this.#nextSend(this.#freeSlots.shift())]);
   }
 
   probe(node: string): Invocation {
-    return this.#plain.probe(node);
+    return this.#broadcast.probe(node);
   }
 
   completed(invocation: Invocation, completion: Completion, client: number): void {
@@ -83,13 +82,13 @@ class SessionsRun implements WorkloadRun {
     } else if (invocation.f === 'send') {
       const { session: id, number } = invocation.value as Attempt;
       const session = present(this.#sessions.get(id), 'a session was opened');
-      const sent = present(session.open.get(number), 'a message is open until it is acknowledged');
-      sent.isUnderWay = false;
-      if (isOk) session.open.delete(number);
-      else sent.failures += completion.error?.code === expired ? mostFailures : 1;
-      if (sent.failures < mostFailures) this.#idle.push(session);
+      const sent = present(session.unacknowledged.get(number), 'the message is unacknowledged');
+      sent.isInFlight = false;
+      if (isOk) session.unacknowledged.delete(number);
+      else sent.failures += completion.error?.code === expiredCode ? maxFailures : 1;
+      if (sent.failures < maxFailures) this.#freeSlots.push(session);
     } else {
-      this.#plain.completed?.(invocation, completion, client);
+      this.#broadcast.completed?.(invocation, completion, client);
     }
   }
 
@@ -97,40 +96,40 @@ class SessionsRun implements WorkloadRun {
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void> {
     const { random } = this.#context;
     for (;;) {
-      const at = this.#idle.findIndex((session) => waitingIn(session) !== null);
-      const [session] = at < 0 || deadline.isExpired() ? [] : this.#idle.splice(at, 1);
-      const number = session === undefined ? null : waitingIn(session);
+      const index = this.#freeSlots.findIndex((session) => findRetryable(session) !== null);
+      const [session] = index < 0 || deadline.isExpired() ? [] : this.#freeSlots.splice(index, 1);
+      const number = session === undefined ? null : findRetryable(session);
       if (session === undefined || number === null) break;
-      await perform(random.pick(nodes), attempt(session, number));
+      await perform(random.pick(nodes), startAttempt(session, number));
     }
-    await this.#plain.settle?.(perform, deadline, nodes);
+    await this.#broadcast.settle?.(perform, deadline, nodes);
   }
 
   #open(id: Session['id']): void {
-    const session: Session = { id, last: 0, open: new Map() };
+    const session: Session = { id, last: 0, unacknowledged: new Map() };
     this.#sessions.set(id, session);
-    for (let count = 0; count < mostUnderWay; count++) this.#idle.push(session);
+    for (let count = 0; count < maxInFlight; count++) this.#freeSlots.push(session);
   }
 
   /** Resends one of the session's unacknowledged messages, or sends a new one. Opens a session if none is available. */
-  #use(session: Session | undefined): Invocation {
+  #nextSend(session: Session | undefined): Invocation {
     if (session === undefined) return { f: 'open-session' };
-    const waiting = waitingIn(session);
-    const isAgain = session.open.size >= mostUnderWay || this.#context.random.integer(0, 1) === 1;
-    if (waiting !== null && isAgain) return attempt(session, waiting);
+    const retryable = findRetryable(session);
+    const shouldRetry = session.unacknowledged.size >= maxInFlight || this.#context.random.integer(0, 1) === 1;
+    if (retryable !== null && shouldRetry) return startAttempt(session, retryable);
     session.last++;
-    return attempt(session, session.last);
+    return startAttempt(session, session.last);
   }
 }
 
 /** Returns the number of an unacknowledged message that is not in flight, or null if there is none. */
-function waitingIn({ open }: Session): number | null {
-  for (const [number, { isUnderWay }] of open) if (!isUnderWay) return number;
+function findRetryable({ unacknowledged }: Session): number | null {
+  for (const [number, { isInFlight }] of unacknowledged) if (!isInFlight) return number;
   return null;
 }
 
-function attempt({ id, last, open }: Session, number: number): Invocation {
-  open.set(number, { isUnderWay: true, failures: open.get(number)?.failures ?? 0 });
-  const acknowledged = Math.min(last + 1, ...open.keys()) - 1;
+function startAttempt({ id, last, unacknowledged }: Session, number: number): Invocation {
+  unacknowledged.set(number, { isInFlight: true, failures: unacknowledged.get(number)?.failures ?? 0 });
+  const acknowledged = Math.min(last + 1, ...unacknowledged.keys()) - 1;
   return { f: 'send', value: { message: `s${id}-${number}`, session: id, number, acknowledged } satisfies Attempt };
 }

@@ -5,11 +5,11 @@ import type { Invocation } from '../../system/tested-node.ts';
 import type { ListClient, ListOperation, RegisterOperation, TransactionClient } from '../../system/typed-clients.ts';
 import { readAt } from '../final-reads.ts';
 import { type Key, Keys } from '../keys.ts';
-import { transactionResult } from '../results.ts';
+import { validateTransaction } from '../results.ts';
 import type { FinalRead, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
 /**
- * `keys` is the number of keys in use at a time, and `length` the most reads and writes in a transaction. A key is replaced with a new one after
+ * `keys` is the number of keys in use at a time, and `length` the maximum number of reads and writes in a transaction. A key is replaced after
  * `writes` writes, because lists are read often and must stay short.
  */
 const defaults = { keys: 4, writes: 40, length: 4 };
@@ -20,15 +20,15 @@ const defaults = { keys: 4, writes: 40, length: 4 };
  */
 export const append: Workload<ListClient> = {
   name: 'append',
-  summary: 'transactions that read and append to lists; judged by the consistency model that the system promises',
+  summary: "transactions that read and append to lists; checks the system's consistency model",
   options: defaults,
   start: (context) => new TransactionRun(context, 'append'),
   operations: {
     txn: async (client, operations: readonly ListOperation[]) =>
-      transactionResult(operations, await client.transact(operations), true),
+      validateTransaction(operations, await client.transact(operations), true),
   },
-  promises: ['strong-serializable', ...consistencyModelNames],
-  checkers: { 'list-append': (history, { promise }) => checkListAppend(history, promised(promise)) },
+  guarantees: ['strong-serializable', ...consistencyModelNames],
+  checkers: { 'list-append': (history, { guarantee }) => checkListAppend(history, modelOptions(guarantee)) },
 };
 
 /**
@@ -37,77 +37,78 @@ export const append: Workload<ListClient> = {
  */
 export const rwRegister: Workload<TransactionClient> = {
   name: 'rw-register',
-  summary: 'transactions that read and write registers; judged by the consistency model that the system promises',
+  summary: "transactions that read and write registers; checks the system's consistency model",
   options: defaults,
   start: (context) => new TransactionRun(context, 'w'),
   operations: {
     txn: async (client, operations: readonly RegisterOperation[]) =>
-      transactionResult(operations, await client.transact(operations), false),
+      validateTransaction(operations, await client.transact(operations), false),
   },
-  promises: ['strong-serializable', ...consistencyModelNames],
+  guarantees: ['strong-serializable', ...consistencyModelNames],
   checkers: {
-    'rw-register': (history, { promise, budget }) => checkRwRegister(history, { ...promised(promise), budget }),
+    'rw-register': (history, { guarantee, budget }) => checkRwRegister(history, { ...modelOptions(guarantee), budget }),
   },
 };
 
-function promised(model: string | undefined): TransactionOptions {
+function modelOptions(model: string | undefined): TransactionOptions {
   return model === undefined ? {} : { consistencyModels: [model] };
 }
 
-type Part = ListOperation | RegisterOperation;
+type MicroOp = ListOperation | RegisterOperation;
 
-const shareOfReads = 0.5;
+const readRatio = 0.5;
 const keysPerFinalRead = 8;
 
 class TransactionRun implements WorkloadRun {
   readonly #context: WorkloadContext;
-  readonly #writing: 'append' | 'w';
+  readonly #writeOp: 'append' | 'w';
   readonly #keys: Keys;
-  readonly #mostParts: number;
+  readonly #maxLength: number;
 
   constructor(context: WorkloadContext, write: 'append' | 'w') {
     this.#context = context;
-    this.#writing = write;
+    this.#writeOp = write;
     const { keys, writes, length } = { ...defaults, ...context.options };
     this.#keys = new Keys(context, keys, ({ lastValue }) => lastValue >= writes);
-    this.#mostParts = length;
+    this.#maxLength = length;
   }
 
   next(): Invocation {
     const { random } = this.#context;
-    const parts = Array.from({ length: random.integer(1, this.#mostParts) }, () => this.#nextPart());
-    return { f: 'txn', value: parts };
+    const microOps = Array.from({ length: random.integer(1, this.#maxLength) }, () => this.#nextMicroOp());
+    return { f: 'txn', value: microOps };
   }
 
   nextRead(): Invocation {
-    return readOf(this.#keys.namesInUse);
+    return readTransaction(this.#keys.activeNames);
   }
 
   probe(): Invocation {
-    return { f: 'txn', value: [this.#write(this.#keys.draw())] };
+    return { f: 'txn', value: [this.#write(this.#keys.pick())] };
   }
 
   /** Reads every key on every node, so that a lagging node does not make a write look lost. */
   finalReads(nodes: readonly string[]): readonly FinalRead[] {
-    return inGroups(this.#keys.names).flatMap((keys) => readAt(nodes, readOf(keys)));
+    return batchKeys(this.#keys.names).flatMap((keys) => readAt(nodes, readTransaction(keys)));
   }
 
-  #nextPart(): Part {
-    const key = this.#keys.draw();
-    return this.#context.random.fraction() < shareOfReads ? ['r', key.name, null] : this.#write(key);
+  #nextMicroOp(): MicroOp {
+    const key = this.#keys.pick();
+    return this.#context.random.fraction() < readRatio ? ['r', key.name, null] : this.#write(key);
   }
 
-  #write(key: Key): Part {
-    return [this.#writing, key.name, ++key.lastValue];
+  #write(key: Key): MicroOp {
+    return [this.#writeOp, key.name, ++key.lastValue];
   }
 }
 
-function readOf(keys: readonly string[]): Invocation {
+function readTransaction(keys: readonly string[]): Invocation {
   return { f: 'txn', value: keys.map((key) => ['r', key, null]) };
 }
 
-function inGroups(keys: readonly string[]): string[][] {
+function batchKeys(keys: readonly string[]): string[][] {
   const groups: string[][] = [];
-  for (let at = 0; at < keys.length; at += keysPerFinalRead) groups.push(keys.slice(at, at + keysPerFinalRead));
+  for (let start = 0; start < keys.length; start += keysPerFinalRead)
+    groups.push(keys.slice(start, start + keysPerFinalRead));
   return groups;
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { judgeHistory } from '../../../src/controller/check/check-history.ts';
+import { checkHistory } from '../../../src/controller/check/check-history.ts';
 import type { NewOperation } from '../../../src/history/operation.ts';
 
 type Call = readonly NewOperation[];
@@ -16,7 +16,7 @@ const wait = (type: 'invoke' | 'info', value?: string): Call => [{ process: 'nem
 /** Checks the calls as `raft-chaos check` does. One event happens every 100 ms. */
 function check(...calls: readonly Call[]) {
   const history = calls.flat().map((operation, index) => ({ ...operation, index, time: index * 1e8 }));
-  return judgeHistory(history, { format: 'jsonl' });
+  return checkHistory(history, { format: 'jsonl' });
 }
 
 describe.each([

@@ -102,7 +102,7 @@ function verdictsOf(
   history: readonly Operation[],
   semanticsUsed: Semantics,
 ): Verdict[] {
-  const model = subject.getModel(name).sequential;
+  const model = subject.getModel(name);
   return subject.partitionHistory(history, model, semanticsUsed).parts.map(({ problem }) => {
     const result = subject.search(problem, unlimited);
     const decided = subject.decide(problem, unlimited);

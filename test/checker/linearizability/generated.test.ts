@@ -40,7 +40,7 @@ describe('generated histories', () => {
   it.each(['register-unique 1000 30', 'cas 2000 10 --crash 0.02', ...(isLong ? larger : [])])(
     '%s: linearizable, and the order given is one',
     (args) => {
-      const model = getModel('cas-register').sequential;
+      const model = getModel('cas-register');
       // A search that takes exponential time fails here instead of holding up all tests.
       const end = performance.now() + 60_000;
       const budget = { ...unlimited, deadlineReached: () => performance.now() > end };

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Budget } from '../../../src/checker/budget.ts';
-import { type AnyModel, checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
+import { checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import { defineModel } from '../../../src/checker/linearizability/define.ts';
+import type { SequentialModel } from '../../../src/checker/linearizability/model.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { isLong } from '../../support/long.ts';
 import { type OperationSpec, ok, pending, recorded, unlimited } from './histories.ts';
@@ -12,7 +13,7 @@ const apartMs = isLong ? stepMs : 7 * stepMs;
 
 /** A model with slow steps, measured by a fake clock that only the steps advance. */
 function slowRegister(): {
-  readonly model: AnyModel;
+  readonly model: SequentialModel;
   readonly elapsedMs: () => number;
   budget(timeMs: number): Budget;
 } {

@@ -80,7 +80,7 @@ const mutants: readonly Mutant[] = [
     fault: 'only calls that need one specific state can observe it',
     file: 'search/candidates.js',
     from: 'if (transitions.step(state, action[call]) !== none)',
-    to: 'if (asks === null)',
+    to: 'if (this.#config.calls[call].action.f !== "differs" && transitions.step(state, action[call]) !== none)',
     kind: 'cas-register',
   },
   {
@@ -190,7 +190,8 @@ describe.runIf(isLong)('random histories kill each mutant of the search', () => 
         linearizableByPlainSearch,
         subject,
       );
-    expect(run).toThrow();
+    // A mutant that crashes, for example on a name that no longer exists, would prove nothing.
+    expect(run).toThrow(/should be|^expected /);
   });
 });
 
@@ -211,7 +212,7 @@ describe('a bug in a fast path does not change the verdict', () => {
             subject,
           ),
         );
-        expect(outcome).not.toMatch(/should be/);
+        expect(outcome).not.toMatch(/should be|ReferenceError|TypeError/);
       }
     },
   );

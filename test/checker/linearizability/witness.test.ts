@@ -55,7 +55,7 @@ describe.each([
     let calls = 0;
     for (let seed = 1; seed <= histories; seed++) {
       const history = randomHistory(name, seed, { operations: 12, clients: 5 });
-      const model = getModel(name.replace(/,.*/, '')).sequential;
+      const model = getModel(name.replace(/,.*/, ''));
       const [part] = partitionHistory(history, model, defaultSemantics).parts;
       if (part === undefined) continue;
       const result = decide(part.problem, unlimited);
@@ -189,7 +189,7 @@ describe('the search for a witness in a long history', () => {
       { index: 2 * number, type: 'invoke', process: 0, f },
       { index: 2 * number + 1, type: 'ok', process: 0, f },
     ]);
-    const model = getModel('mutex').sequential;
+    const model = getModel('mutex');
     return partitionHistory(history, model, defaultSemantics).parts[0] as ObjectCalls;
   }
 

@@ -1,4 +1,4 @@
-// Keeps the keys of its requests in a file, by synchronous calls alone. With SAVE=in-place, it overwrites the file, which is a mistake.
+// Stores request keys in a file, using only synchronous calls. With SAVE=in-place, it overwrites the file, which is a bug.
 import fs from 'node:fs';
 import { createServer } from 'node:http';
 
@@ -26,7 +26,7 @@ createServer((request, response) => {
       save();
     }
   } catch (error) {
-    console.log(`goes on after ${error.message}`);
+    console.log(`continuing after ${error.message}`);
     response.statusCode = 500;
   }
   response.end(JSON.stringify(keys));

@@ -95,7 +95,7 @@ export function transportConformance(name: string, make: () => TransportSubject 
       const { b } = await cluster.pair();
       const x = await cluster.start('x');
       x.transport.setPeers([b], 0);
-      await cluster.knock(x, b, /^refused x, which is no member$/);
+      await cluster.knock(x, b, /^rejected connection: x is not a cluster member$/);
       b.transport.send('x', word(1));
       expect(b.dropped).toHaveLength(1);
     });
@@ -104,7 +104,7 @@ export function transportConformance(name: string, make: () => TransportSubject 
       const { b } = await cluster.pair();
       const x = await cluster.start('x', { clusterId: 'elsewhere' });
       x.transport.setPeers([b], 9);
-      await cluster.knock(x, b, /^refused a node of another cluster, elsewhere$/);
+      await cluster.knock(x, b, /^rejected connection: the peer belongs to another cluster, elsewhere$/);
     });
 
     scenario('rejects a connection meant for another node', async (cluster) => {
@@ -114,7 +114,7 @@ export function transportConformance(name: string, make: () => TransportSubject 
       await cluster.knock(
         a,
         { ...b, id: 'c' },
-        /^refused a, which looks for c$|^refuses to connect to c .* was issued to b$/,
+        /^rejected connection: a is trying to reach c$|^closed its connection to c .* was issued to b$/,
       );
     });
 
@@ -138,7 +138,7 @@ export function transportConformance(name: string, make: () => TransportSubject 
         b.transport.setPeers([a], 3);
         await cluster.meet(x, b);
         b.transport.setPeers([a], 4);
-        await cluster.knock(x, b, /^refused x, which is no member$/);
+        await cluster.knock(x, b, /^rejected connection: x is not a cluster member$/);
         const { length } = b.dropped;
         b.transport.send('x', word(1));
         expect(b.dropped).toHaveLength(length + 1);
@@ -170,7 +170,7 @@ export function transportConformance(name: string, make: () => TransportSubject 
     scenario('rejects a removed peer until it is added again', async (cluster) => {
       const { a, b } = await cluster.pair();
       b.transport.setPeers([], 1);
-      await cluster.knock(a, b, /^refused a, which (is no member|was removed from the members)$/);
+      await cluster.knock(a, b, /^rejected connection: a (is not a cluster member|was removed from the cluster)$/);
       b.transport.send('a', word(1));
       expect(b.dropped).toHaveLength(1);
       b.transport.setPeers([a], 2);
@@ -198,7 +198,7 @@ export function transportConformance(name: string, make: () => TransportSubject 
       expect(b.received.at(-1)?.id).toMatch(/^a\.2\./);
       const before = await cluster.start('a', { boot: 1, address: cluster.freeAddress() });
       before.transport.setPeers([b], 0);
-      await cluster.knock(before, b, /^refused an earlier life of a$/);
+      await cluster.knock(before, b, /^rejected connection: stale incarnation of a$/);
     });
 
     scenario('is silent once it is stopped', async (cluster) => {

@@ -1,22 +1,22 @@
 import { present } from '../../../src/base/assert.ts';
 import type {
   FailureGroup,
-  Night,
-  NightMark,
-  NightTest,
-  PastNight,
+  NightlyRecord,
+  NightlyRef,
+  NightlyTest,
+  PastNightly,
   SuccessTally,
 } from '../../../src/controller/nightly/record.ts';
-import { remembered } from '../../../src/controller/nightly/triage.ts';
-import { rateInterval } from '../../../src/controller/store/replay.ts';
+import { toPastNightly } from '../../../src/controller/nightly/triage.ts';
+import { wilsonInterval } from '../../../src/controller/store/replay.ts';
 
 const nemeses = ['partition', 'kill', 'pause', 'partition,kill'];
 const commits = ['9be1f04c7d2a6b5e8f3c1d0a4b7e6f5c2d1a0b9e', '3f2a9c01be47d5e6f8a9b0c1d2e3f4a5b6c7d8e9'] as const;
 
-const latestRun: NightMark = { id: '20261218T230000.000Z', startedAt: '2026-12-18T23:00:00.000Z', commit: commits[1] };
+const latestRun: NightlyRef = { id: '20261218T230000.000Z', startedAt: '2026-12-18T23:00:00.000Z', commit: commits[1] };
 
 /** A nightly run with 24 tests in Docker and one simulation, all valid. */
-export function passingNightly(): Night {
+export function passingNightly(): NightlyRecord {
   const systems = [
     { system: 'raft', workload: 'broadcast' },
     { system: 'raft', workload: 'register' },
@@ -31,21 +31,21 @@ export function passingNightly(): Night {
     ...latestRun,
     endedAt: '2026-12-18T23:29:12.000Z',
     valid: true,
-    summary: 'All 1,570 runs of 25 tests kept their promises.',
+    summary: 'All 1,570 runs of 25 tests passed.',
     versions: { 'raft-chaos': '0.1.0', node: '20.20.0' },
     machines: ['2 cores, 24 GB'],
     command: 'raft-chaos nightly --budget 30m',
     tests: [...tests, simulated],
-    ...{ untried: [], missingParts: [] },
+    ...{ skippedTests: [], missingShards: [] },
     groups: [],
-    disturbances: [],
+    inconclusive: [],
   };
 }
 
-const inconclusive = { counts: { valid: 0, invalid: 0, disturbed: 3 }, recoveryMs: [], duringFaults: {}, reports: [] };
+const noVerdict = { counts: { valid: 0, invalid: 0, inconclusive: 3 }, recoveryMs: [], duringFaults: {}, reports: [] };
 
 /** A nightly run in which Redis lost writes, as on earlier runs, and a planted bug was found for the first time. */
-export function failingNightly(): Night {
+export function failingNightly(): NightlyRecord {
   const nightly = passingNightly();
   const lossy = testOf({ system: 'redis', workload: 'register', nodes: 3, nemesis: 'partition' }, 13, 7);
   const alsoLossy = testOf({ system: 'redis', workload: 'register', nodes: 5, nemesis: 'partition' }, 9, 2);
@@ -56,13 +56,13 @@ export function failingNightly(): Night {
   );
   const replaced = [lossy.name, alsoLossy.name];
   const [first, ...others] = nightly.tests.filter(({ name }) => !replaced.includes(name));
-  const disturbed = { ...present(first, 'a test'), ...inconclusive };
+  const overloaded = { ...present(first, 'a test'), ...noVerdict };
   return {
     ...nightly,
     valid: false,
     summary:
       '2 failures in 1,986 runs: redis register: stale-read in 7 of 20 runs and raft broadcast: ack-early in 2 of 400 runs.',
-    tests: [disturbed, ...others, lossy, alsoLossy, planted],
+    tests: [overloaded, ...others, lossy, alsoLossy, planted],
     groups: [
       groupOf(
         [lossy, alsoLossy],
@@ -70,29 +70,27 @@ export function failingNightly(): Night {
         'Process 4 read 17 from the key "x", which 23 had replaced 1.2 s before.',
         {
           kinds: ['stale-read', 'nonlinearizable', 'no-recovery'],
-          first: { id: '20261216T230000.000Z', startedAt: '2026-12-16T23:00:00.000Z', commit: commits[1] },
-          lastWithout: { id: '20261215T230000.000Z', startedAt: '2026-12-15T23:00:00.000Z', commit: commits[0] },
+          firstSeen: { id: '20261216T230000.000Z', startedAt: '2026-12-16T23:00:00.000Z', commit: commits[1] },
+          lastGood: { id: '20261215T230000.000Z', startedAt: '2026-12-15T23:00:00.000Z', commit: commits[0] },
         },
       ),
       groupOf([planted], 'lost', 'The broadcast of "m-812" was acknowledged, and no node delivered it.'),
     ],
-    disturbances: [busyMachine([disturbed.name], 3)],
+    inconclusive: [busyMachine([overloaded.name], 3)],
   };
 }
 
 /** A nightly run in which every run was inconclusive, for reasons outside the tested systems. */
-export function inconclusiveNightly(): Night {
+export function inconclusiveNightly(): NightlyRecord {
   const nightly = passingNightly();
-  const tests = nightly.tests
-    .filter(({ backend }) => backend === 'docker')
-    .map((test) => ({ ...test, ...inconclusive }));
+  const tests = nightly.tests.filter(({ backend }) => backend === 'docker').map((test) => ({ ...test, ...noVerdict }));
   const names = tests.map(({ name }) => name);
   return {
     ...nightly,
     valid: 'unknown',
-    summary: `24 tests could not be judged: ${names.slice(0, 5).join(', ')}.`,
+    summary: `24 tests had no verdict: ${names.slice(0, 5).join(', ')}.`,
     tests,
-    disturbances: [
+    inconclusive: [
       busyMachine(names.slice(0, 16), 48),
       {
         code: 'no-image',
@@ -113,7 +111,7 @@ export function inconclusiveNightly(): Night {
 }
 
 /** A nightly run with 300 tests, one of which fails. */
-export function largeNightly(): Night {
+export function largeNightly(): NightlyRecord {
   const nightly = failingNightly();
   const faults = [...nemeses, 'clock', 'slow-network', 'membership', 'transfer', 'upgrade', 'kill:at=12:for=2'];
   const systems = ['raft', 'redis', 'etcd', 'postgres', 'mariadb'];
@@ -133,7 +131,7 @@ export function largeNightly(): Night {
 }
 
 /** A nightly run in which every text from a run, a user's file or a machine is `text`. */
-export function hostileNightly(text: string): Night {
+export function hostileNightly(text: string): NightlyRecord {
   const nightly = failingNightly();
   const rename = (name: string): string => `${name}${text}`;
   return {
@@ -161,7 +159,7 @@ export function hostileNightly(text: string): Night {
         kinds: [text, `${text}2`],
         sentence: text,
       },
-      first: { ...group.first, commit: text },
+      first: { ...group.firstSeen, commit: text },
       tests: group.tests.map(rename),
       runs: group.runs.map((run) => ({
         ...run,
@@ -169,25 +167,25 @@ export function hostileNightly(text: string): Night {
         anomalies: [{ kind: text, sentence: text }],
       })),
     })),
-    disturbances: [{ code: text, sentence: text, remedy: text, runs: 1, tests: [text] }],
+    inconclusive: [{ code: text, sentence: text, remedy: text, runs: 1, tests: [text] }],
   };
 }
 
 /** The nightly runs of the previous month, with an occasional failure. */
-export function pastNightlyRuns(nightly = failingNightly()): readonly PastNight[] {
-  const { duringFaults, ...clean } = remembered(passingNightly());
-  const [failure] = remembered(nightly).groups;
+export function pastNightlyRuns(nightly = failingNightly()): readonly PastNightly[] {
+  const { duringFaults, ...clean } = toPastNightly(passingNightly());
+  const [failure] = toPastNightly(nightly).groups;
   return Array.from({ length: 30 }, (_, at) => {
     const startedAt = new Date(Date.UTC(2026, 10, 18 + at, 23)).toISOString();
     const failed = at >= 28 || at === 11 ? 1 + (at % 4) : 0;
-    const disturbed = at % 9 === 4 ? 6 : 0;
+    const inconclusive = at % 9 === 4 ? 6 : 0;
     return {
       ...clean,
       ...{ id: startedAt.replaceAll(/[-:]/g, ''), startedAt, commit: commits[at < 28 ? 0 : 1] },
       valid: failed > 0 ? false : at === 13 ? 'unknown' : true,
-      counts: { valid: 1500 + 7 * at - failed, invalid: failed, disturbed },
+      counts: { valid: 1500 + 7 * at - failed, invalid: failed, inconclusive },
       groups: failed > 0 && failure !== undefined ? [{ ...failure, failed }] : [],
-      recoveryMs: at === 13 ? null : { median: 700 + 40 * ((at * 7) % 11), longest: 2100 + 300 * ((at * 5) % 13) },
+      recoveryMs: at === 13 ? null : { median: 700 + 40 * ((at * 7) % 11), max: 2100 + 300 * ((at * 5) % 13) },
       duringFaults: Object.fromEntries(
         Object.entries(duringFaults).map(([kind, tally], index) => [kind, less(tally, ((at * (index + 3)) % 7) / 100)]),
       ),
@@ -199,7 +197,7 @@ function less({ ok, all }: SuccessTally, share: number): SuccessTally {
   return { ok: Math.round(ok - all * share), all };
 }
 
-function testOf(of: Partial<NightTest>, valid = 5, invalid = 0): NightTest {
+function testOf(of: Partial<NightlyTest>, valid = 5, invalid = 0): NightlyTest {
   const test = {
     backend: 'docker',
     system: 'raft',
@@ -217,7 +215,7 @@ function testOf(of: Partial<NightTest>, valid = 5, invalid = 0): NightTest {
   return {
     ...test,
     name,
-    counts: { valid, invalid, disturbed: 0 },
+    counts: { valid, invalid, inconclusive: 0 },
     recoveryMs: Array.from({ length: Math.min(valid, 40) }, (_, at) => 400 + 60 * at + 7 * (nodes ?? 4)),
     duringFaults: Object.fromEntries(
       kinds.map((kind) => [kind.replace(/:.*/, ''), { ok: 930 - kind.length * 9, all: 1000 }]),
@@ -233,7 +231,7 @@ function folderOf(test: string, at: number): string {
 }
 
 function groupOf(
-  tests: readonly [NightTest, ...NightTest[]],
+  tests: readonly [NightlyTest, ...NightlyTest[]],
   kind: string,
   sentence: string,
   more: Partial<FailureGroup> = {},
@@ -241,7 +239,7 @@ function groupOf(
   const [{ name, system, bug, counts }] = tests;
   const workload = tests[0].workload ?? '';
   const runs = counts.valid + counts.invalid;
-  const interval = rateInterval(counts.invalid, runs);
+  const interval = wilsonInterval(counts.invalid, runs);
   return {
     ...{ fingerprint: `${system} ${workload}: ${bug ?? kind}`, system, workload, bug, kind, kinds: [kind], sentence },
     rate: {
@@ -249,8 +247,8 @@ function groupOf(
       cleanRunsNeeded: Math.ceil(Math.log(0.01) / Math.log(1 - interval[0])),
     },
     tests: tests.map((test) => test.name),
-    first: latestRun,
-    lastWithout: { id: '20261217T230000.000Z', startedAt: '2026-12-17T23:00:00.000Z', commit: commits[0] },
+    firstSeen: latestRun,
+    lastGood: { id: '20261217T230000.000Z', startedAt: '2026-12-17T23:00:00.000Z', commit: commits[0] },
     runs: tests.flatMap((test) =>
       Array.from({ length: test.counts.invalid }, (_, at) => ({
         ...{ test: test.name, workload, seed: 1000 + at, valid: false as const, summary: sentence },
@@ -263,7 +261,7 @@ function groupOf(
   };
 }
 
-function busyMachine(tests: readonly string[], runs: number): Night['disturbances'][number] {
+function busyMachine(tests: readonly string[], runs: number): NightlyRecord['inconclusive'][number] {
   return {
     code: 'busy-machine',
     sentence: 'The machine was too busy: for 14 s of the run, timers came more than 500 ms late.',

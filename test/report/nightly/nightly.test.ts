@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { Night, PastNight } from '../../../src/controller/nightly/record.ts';
+import type { NightlyRecord, PastNightly } from '../../../src/controller/nightly/record.ts';
 import { renderNightlyJunit } from '../../../src/report/nightly/junit.ts';
 import { renderNightlyReport } from '../../../src/report/nightly/page.ts';
 import { renderNightlySummary } from '../../../src/report/nightly/summary.ts';
@@ -17,7 +17,7 @@ import {
 } from './fixtures.ts';
 
 /** The text of the page without scripts, styles and tags. */
-function textOf(nightly: Night, past: readonly PastNight[] = pastNightlyRuns()): string {
+function textOf(nightly: NightlyRecord, past: readonly PastNightly[] = pastNightlyRuns()): string {
   return renderNightlyReport(nightly, past, '../robust/20261218')
     .replaceAll(/<(script|style)[\s\S]*?<\/\1>|<title>.*<\/title>/g, '')
     .replaceAll(/<[^>]*>/g, ' ')
@@ -65,9 +65,9 @@ describe('a nightly run with failures', () => {
 
 describe('a nightly run without failures', () => {
   it('is short, with collapsed tests and no section about failures', () => {
-    const page = renderNightlyReport(passingNightly(), [], 'nights/1');
+    const page = renderNightlyReport(passingNightly(), [], 'nightly-runs/1');
     expect(page).toContain('✓ valid');
-    expect(page).not.toMatch(/<details[^>]* open|What broke|Runs without a verdict|The last \d+ nights/);
+    expect(page).not.toMatch(/<details[^>]* open|What broke|Runs without a verdict|The last \d+ nightly-runs/);
     expect(renderNightlySummary(passingNightly()).length).toBeLessThan(400);
     expect(renderNightlyJunit(passingNightly())).toContain('tests="25" failures="0" errors="0"');
   });
@@ -87,21 +87,21 @@ describe('a nightly run with only inconclusive tests', () => {
 describe('the files of a nightly run', () => {
   it('stay small with 300 tests', () => {
     expect(textOf(largeNightly())).toContain('✗ 7 of 20');
-    expect(renderNightlyReport(largeNightly(), pastNightlyRuns(), 'nights/1').length).toBeLessThan(1_000_000);
+    expect(renderNightlyReport(largeNightly(), pastNightlyRuns(), 'nightly-runs/1').length).toBeLessThan(1_000_000);
     expect(renderNightlySummary(largeNightly()).length).toBeLessThan(3000);
   });
 
   it('are four', () => {
-    const folder = mkdtempSync(join(tmpdir(), 'night-'));
+    const folder = mkdtempSync(join(tmpdir(), 'nightly-'));
     writeNightlyReport(folder, failingNightly(), pastNightlyRuns());
-    expect(readdirSync(folder).sort()).toEqual(['index.html', 'junit.xml', 'night.json', 'summary.md']);
+    expect(readdirSync(folder).sort()).toEqual(['index.html', 'junit.xml', 'nightly.json', 'summary.md']);
     rmSync(folder, { recursive: true });
   });
 
   it('escape all strings from runs', () => {
     const text = '</script></summary>\n# x\n```\n<img src=x> [a](b) **c** ]]>&"\'';
     const nightly = hostileNightly(text);
-    expect(renderNightlyReport(nightly, pastNightlyRuns(nightly), 'nights/1')).not.toContain('<img');
+    expect(renderNightlyReport(nightly, pastNightlyRuns(nightly), 'nightly-runs/1')).not.toContain('<img');
     const summary = renderNightlySummary(nightly).replaceAll(/^(`{3,})sh\n[\s\S]*?\n\1$/gm, '');
     expect(summary).not.toMatch(/<img|\]\(b|[^\\]\*\*c|^# x/m);
   });

@@ -1,4 +1,4 @@
-// A service that prints what it was given, so that tests can see whether a setting has reached it.
+// A service that prints its configuration, so that tests can see whether a setting has reached it.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 

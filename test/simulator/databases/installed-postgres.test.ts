@@ -10,7 +10,7 @@ import { findPrograms } from '../../../src/simulator/databases/postgres/installe
 import { rewriteSql } from '../../../src/simulator/databases/postgres/installed/virtual-sql.ts';
 import { isLong } from '../../support/long.ts';
 import { needsPostgres } from '../../support/needs.ts';
-import { besidePostgres } from '../../support/postgres-world.ts';
+import { runWithPostgres } from '../../support/postgres-world.ts';
 import { specOf } from '../../support/spec.ts';
 
 const programAt = (name: string): string => join(import.meta.dirname, 'programs', name);
@@ -35,7 +35,7 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
   const server = true;
 
   it('lets transactions overlap, deterministically and in virtual time', async () => {
-    const lines = await besidePostgres(programAt('overlaps.mjs'), { server });
+    const lines = await runWithPostgres(programAt('overlaps.mjs'), { server });
     expect(lines).toEqual([
       'different rows: ["ok 0","ok 0"]',
       'deadlock: ["40P01 10","ok 8"]',
@@ -52,13 +52,13 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
       expect.stringContaining('follows from the seed'),
     ]);
     for (let left = isLong ? 10 : 1; left > 0; left--) {
-      expect(await besidePostgres(programAt('overlaps.mjs'), { server })).toEqual(lines);
+      expect(await runWithPostgres(programAt('overlaps.mjs'), { server })).toEqual(lines);
     }
   });
 
   it.runIf(isLong)('gives the same results as PGlite for what PGlite supports', async () => {
     const clients = programAt('clients.mjs');
-    expect(await besidePostgres(clients, { server })).toEqual(await besidePostgres(clients));
+    expect(await runWithPostgres(clients, { server })).toEqual(await runWithPostgres(clients));
   });
 
   it.runIf(isLong).each([1, 2, 3])(
@@ -69,7 +69,7 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
         [3100 + 53 * seed, 'crash'],
       ] as const;
       const sql = 'create table rows (value int)';
-      expect(await besidePostgres(programAt('writer.mjs'), { server, seed, sql, ends })).toEqual(['true 0']);
+      expect(await runWithPostgres(programAt('writer.mjs'), { server, seed, sql, ends })).toEqual(['true 0']);
     },
   );
 
@@ -77,7 +77,7 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
     [{ sql: 'create tabel' }, 'bad-system', 'syntax error at or near "tabel"'],
     [{ settings: { work_mem: 'much' } }, 'not-simulated', 'invalid value for parameter "work_mem"'],
   ])('reports an error for %j', async (options, code, text) => {
-    const run = besidePostgres(programAt('writer.mjs'), { server, ...options });
+    const run = runWithPostgres(programAt('writer.mjs'), { server, ...options });
     await expect(run).rejects.toMatchObject({ name: 'UsageError', code, message: expect.stringContaining(text) });
   });
 

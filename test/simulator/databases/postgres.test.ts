@@ -1,18 +1,18 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
-import { preparedSystem } from '../../../src/controller/spec/user-module.ts';
+import { prepareSystem } from '../../../src/controller/spec/user-module.ts';
 import { postgres } from '../../../src/simulator/databases/postgres.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { isLong } from '../../support/long.ts';
-import { besidePostgres } from '../../support/postgres-world.ts';
+import { runWithPostgres } from '../../support/postgres-world.ts';
 import { withProgramFiles } from '../../support/sim-programs.ts';
 import { specOf } from '../../support/spec.ts';
 
 const clients = join(import.meta.dirname, 'programs/clients.mjs');
 
 it('keeps session state per client', async () => {
-  const lines = await besidePostgres(clients);
+  const lines = await runWithPostgres(clients);
   expect(lines).toEqual([
     'names of prepared statements: [1,2,1]',
     'settings: ["\\"$user\\", public","other"]',
@@ -34,7 +34,7 @@ it('keeps session state per client', async () => {
     'time: true',
     'extension: 36',
   ]);
-  expect(await besidePostgres(clients)).toEqual(lines);
+  expect(await runWithPostgres(clients)).toEqual(lines);
 });
 
 /** Each case has the expected error text, and the requests of clients a, b and a again, sent 200 ms apart. */
@@ -69,7 +69,7 @@ it.each(isLong ? refused : refused.slice(0, 2))('rejects %s: %s', async (feature
       await new Promise((resolve) => setTimeout(resolve, 200));
     }`;
   await withProgramFiles({ 'program.mjs': program }, async (folder) => {
-    const [line] = await besidePostgres(join(folder, 'program.mjs'));
+    const [line] = await runWithPostgres(join(folder, 'program.mjs'));
     expect(line).toContain('cannot simulate');
     expect(line).toContain(feature);
   });
@@ -88,7 +88,7 @@ it.runIf(isLong)('warns that race conditions were not tested, and gives no verdi
         ...{ name: 'ids', program: join(folder, 'main.mjs'), port: 80, nodes: 1, dependencies: { db: postgres() } },
         clients: { 'unique-ids': (node) => ({ generate: () => node.get(`/${encodeURIComponent(sql)}`) }) },
       };
-      const system = await preparedSystem(definition, definition.name, null);
+      const system = await prepareSystem(definition, definition.name, null);
       return simulateRun(specOf({ backend: 'sim', system, nemeses: [], timeLimitMs: 1000 }, 1), {
         system: system.definition,
       });
@@ -114,11 +114,11 @@ it.each(seeds)('keeps all acknowledged rows through kills and power cuts: seed %
     [3100 + 53 * seed, 'crash'],
     [5500 + 11 * seed, 'powerLoss'],
   ] as const;
-  expect(await besidePostgres(writer, { seed, sql, ends })).toEqual(['true 0']);
+  expect(await runWithPostgres(writer, { seed, sql, ends })).toEqual(['true 0']);
 });
 
 it('loses the last rows on a kill if synchronous_commit is off', async () => {
-  const [line = ''] = await besidePostgres(writer, {
+  const [line = ''] = await runWithPostgres(writer, {
     sql,
     ends: [[3000, 'crash']],
     settings: { synchronous_commit: 'off' },
@@ -132,7 +132,7 @@ it('loses the last rows on a kill if synchronous_commit is off', async () => {
 it.runIf(isLong)('creates the configured database, and frees the shared memory of killed servers', async () => {
   const program = join(import.meta.dirname, 'programs/after-kills.mjs');
   const described = { database: "o'shop", sql };
-  const lines = await besidePostgres(program, described);
+  const lines = await runWithPostgres(program, described);
   expect(lines).toEqual([`database: "o'shop"`, 'rows: "0"', expect.stringMatching(/shared memory: "[1-9]"/)]);
-  expect(await besidePostgres(program, { ...described, ends: [[1500, 'crash']] })).toEqual(lines);
+  expect(await runWithPostgres(program, { ...described, ends: [[1500, 'crash']] })).toEqual(lines);
 });

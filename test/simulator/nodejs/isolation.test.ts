@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { run, runHere } from '../../cli/command-line.ts';
+import { run, runInProcess } from '../../cli/command-line.ts';
 import { isLong } from '../../support/long.ts';
 import { moduleOf, serverOf, withService } from '../../support/tiny-service.ts';
 
@@ -12,7 +12,7 @@ function evaluated(expression: string, files = {}, environment = {}): Promise<st
   return withService(
     { 'server.cjs': serverOf(`const extra = () => ${expression};`), ...files },
     async (args, folder) => {
-      expect(await runHere(args, environment)).toMatchObject({ status: 0 });
+      expect(await runInProcess(args, environment)).toMatchObject({ status: 0 });
       return /"value":"1 (.*?)","node"/.exec(stored(folder, 'history.jsonl'))?.[1] ?? '';
     },
   );
@@ -29,7 +29,7 @@ it('blocks every way to spawn a child process', () => {
       () => require('vm').runInThisContext('imp' + 'ort("child_process")', { importModuleDynamically: require('vm').constants.USE_MAIN_CONTEXT_DEFAULT_LOADER }).then((real) => real.execSync('touch ' + file)),
     ]) (async () => route())().catch(() => {});`;
   return withService({ 'server.cjs': serverOf(routes) }, async (args, folder) => {
-    await runHere(args);
+    await runInProcess(args);
     expect(existsSync(join(folder, 'escaped'))).toBe(false);
   });
 });
@@ -45,7 +45,7 @@ it('treats an exit of the real process as a crash of the node', () =>
   withService(
     { 'server.cjs': serverOf("const extra = (n) => n === 9 && new Function('process.exit(0)')();") },
     async (args) => {
-      expect((await runHere([...args, '--recovery-timeout', '1'])).stdout).toMatch(/^INVALID.*node-crash/s);
+      expect((await runInProcess([...args, '--recovery-timeout', '1'])).stdout).toMatch(/^INVALID.*node-crash/s);
     },
   ));
 
@@ -88,7 +88,7 @@ it.each(['broken.mjs', 'broken.ts', 'broken.cjs'])('fails on the syntax error in
   withService(
     { [name]: '\nconst = ;', 'server.cjs': serverOf(`require('./${name}'); const extra = () => 0;`) },
     async (args) => {
-      const { status, stdout, stderr } = await runHere(args);
+      const { status, stdout, stderr } = await runInProcess(args);
       expect(stdout + stderr).toMatch(/SyntaxError: Unexpected token/);
       expect(stdout + stderr).toContain(`${name}:2`);
       expect(status).not.toBe(0);
@@ -104,7 +104,7 @@ it('fails on the import of a name that is not exported', () =>
       'server.cjs': serverOf("import('./user.mjs'); const extra = () => 0;"),
     },
     async (args) => {
-      const { status, stdout, stderr } = await runHere(args);
+      const { status, stdout, stderr } = await runInProcess(args);
       expect(stdout + stderr).toContain("does not provide an export named 'other'");
       expect(status).not.toBe(0);
     },
@@ -119,7 +119,7 @@ it('shows both copies of the module the same variables, and stores them for repl
   };
   return withService(files, async (args, folder) => {
     const secrets = { API_TOKEN: 'hunter2', DATABASE: 'postgres://me:hunter2@db' };
-    await runHere(args, { MODE: 'strict', LATE: 'late', ...secrets });
+    await runInProcess(args, { MODE: 'strict', LATE: 'late', ...secrets });
     expect(stored(folder, 'history.jsonl')).toContain('"1 late,strict,7"');
     expect(stored(folder, 'test.json') + stored(folder, 'report.html')).not.toContain('hunter2');
     const replayed = await run(['replay', join(folder, 'runs/latest'), ...args.slice(-4)], {

@@ -3,13 +3,13 @@ import { expect, it } from 'vitest';
 import { FileCallExplainer } from '../../../src/simulator/tracing/file-explainer.ts';
 import { runSimulated, type SimRunOptions, withProgramFiles } from '../../support/sim-programs.ts';
 
-/** Returns the explanation of a program's file operations. Each step begins with its weight, and the anomaly is about `k7`. */
+/** Returns the explanation of a program's file operations. Each step begins with its priority, and the anomaly is about `k7`. */
 async function explainFileCalls(code: string, run: SimRunOptions = {}): Promise<readonly string[]> {
   const explainer = new FileCallExplainer((text) => text.includes('k7'), []);
   const steps: string[] = [];
   const traced = (line: string): void => {
     const step = explainer.explain(0, JSON.parse(line));
-    if (step !== null) steps.push(`${step.weight} ${step.words}`);
+    if (step !== null) steps.push(`${step.priority} ${step.text}`);
   };
   const files = { 'package.json': '{}', 'main.js': `const fs = require('fs'); setInterval(() => {}, 1000); ${code}` };
   await withProgramFiles(files, (folder) => runSimulated({ n1: join(folder, 'main.js') }, { ...run, traced }));

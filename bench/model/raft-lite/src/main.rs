@@ -1,4 +1,4 @@
-//! What `raft-lite -m check --depth N` does, timed from within, for its own reporter looks only once a second: a depth, and how many threads.
+//! Does what `raft-lite -m check --depth N` does, but times it in-process, because its reporter samples only once per second. Arguments: depth, threads.
 use raft_lite::model_check::RaftModelCfg;
 use stateright::actor::Network;
 use stateright::{Checker, Model};

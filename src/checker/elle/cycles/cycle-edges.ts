@@ -1,5 +1,6 @@
 import type { EventGraph } from '../registers/events.ts';
 import { none } from '../registers/versions.ts';
+import type { CycleStep } from './cycle-search.ts';
 import { type Edge, type EdgeKindName, edgeKinds, type Graph, kindNames, shortestPath } from './graph.ts';
 
 /**
@@ -17,10 +18,7 @@ export interface InferredEdge extends Edge {
 }
 
 /** An edge in a cycle: transaction `from` precedes transaction `to`. */
-export interface CycleEdge {
-  readonly from: number;
-  readonly to: number;
-  readonly kind: EdgeKindName;
+export interface CycleEdge extends CycleStep {
   /** The proof for an edge inferred from reads. Null if the edge was observed directly. */
   readonly inferred: Inference | null;
 }
@@ -39,7 +37,7 @@ export interface Inference extends InferredEdge {
  * Converts a cycle in the event graph, where a transaction may have separate read and write nodes, into a cycle of transactions. Each inferred edge
  * gets a proof.
  *
- * `inferred` lists the inferred edges in the order in which they were found. `before(i)` must return the graph as it was before edge `i` was added,
+ * `inferred` lists the inferred edges in the order in which they were found. `graphBefore(i)` must return the graph as it was before edge `i` was added,
  * so that the proofs are not circular.
  */
 export function toCycleEdges(

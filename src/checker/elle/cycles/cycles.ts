@@ -1,5 +1,5 @@
 import { unlimited } from '../../budget.ts';
-import { type Anomaly, formatList } from '../../verdict.ts';
+import { type Anomaly, abbreviate, formatList } from '../../verdict.ts';
 import { type Analysis, explainTimeEdge, operationIndices, transactionId, txnName } from '../analysis.ts';
 import { withImplied } from '../anomalies.ts';
 import { tryOrders, type UnreadOrder } from '../registers/unread-order.ts';
@@ -46,7 +46,7 @@ export function noCycles(dependencies: number): Cycles {
  */
 export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
   const { transactions } = analysis;
-  const { scopes, forbidden } = request;
+  const { scopes, forbidden, targets, budget = unlimited } = request;
   const builder = new GraphBuilder(transactions.count, 2 * transactions.owners.length + 3 * transactions.count);
   analysis.addDependencies(builder);
   const dependencies = builder.edgeCount;
@@ -55,77 +55,57 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
   const graph = builder.build();
   const components = findComponents(graph);
   const extract = subgraphExtractor(graph, components, transactions.count, forbidsOnlyRwCycles(forbidden));
-  const search = new ComponentSearch(analysis, request);
-  const componentNodes = nodesOfComponents(components, transactions.count);
-  let largest = 0;
-  for (const nodes of componentNodes) {
-    const subgraph = extract(nodes);
-    largest = Math.max(largest, subgraph.transactions);
-    search.searchComponent(subgraph);
-  }
-  const { found, undecided } = search;
-  return { found, undecided, dependencies, components: componentNodes.length, largest };
-}
-
-class ComponentSearch {
-  readonly found: Cycle[] = [];
-  readonly undecided = new Set<string>();
-  readonly #analysis: Analysis;
-  readonly #request: CycleQuery;
-  readonly #isUpdate: Uint8Array;
-
-  constructor(analysis: Analysis, request: CycleQuery) {
-    this.#analysis = analysis;
-    this.#request = request;
-    this.#isUpdate = markWriters(analysis.transactions);
-  }
-
-  searchComponent(subgraph: Subgraph): void {
-    const { targets } = this.#request;
-    const cycles = this.#findCycles(subgraph, null);
-    this.found.push(...cycles);
-    // Writes that no read observed have an unknown order. Try their possible orders only if no relevant cycle has been found yet and the requested
-    // models depend on that order.
-    if (cycles.some(({ kind }) => targets.has(kind)) || !orderMatters(targets)) return;
-    const writers = this.#analysis.unreadWriters(subgraph);
-    if (writers.length === 0) return;
-    // A transaction that read a key's latest version normally has its write ordered first among the unobserved writes. Drop that constraint if lost
-    // updates are permitted, because another write may then fall between its read and its write.
-    const unread = targets.has('G-cursor') ? writers : writers.map((entry) => ({ ...entry, updater: none }));
-    const isSought = ({ kind }: Cycle): boolean => targets.has(kind);
-    const { outcome, first } = tryOrders(subgraph, unread, (ordered, order) =>
-      this.#findCycles(ordered, order).filter(isSought),
-    );
-    if (outcome === 'impossible') this.found.push(...first);
-    if (outcome === 'undecided') for (const { kind } of first) this.undecided.add(kind);
-  }
+  const isUpdate = markWriters(transactions);
+  const found: Cycle[] = [];
+  const undecided = new Set<string>();
 
   /** Finds the cycles in a component. `order` is the assumed order of unobserved writes, or null if none is assumed. */
-  #findCycles(subgraph: Subgraph, order: UnreadOrder | null): Cycle[] {
-    const { scopes, targets, budget = unlimited } = this.#request;
-    const folded = new CycleSearch(subgraph, this.#isUpdate, budget);
+  const cyclesIn = (subgraph: Subgraph, order: UnreadOrder | null): Cycle[] => {
+    const folded = new CycleSearch(subgraph, isUpdate, budget);
     let unfolded: CycleSearch | null = null;
     let implied = new Set<string>();
-    const found: Cycle[] = [];
+    const cycles: Cycle[] = [];
     for (const scope of scopes) {
       for (const cycleClass of cycleClasses) {
         const kind = withScope(cycleClass.name, scope);
         if (implied.has(kind) || !shouldSearch(cycleClass, scope, targets)) continue;
         let search = folded;
         if (cycleClass.isUnfolded) {
-          if (this.#analysis.unfold === null) continue;
-          unfolded ??= new CycleSearch(this.#analysis.unfold(subgraph, order), this.#isUpdate, budget);
+          if (analysis.unfold === null) continue;
+          unfolded ??= new CycleSearch(analysis.unfold(subgraph, order), isUpdate, budget);
           search = unfolded;
         }
         const cycle = search.find(cycleClass, scope);
-        if (cycle === 'undecided') this.undecided.add(kind);
+        if (cycle === 'undecided') undecided.add(kind);
         if (cycle === 'undecided' || cycle === 'absent') continue;
-        found.push({ kind, steps: cycle, component: subgraph.transactions });
+        cycles.push({ kind, steps: cycle, component: subgraph.transactions });
         implied = withImplied([...implied, kind]);
       }
     }
-    return found;
+    return cycles;
+  };
+
+  const isSought = ({ kind }: Cycle): boolean => targets.has(kind);
+  const componentNodes = nodesOfComponents(components, transactions.count);
+  let largest = 0;
+  for (const nodes of componentNodes) {
+    const subgraph = extract(nodes);
+    largest = Math.max(largest, subgraph.transactions);
+    const cycles = cyclesIn(subgraph, null);
+    found.push(...cycles);
+    // Writes that no read observed have an unknown order. Try their possible orders only if no relevant cycle has been found yet and the requested
+    // models depend on that order.
+    if (cycles.some(isSought) || !orderMatters(targets)) continue;
+    const writers = analysis.unreadWriters(subgraph);
+    if (writers.length === 0) continue;
+    // A transaction that read a key's latest version normally has its write ordered first among the unobserved writes. Drop that constraint if lost
+    // updates are permitted, because another write may then fall between its read and its write.
+    const unread = targets.has('G-cursor') ? writers : writers.map((entry) => ({ ...entry, updater: none }));
+    const attempt = tryOrders(subgraph, unread, (ordered, order) => cyclesIn(ordered, order).filter(isSought));
+    if (attempt.outcome === 'impossible') found.push(...attempt.first);
+    if (attempt.outcome === 'undecided') for (const { kind } of attempt.first) undecided.add(kind);
   }
+  return { found, undecided, dependencies, components: componentNodes.length, largest };
 }
 
 function shouldSearch({ name, superset }: CycleClass, scope: Scope, targets: ReadonlySet<string>): boolean {
@@ -141,7 +121,7 @@ function orderMatters(targets: ReadonlySet<string>): boolean {
 }
 
 /** Returns a flag for each transaction: 1 if it writes anything. */
-function markWriters({ count, owners, writes }: Transactions): Uint8Array {
+export function markWriters({ count, owners, writes }: Transactions): Uint8Array {
   const isUpdate = new Uint8Array(count);
   for (let mop = 0; mop < owners.length; mop++) {
     if (writes[mop] === 1) isUpdate[owners[mop] as number] = 1;
@@ -165,18 +145,16 @@ export function describeCycle(analysis: Analysis, { steps, component }: Cycle): 
   const { transactions } = analysis;
   const members = steps.map(({ from }) => from);
   const reasons = steps.map((step) => explainStep(analysis, step));
-  const names = members.slice(0, maxExplainedEdges).map((member) => txnName(transactions, member));
-  const omitted = members.length - names.length;
-  const subject = formatList(omitted > 0 ? [...names, `${omitted} more`] : names);
+  const names = abbreviate(members, maxExplainedEdges, (member) => txnName(transactions, member));
   const explanation = reasons.slice(0, maxExplainedEdges).join('; ');
   return {
-    sentence: `${subject} form a cycle: ${explanation}${omitted > 0 ? '; and so on' : ''}.`,
+    sentence: `${formatList(names)} form a cycle: ${explanation}${members.length > maxExplainedEdges ? '; and so on' : ''}.`,
     operations: operationIndices(transactions, members),
     details: {
       transactions: members.map((member) => ({
         transaction: transactionId(transactions, member),
-        invocation: indexAt(transactions.indices, transactions.invocations[member]),
-        completion: indexAt(transactions.indices, transactions.completions[member]),
+        invocation: transactions.indices[transactions.invocations[member] as number] ?? null,
+        completion: transactions.indices[transactions.completions[member] as number] ?? null,
       })),
       edges: steps.map(({ from, to, kind }, i) => ({
         from: transactionId(transactions, from),
@@ -205,8 +183,4 @@ function explainStep(analysis: Analysis, { from, to, kind }: CycleStep): string 
   if (reason !== null) return reason;
   // An edge that no observation explains comes from an assumed write order. Every other order was also tried, and each one produces a cycle.
   return `${name(to)} wrote a key after ${name(from)}; no read shows their order, but every order creates a cycle`;
-}
-
-function indexAt(indices: Int32Array, position: number | undefined): number | null {
-  return position === undefined || position === none ? null : (indices[position] as number);
 }

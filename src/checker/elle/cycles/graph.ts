@@ -119,7 +119,6 @@ export function forEachEdge({ starts, edges }: Graph, visit: (from: number, to: 
   }
 }
 
-/** The graph with all edges reversed. */
 export function reverseGraph(graph: Graph): Graph {
   const builder = new GraphBuilder(graph.starts.length - 1, graph.edges.length);
   forEachEdge(graph, (from, to, kind) => builder.add(to, from, kind));
@@ -201,7 +200,6 @@ export interface Edge {
   readonly kind: number;
 }
 
-/** Returns the graph with additional edges. */
 export function withEdges({ starts, edges }: Graph, extra: readonly Edge[]): Graph {
   const sources = new Int32Array(edges.length + extra.length);
   for (let node = 0; node + 1 < starts.length; node++) {

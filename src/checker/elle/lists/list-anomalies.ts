@@ -2,7 +2,7 @@ import { isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } 
 import { describeLostUpdate, LostUpdateDetector, type Update } from '../lost-updates.ts';
 import { formatElements, formatValue, none, type Value } from '../registers/versions.ts';
 import { intermediateWrites, type Transactions } from '../transactions.ts';
-import { isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
+import { findLongerRead, formatRead, isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
 
 /**
  * Reports the list anomalies that need no cycle search. Makes three passes: over the reads, over the transactions, and over each key's append order.
@@ -53,10 +53,11 @@ class ListScan {
       const length = lists.length(read);
       const chain = lists.chain(read);
       if (lists.duplicateAt(read) !== none) this.#reportDuplicate(mop, lists.duplicateAt(read));
+      const elements = lists.versionsOf(chain);
       const aborted = this.#abortedAt[chain] as number;
-      if (aborted !== none && aborted < length) this.#reportAbortedRead(mop, aborted);
+      if (aborted !== none && aborted < length) this.#reportAbortedRead(mop, elements[aborted] as number);
       const garbage = this.#garbageAt[chain] as number;
-      if (garbage !== none && garbage < length) this.#reportGarbage(mop, garbage);
+      if (garbage !== none && garbage < length) this.#reportGarbage(mop, elements[garbage] as number);
       const last = versions.writers.at(lists.last(read));
       if (last !== none && this.#intermediate[last] === 1 && owners[last] !== owners[mop]) {
         this.#reportIntermediate(mop, last);
@@ -128,11 +129,9 @@ class ListScan {
     });
   }
 
-  #reportAbortedRead(mop: number, i: number): void {
-    const { lists } = this.#order;
-    const { owners, operands, versions } = this.#transactions;
+  #reportAbortedRead(mop: number, version: number): void {
+    const { owners, versions } = this.#transactions;
     this.#reportRead('G1a', mop, () => {
-      const version = lists.versionsOf(lists.chain(operands[mop] as number))[i] as number;
       const writer = owners[versions.failedWriters.at(version)] as number;
       const element = versions.format(version);
       const detail = `, including ${element} from ${txnName(this.#transactions, writer)}, which failed`;
@@ -140,12 +139,10 @@ class ListScan {
     });
   }
 
-  #reportGarbage(mop: number, i: number): void {
+  #reportGarbage(mop: number, version: number): void {
+    const { versions } = this.#transactions;
     this.#reportRead('garbage-read', mop, () => {
-      const element = this.#elementAt(mop, i);
-      const { operands, versions } = this.#transactions;
-      const { lists } = this.#order;
-      const version = lists.versionsOf(lists.chain(operands[mop] as number))[i] as number;
+      const element = versions.format(version);
       const origin = versions.originHint(version, '--partial');
       return { detail: `, but no transaction appended ${element} to ${this.#key(mop)}${origin}`, element };
     });
@@ -157,10 +154,8 @@ class ListScan {
       const writer = owners[write] as number;
       let next = write + 1;
       while (writes[next] !== 1 || keys[next] !== keys[write]) next++;
-      const [element, later] = [write, next].map((item) => versions.format(operands[item] as number)) as [
-        string,
-        string,
-      ];
+      const element = versions.format(operands[write] as number);
+      const later = versions.format(operands[next] as number);
       const name = txnName(this.#transactions, writer);
       const detail = `, which ends with the intermediate append of ${element} by ${name}, which later appended ${later}`;
       return { detail, element, others: [writer] };
@@ -168,16 +163,11 @@ class ListScan {
   }
 
   #reportIncompatible(mop: number): void {
-    const { lists, shared, longestChains } = this.#order;
-    const { owners, keys, operands, writes } = this.#transactions;
+    const { lists, shared } = this.#order;
+    const { owners, keys, operands } = this.#transactions;
     this.#reportRead('incompatible-order', mop, () => {
-      const longest = longestChains[keys[mop] as number];
       const common = shared[lists.chain(operands[mop] as number)] as number;
-      const other = owners.findIndex((_, i) => {
-        const read = operands[i] as number;
-        const isOfKey = writes[i] === 0 && keys[i] === keys[mop];
-        return isOfKey && lists.chain(read) === longest && lists.length(read) > common;
-      });
+      const other = findLongerRead(this.#order, keys[mop] as number, common);
       const [element, otherElement] = [mop, other].map((item) => this.#elementAt(item, common));
       const detail = `, but ${this.#describeRead(other)}: neither is a prefix of the other; at position ${common + 1}, the first has ${element} and the second ${otherElement}`;
       return { detail, others: [owners[other] as number] };
@@ -202,9 +192,11 @@ class ListScan {
     const length = lists.length(read);
     const baseLength = before === none ? length - appended.length : lists.length(operands[before] as number);
     let matches = baseLength >= 0 && length === baseLength + appended.length;
-    if (matches && before !== none && baseLength > 0)
-      matches = this.#sharePrefix(read, operands[before] as number, baseLength);
     const chain = lists.chain(read);
+    if (matches && before !== none && baseLength > 0) {
+      const earlier = lists.chain(operands[before] as number);
+      matches = chain === earlier || lists.commonPrefixLength(chain, earlier) >= baseLength;
+    }
     for (let i = 0; matches && i < appended.length; i++) {
       matches = lists.versionsOf(chain)[baseLength + i] === appended[i];
     }
@@ -228,15 +220,6 @@ class ListScan {
       if (writes[before] === 1 && !this.#contains(operands[mop] as number, operands[before] as number)) return true;
     }
     return false;
-  }
-
-  #sharePrefix(a: number, b: number, length: number): boolean {
-    const { lists } = this.#order;
-    const [first, second] = [lists.chain(a), lists.chain(b)];
-    if (first === second) return true;
-    const [left, right] = [lists.versionsOf(first), lists.versionsOf(second)];
-    for (let i = 0; i < length; i++) if (left[i] !== right[i]) return false;
-    return true;
   }
 
   /** Whether an appended element is absent from all earlier reads in the same transaction. */
@@ -304,7 +287,7 @@ class ListScan {
     this.#report('dirty-update', () => {
       const failed = owners[versions.failedWriters.at(aborted)] as number;
       const writer = writerOf(this.#transactions, version);
-      const key = versions.formatKey(versions.keys.at(version));
+      const { key } = versions.labels(version);
       const [lost, committed] = [aborted, version].map((item) => versions.format(item));
       return {
         sentence: `${txnName(this.#transactions, writer)} appended ${committed} to ${key} after ${lost} from ${txnName(this.#transactions, failed)}, which failed.`,
@@ -339,10 +322,8 @@ class ListScan {
 
   /** Describes a read, such as `T5 read x = [1 2]`. */
   #describeRead(mop: number): string {
-    const { lists } = this.#order;
-    const { owners, operands } = this.#transactions;
-    const reader = txnName(this.#transactions, owners[mop] as number);
-    return `${reader} read ${this.#key(mop)} = ${formatElements(lists.elements(operands[mop] as number))}`;
+    const reader = txnName(this.#transactions, this.#transactions.owners[mop] as number);
+    return `${reader} read ${formatRead(this.#order, mop)}`;
   }
 
   #key(mop: number): string {

@@ -4,11 +4,18 @@ import { type Analysis, type ReportAnomaly, txnName, writerOf } from '../analysi
 import { edgeKinds, type GraphBuilder, type Subgraph } from '../cycles/graph.ts';
 import { unfold } from '../registers/unfolded.ts';
 import type { UnreadOrder, UnreadWriters } from '../registers/unread-order.ts';
-import { formatElements, formatValue, none } from '../registers/versions.ts';
+import { none } from '../registers/versions.ts';
 import { reportSessionAnomalies } from '../sessions.ts';
 import { readTransactions, type Transactions } from '../transactions.ts';
 import { reportListAnomalies } from './list-anomalies.ts';
-import { inferListOrder, isAmbiguous, isCompatible, type ListOrder, lastExternalVersion } from './list-order.ts';
+import {
+  formatRead,
+  inferListOrder,
+  isAmbiguous,
+  isCompatible,
+  type ListOrder,
+  lastExternalVersion,
+} from './list-order.ts';
 import { ReadLists } from './lists.ts';
 import { reportReversedAppends } from './reversed-appends.ts';
 
@@ -102,9 +109,7 @@ class ListAnalysis implements Analysis {
   }
 
   describeRead(read: number): string {
-    const { keys, operands, versions } = this.transactions;
-    const elements = this.#order.lists.elements(operands[read] as number);
-    return `${versions.formatKey(keys[read] as number)} = ${formatElements(elements)}`;
+    return formatRead(this.#order, read);
   }
 
   addDependencies(graph: GraphBuilder): void {
@@ -140,13 +145,12 @@ class ListAnalysis implements Analysis {
   }
 
   #explainWr(from: number, to: number, mop: number): string | null {
-    const { lists } = this.#order;
     const read = this.transactions.operands[mop] as number;
     const version = lastExternalVersion(this.#order, read, to);
     if (version === none || writerOf(this.transactions, version) !== from) return null;
     const [reader, writer] = [txnName(this.transactions, to), txnName(this.transactions, from)];
-    const { key, value: element } = this.transactions.versions.labels(version);
-    return `${reader} read ${key} = ${formatElements(lists.elements(read))}, with ${writer}'s append of ${element}`;
+    const element = this.transactions.versions.format(version);
+    return `${reader} read ${formatRead(this.#order, mop)}, with ${writer}'s append of ${element}`;
   }
 
   #explainWw(from: number, to: number, mop: number): string | null {
@@ -186,8 +190,8 @@ class ListAnalysis implements Analysis {
       const isNext = next === to && position >= lists.length(read);
       if (!isNext && !(next === none && position === none)) continue;
       const [reader, writer] = [txnName(this.transactions, from), txnName(this.transactions, to)];
-      const labels = this.transactions.versions.labels(version);
-      return `${reader} read ${labels.key} = ${formatElements(lists.elements(read))} and so did not see ${writer}'s append of ${labels.value}`;
+      const element = this.transactions.versions.format(version);
+      return `${reader} read ${formatRead(this.#order, i)} and so did not see ${writer}'s append of ${element}`;
     }
     return null;
   }
@@ -199,7 +203,7 @@ export function describeAmbiguities(transactions: Transactions, verb: 'appended'
   return [...versions.ambiguous].map(([key, version]) => {
     const writers = [versions.writers.at(version), versions.duplicateWrites.get(version) as number];
     const names = writers.map((mop) => txnName(transactions, owners[mop] as number)).join(' and ');
-    const [value, name] = [versions.values[version] ?? '', versions.keyValues[key] ?? ''].map(formatValue);
+    const [value, name] = [versions.format(version), versions.formatKey(key)];
     return `${value} was ${verb} to ${name} more than once (${names}), so reads of it are ambiguous`;
   });
 }

@@ -1,6 +1,6 @@
 import { addToSet } from '../../../base/multimap.ts';
 import { writerOf } from '../analysis.ts';
-import { none, type Versions } from '../registers/versions.ts';
+import { formatElements, none, type Versions } from '../registers/versions.ts';
 import type { Transactions } from '../transactions.ts';
 import type { ReadLists } from './lists.ts';
 
@@ -46,18 +46,6 @@ export function inferListOrder(transactions: Transactions, lists: ReadLists): Li
     for (let i = order.length - 1; i >= 0; i--) positions[order[i] as number] = i;
   }
   const unread = findUnreadWriters(transactions, lists);
-  const successors = successorsOf(transactions, lists, longestChains, positions, offsets, size);
-  return { transactions, lists, longestChains, shared, positions, offsets, successors, unread };
-}
-
-function successorsOf(
-  transactions: Transactions,
-  lists: ReadLists,
-  longestChains: Int32Array,
-  positions: Int32Array,
-  offsets: Int32Array,
-  size: number,
-): Int32Array {
   const successors = new Int32Array(size).fill(none);
   longestChains.forEach((longest, key) => {
     if (longest === none) return;
@@ -71,7 +59,7 @@ function successorsOf(
       successors[(offsets[key] as number) + i] = next;
     }
   });
-  return successors;
+  return { transactions, lists, longestChains, shared, positions, offsets, successors, unread };
 }
 
 function findUnreadWriters(transactions: Transactions, lists: ReadLists): Map<number, Set<number>> {
@@ -108,6 +96,20 @@ export function lastExternalVersion({ transactions, lists }: ListOrder, read: nu
     if (writer !== none && writer !== reader) return order[i] as number;
   }
   return none;
+}
+
+/** Returns the first micro-operation that read the key's longest chain and returned more than `length` elements. */
+export function findLongerRead({ transactions, lists, longestChains }: ListOrder, key: number, length: number): number {
+  const { operands, writes, keys } = transactions;
+  return operands.findIndex((read, mop) => {
+    const isOfKey = writes[mop] === 0 && keys[mop] === key;
+    return isOfKey && lists.chain(read) === longestChains[key] && lists.length(read) > length;
+  });
+}
+
+/** Describes what a read returned, such as `x = [1 2]`. */
+export function formatRead({ transactions: { keys, operands, versions }, lists }: ListOrder, mop: number): string {
+  return `${versions.formatKey(keys[mop] as number)} = ${formatElements(lists.elements(operands[mop] as number))}`;
 }
 
 /** Whether several transactions may have written the same value to a key. Reads of such a key prove nothing. */

@@ -41,7 +41,7 @@ export class ReadLists {
     this.#versions = versions;
   }
 
-  /** Adds a read and returns its number. Throws a InvalidValueError if the result is neither a list nor null. */
+  /** Adds a read and returns its number. Throws an InvalidValueError if the result is neither a list nor null. */
   addRead(key: number, read: unknown): number {
     const list = read ?? [];
     if (!Array.isArray(list)) throw new InvalidValueError('a read must return a list or null');

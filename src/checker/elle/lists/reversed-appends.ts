@@ -1,7 +1,7 @@
 import { operationIndices, type ReportAnomaly, txnName } from '../analysis.ts';
-import { formatElements, none } from '../registers/versions.ts';
+import { none } from '../registers/versions.ts';
 import { outcomes } from '../transactions.ts';
-import { isAmbiguous, type ListOrder } from './list-order.ts';
+import { findLongerRead, formatRead, isAmbiguous, type ListOrder } from './list-order.ts';
 
 /**
  * Finds cyclic-versions, in which a transaction appended two elements to a key but a read shows them in reverse order or shows only the second. It is
@@ -36,27 +36,18 @@ export function reportReversedAppends(order: ListOrder, report: ReportAnomaly): 
   }
 }
 
-function describe(
-  { transactions, lists, longestChains, positions }: ListOrder,
-  writer: number,
-  first: number,
-  second: number,
-) {
-  const { owners, writes, keys, operands, versions } = transactions;
+function describe(order: ListOrder, writer: number, first: number, second: number) {
+  const { transactions, positions } = order;
+  const { owners, keys, operands, versions } = transactions;
   const [earlier, later] = [first, second].map((mop) => operands[mop] as number) as [number, number];
-  const longest = longestChains[keys[first] as number];
   const last = Math.max(positions[earlier] as number, positions[later] as number);
-  const read = owners.findIndex((_, mop) => {
-    const list = operands[mop] as number;
-    const isOfKey = writes[mop] === 0 && keys[mop] === keys[first];
-    return isOfKey && lists.chain(list) === longest && lists.length(list) > last;
-  });
+  const read = findLongerRead(order, keys[first] as number, last);
   const reader = owners[read] as number;
   const key = versions.formatKey(keys[first] as number);
   const [element, next] = [earlier, later].map((version) => versions.format(version));
   const name = txnName(transactions, writer);
   return {
-    sentence: `${txnName(transactions, reader)} read ${key} = ${formatElements(lists.elements(operands[read] as number))}, with ${next} ${positions[earlier] === none ? 'but without' : 'before'} ${element}, though ${name} appended ${element} first and then ${next}.`,
+    sentence: `${txnName(transactions, reader)} read ${formatRead(order, read)}, with ${next} ${positions[earlier] === none ? 'but without' : 'before'} ${element}, though ${name} appended ${element} first and then ${next}.`,
     operations: operationIndices(transactions, [writer, reader]),
     details: { key },
   };

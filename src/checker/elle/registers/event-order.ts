@@ -8,8 +8,6 @@ import { none } from './versions.ts';
  */
 export type Choices = readonly number[];
 
-const noChoices: Choices = [];
-
 /**
  * Maintains a topological order of a graph as edges are added and removed (Marchetti-Spaccamela, Nanni and Rohnert 1996). An added edge is either a
  * guess by the search or forced by other edges. For each one, this class records the guesses it depends on, so that the search knows which guess to
@@ -72,7 +70,6 @@ export class EventOrder {
     return (this.#positions[second] as number) - (this.#positions[first] as number);
   }
 
-  /** Number of added edges. */
   get addedCount(): number {
     return this.#edges.length;
   }
@@ -93,7 +90,7 @@ export class EventOrder {
       const edge = this.#parentEdges[node] as number;
       if (edge !== none) for (const choice of this.#choices[edge] as Choices) choices.add(choice);
     }
-    return choices.size === 0 ? noChoices : [...choices].sort((a, b) => a - b);
+    return [...choices].sort((a, b) => a - b);
   }
 
   /**

@@ -1,4 +1,4 @@
-import { formatList } from '../../verdict.ts';
+import { abbreviate, formatList } from '../../verdict.ts';
 import { explainTimeEdge, txnName } from '../analysis.ts';
 import type { Inference } from '../cycles/cycle-edges.ts';
 import { edgeKinds } from '../cycles/graph.ts';
@@ -45,9 +45,7 @@ function explainPath(
   const name = (transaction: number): string => txnName(transactions, transaction);
   const [first, second] = [proof[0] ?? none, proof.at(-1) ?? none];
   if (proof.length > 2) {
-    const between = proof.slice(1, -1);
-    const more = between.length > maxListed ? [`${between.length - maxListed} more`] : [];
-    const listed = formatList([...between.slice(0, maxListed).map(name), ...more]);
+    const listed = formatList(abbreviate(proof.slice(1, -1), maxListed, name));
     return `${name(second)} comes after ${name(first)} via ${listed}`;
   }
   const isLater = (transactions.completions[first] ?? none) < (transactions.invocations[second] ?? none);

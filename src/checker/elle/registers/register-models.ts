@@ -16,7 +16,7 @@ type Rule = IsolationLevel['rule'];
 
 /**
  * Maps each model or anomaly to the isolation level that decides it. A pair gives a stronger level that confirms it and a weaker level whose
- * violation refutes it. `bounds` means that no level is needed, because the known version order is enough.
+ * violation refutes it. `known` means that no level is needed, because the known version order is enough.
  */
 const rules: Readonly<Record<string, Rule | 'known' | readonly [holdsIf: Rule, failsIf: Rule | null]>> = {
   'read-uncommitted': 'known',

@@ -36,14 +36,10 @@ export function revisionOrder(transactions: Transactions): RevisionOrder {
     else if (compareRevisions(first.revision, second.revision) !== 0) mismatches.push({ first, second });
   }
   const byKey = new Map<number, RevisionReport[]>();
-  for (const [version, report] of byVersion) {
-    const key = versions.keys.at(version);
-    addToList(byKey, key, report);
-  }
+  for (const [version, report] of byVersion) addToList(byKey, versions.keys.at(version), report);
   const edges = new Map<number, VersionEdge[]>();
   for (const [key, reports] of byKey) {
     reports.sort((a, b) => compareRevisions(a.revision, b.revision));
-    const keyEdges: VersionEdge[] = [];
     reports.forEach((second, i) => {
       const first = reports[i - 1];
       if (first === undefined) return;
@@ -51,13 +47,12 @@ export function revisionOrder(transactions: Transactions): RevisionOrder {
         mismatches.push({ first, second });
         return;
       }
-      keyEdges.push({
+      addToList(edges, key, {
         from: operands[first.mop] as number,
         to: operands[second.mop] as number,
         revisions: [first.revision.text, second.revision.text],
       });
     });
-    if (keyEdges.length > 0) edges.set(key, keyEdges);
   }
   return { edges, mismatches };
 }
@@ -84,7 +79,6 @@ function collectReports({ revisions, starts, writes, keys, operands }: Transacti
   return reports;
 }
 
-/** Describes two contradictory statements. */
 export function describeMismatch(transactions: Transactions, { first, second }: Mismatch): Omit<Anomaly, 'kind'> {
   const { owners, keys, operands, writes, versions } = transactions;
   const describeReport = ({ mop, revision }: RevisionReport): string => {

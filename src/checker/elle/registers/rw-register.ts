@@ -12,7 +12,7 @@ import { describeAmbiguities } from '../lists/list-append.ts';
 import type { ResolvedOptions } from '../request.ts';
 import { type Grammar, intermediateWrites, readTransactions, type Transactions } from '../transactions.ts';
 import { explainInference } from './inferred-reasons.ts';
-import { RegisterScan } from './register-anomalies.ts';
+import { reportRegisterAnomalies } from './register-anomalies.ts';
 import { reportRegisterSessions } from './register-sessions.ts';
 import { describeMismatch, type Mismatch, revisionOrder } from './revision-order.ts';
 import type { UnreadWriters } from './unread-order.ts';
@@ -32,8 +32,7 @@ export function analyzeRegisters(history: Iterable<Operation>, initialValue: unk
   const transactions = readTransactions(history, registerGrammar);
   const initial = initialValues(initialValue, transactions.versions);
   if (initial.length > 0) markInitialReads(transactions, initial);
-  const { edges, mismatches } = revisionOrder(transactions);
-  return new RegisterAnalysis(transactions, edges, mismatches, initial);
+  return new RegisterAnalysis(transactions, initial);
 }
 
 /** Returns the grammar for register transactions. A read is encoded as the version it observed, or as `none` for the initial state. */
@@ -80,42 +79,34 @@ class RegisterAnalysis implements Analysis {
   readonly #mismatches: readonly Mismatch[];
   readonly #intermediate: Uint8Array;
   /** For each key whose initial value was also written by a transaction, the version with that value. */
-  readonly #rewritten: ReadonlyMap<number, number>;
+  readonly #rewritten = new Map<number, number>();
   /** For each key, 1 if several transactions may have written the same value to it, in which case its reads prove nothing. */
   readonly #ambiguous: Uint8Array;
   #levels: IsolationChecker | null = null;
   /** Each key's version order, assuming that a write replaces the version that its transaction read. */
   #replacements: VersionOrder | null = null;
-  /** The cycle whose edges `reason` is currently explaining. */
+  /** The cycle whose edges `explainEdge` is currently explaining. */
   #cycle: readonly CycleEdge[] = [];
 
-  constructor(
-    transactions: Transactions,
-    order: VersionOrder,
-    mismatches: readonly Mismatch[],
-    initial: readonly (Value | undefined)[],
-  ) {
+  constructor(transactions: Transactions, initial: readonly (Value | undefined)[]) {
     this.transactions = transactions;
+    const { edges, mismatches } = revisionOrder(transactions);
+    this.#order = edges;
     this.#mismatches = mismatches;
-    this.#order = order;
     this.#intermediate = intermediateWrites(transactions);
     const { versions } = transactions;
-    const rewritten = new Map<number, number>();
     if (initial.length > 0) {
       for (const [version, value] of versions.values.entries()) {
         const key = versions.keys.at(version);
-        if (value === initial[key] && versions.writers.at(version) !== none) rewritten.set(key, version);
+        if (value === initial[key] && versions.writers.at(version) !== none) this.#rewritten.set(key, version);
       }
     }
-    this.#rewritten = rewritten;
     this.#ambiguous = new Uint8Array(versions.keyCount);
-    for (const key of [...versions.ambiguous.keys(), ...rewritten.keys()]) this.#ambiguous[key] = 1;
+    for (const key of [...versions.ambiguous.keys(), ...this.#rewritten.keys()]) this.#ambiguous[key] = 1;
   }
 
   report(report: ReportAnomaly): void {
-    const scan = new RegisterScan(this.transactions, this.#intermediate, this.#isAmbiguous, report);
-    scan.checkReads();
-    scan.checkTransactions();
+    reportRegisterAnomalies(this.transactions, this.#intermediate, this.#isAmbiguous, report);
     for (const mismatch of this.#mismatches) {
       report('version-mismatch', () => describeMismatch(this.transactions, mismatch));
     }
@@ -164,8 +155,7 @@ class RegisterAnalysis implements Analysis {
       if (writer !== none) graph.add(writer, reader, edgeKinds.wr);
       // Collect only reads that can be the source of an rw edge: reads of the initial state, and reads of keys with a known version order.
       if (version !== none && !this.#order.has(key)) continue;
-      const slot = slotOf(version, key);
-      addToSet(readers, slot, reader);
+      addToSet(readers, slotOf(version, key), reader);
     }
     for (let key = 0; key < versions.keyCount; key++) {
       if (this.#isAmbiguous(key)) continue;
@@ -191,13 +181,11 @@ class RegisterAnalysis implements Analysis {
     );
     const steps = isQuick ? quickSteps * this.transactions.owners.length : maxSteps;
     const limits = { steps, deadlineReached: () => budget.deadlineReached() };
-    return decideLevels(names, this.#levels, limits, ({ kind, cycle }) => this.#toViolation(kind, cycle));
-  }
-
-  #toViolation(kind: string, cycle: readonly CycleEdge[]): OrderVerdict {
-    this.#cycle = cycle;
-    const anomaly = { kind, ...describeCycle(this, { kind, steps: cycle, component: cycle.length }) };
-    return { kind: 'violated', anomaly };
+    return decideLevels(names, this.#levels, limits, ({ kind, cycle }) => {
+      this.#cycle = cycle;
+      const anomaly = { kind, ...describeCycle(this, { kind, steps: cycle, component: cycle.length }) };
+      return { kind: 'violated', anomaly };
+    });
   }
 
   explainEdge(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null {
@@ -287,12 +275,8 @@ class RegisterAnalysis implements Analysis {
     const edge = this.#order.get(key)?.find((item) => item.from === version && item.to === next);
     if (edge === undefined) return null;
     const verb = kind === 'ww' ? 'wrote' : 'read';
-    return `${first} ${verb} ${name} = ${this.transactions.versions.labels(version).value}, which comes before the ${value} that ${second} wrote, as ${this.#explainVersionEdge(edge)}`;
-  }
-
-  /** Returns a clause that explains why one version precedes another. */
-  #explainVersionEdge({ from, to, revisions }: VersionEdge): string {
-    const [earlier, later] = [from, to].map((version) => this.transactions.versions.labels(version).value);
-    return `the database reported version ${revisions?.[0]} for ${earlier} and version ${revisions?.[1]} for ${later}`;
+    const earlier = this.transactions.versions.format(version);
+    const evidence = `the database reported version ${edge.revisions?.[0]} for ${earlier} and version ${edge.revisions?.[1]} for ${value}`;
+    return `${first} ${verb} ${name} = ${earlier}, which comes before the ${value} that ${second} wrote, as ${evidence}`;
   }
 }

@@ -63,7 +63,6 @@ export class Versions {
     return id;
   }
 
-  /** The versions of a key. */
   versionsOf(key: number): number[] {
     return [...(this.#versionIds[key]?.values() ?? [])];
   }
@@ -84,12 +83,10 @@ export class Versions {
     }
   }
 
-  /** Formats a key for use in a sentence. */
   formatKey(key: number): string {
     return formatValue(this.keyValues[key] ?? '');
   }
 
-  /** Formats a version's value for use in a sentence. */
   format(version: number): string {
     return formatValue(this.values[version] ?? '');
   }

@@ -2,8 +2,8 @@ import type { Pair } from '../../../history/operation.ts';
 import {
   type ActionText,
   type ContainerAction,
-  InvalidOpError,
   requireArray,
+  requireValue,
   type Semantics,
   type SequentialModel,
 } from '../model.ts';
@@ -34,7 +34,7 @@ export const fifoQueue: SequentialModel<Queue, ContainerAction> = {
   name: 'fifo-queue',
   aliases: ['queue'],
   summary: 'a FIFO queue per key: enqueue, dequeue (null if empty); initially empty',
-  ...containerModel<Queue>(['enqueue'], ['dequeue'], {
+  ...containerModel<Queue>('enqueue', ['dequeue'], {
     empty: { front: null, back: null },
     insert: ({ front, back }, value) => ({ front, back: { value, rest: back } }),
     next: ({ front, back }) => {
@@ -51,7 +51,7 @@ export const fifoQueue: SequentialModel<Queue, ContainerAction> = {
 export const stack: SequentialModel<LinkedList, ContainerAction> = {
   name: 'stack',
   summary: 'a stack per key: push, pop (null if empty); initially empty',
-  ...containerModel<LinkedList>(['push'], ['pop'], {
+  ...containerModel<LinkedList>('push', ['pop'], {
     empty: null,
     insert: (state, value) => ({ value, rest: state }),
     next: (state) => state,
@@ -66,7 +66,7 @@ type Heap = { readonly value: string; readonly rank: number; readonly left: Heap
 export const priorityQueue: SequentialModel<Heap, ContainerAction> = {
   name: 'priority-queue',
   summary: 'a priority queue per key: insert, extract-min or delete-min (null if empty); initially empty',
-  ...containerModel<Heap>(['insert'], ['extract-min', 'delete-min'], {
+  ...containerModel<Heap>('insert', ['extract-min', 'delete-min'], {
     empty: null,
     insert: (state, value) => mergeHeaps(state, { value, rank: 1, left: null, right: null }),
     next: (state) => state && { value: state.value, rest: mergeHeaps(state.left, state.right) },
@@ -77,20 +77,19 @@ export const priorityQueue: SequentialModel<Heap, ContainerAction> = {
 type Container<State> = Omit<SequentialModel<State, ContainerAction>, 'name' | 'summary'>;
 
 function containerModel<State>(
-  insertNames: readonly string[],
+  insertName: string,
   removeNames: readonly string[],
   order: Discipline<State>,
 ): Container<State> {
-  const insertName = insertNames[0] ?? '';
   const removeName = removeNames[0] ?? '';
   return {
-    functions: [...insertNames, ...removeNames],
+    functions: [insertName, ...removeNames],
     initial: ({ initial }) =>
       requireArray(initial ?? [], 'the initial value')
         .map(stringify)
         .reduce(order.insert, order.empty),
-    action: (pair, semantics) => containerAction(pair, semantics, insertNames),
-    hasKnownResult: (_, { f, value }) => insertNames.includes(f) || value !== undefined,
+    action: (pair, semantics) => containerAction(pair, semantics, insertName),
+    hasKnownResult: (_, { f, value }) => f === insertName || value !== undefined,
     step: (state, action) => applyAction(state, action, order),
     stateKey: (state) => order.list(state).join(' '),
     actionKey: (action) => (action.f === 'insert' || action.f === 'remove' ? `${action.f} ${action.value}` : action.f),
@@ -104,18 +103,15 @@ function containerModel<State>(
   };
 }
 
-function containerAction(
-  { invocation, completion }: Pair,
-  semantics: Semantics,
-  insertNames: readonly string[],
-): ContainerAction | null {
+function containerAction(pair: Pair, semantics: Semantics, insertName: string): ContainerAction | null {
+  const { invocation, completion } = pair;
   const outcome = completion?.type ?? 'info';
-  if (insertNames.includes(invocation.f)) {
+  if (invocation.f === insertName) {
     if (outcome === 'fail') return null;
-    if (invocation.value === undefined) throw new InvalidOpError('a value is required');
+    const value = requireValue(invocation);
     // Some clients return `false` for an insertion if the container is full. Such an insertion has no effect.
     if (outcome === 'ok' && completion?.value === false && invocation.value !== false) return null;
-    return { f: 'insert', value: stringify(invocation.value) };
+    return { f: 'insert', value };
   }
   // A removal that failed because the container was empty counts as an observation of the empty state.
   if (outcome === 'fail') {

@@ -1,6 +1,6 @@
 import type { Operation, Pair } from '../../../history/operation.ts';
 import { returnsSum } from '../../invariants/values.ts';
-import { InvalidOpError, type Semantics, type SequentialModel } from '../model.ts';
+import { InvalidOpError, readResult, type Semantics, type SequentialModel } from '../model.ts';
 import { stringify } from '../values.ts';
 
 type CounterAction =
@@ -43,18 +43,16 @@ export const counter: SequentialModel<bigint | null, CounterAction> = {
   },
 };
 
-function counterAction({ invocation, completion }: Pair, semantics: Semantics): CounterAction | null {
-  const outcome = completion?.type ?? 'info';
-  if (outcome === 'fail') return null;
+function counterAction(pair: Pair, semantics: Semantics): CounterAction | null {
+  const { invocation, completion } = pair;
+  if (completion?.type === 'fail') return null;
   if (invocation.f !== 'read') {
     const amount = toInteger(invocation.value ?? 1, `the value of ${invocation.f}`);
-    const sum = returnsSum({ invocation, completion })
-      ? toInteger(completion?.value, `the result of ${invocation.f}`)
-      : null;
+    const sum = returnsSum(pair) ? toInteger(completion?.value, `the result of ${invocation.f}`) : null;
     return { f: 'add', amount: invocation.f === 'decrement' ? -amount : amount, sum };
   }
-  const result = completion?.value ?? null;
-  if (outcome !== 'ok' || (result === null && semantics.nilRead === 'unknown')) return null;
+  const result = readResult(pair, semantics);
+  if (result === undefined) return null;
   return { f: 'read', amount: toInteger(result ?? 0, 'the value that read returned') };
 }
 

@@ -1,5 +1,5 @@
 import type { Pair } from '../../../history/operation.ts';
-import { classifyCas, InvalidOpError, parseCas, type Semantics, type SequentialModel } from '../model.ts';
+import { classifyCas, InvalidOpError, parseCas, readResult, type Semantics, type SequentialModel } from '../model.ts';
 import { truncateMiddle } from '../values.ts';
 
 type KeyValueAction =
@@ -54,7 +54,6 @@ function isCas(action: KeyValueAction): action is KeyValueAction & { readonly f:
 
 function keyValueAction(pair: Pair, semantics: Semantics): KeyValueAction | null {
   const { invocation, completion } = pair;
-  const outcome = completion?.type ?? 'info';
   if (invocation.f === 'cas') {
     const [expected, next] = parseCas(invocation);
     const from = requireString(expected, 'the expected value of a cas');
@@ -62,12 +61,12 @@ function keyValueAction(pair: Pair, semantics: Semantics): KeyValueAction | null
     const f = classifyCas(pair, semantics);
     return f === null ? null : { f, from, text };
   }
-  if (outcome === 'fail') return null;
+  if (completion?.type === 'fail') return null;
   if (invocation.f === 'put' || invocation.f === 'append') {
     return { f: invocation.f, text: requireString(invocation.value, `the value of ${invocation.f}`) };
   }
-  const result = completion?.value ?? null;
-  if (outcome !== 'ok' || (result === null && semantics.nilRead === 'unknown')) return null;
+  const result = readResult(pair, semantics);
+  if (result === undefined) return null;
   return { f: 'get', text: requireString(result ?? '', 'the value that get returned') };
 }
 

@@ -1,9 +1,10 @@
 import type { Operation, Pair } from '../../../history/operation.ts';
 import {
   createLogRead,
-  InvalidOpError,
   type LogAction,
+  readResult,
   requireArray,
+  requireValue,
   type Semantics,
   type SequentialModel,
 } from '../model.ts';
@@ -33,9 +34,7 @@ export const log: SequentialModel<LogState, LogAction> = {
   anyState: '~',
   decide: decideLog,
   describeState: (state) =>
-    state.startsWith('=')
-      ? truncateMiddle(`[${state.slice(2)}]`)
-      : `something that ends in ${truncateMiddle(`[${state.slice(2)}]`)}`,
+    `${state.startsWith('=') ? '' : 'something that ends in '}${truncateMiddle(`[${state.slice(2)}]`)}`,
   describe: (action) => {
     if (action.f === 'append') {
       const value = truncateMiddle(action.value);
@@ -48,15 +47,11 @@ export const log: SequentialModel<LogState, LogAction> = {
   },
 };
 
-function logAction({ invocation, completion }: Pair, semantics: Semantics): LogAction | null {
-  const outcome = completion?.type ?? 'info';
-  if (outcome === 'fail') return null;
-  if (invocation.f === 'append') {
-    if (invocation.value === undefined) throw new InvalidOpError('a value is required');
-    return { f: 'append', value: stringify(invocation.value) };
-  }
-  const result = completion?.value ?? null;
-  if (outcome !== 'ok' || (result === null && semantics.nilRead === 'unknown')) return null;
+function logAction(pair: Pair, semantics: Semantics): LogAction | null {
+  if (pair.completion?.type === 'fail') return null;
+  if (pair.invocation.f === 'append') return { f: 'append', value: requireValue(pair.invocation) };
+  const result = readResult(pair, semantics);
+  if (result === undefined) return null;
   const values = requireArray(result ?? [], 'the value that read returned').map(stringify);
   return createLogRead(values, values.length);
 }

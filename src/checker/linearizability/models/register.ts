@@ -1,15 +1,14 @@
-import type { Operation, Pair } from '../../../history/operation.ts';
+import type { Pair } from '../../../history/operation.ts';
 import {
   type ActionText,
-  type BudgetCheck,
   type Call,
   classifyCas,
   InvalidOpError,
   isAmbiguousWrite,
-  type Problem,
   parseCas,
   type Reduction,
   type RegisterAction,
+  readResult,
   type Semantics,
   type SequentialModel,
 } from '../model.ts';
@@ -21,52 +20,44 @@ import { stringify, truncateMiddle } from '../values.ts';
 const anyState = '';
 const unobserved = 'unobserved';
 
-const sharedMethods = {
-  initial: ({ initial = null }: Semantics) => stringify(initial),
-  action: registerAction,
-  hasKnownResult: (invocation: Operation, completion: Operation) =>
-    invocation.f !== 'write' || !isAmbiguousWrite(invocation, completion),
-  step,
-  stateKey: (state: string) => state,
-  actionKey,
-  effect,
-  withoutResult: (action: RegisterAction) => (action.f === 'write' || action.f === 'cas' ? action : null),
-  transition,
-  reduce,
-  decide: (problem: Problem<string, RegisterAction>, checkBudget: BudgetCheck) =>
-    problem.initial === anyState ? null : decideRegister(problem, checkBudget),
-  anyState,
-  describeState: (state: string) => (state === anyState ? 'any value' : truncateMiddle(state)),
-  describe,
-};
-
 /** A register with read and write. */
 export const register: SequentialModel<string, RegisterAction> = {
   name: 'register',
   summary: 'a value per key: read, write',
   functions: ['read', 'write'],
-  ...sharedMethods,
+  initial: ({ initial = null }) => stringify(initial),
+  action: registerAction,
+  hasKnownResult: (invocation, completion) => invocation.f !== 'write' || !isAmbiguousWrite(invocation, completion),
+  step,
+  stateKey: (state) => state,
+  actionKey,
+  effect,
+  withoutResult: (action) => (action.f === 'write' || action.f === 'cas' ? action : null),
+  transition,
+  reduce,
+  decide: (problem, checkBudget) => (problem.initial === anyState ? null : decideRegister(problem, checkBudget)),
+  anyState,
+  describeState: (state) => (state === anyState ? 'any value' : truncateMiddle(state)),
+  describe,
 };
 
 /** A register with read, write and cas. The value of a cas is `[from, to]`. */
 export const casRegister: SequentialModel<string, RegisterAction> = {
+  ...register,
   name: 'cas-register',
   summary: 'a value per key: read, write, cas [from, to]',
   functions: ['read', 'write', 'cas'],
-  ...sharedMethods,
 };
 
 function registerAction(pair: Pair, semantics: Semantics): RegisterAction | null {
   const { invocation, completion } = pair;
-  const outcome = completion?.type ?? 'info';
   switch (invocation.f) {
     case 'read': {
-      if (outcome !== 'ok') return null;
-      const value = completion?.value ?? null;
-      return value === null && semantics.nilRead === 'unknown' ? null : { f: 'read', value: stringify(value) };
+      const value = readResult(pair, semantics);
+      return value === undefined ? null : { f: 'read', value: stringify(value) };
     }
     case 'write':
-      if (outcome === 'fail') return null;
+      if (completion?.type === 'fail') return null;
       if (invocation.value === undefined) throw new InvalidOpError('a write needs a value');
       return { f: 'write', value: stringify(invocation.value) };
     default: {

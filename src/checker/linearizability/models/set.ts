@@ -2,7 +2,9 @@ import type { Operation, Pair } from '../../../history/operation.ts';
 import {
   type ActionText,
   InvalidOpError,
+  readResult,
   requireArray,
+  requireValue,
   type Semantics,
   type SequentialModel,
   type SetAction,
@@ -45,24 +47,21 @@ export const set: SequentialModel<SetState, SetAction> = {
   describe,
 };
 
-function setAction({ invocation, completion }: Pair, semantics: Semantics): SetAction | null {
-  const outcome = completion?.type ?? 'info';
-  if (outcome === 'fail') return null;
+function setAction(pair: Pair, semantics: Semantics): SetAction | null {
+  const { invocation, completion } = pair;
+  if (completion?.type === 'fail') return null;
   const { f } = invocation;
   if (f === 'add' || f === 'remove') {
-    if (invocation.value === undefined) throw new InvalidOpError('a value is required');
-    const result = outcome === 'ok' ? completion?.value : null;
+    const result = completion?.type === 'ok' ? completion.value : null;
     const changed = typeof result === 'boolean' && result !== invocation.value ? result : null;
-    return { f, element: stringify(invocation.value), changed };
+    return { f, element: requireValue(invocation), changed };
   }
-  const result = completion?.value ?? null;
-  if (outcome !== 'ok') return null;
+  const result = readResult(pair, semantics);
+  if (result === undefined) return null;
   if (f === 'contains') {
-    if (result === null && semantics.nilRead === 'unknown') return null;
     if (typeof result !== 'boolean') throw new InvalidOpError('contains must return true or false');
     return { f, element: stringify(invocation.value), found: result };
   }
-  if (result === null && semantics.nilRead === 'unknown') return null;
   const elements = parseElements(result ?? [], 'the value that read returned');
   return { f: 'read', elements, total: elements.length };
 }

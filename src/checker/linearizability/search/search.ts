@@ -40,10 +40,7 @@ export function search(problem: Problem, budget: Budget): LinearizationResult {
  * Simplifies a problem with its model's `reduce` function. `ids` maps each remaining call to its original number, and is null if the numbering is
  * unchanged.
  */
-function reduce(problem: Problem): {
-  readonly reduced: Problem;
-  readonly ids: readonly number[] | null;
-} {
+function reduce(problem: Problem) {
   const { model, calls } = problem;
   const simplified = model.reduce?.(calls, problem.initial) ?? null;
   if (simplified === null) return { reduced: problem, ids: null };
@@ -162,10 +159,7 @@ class Search {
 interface Frame {
   readonly trailLength: number;
   readonly state: number;
-  /**
-   * Nonzero only if the last call was an overwrite whose value nothing has observed yet. It is then the time of the first completion after that
-   * overwrite. Another overwrite invoked before that time could have gone first, so the search does not try it next.
-   */
+  /** See `overwrittenBefore` in `Search.#enter`. */
   readonly unseenSince: number;
   /** The index in the candidate stack at which this configuration's candidates begin. */
   readonly candidatesFrom: number;

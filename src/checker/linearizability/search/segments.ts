@@ -36,10 +36,10 @@ export function decideBySegments(problem: Problem, budget: Budget): Linearizatio
     const { calls, initial, model } = problem;
     const step = withDeadline(budget, (state: unknown, action: unknown) => model.step(state, action));
     let prefixes: readonly Prefix[] = [{ state: initial, applied: 0, path: null }];
-    let checkBudget = budgetCheckInterval;
+    let nextBudgetCheck = budgetCheckInterval;
     while (from < calls.length) {
-      if (from >= checkBudget) {
-        checkBudget = from + budgetCheckInterval;
+      if (from >= nextBudgetCheck) {
+        nextBudgetCheck = from + budgetCheckInterval;
         if (isBudgetExhausted(budget)) return { kind: 'gave-up', reason: 'time', explained: from };
       }
       const end = findSegmentEnd(calls, from);
@@ -93,7 +93,7 @@ function extendAll(context: Context, prefixes: readonly Prefix[], from: number, 
   return next;
 }
 
-/** Extends the order `previous` with `call` and appends the results to `next`, skipping duplicates. */
+/** Extends the order `prefix` with `call` and appends the results to `next`, skipping duplicates. */
 function extendWith(
   { model, calls, step }: Context,
   prefix: Prefix,

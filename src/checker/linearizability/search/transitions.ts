@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../base/multimap.ts';
 import { PairTable } from '../../../base/pair-table.ts';
 import { type Budget, BudgetExceeded } from '../../budget.ts';
 import type { SequentialModel } from '../model.ts';
@@ -40,23 +41,14 @@ export class Transitions {
 
   stateNumber(state: unknown): number {
     const key = this.#model.stateKey(state);
-    const cached = this.#stateNumbers.get(key);
-    if (cached !== undefined) return cached;
-    const id = this.#states.length;
-    this.#states.push(state);
-    this.#stateNumbers.set(key, id);
-    this.#textLength += key.length;
-    return id;
+    return getOrCreate(this.#stateNumbers, key, () => {
+      this.#textLength += key.length;
+      return this.#states.push(state) - 1;
+    });
   }
 
   actionNumber(action: unknown): number {
-    const key = this.#model.actionKey(action);
-    const cached = this.#actionNumbers.get(key);
-    if (cached !== undefined) return cached;
-    const id = this.#actions.length;
-    this.#actions.push(action);
-    this.#actionNumbers.set(key, id);
-    return id;
+    return getOrCreate(this.#actionNumbers, this.#model.actionKey(action), () => this.#actions.push(action) - 1);
   }
 
   get actions(): readonly unknown[] {

@@ -129,13 +129,13 @@ function buildIntervals(
     const id = effective[value] as number;
     insertion[value] = inserted[id] as number;
     removal[value] = removed[id] as number;
-    const inserts = calls[inserted[id] as number] as Call<ContainerAction>;
-    const removals = calls[removed[id] as number];
-    firstIn[value] = inserts.invoked + 1;
-    lastIn[value] = Math.min(inserts.completed, removals?.completed ?? infinity);
-    firstOut[value] = removals === undefined ? infinity : Math.max(removals.invoked, inserts.invoked) + 1;
-    lastOut[value] = removals?.completed ?? infinity;
-    values.push(inserts.action.f === 'insert' ? inserts.action.value : '');
+    const insert = calls[inserted[id] as number] as Call<ContainerAction>;
+    const remove = calls[removed[id] as number];
+    firstIn[value] = insert.invoked + 1;
+    lastIn[value] = Math.min(insert.completed, remove?.completed ?? infinity);
+    firstOut[value] = remove === undefined ? infinity : Math.max(remove.invoked, insert.invoked) + 1;
+    lastOut[value] = remove?.completed ?? infinity;
+    values.push(insert.action.f === 'insert' ? insert.action.value : '');
   }
   return { kind: 'intervals', values, insertion, removal, firstIn, lastIn, firstOut, lastOut, infinity, ...others };
 }

@@ -1,6 +1,5 @@
 import {
   type BudgetCheck,
-  type Call,
   type CallRef,
   createLogRead,
   type Decision,
@@ -27,6 +26,14 @@ export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: Bud
   }
   const readAt = (call: number): LogAction & { f: 'read' } => calls[call]?.action as LogAction & { f: 'read' };
   reads.sort((a, b) => readAt(a).values.length - readAt(b).values.length || a - b);
+  const texts = [...byValue.keys()];
+  const textsOf = (values: readonly number[]): string[] => values.map((value) => texts[value] as string);
+  /** Builds a proof from the `involved` calls and the appends of the values in `cited`. All other values are removed from the reads. */
+  const contradiction = (involved: readonly number[], cited: readonly string[]): Decision<LogAction> => {
+    const appends = cited.flatMap((text) => inserts[byValue.get(text) ?? -1] ?? []);
+    const items = selectCalls(problem, [...involved, ...appends]);
+    return { kind: 'contradiction', items: items.map((item) => restrictRead(item, cited)) };
+  };
   const valueOrder: number[] = [];
   const firstSeen = new Int32Array(inserts.length).fill(reads.length);
   for (const [index, call] of reads.entries()) {
@@ -34,13 +41,13 @@ export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: Bud
     const { values } = readAt(call);
     for (const [position, text] of values.entries()) {
       const value = byValue.get(text);
-      if (value === undefined) return contradiction(problem, inserts, [call], [text]);
+      if (value === undefined) return contradiction([call], [text]);
       if (position < valueOrder.length) {
         if (valueOrder[position] === value) continue;
         const seen = [valueOrder[position] as number, value];
-        return contradiction(problem, inserts, [call, reads[index - 1] as number], valuesAt(calls, inserts, seen));
+        return contradiction([call, reads[index - 1] as number], textsOf(seen));
       }
-      if (firstSeen[value] !== reads.length) return contradiction(problem, inserts, [call], [text]);
+      if (firstSeen[value] !== reads.length) return contradiction([call], [text]);
       firstSeen[value] = index;
       valueOrder.push(value);
     }
@@ -49,32 +56,7 @@ export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: Bud
   const growOnly: GrowOnlyHistory = { inserts: Int32Array.from(inserts), firstSeen, reads };
   const arrangement = orderByReads(calls, growOnly, valueOrder);
   if (arrangement.kind === 'order') return { kind: 'linearizable', order: arrangement.order };
-  return contradiction(problem, inserts, arrangement.calls, valuesAt(calls, inserts, arrangement.values));
-}
-
-function valuesAt(calls: readonly Call<LogAction>[], inserts: readonly number[], values: readonly number[]): string[] {
-  return values.flatMap((value) => {
-    const action = calls[inserts[value] as number]?.action;
-    return action?.f === 'append' ? [action.value] : [];
-  });
-}
-
-/**
- * Builds a proof that the log is not linearizable from the given calls and the appends of the given values. All other values are removed from the
- * reads.
- */
-function contradiction(
-  problem: Problem<unknown, LogAction>,
-  inserts: readonly number[],
-  calls: readonly number[],
-  texts: readonly string[],
-): Decision<LogAction> {
-  const appends = inserts.filter((call) => {
-    const action = problem.calls[call]?.action;
-    return action?.f === 'append' && texts.includes(action.value);
-  });
-  const items = selectCalls(problem, [...calls, ...appends]);
-  return { kind: 'contradiction', items: items.map((item) => restrictRead(item, texts)) };
+  return contradiction(arrangement.calls, textsOf(arrangement.values));
 }
 
 function restrictRead({ id, call }: CallRef<LogAction>, texts: readonly string[]): CallRef<LogAction> {

@@ -1,4 +1,6 @@
 import { binarySearch } from '../../../base/binary-search.ts';
+import { buildGraph } from '../../elle/cycles/graph.ts';
+import { IntList } from '../../int-list.ts';
 import type { BudgetCheck, Call, Decision, Problem, RegisterAction } from '../model.ts';
 import { isUnweakened, selectCalls } from './common.ts';
 
@@ -17,7 +19,6 @@ export function decideRegister(
   problem: Problem<string, RegisterAction>,
   checkBudget: BudgetCheck,
 ): Decision<RegisterAction> | null {
-  if (!problem.calls.every(({ action }) => action.f === 'read' || action.f === 'write')) return null;
   if (!isUnweakened(problem.calls)) return null;
   const blocks = Blocks.of(problem);
   if (blocks === null) return null;
@@ -64,7 +65,7 @@ class Blocks {
     for (let call = 0; call < calls.length; call++) this.#extend(block[call] as number, call);
   }
 
-  /** Groups the calls into blocks. Returns null if any value that was read was written twice. */
+  /** Groups the calls into blocks. Returns null if there is a cas, or if any value that was read was written twice. */
   static of({ calls, initial }: Problem<string, RegisterAction>): Blocks | null {
     const byValue = new Map<string, number>([[initial, 0]]);
     let initialRead = false;
@@ -141,17 +142,13 @@ class Blocks {
 
   /** Returns all calls in order, block by block. Within a block, the write comes first, followed by the reads in invocation order. */
   order(): Int32Array {
-    const starts = new Int32Array(this.#count + 1);
-    for (const block of this.#block) if (block >= 0) starts[block + 1] = (starts[block + 1] as number) + 1;
-    for (let block = 0; block < this.#count; block++) {
-      starts[block + 1] = (starts[block + 1] as number) + (starts[block] as number);
-    }
-    const members = new Int32Array(starts[this.#count] as number);
-    const next = starts.slice();
-    for (let block = 0; block < this.#count; block++) this.#put(members, next, block, this.#write[block] as number);
+    const calls = new IntList(this.#block.length);
+    for (const write of this.#write) if (write >= 0) calls.push(write);
     this.#block.forEach((block, call) => {
-      if (block >= 0 && this.#write[block] !== call) this.#put(members, next, block, call);
+      if (block >= 0 && this.#write[block] !== call) calls.push(call);
     });
+    const blocks = calls.view().map((call) => this.#block[call] as number);
+    const { starts, edges: members } = buildGraph(this.#count, blocks, calls.view());
     const order = new Int32Array(members.length);
     let length = 0;
     for (const key of this.#sorted) {
@@ -160,13 +157,6 @@ class Blocks {
         order[length++] = members[i] as number;
     }
     return order;
-  }
-
-  #put(members: Int32Array, next: Int32Array, block: number, call: number): void {
-    if (call < 0) return;
-    const index = next[block] as number;
-    members[index] = call;
-    next[block] = index + 1;
   }
 
   #extend(block: number, call: number): void {

@@ -8,7 +8,7 @@ import { type AbsoluteWait, readAbsoluteWait } from './absolute-waits.ts';
 import type { LauncherHelper } from './helper.ts';
 import type { NodeProcesses } from './processes.ts';
 import { serialQueue } from './promises.ts';
-import { type ClockShift, type ClockShifts, type NodeTime, unshiftedClocks } from './protocol.ts';
+import { type AgentHandlers, type ClockShift, type ClockShifts, type NodeTime, unshiftedClocks } from './protocol.ts';
 import { readSyscallNumbers } from './system-calls.ts';
 import {
   buildPatch,
@@ -30,29 +30,12 @@ import {
  * If the launcher has started the node, `node-image/lib/Agent/Clock.pm` patches new programs and corrects absolute timeouts. Otherwise the
  * agent polls for both: it patches new programs a little late, and can only report waits with absolute timeouts.
  */
-export interface NodeClocks {
-  /** Throws `no-clock-faults` if this machine's clock functions cannot be patched. */
-  check(): void;
-  /**
-   * Changes the clocks of the node's current and future processes. `since` says how far the clocks already deviate from the real time, and `change`
-   * is applied on top of that. Resolves to the new deviation, to be passed as `since` in the next call.
-   */
-  change(since: ClockShifts, change: ClockChange): Promise<ClockShifts>;
-  /**
-   * Returns the time as the node's main process would read it, or null if the node is not running. To find out, copies that process's clock functions
-   * into a helper process and calls them there.
-   */
-  read(): Promise<NodeTime | null>;
-  /**
-   * Describes a wait whose absolute timeout was affected by clock skew, or returns null if none was seen. Without the launcher, it also watches the
-   * node for `watchMs` milliseconds for any wait with an absolute timeout.
-   */
-  uncorrectedWait(watchMs: number): Promise<string | null>;
+export interface NodeClocks extends AgentHandlers<'checkClocks' | 'clocks' | 'time' | 'uncorrectedWait'> {
   /**
    * Restores the wall clocks. Monotonic clocks return to normal speed but keep their offset until the process exits, because they must never go
    * backwards.
    */
-  restore(): void;
+  restoreClocks(): void;
 }
 
 /** The interval in milliseconds between scans of a node that has no launcher. */
@@ -64,7 +47,7 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
   const enqueue = serialQueue();
   let shifts: ClockShifts | null = null;
   let cachedVdso: Vdso | null = null;
-  let clockReader: ClockReader | null = null;
+  let readTime: ClockReader | null = null;
   let disturbedWait: AbsoluteWait | undefined;
   const vdso = (): Vdso => {
     cachedVdso ??= readVdso();
@@ -119,20 +102,21 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
   };
 
   return {
-    check: () => {
+    checkClocks: async () => {
       // Test write access on the agent's own vDSO, by rewriting unused bytes with the same values.
       const { freeOffset, code } = vdso();
       const mapping = present(findVdsoMapping(process.pid), 'the agent has a vDSO mapping');
       writeMemory(mapping, freeOffset, readMemory(mapping, freeOffset, code.length));
     },
-    change: (since, change) =>
+    clocks: ({ since, change }) =>
       enqueue(async () => {
         const isFirst = shifts === null;
         await installShifts(processes.pids, () => applyChange(since, change));
         if (isFirst && !launcher.isStarted) void scanForever();
         return present(shifts, 'clock shifts are set after a clock change');
       }),
-    read: () =>
+    // Copies the clock functions of the node's main process into a helper process, and calls them there.
+    time: () =>
       enqueue(async () => {
         const pid = (await processes.inspect())?.pid;
         const mapping = pid === undefined ? null : findVdsoMapping(pid);
@@ -140,10 +124,10 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
         const functions = readMemory(mapping, 0, mapping.length);
         // If the process has exited in the meantime, the copy may be incomplete and would crash the clock reader.
         if (findVdsoMapping(mapping.pid)?.start !== mapping.start) return null;
-        clockReader ??= startClockReader();
-        return clockReader.readTime(functions);
+        readTime ??= startClockReader();
+        return readTime(functions);
       }),
-    uncorrectedWait: async (watchMs) => {
+    uncorrectedWait: async ({ watchMs }) => {
       if (launcher.isStarted) return (await launcher.request('clocks')) || null;
       let wait = disturbedWait;
       for (let watchedMs = 0; wait === undefined && watchedMs < watchMs; watchedMs += pollIntervalMs) {
@@ -152,7 +136,7 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
       }
       return wait?.description ?? null;
     },
-    restore: () => {
+    restoreClocks: () => {
       if (shifts === null) return;
       const monotonic = withRate(shifts.monotonic, realTimeNs().monotonic, 1);
       // A fast clock keeps gaining time between the reading above and the write below. Add the most it can gain to the offset, so that no process
@@ -202,9 +186,7 @@ function withRate({ anchorNs, offsetNs, drift }: ClockShift, nowNs: number, rate
 }
 
 /** A helper process that reports the time using clock functions copied from another process. */
-interface ClockReader {
-  readTime(functions: Buffer): Promise<NodeTime>;
-}
+type ClockReader = (functions: Buffer) => Promise<NodeTime>;
 
 const clockReaderScript = '$| = 1; printf "%.9f %.9f\\n", clock_gettime(1), clock_gettime(0) while <STDIN>';
 
@@ -219,12 +201,10 @@ function startClockReader(): ClockReader {
   };
   // The helper's clock functions must not be overwritten while it is using them. Its first reply shows that it has finished starting up and is idle.
   const started = queryTime();
-  return {
-    readTime: async (functions) => {
-      await started;
-      const mapping = present(findVdsoMapping(child.pid ?? 0), 'the clock reader process is running');
-      writeMemory(mapping, 0, functions);
-      return queryTime();
-    },
+  return async (functions) => {
+    await started;
+    const mapping = present(findVdsoMapping(child.pid ?? 0), 'the clock reader process is running');
+    writeMemory(mapping, 0, functions);
+    return queryTime();
   };
 }

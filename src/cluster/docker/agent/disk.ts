@@ -1,42 +1,31 @@
 import type { DiskFault } from '../../../base/ports/conditions.ts';
-import type { FlippedBit } from '../../../system/observer.ts';
 import { formatDelay, type HelperProcess } from './helper.ts';
-import type { DiskReport } from './protocol.ts';
+import type { PacketFilter } from './packet-filter.ts';
+import type { AgentHandlers, DiskReport } from './protocol.ts';
 
 /**
  * Injects disk faults by intercepting the node's disk system calls. The node's program is started by a small launcher, which makes the kernel hand
- * those calls to a Perl helper (`node-image/disk-faults.pl`). The first call to any of these methods starts the helper, and must happen before the
+ * those calls to a Perl helper (`node-image/disk-faults.pl`). The first call to any of these handlers starts the helper, and must happen before the
  * node starts.
  */
-export interface NodeDisk {
-  /** Replaces the disk's current impairments with the given ones. */
-  impair(impairments: readonly DiskFault[]): Promise<void>;
-  /**
-   * Makes the node's `call`-th disk system call from now, and all later ones, hang. For example, 1 blocks the very next call. Pass 0 to unblock them.
-   */
-  blockAtCall(call: number): Promise<void>;
-  /** Makes all further disk system calls hang until the node restarts. */
-  halt(): Promise<void>;
-  /** Undoes the node's unsynced writes. Call this after the node has exited. */
-  discardUnsynced(): Promise<void>;
-  /** Flips a bit in the file that the node has synced most often, which is usually its log. Resolves to null if the node has written nothing. */
-  flipBit(relativeOffset: number, bit: number): Promise<FlippedBit | null>;
-  restoreBit(flipped: FlippedBit): Promise<void>;
-  report(): Promise<DiskReport>;
-}
-
-export function nodeDisk({ request }: HelperProcess): NodeDisk {
+export function diskHandlers(
+  { request }: HelperProcess,
+  filter: PacketFilter,
+): AgentHandlers<'disk' | 'stopDisk' | 'diskReport' | 'flipBit' | 'flipBack' | 'power'> {
   return {
-    impair: async (impairments) => void (await request(['rules', ...impairments.map(formatRule)].join(' '))),
-    blockAtCall: async (call) => void (await request(`stop ${call}`)),
-    halt: async () => void (await request('halt')),
-    discardUnsynced: async () => void (await request('lose')),
-    flipBit: async (relativeOffset, bit) => {
+    disk: ({ impairments }) => request(['rules', ...impairments.map(formatRule)].join(' ')),
+    stopDisk: ({ atCall }) => request(`stop ${atCall}`),
+    diskReport: async () => parseDiskReport(await request('counts')),
+    flipBit: async ({ relativeOffset, bit }) => {
       const [, byte, path] = /^(\d+) (.+)$/.exec(await request(`flip ${relativeOffset} ${bit}`)) ?? [];
       return path === undefined ? null : { path, byte: Number(byte), bit };
     },
-    restoreBit: async ({ path, byte, bit }) => void (await request(`flip-back ${byte} ${bit} ${path}`)),
-    report: async () => parseDiskReport(await request('counts')),
+    flipBack: ({ path, byte, bit }) => request(`flip-back ${byte} ${bit} ${path}`),
+    power: async ({ state }) => {
+      if (state === 'silent') await request('halt');
+      await filter.dropAll(state !== 'on');
+      if (state === 'off') await request('lose');
+    },
   };
 }
 

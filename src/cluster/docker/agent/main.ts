@@ -9,18 +9,17 @@
 import { readFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { createInterface } from 'node:readline';
-import { unreachable } from '../../../base/assert.ts';
 import { asChaosError } from '../../../base/errors.ts';
 import { noTraffic } from '../../../base/ports/conditions.ts';
 import { nodeClocks } from './clocks.ts';
 import { tryConnection } from './connection.ts';
-import { nodeDisk } from './disk.ts';
+import { diskHandlers } from './disk.ts';
 import { connectToSidecar, launcherHelper } from './helper.ts';
 import { loadMeter } from './load.ts';
 import { nftVersion, packetFilter, removePacketFilter } from './packet-filter.ts';
 import { prober } from './prober.ts';
 import { nodeProcesses } from './processes.ts';
-import type { AgentCalls, AgentOperation, AgentReply, AgentRequest } from './protocol.ts';
+import type { AgentHandlers, AgentReply, AgentRequest } from './protocol.ts';
 import { removeSlowLinks, slowLinks } from './slow-links.ts';
 import { listeningAddresses, outboundAddresses } from './sockets.ts';
 
@@ -30,7 +29,7 @@ import { listeningAddresses, outboundAddresses } from './sockets.ts';
 const isAttached = process.env['RAFT_CHAOS_ATTACHED'] === 'yes';
 const exit = () => {
   if (isAttached) {
-    clocks.restore();
+    restoreClocks();
     removePacketFilter();
     removeSlowLinks();
   }
@@ -43,12 +42,46 @@ process.on('SIGINT', exit);
 let isDetached = false;
 const filter = packetFilter();
 const linkShaper = slowLinks();
-const probes = prober();
 const processes = nodeProcesses();
 const launcher = launcherHelper();
-const clocks = nodeClocks(processes, launcher);
-const disk = nodeDisk(isAttached ? await connectToSidecar() : launcher);
+const { restoreClocks, ...clockHandlers } = nodeClocks(processes, launcher);
+const diskHelper = isAttached ? await connectToSidecar() : launcher;
 const load = loadMeter(() => processes.threads());
+
+const handlers: AgentHandlers = {
+  ...prober(),
+  ...clockHandlers,
+  ...diskHandlers(diskHelper, filter),
+  state: async () => {
+    // Wait for the packet filter to be ready. The result is unused.
+    await filter.dropped();
+    return { nodeVersion: process.version, kernel: release(), nft: await nftVersion() };
+  },
+  links: async (faults) => {
+    await filter.apply(faults);
+    await linkShaper.apply(faults.degraded);
+  },
+  dropped: filter.dropped,
+  traffic: async () => {
+    const [traffic, duplicated] = [await linkShaper.traffic(), await filter.duplicated()];
+    const entries = Object.keys({ ...traffic, ...duplicated }).map((address) => [
+      address,
+      { ...(traffic[address] ?? noTraffic), duplicated: duplicated[address] ?? 0 },
+    ]);
+    return Object.fromEntries(entries);
+  },
+  signal: ({ signal }) => processes.signal(signal),
+  observe: async ({ address, port, waitMs }) => {
+    const [process, connection] = await Promise.all([processes.inspect(), tryConnection(address, port, waitMs)]);
+    return { process, connection };
+  },
+  outbound: async () => outboundAddresses(socketTable()),
+  listening: async () => listeningAddresses(socketTable()),
+  detach: async () => {
+    isDetached = true;
+  },
+  load: async () => load.takeSample(),
+};
 
 createInterface({ input: process.stdin })
   .on('line', (line) => void serve(JSON.parse(line) as AgentRequest))
@@ -63,93 +96,10 @@ process.stdout.on('error', exit);
 
 async function serve(request: AgentRequest): Promise<void> {
   try {
-    reply({ id: request.id, ok: true, result: await handleRequest(request) });
+    reply({ id: request.id, ok: true, result: (await handlers[request.op](request as never)) ?? null });
   } catch (thrown) {
-    const { code, message, remedy = null } = asChaosError(thrown, request.op);
+    const { code, message, remedy } = asChaosError(thrown, request.op);
     reply({ id: request.id, ok: false, code, message, remedy });
-  }
-}
-
-async function handleRequest(request: AgentRequest): Promise<AgentCalls[AgentOperation]['result']> {
-  switch (request.op) {
-    case 'state':
-      // Wait for the packet filter to be ready. The result is unused.
-      await filter.dropped();
-      return {
-        nodeVersion: process.version,
-        kernel: release(),
-        nft: await nftVersion(),
-      };
-    case 'links':
-      await filter.apply(request);
-      await linkShaper.apply(request.degraded);
-      return null;
-    case 'dropped':
-      return filter.dropped();
-    case 'traffic': {
-      const [traffic, duplicated] = [await linkShaper.traffic(), await filter.duplicated()];
-      const addresses = [...new Set([...Object.keys(traffic), ...Object.keys(duplicated)])];
-      return Object.fromEntries(
-        addresses.map((address) => [
-          address,
-          { ...(traffic[address] ?? noTraffic), duplicated: duplicated[address] ?? 0 },
-        ]),
-      );
-    }
-    case 'echo':
-      return probes.echo(request.address, request.count, request.messageBytes);
-    case 'probe':
-      await probes.probe(request.round, request.peers, request.waitMs);
-      return null;
-    case 'probeSenders':
-      return probes.senders(request.round);
-    case 'signal':
-      return processes.signal(request.signal);
-    case 'observe': {
-      const [process, connection] = await Promise.all([
-        processes.inspect(),
-        tryConnection(request.address, request.port, request.waitMs),
-      ]);
-      return { process, connection };
-    }
-    case 'outbound':
-      return outboundAddresses(socketTable());
-    case 'listening':
-      return listeningAddresses(socketTable());
-    case 'clocks':
-      return clocks.change(request.since, request.change);
-    case 'time':
-      return clocks.read();
-    case 'checkClocks':
-      clocks.check();
-      return null;
-    case 'uncorrectedWait':
-      return clocks.uncorrectedWait(request.watchMs);
-    case 'disk':
-      await disk.impair(request.impairments);
-      return null;
-    case 'stopDisk':
-      await disk.blockAtCall(request.atCall);
-      return null;
-    case 'diskReport':
-      return disk.report();
-    case 'flipBit':
-      return disk.flipBit(request.relativeOffset, request.bit);
-    case 'flipBack':
-      await disk.restoreBit(request);
-      return null;
-    case 'power':
-      if (request.state === 'silent') await disk.halt();
-      await filter.dropAll(request.state !== 'on');
-      if (request.state === 'off') await disk.discardUnsynced();
-      return null;
-    case 'detach':
-      isDetached = true;
-      return null;
-    case 'load':
-      return load.takeSample();
-    default:
-      return unreachable(request);
   }
 }
 

@@ -1,20 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { realClock } from '../../../base/real/clock.ts';
-import type { EchoStats } from '../../cluster.ts';
 import { measureEchoes } from '../../echoes.ts';
-import { probePayload, probePort, probePrefix } from './protocol.ts';
-
-/**
- * Sends probe packets to peers and records which peers' probes arrive. It uses UDP because a link may be cut in only one direction. TCP needs both
- * directions, so it could not tell which one is cut.
- */
-export interface Prober {
-  /** Sends probes to the peers repeatedly for `waitMs`. Resolves after that time, or as soon as a probe has arrived from every peer. */
-  probe(round: number, peers: readonly string[], waitMs: number): Promise<void>;
-  senders(round: number): string[];
-  /** Sends numbered messages of the given size to the agent at `address`, and measures the echoes. */
-  echo(address: string, count: number, messageBytes: number): Promise<EchoStats>;
-}
+import { type AgentHandlers, probePayload, probePort, probePrefix } from './protocol.ts';
 
 /** The interval between probes to a peer, in milliseconds. Probes are repeated so that a lost packet is not mistaken for a cut link. */
 const probeIntervalMs = 50;
@@ -28,7 +15,11 @@ interface ProbeRound {
   onProbe: () => void;
 }
 
-export function prober(): Prober {
+/**
+ * Sends probe packets to peers and records which peers' probes arrive. It uses UDP because a link may be cut in only one direction. TCP needs both
+ * directions, so it could not tell which one is cut.
+ */
+export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
   const rounds = new Map<number, ProbeRound>();
   const getRound = (roundId: number): ProbeRound => {
     let round = rounds.get(roundId);
@@ -56,8 +47,8 @@ export function prober(): Prober {
   socket.bind(probePort);
 
   return {
-    probe: (roundId, peers, waitMs) =>
-      new Promise((resolve) => {
+    probe: ({ round: roundId, peers, waitMs }) =>
+      new Promise<void>((resolve) => {
         const round = getRound(roundId);
         const send = () => {
           // `send` fails with EPERM if the packet filter drops the packet. This is expected.
@@ -75,8 +66,8 @@ export function prober(): Prober {
         }, waitMs);
         round.onProbe();
       }),
-    senders: (roundId) => [...getRound(roundId).senders],
-    echo: (address, count, messageBytes) =>
+    probeSenders: async ({ round }) => [...getRound(round).senders],
+    echo: ({ address, count, messageBytes }) =>
       measureEchoes(realClock(), count, ({ onOpen, onEcho }) => {
         // Use a separate socket for each measurement, so that late echoes from earlier measurements are not counted.
         const echoSocket = createSocket('udp4', (datagram) => {

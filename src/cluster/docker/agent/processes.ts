@@ -124,10 +124,8 @@ function readMainProcess(proc: string): { status: ProcessStatus; isCertain: bool
 function runnableThreads(threads: string): NodeProcess[] {
   return listOrEmpty(threads).flatMap((name) => {
     const stat = parseStat(readOrEmpty(`${threads}/${name}/stat`));
-    const thread = { pid: Number(name), ...(stat ?? { state: 'X', parent: 0, startedTicks: '' }) };
-    return 'DTtXZ'.includes(thread.state) || isFrozen(thread.state, readWaitChannel(threads, thread.pid))
-      ? []
-      : [thread];
+    if (stat === null || 'DTtXZ'.includes(stat.state)) return [];
+    return isFrozen(stat.state, readWaitChannel(threads, Number(name))) ? [] : [{ pid: Number(name), ...stat }];
   });
 }
 

@@ -1,3 +1,4 @@
+import type { ChaosError } from '../../../base/errors.ts';
 import type {
   ClockChange,
   CombinedCondition,
@@ -79,7 +80,7 @@ export interface AgentCalls {
   stopDisk: { params: { readonly atCall: number }; result: null };
   diskReport: { params: object; result: DiskReport };
   /**
-   * Flips a bit in the node's most often synced file. `relativeOffset` is the relative offset in the file, from 0 to 1. Returns null if the node has
+   * Flips a bit in the node's most often synced file, which is usually its log. `relativeOffset` is from 0 to 1. Returns null if the node has
    * written nothing.
    */
   flipBit: { params: { readonly relativeOffset: number; readonly bit: number }; result: FlippedBit | null };
@@ -184,15 +185,15 @@ export type AgentRequest = {
   [Op in AgentOperation]: { readonly id: number; readonly op: Op } & AgentCalls[Op]['params'];
 }[AgentOperation];
 
+/** The agent's implementation of these calls. A handler may return anything if its call has the result null, which nobody reads. */
+export type AgentHandlers<Ops extends AgentOperation = AgentOperation> = {
+  readonly [Op in Ops]: (params: AgentCalls[Op]['params']) => Promise<HandlerResult<AgentCalls[Op]['result']>>;
+};
+type HandlerResult<Result> = [Result] extends [null] ? unknown : Result;
+
 export type AgentReply =
   | { readonly id: number; readonly ok: true; readonly result: unknown }
-  | {
-      readonly id: number;
-      readonly ok: false;
-      readonly code: string;
-      readonly message: string;
-      readonly remedy: string | null;
-    };
+  | ({ readonly id: number; readonly ok: false } & Pick<ChaosError, 'code' | 'message' | 'remedy'>);
 
 /** The UDP port for the agents' probe packets. The node shares its agent's network namespace, so it cannot use this port. */
 export const probePort = 7999;

@@ -1,4 +1,5 @@
 import { asChaosError } from '../../../base/errors.ts';
+import { getOrCreate } from '../../../base/multimap.ts';
 import { connectEngine, describeOwner, type Engines, labelNames, ownerState } from '../engine.ts';
 import { type RemovedResource, removeFromEngines } from './removal.ts';
 
@@ -79,15 +80,13 @@ async function findClusters(engines: Engines): Promise<FoundCluster[]> {
   const clustersById = new Map<string, FoundCluster>();
   const getCluster = (labels: Readonly<Record<string, string>>): FoundCluster => {
     const id = labels[labelNames.cluster] ?? '';
-    const cluster = clustersById.get(id) ?? {
+    return getOrCreate(clustersById, id, () => ({
       id,
       run: labels[labelNames.run] ?? id,
       owner: labels[labelNames.owner],
       createdMs: Date.parse(labels[labelNames.created] ?? '') || 0,
       hasRunningAgent: false,
-    };
-    clustersById.set(id, cluster);
-    return cluster;
+    }));
   };
   for (const { Labels, State } of containers.flat()) {
     const cluster = getCluster(Labels);

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type Docker from 'dockerode';
 import { ChaosError } from '../../../base/errors.ts';
 import type { Deadline } from '../../../base/ports/clock.ts';
@@ -54,29 +55,23 @@ export async function removeCluster(
       }
       return [...removed.values()];
     }
-    if (deadline.isExpired()) throw removalError(containers, networks, lastError);
-    const attempt = async (item: RemovedResource, id: string, remove: () => Promise<unknown>): Promise<void> => {
-      removed.set(id, item);
-      await remove().catch((thrown: unknown) => {
-        if (engineStatus(thrown) !== 404) lastError = thrown;
-      });
-    };
-    await Promise.all([
-      ...containers.map(({ Id, Names, Labels }) =>
-        attempt(
-          { kind: 'container', name: (Names[0] ?? Id).replace(/^\//, ''), run: Labels[labelNames.run] ?? '' },
-          Id,
-          () => docker.getContainer(Id).remove({ force: true, v: true }),
-        ),
-      ),
-      ...networks.map(({ Id, Name, Labels }) =>
-        attempt({ kind: 'network', name: Name, run: Labels?.[labelNames.run] ?? '' }, Id, () =>
-          docker.getNetwork(Id).remove(),
-        ),
-      ),
-    ]);
-    if (containers.length > 0 || lastError !== undefined)
-      await new Promise((resolve) => setTimeout(resolve, retryDelayMs));
+    const resources = [
+      ...containers.map(({ Id, Names, Labels }) => ({ kind: 'container' as const, Id, Name: Names[0] ?? Id, Labels })),
+      ...networks.map(({ Id, Name, Labels }) => ({ kind: 'network' as const, Id, Name, Labels })),
+    ];
+    if (deadline.isExpired()) {
+      const message = `timed out removing ${resources.map(({ Name }) => Name).join(', ')} (${engineMessage(lastError)})`;
+      throw new ChaosError('not-removed', message, { remedy, cause: lastError });
+    }
+    const removals = resources.map(({ kind, Id, Name, Labels }) => {
+      removed.set(Id, { kind, name: Name.replace(/^\//, ''), run: Labels?.[labelNames.run] ?? '' });
+      return kind === 'network'
+        ? docker.getNetwork(Id).remove()
+        : docker.getContainer(Id).remove({ force: true, v: true });
+    });
+    for (const result of await Promise.allSettled(removals))
+      if (result.status === 'rejected' && engineStatus(result.reason) !== 404) lastError = result.reason;
+    if (containers.length > 0 || lastError !== undefined) await sleep(retryDelayMs);
   }
 }
 
@@ -108,13 +103,3 @@ export async function removeFromEngines(
 }
 
 const remedy = 'Run `raft-chaos doctor clean` later, with the same --engines as the run.';
-
-function removalError(
-  containers: readonly Docker.ContainerInfo[],
-  networks: readonly Docker.NetworkInspectInfo[],
-  lastError: unknown,
-): ChaosError {
-  const names = [...containers.map(({ Names, Id }) => Names[0] ?? Id), ...networks.map(({ Name }) => Name)];
-  const message = `timed out removing ${names.join(', ')} (${engineMessage(lastError)})`;
-  return new ChaosError('not-removed', message, { remedy, cause: lastError });
-}

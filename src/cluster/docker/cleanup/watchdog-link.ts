@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { ChaosError } from '../../../base/errors.ts';
-import { loadScaledTimeout } from '../../../base/real/load-scaling.ts';
+import { withLoadScaledTimeout } from '../../../base/real/load-scaling.ts';
 import { builtFolder } from '../../../base/real/package-folder.ts';
 import { notBuiltError } from '../images/build-context.ts';
 
@@ -43,26 +43,20 @@ export async function armWatchdog(cluster: GuardedCluster): Promise<Watchdog> {
   // Ignore write errors, because the watchdog may already have exited.
   child.stdin.on('error', () => undefined);
 
-  await new Promise<void>((resolve, reject) => {
-    let stderrTail = '';
-    const fail = (reason: string) => {
-      cancelTimeout();
-      child.kill('SIGKILL');
-      reject(
-        new ChaosError('no-watchdog', `failed to start the cleanup watchdog: ${reason}`, {
-          remedy: 'make sure that this machine can start one more Node.js process',
-        }),
-      );
-    };
-    const cancelTimeout = loadScaledTimeout(startTimeoutMs, () => fail('timed out waiting for it to become ready'));
-    child.stderr.on('data', (text: Buffer) => {
-      stderrTail = (stderrTail + text.toString('utf8')).slice(-1000);
-    });
-    child.once('error', (error) => fail(error.message));
-    child.once('exit', (code) => fail(stderrTail.trim() || `it exited with code ${code}`));
-    child.stdout.once('data', () => {
-      cancelTimeout();
-      resolve();
+  let stderrTail = '';
+  child.stderr.on('data', (text: Buffer) => {
+    stderrTail = (stderrTail + text.toString('utf8')).slice(-1000);
+  });
+  const ready = new Promise((resolve, reject) => {
+    child.stdout.once('data', resolve);
+    child.once('error', reject);
+    child.once('exit', (code) => reject(new Error(stderrTail.trim() || `it exited with code ${code}`)));
+  });
+  const timeoutError = () => new Error('timed out waiting for it to become ready');
+  await withLoadScaledTimeout(startTimeoutMs, ready, timeoutError).catch(({ message }: Error) => {
+    child.kill('SIGKILL');
+    throw new ChaosError('no-watchdog', `failed to start the cleanup watchdog: ${message}`, {
+      remedy: 'make sure that this machine can start one more Node.js process',
     });
   });
   // Do not let the watchdog keep this process alive.

@@ -29,8 +29,10 @@ const engines = await connectEngines(addresses);
 for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);
 process.stdout.write('armed\n');
 
-const finalInput = await readAll(process.stdin);
-if (!finalInput.includes('done')) await removeLeftovers();
+// The controller sends nothing but `done`. A broken connection counts as the end of input.
+process.stdin.on('data', () => process.exit(0));
+await new Promise((resolve) => process.stdin.on('end', resolve).on('error', resolve));
+await removeLeftovers();
 process.exit(0);
 
 async function removeLeftovers(): Promise<void> {
@@ -43,15 +45,4 @@ async function removeLeftovers(): Promise<void> {
     firstSuccessMs ??= Date.now();
     if (removed.length === 0 && Date.now() - firstSuccessMs > lateContainerWaitMs) return;
   }
-}
-
-/** Reads until end of input or a read error. */
-async function readAll(input: AsyncIterable<Buffer>): Promise<string> {
-  let text = '';
-  try {
-    for await (const chunk of input) text += chunk.toString('latin1');
-  } catch {
-    // Treat a broken connection as end of input.
-  }
-  return text;
 }

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type Docker from 'dockerode';
 import { assert } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
-import type { PlannedNode } from '../../../system/definition.ts';
+import type { NodeDescriptor } from '../../../system/definition.ts';
 import { tryConnection } from '../agent/connection.ts';
 import { parseDiskReport } from '../agent/disk.ts';
 import { serialQueue, settleAll, succeeds } from '../agent/promises.ts';
@@ -43,7 +43,7 @@ export interface AttachRequest {
  * Resolves to the nodes, whose `host` property always returns the current address. If one agent fails to start, waits for the others to finish
  * starting before it rejects.
  */
-export async function attachPods(engine: Engine, request: AttachRequest): Promise<readonly PlannedNode[]> {
+export async function attachPods(engine: Engine, request: AttachRequest): Promise<readonly NodeDescriptor[]> {
   const { docker } = engine;
   const { services } = request;
   const networks = await clientNetworks(docker, services);
@@ -66,7 +66,7 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
     },
   });
   request.onWatch(watch);
-  const attached = services.map(async (service): Promise<PlannedNode> => {
+  const attached = services.map(async (service): Promise<NodeDescriptor> => {
     const { name, id } = service;
     const lifecycle = watch.lifecycle(name);
     lifecycle.markRunning();

@@ -5,7 +5,7 @@ import { realClock } from '../../../base/real/clock.ts';
 import { loadScaledDeadline } from '../../../base/real/load-scaling.ts';
 import { settleAll } from '../agent/promises.ts';
 import { labelNames } from '../engine.ts';
-import { retryUntil } from '../retry.ts';
+import { changeState } from '../retry.ts';
 
 export interface ServiceContainer {
   /** The service name, which is also the node name. */
@@ -160,21 +160,11 @@ const agentExitTimeoutMs = 5000;
 const pollIntervalMs = 50;
 
 async function ensureRunning(container: Docker.Container): Promise<void> {
-  const state = async () => (await container.inspect()).State;
-  const { Paused, Running } = await state();
+  const { Paused, Running } = (await container.inspect()).State;
   // Only unpause and start the container. Do not send it a signal such as SIGCONT: the engine would treat that as a stop request and disable the
   // container's restart policy.
-  if (Paused) {
-    await retryUntil(
-      () => container.unpause(),
-      async () => !(await state()).Paused,
-    );
-  }
-  if (Running) return;
-  await retryUntil(
-    () => container.start(),
-    async () => (await state()).Running,
-  );
+  if (Paused) await changeState(container, 'unpause');
+  if (!Running) await changeState(container, 'start');
 }
 
 function missingServiceError(

@@ -9,7 +9,7 @@ import {
 import type { EchoStats, Link, LinkDropCount, NetworkFaults, PartitionFaults } from '../../cluster.ts';
 import { CutLinkTable } from '../../cut-table.ts';
 import type { NodeLinkFaults } from '../agent/protocol.ts';
-import type { AgentLink } from '../agent-link.ts';
+import type { Pod } from '../create-pods.ts';
 
 /** How long agents wait for probe packets, in milliseconds. Packets that arrive later count as lost. */
 const probeWaitMs = 300;
@@ -17,14 +17,7 @@ const probeWaitMs = 300;
 export const emptyEchoStats: EchoStats = { sent: 0, received: 0, duplicated: 0, reordered: 0, medianMs: null };
 
 /** A node and its agent. */
-interface AttachedNode {
-  readonly node: string;
-  /** The networks that the node belongs to, by name or id. */
-  readonly networks: readonly string[];
-  /** The node's current address on each network. Empty while its container is stopped. */
-  readonly addresses: Readonly<Record<string, string>>;
-  readonly link: AgentLink;
-}
+type AttachedNode = Pick<Pod, 'node' | 'networks' | 'addresses' | 'link'>;
 
 /**
  * Cuts and degrades the links between nodes through their agents. The agents also provide evidence that the faults are active, using packet counters

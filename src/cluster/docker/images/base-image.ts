@@ -5,7 +5,7 @@ import { mkdtemp, realpath, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve as resolvePath } from 'node:path';
 import type Docker from 'dockerode';
-import { asChaosError, ChaosError, failure, type Outcome, success } from '../../../base/errors.ts';
+import { asChaosError, ChaosError } from '../../../base/errors.ts';
 import { engineMessage, followProgress, nullIfNotFound, prepareTestcontainers } from '../engine.ts';
 
 /**
@@ -42,12 +42,11 @@ export async function baseImage(
   const localReference = localBaseReference();
   const cached = (await findImage(docker, defaultBase)) ?? (await findImage(docker, localReference));
   if (cached !== null) return cached;
-  const pulled = await pull(docker, defaultBase);
-  if (pulled.ok) return pulled.value;
-  const { message } = pulled.error;
-  log(`cannot pull ${defaultBase} (${message}): building a base image with mmdebstrap`);
+  const pullFailure = await pull(docker, defaultBase);
+  if (pullFailure === null) return requireImage(docker, defaultBase);
+  log(`cannot pull ${defaultBase} (${pullFailure}): building a base image with mmdebstrap`);
   await buildBaseImage(docker, localReference).catch((thrown: unknown) => {
-    throw noBaseImageError(asChaosError(thrown, 'mmdebstrap').message, message);
+    throw noBaseImageError(asChaosError(thrown, 'mmdebstrap').message, pullFailure);
   });
   return requireImage(docker, localReference);
 }
@@ -57,11 +56,11 @@ export async function ensureImage(docker: Docker, reference: string, log: (line:
   const cached = await findImage(docker, reference);
   if (cached !== null) return cached;
   log(`pulling the image ${reference}`);
-  const pulled = await pull(docker, reference);
-  if (pulled.ok) return pulled.value;
+  const pullFailure = await pull(docker, reference);
+  if (pullFailure === null) return requireImage(docker, reference);
   const withLogin = await pullWithLogin(docker, reference);
   if (withLogin !== null) return withLogin;
-  throw new ChaosError('no-image', `image ${reference} not found locally, and pull failed: ${pulled.error.message}`, {
+  throw new ChaosError('no-image', `image ${reference} not found locally, and pull failed: ${pullFailure}`, {
     remedy: 'Check the image name and access to the registry, or load the image with `docker load`.',
   });
 }
@@ -97,21 +96,20 @@ async function requireImage(docker: Docker, reference: string): Promise<BaseImag
   return image;
 }
 
-async function pull(docker: Docker, reference: string): Promise<Outcome<BaseImage>> {
+/** Resolves to null on success, and otherwise to the reason for the failure. */
+async function pull(docker: Docker, reference: string): Promise<string | null> {
   const controller = new AbortController();
   const timeout = setTimeout(() => controller.abort(), registryTimeoutMs);
   try {
     const progress = await docker.pull(reference, { abortSignal: controller.signal });
     clearTimeout(timeout);
     await followProgress(docker, progress);
+    return null;
   } catch (thrown) {
-    const timedOut = controller.signal.aborted;
-    const message = timedOut ? `no response within ${registryTimeoutMs / 1000} s` : engineMessage(thrown);
-    return failure(new ChaosError('pull-failed', message));
+    return controller.signal.aborted ? `no response within ${registryTimeoutMs / 1000} s` : engineMessage(thrown);
   } finally {
     clearTimeout(timeout);
   }
-  return success(await requireImage(docker, reference));
 }
 
 /** Pulls an image through testcontainers, which can find the `docker login` credentials. Resolves to null on failure. */

@@ -9,12 +9,12 @@ import { ChaosError } from '../../../base/errors.ts';
 import { getOrCreate } from '../../../base/multimap.ts';
 import { builtFolder } from '../../../base/real/package-folder.ts';
 import {
-  type ClusterPlan,
+  type ClusterInfo,
   dependenciesOf,
-  type ImageAdditions,
+  type ImageSetup,
   type ImageSource,
   imageOf,
-  isProject,
+  isComposeProject,
   programOf,
   type SystemDefinition,
 } from '../../../system/definition.ts';
@@ -37,7 +37,7 @@ export interface PodImages {
 
 export interface ImageOptions {
   readonly system: SystemDefinition;
-  readonly systemOptions?: ClusterPlan['options'];
+  readonly systemOptions?: ClusterInfo['options'];
   readonly environment: NodeJS.ProcessEnv;
   /** Receives progress messages about slow steps, one line each. */
   readonly log: (line: string) => void;
@@ -51,14 +51,15 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   const builder = new ImageBuilder(docker, base, log);
   const { name, image, administration } = options.system;
   const upgradeTo = administration?.upgradeTo;
-  const imageFor = (system: SystemDefinition): Promise<BaseImage | null> => {
+  const imageFor = async (system: SystemDefinition): Promise<BaseImage | null> => {
     const source = imageOf(system, options.systemOptions ?? {});
     if (source !== undefined) return builder.nodeImage(system.name, source);
-    return builder.programImage(system.name, present(system.program, 'a system has an image or a program'));
+    const program = present(system.program, 'a system has an image or a program');
+    return builder.image(imageName(system.name), await programContext(program));
   };
   const node = imageFor(options.system);
   // Containers in a docker-compose project already have their images.
-  const names = isProject(image) ? [] : [...dependenciesOf(options.system).keys()];
+  const names = isComposeProject(image) ? [] : [...dependenciesOf(options.system).keys()];
   const dependencies = Promise.all(
     names.map(async (dependency) => [dependency, await imageFor(programOf(options.system, dependency))] as const),
   );
@@ -113,7 +114,7 @@ function agentContext(): Promise<BuildContext> {
 interface Build {
   /** The path of the Dockerfile in the build context. */
   readonly dockerfile: string;
-  readonly buildArguments: Readonly<Record<string, string>>;
+  readonly buildArgs: Readonly<Record<string, string>>;
 }
 
 class ImageBuilder {
@@ -127,10 +128,6 @@ class ImageBuilder {
     this.#log = log;
   }
 
-  async programImage(system: string, program: string): Promise<BaseImage> {
-    return this.image(imageName(system), await programContext(program));
-  }
-
   async nodeImage(system: string, image: ImageSource): Promise<BaseImage | null> {
     if (typeof image === 'string') return ensureImage(this.#docker, image, this.#log);
     const name = imageName(system);
@@ -140,66 +137,57 @@ class ImageBuilder {
       const lines = 'packages' in image ? debianLines(image.packages) : ['RUN mkdir -p /data'];
       return this.image(name, await databaseContext(lines, image));
     }
-    const { dockerfile, context = dirname(dockerfile), buildArguments = {} } = image;
-    if (typeof context !== 'string') return this.image(name, await loadContext(dockerfile, context), buildArguments);
+    const { dockerfile, context = dirname(dockerfile), buildArgs = {} } = image;
+    if (typeof context !== 'string') return this.image(name, await loadContext(dockerfile, context), buildArgs);
     // Always ask the engine to build this image, and rely on its build cache. Hashing the build context to detect changes would not work here,
     // because only the engine knows which files .dockerignore excludes.
     const reference = `${name}:latest`;
     const source = { context, src: await readdir(context) };
-    await this.#build(reference, source, { dockerfile: relative(context, dockerfile), buildArguments });
+    await this.#build(reference, source, { dockerfile: relative(context, dockerfile), buildArgs });
     return ensureImage(this.#docker, reference, this.#log);
   }
 
-  /** Builds an image unless it already exists. The tag is a hash of all the build inputs, so an existing image is never stale. */
-  async image(name: string, context: BuildContext, buildArguments: Build['buildArguments'] = {}): Promise<BaseImage> {
-    const reference = await this.#imageReference(name, context, buildArguments);
-    const existing = await findImage(this.#docker, reference);
-    return existing ?? this.#buildFromContext(reference, context, buildArguments);
-  }
-
   /**
-   * Builds an image from conda packages, unless it already exists. The image tag is a hash of the requested package names, not of the installed
-   * files. An existing image can therefore be found without installing the packages first.
+   * Builds an image unless it already exists. The tag is a hash of all the build inputs, so an existing image is never stale. The files from
+   * `createFiles` must follow from the other inputs. They are not hashed, so an existing image is found without creating them first.
    */
-  async #condaImage(name: string, { conda, ...additions }: CondaPackages): Promise<BaseImage> {
-    const context = await databaseContext(condaLines(conda), additions);
-    const reference = await this.#imageReference(name, context, {});
+  async image(
+    name: string,
+    context: BuildContext,
+    buildArgs: Build['buildArgs'] = {},
+    createFiles?: () => ReturnType<typeof listFiles>,
+  ): Promise<BaseImage> {
+    const reference = `${name}:${await contextDigest(context, JSON.stringify([this.#base.id, buildArgs]))}`;
     const existing = await findImage(this.#docker, reference);
     if (existing !== null) return existing;
-    this.#log(`installing ${conda.join(', ')} from conda-forge`);
+    const files = new Map([...((await createFiles?.()) ?? []), ...context]);
+    this.#log(`building the image ${reference} on ${this.#base.reference}`);
+    await this.#build(reference, contextArchive(files), { dockerfile: 'Dockerfile', buildArgs });
+    return ensureImage(this.#docker, reference, this.#log);
+  }
+
+  async #condaImage(name: string, { conda, ...additions }: CondaPackages): Promise<BaseImage> {
     const folder = await mkdtemp(join(tmpdir(), 'raft-chaos-conda-'));
     try {
-      await installPackages(conda, join(folder, 'conda'));
-      const installed = await listFiles(join(folder, 'conda'), 'conda');
-      return await this.#buildFromContext(reference, new Map([...installed, ...context]), {});
+      return await this.image(name, await databaseContext(condaLines(conda), additions), {}, async () => {
+        this.#log(`installing ${conda.join(', ')} from conda-forge`);
+        await installPackages(conda, join(folder, 'conda'));
+        return listFiles(join(folder, 'conda'), 'conda');
+      });
     } finally {
       await rm(folder, { recursive: true, force: true });
     }
   }
 
-  async #imageReference(name: string, context: BuildContext, buildArguments: Build['buildArguments']): Promise<string> {
-    return `${name}:${await contextDigest(context, JSON.stringify([this.#base.id, buildArguments]))}`;
-  }
-
-  async #buildFromContext(
-    reference: string,
-    context: BuildContext,
-    buildArguments: Build['buildArguments'],
-  ): Promise<BaseImage> {
-    this.#log(`building the image ${reference} on ${this.#base.reference}`);
-    await this.#build(reference, contextArchive(context), { dockerfile: 'Dockerfile', buildArguments });
-    return ensureImage(this.#docker, reference, this.#log);
-  }
-
   async #build(
     reference: string,
     source: NodeJS.ReadableStream | Docker.ImageBuildContext,
-    { dockerfile, buildArguments }: Build,
+    { dockerfile, buildArgs }: Build,
   ): Promise<void> {
     const settings = {
       t: reference,
       dockerfile,
-      buildargs: { BASE_IMAGE: this.#base.reference, ...buildArguments },
+      buildargs: { BASE_IMAGE: this.#base.reference, ...buildArgs },
       forcerm: true,
     };
     try {
@@ -238,10 +226,7 @@ function condaLines(packages: readonly string[]): readonly string[] {
 }
 
 /** Creates a build context whose Dockerfile has `lines`, then copies the files, and then runs the commands. */
-async function databaseContext(
-  lines: readonly string[],
-  { files = {}, run = [] }: ImageAdditions,
-): Promise<BuildContext> {
+async function databaseContext(lines: readonly string[], { files = {}, run = [] }: ImageSetup): Promise<BuildContext> {
   const copies = Object.entries(files);
   const copied = await Promise.all(copies.map(([, source], index) => listFiles(source, `files/${index}`)));
   const additions = [

@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
 import { brotliCompress, brotliDecompress, constants } from 'node:zlib';
 import type { PGlite } from '@electric-sql/pglite';
+import { getOrCreate } from '../../../base/multimap.ts';
 import type { DiskImage } from '../../../base/ports/file-system.ts';
 import { type InitialContent, initialContentTimeUs } from './content.ts';
 import { dataPath, type EngineWorld, importPglite, PostgresEngine, pgliteVersion } from './engine.ts';
@@ -29,12 +30,9 @@ const imageCache = new Map<string, Promise<DiskImage>>();
 
 /** The files for a new server with the given contents. They are built once per thread, and are read while the engine loads. */
 export function initialDataImage(content: InitialContent, engine: Promise<PostgresEngine>): Promise<DiskImage> {
-  const key = JSON.stringify(content);
-  const image =
-    imageCache.get(key) ??
-    emptyServer(engine).then(async (files) => toDiskImage(populate(files, content, await engine)));
-  imageCache.set(key, image);
-  return image;
+  return getOrCreate(imageCache, JSON.stringify(content), async () =>
+    toDiskImage(populate(await emptyServer(engine), content, await engine)),
+  );
 }
 
 /** Builds the files for an empty server and caches them in this package. */

@@ -79,7 +79,7 @@ export function mountFiles(FS: ModuleFiles, files: FileSystem, path: string, onE
       return ['.', '..', ...entries.map(({ name }) => name)];
     },
   };
-  const descriptorOf = ({ diskFd: simulated = -1 }: ModuleStream): number => simulated;
+  const descriptorOf = ({ diskFd = -1 }: ModuleStream): number => diskFd;
   const streamOps = {
     getattr: (stream: ModuleStream) => toAttributes(call('status', descriptorOf(stream))),
     setattr: (stream: ModuleStream, { size }: Attributes) => {

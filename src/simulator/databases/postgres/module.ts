@@ -24,9 +24,7 @@ export interface PostgresModule {
 /** Emscripten's representation of a file or directory. */
 export interface ModuleNode {
   readonly parent: ModuleNode;
-  readonly mount: { readonly mountpoint: string };
   name: string;
-  readonly mode: number;
   node_ops: object;
   stream_ops: object;
 }
@@ -41,11 +39,9 @@ export interface MemoryNode {
 }
 
 export interface ModuleStream {
-  readonly fd: number;
   readonly node: ModuleNode;
   readonly flags: number;
   readonly position: number;
-  readonly stream_ops: { readonly fsync?: (stream: ModuleStream) => number };
   readonly shared: { refcount?: number };
   /** The file descriptor on the simulated disk. */
   diskFd?: number;

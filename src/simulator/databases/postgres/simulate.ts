@@ -18,7 +18,7 @@ export async function simulatePostgres(
   { port, settings, content }: ServerConfig,
 ): Promise<void> {
   const { clock, eventLoop, files } = machine;
-  const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.start}`);
+  const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.incarnation}`);
   const [engine, image] = await runInRealTime(machine, () => {
     const enginePromise = Promise.resolve(idleEngines.pop() ?? PostgresEngine.load());
     return Promise.all([enginePromise, initialDataImage(content, enginePromise)]);
@@ -46,7 +46,7 @@ export async function simulatePostgres(
     else if (diskError === undefined) machine.exit(pgliteLimitError(`a request after which ${error.message}`));
     else machine.exit(new Error(error.message, { cause: diskError }));
   };
-  machine.notTried(
+  machine.warn(
     `races between SQL transactions were not tried, because ${machine.node} ran one at a time; postgres({ server: true }) lets them overlap`,
   );
   const sockets = traceSockets(machine);

@@ -82,8 +82,8 @@ export class RedisProcess {
     this.#machine = machine;
     this.#sockets = sockets;
     this.#files = files;
-    const { clock, node, start, log } = machine;
-    const random = machine.random.fork(`redis on ${node}, start ${start}`);
+    const { clock, node, incarnation, log } = machine;
+    const random = machine.random.fork(`redis on ${node}, start ${incarnation}`);
     this.#wasi = new Wasi({ clock, files, random, print: log });
     this.#redis = this.#instantiate(this.#wasi);
   }
@@ -259,38 +259,26 @@ export class RedisProcess {
       isStopped = true;
       end(killedStatus);
     };
-    this.#replayCalls(
-      calls,
-      new Map(),
-      () => isStopped,
-      (failed) => end(failed ? 1 : status),
-    );
-    return fakePid;
-  }
-
-  /** Performs a child process's recorded disk calls. `descriptors` maps the placeholder descriptors that the child saw to the real ones. */
-  #replayCalls(
-    [next, ...remaining]: readonly RecordedCall[],
-    descriptors: Map<unknown, number>,
-    isStopped: () => boolean,
-    done: (failed: boolean) => void,
-  ): void {
-    if (next === undefined) {
-      done(false);
-      return;
-    }
-    const { name, args, result } = next;
-    const [first, ...rest] = args;
-    const realArgs = [typeof first === 'number' ? descriptors.get(first) : first, ...rest];
-    this.#files.callAsync(name, realArgs as Parameters<FileSyscalls[typeof name]>, (outcome) => {
-      if (isStopped()) return;
-      if (!outcome.ok) {
-        done(true);
+    /** Maps the placeholder descriptors that the child saw to the real ones. */
+    const descriptors = new Map<unknown, number>();
+    const replayNextCall = (): void => {
+      const next = calls.shift();
+      if (next === undefined) {
+        end(status);
         return;
       }
-      if (name === 'open') descriptors.set(result, outcome.value as number);
-      this.#replayCalls(remaining, descriptors, isStopped, done);
-    });
+      const { name, args, result } = next;
+      const [first, ...rest] = args;
+      const realArgs = [typeof first === 'number' ? descriptors.get(first) : first, ...rest];
+      this.#files.callAsync(name, realArgs as Parameters<FileSyscalls[typeof name]>, (outcome) => {
+        if (isStopped) return;
+        if (outcome.ok && name === 'open') descriptors.set(result, outcome.value as number);
+        if (outcome.ok) replayNextCall();
+        else end(1);
+      });
+    };
+    replayNextCall();
+    return fakePid;
   }
 }
 

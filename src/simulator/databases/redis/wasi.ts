@@ -53,8 +53,9 @@ export class Wasi {
   readonly openFiles = new Map<number, OpenStream>();
   /** The most recent disk error. If the program exits, this error is reported as the cause, so the harness can attribute the exit to a disk fault. */
   diskError: Error | null = null;
+  /** The program's memory. Must be set before the program runs. */
+  memory: WasmMemory | null = null;
   readonly #machine: WasiMachine;
-  #memory: WasmMemory | null = null;
   #view = new DataView(new ArrayBuffer(0));
   #partialLine = '';
 
@@ -64,14 +65,9 @@ export class Wasi {
     for (const fd of [0, 1, 2]) this.openFiles.set(fd, output);
   }
 
-  /** The program's memory. Must be set before the program runs. */
-  set memory(memory: WasmMemory) {
-    this.#memory = memory;
-  }
-
   /** A view of the program's current memory. Do not keep it across calls into the program, because the memory may grow. */
   get view(): DataView {
-    const { buffer } = present(this.#memory, 'the WebAssembly memory is not set');
+    const { buffer } = present(this.memory, 'the WebAssembly memory is not set');
     if (this.#view.buffer !== buffer) this.#view = new DataView(buffer);
     return this.#view;
   }
@@ -201,8 +197,8 @@ export class Wasi {
   }
 
   /** The address and length of one buffer in an iovec array. */
-  #readIovec(iovecs: number, number: number): readonly [at: number, length: number] {
-    return [this.view.getUint32(iovecs + number * 8, true), this.view.getUint32(iovecs + number * 8 + 4, true)];
+  #readIovec(iovecs: number, index: number): readonly [pointer: number, length: number] {
+    return [this.view.getUint32(iovecs + index * 8, true), this.view.getUint32(iovecs + index * 8 + 4, true)];
   }
 
   #getStream(fd: number): OpenStream {

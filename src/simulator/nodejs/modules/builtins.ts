@@ -9,7 +9,7 @@ import { createModuleBuiltin } from '../isolate-process.ts';
 import { NotSimulatedError, stubModule, stubRemaining } from '../not-simulated.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
-import { createDnsModule } from './dns.ts';
+import { createDnsModule, type Lookup } from './dns.ts';
 import { createFsModule, homeDirectory } from './files.ts';
 import { createHttpModule } from './http.ts';
 import { createHttp2Module } from './http2.ts';
@@ -86,7 +86,7 @@ export function createBuiltins(simProcess: SimProcess, deps: BuiltinDeps): (name
   };
   let cachedNet: ReturnType<typeof createNetModule> | null = null;
   const net = (): ReturnType<typeof createNetModule> => {
-    const { lookup } = get('dns') as ReturnType<typeof createDnsModule>;
+    const { lookup } = get('dns') as { readonly lookup: Lookup };
     cachedNet ??= createNetModule(simProcess, timers, lookup, () => get('fs') as unknown as typeof fs);
     return cachedNet;
   };

@@ -37,7 +37,7 @@ const unsupportedQueries = {
 } as const;
 
 /** A version of `node:dns` that resolves only the simulation's host names. */
-export function createDnsModule(simProcess: SimProcess): ModuleExports & { readonly lookup: Lookup } {
+export function createDnsModule(simProcess: SimProcess): ModuleExports {
   const find = (name: string): string | undefined => {
     if (name === 'localhost' || name === '') return '127.0.0.1';
     return isIP(name) === 0 ? simProcess.addresses.addressOf(name) : name;
@@ -92,15 +92,13 @@ export function createDnsModule(simProcess: SimProcess): ModuleExports & { reado
   const calls = { resolve4, resolve, ...noDataQueries };
   const promises = Object.fromEntries(Object.entries(calls).map(([name, call]) => [name, promisify(call)]));
   const servers = { setServers: () => undefined, getServers: () => [] };
-  return Object.assign(
-    overrideModule(dns, {
-      ...calls,
-      ...servers,
-      Resolver: createResolverClass(calls),
-      promises: { ...promises, ...servers, lookup: lookupPromise, Resolver: createResolverClass(promises) },
-    }),
-    { lookup },
-  );
+  return overrideModule(dns, {
+    ...calls,
+    ...servers,
+    lookup,
+    Resolver: createResolverClass(calls),
+    promises: { ...promises, ...servers, lookup: lookupPromise, Resolver: createResolverClass(promises) },
+  });
 }
 
 function createResolverClass(calls: object): new () => object {

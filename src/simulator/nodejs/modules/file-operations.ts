@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ChaosError } from '../../../base/errors.ts';
+import { ChaosError, errorCode } from '../../../base/errors.ts';
 import type { FileSyscalls, OpenFlags } from '../../../base/ports/file-system.ts';
 import type { Random } from '../../../base/random.ts';
 import { NotSimulatedError } from '../not-simulated.ts';
@@ -63,9 +63,13 @@ const umask = 0o022;
 /** Creates the `node:fs` operations for a simulated program. `cwd` returns the program's working directory. */
 export function createFileOperations(cwd: () => string, random: Random) {
   /** Validates a path passed by the program. Returns the path to show in errors and the absolute path to use in system calls. */
-  const resolvePath = (pathArg: unknown): readonly [shown: string, full: string] => {
+  const resolvePath = (pathArg: unknown): readonly [path: string, absolutePath: string] => {
     const path =
-      pathArg instanceof URL ? fileURLToPath(pathArg) : pathArg instanceof Uint8Array ? decodeUtf8(pathArg) : pathArg;
+      pathArg instanceof URL
+        ? fileURLToPath(pathArg)
+        : pathArg instanceof Uint8Array
+          ? String(Buffer.from(pathArg))
+          : pathArg;
     // If the path is invalid, call Node's `accessSync` so that it throws the usual error.
     if (typeof path !== 'string' || path.includes('\0')) fs.accessSync(path as string);
     else return [path, path === '' ? '..' : resolve(cwd(), path)];
@@ -138,22 +142,36 @@ export function createFileOperations(cwd: () => string, random: Random) {
     return yield* syscall({ call: 'write' }, 'write', validateFd(fd), normalizePosition(position), part);
   }
 
-  /** Reads into or writes from several buffers in sequence. */
-  function* vectoredIo(
-    transfer: typeof read | typeof write,
-    fd: number,
-    buffers: readonly Bytes[],
-    start: Position,
-  ): FileSteps<number> {
-    const position = normalizePosition(start);
-    let total = 0;
-    for (const buffer of buffers) {
-      const byteCount = yield* transfer(fd, buffer, 0, buffer.byteLength, position === null ? null : position + total);
-      total += byteCount;
-      if (byteCount < buffer.byteLength) break;
-    }
-    return total;
-  }
+  /** Creates an operation that reads into or writes from several buffers in sequence. */
+  const vectoredIo = (transfer: typeof read | typeof write) =>
+    function* (fd: number, buffers: readonly Bytes[], start?: Position): FileSteps<number> {
+      const position = normalizePosition(start);
+      let total = 0;
+      for (const buffer of buffers) {
+        const byteCount = yield* transfer(
+          fd,
+          buffer,
+          0,
+          buffer.byteLength,
+          position === null ? null : position + total,
+        );
+        total += byteCount;
+        if (byteCount < buffer.byteLength) break;
+      }
+      return total;
+    };
+
+  const syncOperation = (call: string) =>
+    function* (fd: number): FileSteps<void> {
+      yield* syscall({ call }, 'sync', validateFd(fd));
+    };
+
+  const twoPathOperation = (call: 'rename' | 'link') =>
+    function* (from: unknown, to: unknown): FileSteps<void> {
+      const [path, source] = resolvePath(from);
+      const [dest, target] = resolvePath(to);
+      yield* syscall({ call, path, dest }, call, source, target);
+    };
 
   function* readFile(file: unknown, options?: TextOptions): FileSteps<string | Buffer> {
     const { encoding, flag = 'r' } = textOptions(options);
@@ -190,7 +208,7 @@ export function createFileOperations(cwd: () => string, random: Random) {
           call === 'fstat' ? syscall({ call }, 'status', validateFd(file)) : pathSyscall(call, 'status', file);
         return toStats(yield* status, options?.bigint === true);
       } catch (error) {
-        if (options?.throwIfNoEntry === false && /^(ENOENT|ENOTDIR)$/.test(errorCode(error))) return undefined;
+        if (options?.throwIfNoEntry === false && /^(ENOENT|ENOTDIR)$/.test(errorCode(error) ?? '')) return undefined;
         throw error;
       }
     };
@@ -348,34 +366,14 @@ export function createFileOperations(cwd: () => string, random: Random) {
     *access(path: unknown): FileSteps<void> {
       yield* pathSyscall('access', 'status', path);
     },
-    *appendFile(file: unknown, data: Data, options?: TextOptions): FileSteps<void> {
-      yield* writeFile(file, data, options, 'a');
-    },
-    *readv(fd: number, buffers: readonly Bytes[], position?: Position): FileSteps<number> {
-      return yield* vectoredIo(read, fd, buffers, position);
-    },
-    *writev(fd: number, buffers: readonly Bytes[], position?: Position): FileSteps<number> {
-      return yield* vectoredIo(write, fd, buffers, position);
-    },
-    *fsync(fd: number): FileSteps<void> {
-      yield* syscall({ call: 'fsync' }, 'sync', validateFd(fd));
-    },
-    *fdatasync(fd: number): FileSteps<void> {
-      yield* syscall({ call: 'fdatasync' }, 'sync', validateFd(fd));
-    },
-    *truncate(file: unknown, length?: number | null): FileSteps<void> {
-      yield* withOpen(file, 'r+', undefined, (fd) => ftruncate(fd, length));
-    },
-    *rename(from: unknown, to: unknown): FileSteps<void> {
-      const [path, source] = resolvePath(from);
-      const [dest, target] = resolvePath(to);
-      yield* syscall({ call: 'rename', path, dest }, 'rename', source, target);
-    },
-    *link(from: unknown, to: unknown): FileSteps<void> {
-      const [path, source] = resolvePath(from);
-      const [dest, target] = resolvePath(to);
-      yield* syscall({ call: 'link', path, dest }, 'link', source, target);
-    },
+    appendFile: (file: unknown, data: Data, options?: TextOptions) => writeFile(file, data, options, 'a'),
+    readv: vectoredIo(read),
+    writev: vectoredIo(write),
+    fsync: syncOperation('fsync'),
+    fdatasync: syncOperation('fdatasync'),
+    truncate: (file: unknown, length?: number | null) => withOpen(file, 'r+', undefined, (fd) => ftruncate(fd, length)),
+    rename: twoPathOperation('rename'),
+    link: twoPathOperation('link'),
     *unlink(path: unknown): FileSteps<void> {
       yield* pathSyscall('unlink', 'remove', path);
     },
@@ -446,10 +444,6 @@ function validateFd(fd: unknown): number {
   throw new NotSimulatedError(`the file descriptor ${String(fd)}`);
 }
 
-function errorCode(error: unknown): string {
-  return (error as { readonly code?: string }).code ?? '';
-}
-
 function textOptions(options: TextOptions | undefined): Exclude<TextOptions, string | null> {
   return typeof options === 'string' ? { encoding: options } : (options ?? {});
 }
@@ -470,10 +464,6 @@ function toBytes(data: Bytes): Uint8Array {
       `The "data" argument must be of type string or an instance of Buffer, TypedArray, or DataView. Received ${typeof data}`,
     );
   return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
-}
-
-function decodeUtf8(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString();
 }
 
 function parseMode(mode: Mode): number {

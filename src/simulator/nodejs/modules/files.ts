@@ -52,10 +52,8 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
   }
   const perform = (name: string, ...args: readonly unknown[]): Promise<unknown> =>
     new Promise((resolve, reject) => {
-      runAsync(
-        () => (operations[name] as Operation)(...args),
-        (error, value) => (error === null ? resolve(value) : reject(error)),
-      );
+      const steps = (operations[name] as Operation)(...args);
+      runAsync(steps, (error, value) => (error === null ? resolve(value) : reject(error)));
     });
 
   for (const name of ['read', 'write', 'readv', 'writev']) {
@@ -72,7 +70,7 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
     );
   overrides['existsSync'] = (path: unknown): boolean => {
     try {
-      runSync(() => (operations['access'] as Operation)(path));
+      runSync(fileOps.operations.access(path));
       return true;
     } catch (error) {
       if (error instanceof ProcessExitError) throw error;
@@ -81,10 +79,7 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
   };
   overrides['exists'] = (path: unknown, done: (exists: boolean) => void): void => {
     const callback = AsyncResource.bind(done);
-    runAsync(
-      () => (operations['access'] as Operation)(path),
-      (error) => callback(error === null),
-    );
+    runAsync(fileOps.operations.access(path), (error) => callback(error === null));
   };
   setCustomPromisify(overrides['exists'], exists);
   const native = toCallbackApi(runAsync, nativeRealpath, (path) => [path]);
@@ -93,7 +88,7 @@ export function createFsModule(simProcess: SimProcess, folder: string, process: 
   promises['realpath'] = promisify(native);
 
   function* opendir(path: unknown): FileSteps<SimDir> {
-    const entries = yield* (operations['readdir'] as Operation)(path, { withFileTypes: true });
+    const entries = yield* fileOps.operations.readdir(path, { withFileTypes: true });
     return new SimDir(String(path), entries as readonly fs.Dirent[]);
   }
   overrides['opendirSync'] = toSyncApi(runSync, opendir);
@@ -126,16 +121,15 @@ type Settle = (error: unknown, value?: unknown) => void;
 
 /** Runs `node:fs` operations, either synchronously (`runSync`) or asynchronously (`runAsync`). */
 interface Runners {
-  runSync(start: () => FileSteps<unknown>): unknown;
+  runSync(steps: FileSteps<unknown>): unknown;
   /** Runs an operation asynchronously and passes the outcome to `settle`. Throws synchronously if the arguments are invalid. */
-  runAsync(start: () => FileSteps<unknown>, settle: Settle): void;
+  runAsync(steps: FileSteps<unknown>, settle: Settle): void;
 }
 
 function createRunners(simProcess: SimProcess, disk: FileSystem): Runners {
   return {
-    runSync: (start) => {
+    runSync: (steps) => {
       if (simProcess.isDead) throw new ProcessExitError('the process has exited');
-      const steps = start();
       // Save the simulated event loop phase, and restore it below. Disk calls advance virtual time, which resets the phase to `sockets`. In real
       // Node, a synchronous call returns in the phase in which it started.
       const { phase } = simProcess;
@@ -160,8 +154,7 @@ function createRunners(simProcess: SimProcess, disk: FileSystem): Runners {
         simProcess.phase = phase;
       }
     },
-    runAsync: (start, onSettled) => {
-      const steps = start();
+    runAsync: (steps, onSettled) => {
       const settle: Settle = (...outcome) => {
         simProcess.unrefHandle(steps);
         onSettled(...outcome);
@@ -245,7 +238,7 @@ const stdioStatus: FileStatus = {
 function toSyncApi(runSync: Runners['runSync'], operation: Operation): AnyFunction {
   const call: AnyFunction = (...args) => {
     try {
-      return runSync(() => operation(...args));
+      return runSync(operation(...args));
     } catch (error) {
       // As in Node, the stack trace starts at the program's call site.
       if (error instanceof Error && 'syscall' in error) Error.captureStackTrace(error, call);
@@ -267,9 +260,8 @@ function toCallbackApi(
     if (typeof done !== 'function') return fs.access('/', 0, undefined as never);
     const callback = AsyncResource.bind(done as NodeCallback);
     const operationArgs = args.slice(0, -1);
-    runAsync(
-      () => operation(...operationArgs),
-      (error, value) => callback(error, ...(error === null ? toCallbackArgs(value, operationArgs) : [])),
+    runAsync(operation(...operationArgs), (error, value) =>
+      callback(error, ...(error === null ? toCallbackArgs(value, operationArgs) : [])),
     );
   };
 }
@@ -295,6 +287,6 @@ function wrapStreamClass(real: object, files: ModuleExports): new (...args: read
   };
   return new Proxy(real, {
     apply: (target, self, args) => Reflect.apply(target as AnyFunction, self, withFsOption(args)),
-    construct: (target, args, fileOps) => Reflect.construct(target as never, withFsOption(args), fileOps),
+    construct: (target, args, newTarget) => Reflect.construct(target as never, withFsOption(args), newTarget),
   }) as never;
 }

@@ -1,4 +1,4 @@
-import type { ClusterPlan, PlannedNode } from '../../../system/definition.ts';
+import type { ClusterInfo, NodeDescriptor } from '../../../system/definition.ts';
 
 /** Wildcard addresses, which make a server listen on all of its machine's addresses. */
 const wildcardAddresses = ['0.0.0.0', '::'];
@@ -6,7 +6,7 @@ const wildcardAddresses = ['0.0.0.0', '::'];
 /** The name of the node on this machine, and the cluster plan, which says which host each node is currently on. */
 interface MachineInfo {
   readonly node: string;
-  readonly cluster: Pick<ClusterPlan, 'nodes' | 'dependencies'>;
+  readonly cluster: Pick<ClusterInfo, 'nodes' | 'dependencies'>;
 }
 
 /** The simulated hosts that initially run no node: the clients' host and the spare hosts. Each maps to the last octet of its IP address. */
@@ -66,7 +66,7 @@ export class HostAddresses {
     return this.#hostOf(this.#machine.node);
   }
 
-  get #nodes(): readonly PlannedNode[] {
+  get #nodes(): readonly NodeDescriptor[] {
     const { nodes, dependencies } = this.#machine.cluster;
     return [...nodes, ...dependencies];
   }

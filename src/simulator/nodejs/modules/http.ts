@@ -102,7 +102,9 @@ export function createHttpServerClass(
       const transport = getTransport(socket);
       if (transport === null) return;
       transport.onActivity = () => {
-        if (connection.request?.complete === true) Object.assign(connection, { sinceMs: nowMs(), request: null });
+        if (connection.request?.complete !== true) return;
+        connection.waitStartMs = nowMs();
+        connection.request = null;
       };
     }
 
@@ -169,11 +171,7 @@ export function withHttpClients(
     }
     return realRequest(withAgent((first ?? {}) as RequestOptions), done);
   };
-  const get = (...args: readonly unknown[]): ClientRequest => {
-    const clientRequest = request(...args);
-    clientRequest.end();
-    return clientRequest;
-  };
+  const get = (...args: readonly unknown[]): ClientRequest => request(...args).end();
   return Object.assign(module, {
     request,
     get,

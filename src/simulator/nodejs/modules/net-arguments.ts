@@ -13,10 +13,7 @@ export interface OnReadOptions {
   callback(size: number, buffer: Uint8Array): unknown;
 }
 
-interface ConnectOptions extends SocketOptions {
-  readonly port?: number | string | null;
-  readonly host?: string | null;
-  readonly path?: string | null;
+interface ConnectOptions extends SocketOptions, ListenOptions {
   readonly lookup?: Lookup;
   readonly timeout?: number;
 }

@@ -178,10 +178,6 @@ class Immediate {
   }
 
   [stopTimer](): void {
-    this.clear();
-  }
-
-  clear(): void {
     this.#callback = null;
   }
 
@@ -241,7 +237,7 @@ export function createTimersModule(process: SimProcess): SimTimers {
     return immediate;
   };
   const clearImmediate = (handle: unknown): void => {
-    if (handle instanceof Immediate) handle.clear();
+    if (handle instanceof Immediate) handle[stopTimer]();
   };
 
   const promises = createPromiseTimers({ setTimeout, clearTimeout, setImmediate, clearImmediate });

@@ -131,11 +131,11 @@ export function createTlsModule(
     Server: makeCallable(Server),
     createServer: (...args: readonly unknown[]) => new Server(...args),
     TLSSocket: new Proxy(tls.TLSSocket, {
-      construct: (RealServer, args, newTarget) => {
+      construct: (target, args, newTarget) => {
         const [transport] = args as [Socket?];
         if (transport === undefined) throw new NotSimulatedError('a new tls.TLSSocket without a socket');
         simProcess.enableExtraTurns();
-        const socket = Reflect.construct(RealServer, args, newTarget) as TLSSocket;
+        const socket = Reflect.construct(target, args, newTarget) as TLSSocket;
         register(socket, getTransport(transport));
         return socket;
       },

@@ -17,10 +17,9 @@ export function createZlibModule(simProcess: SimProcess): ModuleExports {
       overrides[name] = (...args: readonly unknown[]) =>
         pauseClockDuringTransform(simProcess, value(...args) as ZlibStream);
     } else if (compute !== undefined) {
-      const withCallback = (...args: readonly unknown[]): void => {
+      overrides[name] = (...args: readonly unknown[]): void => {
         simProcess.runWithCallback(() => compute(...args.slice(0, -1)), args.at(-1) as NodeCallback);
       };
-      overrides[name] = withCallback;
     }
   }
   return overrideModule(zlib, overrides);

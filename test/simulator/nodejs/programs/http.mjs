@@ -273,6 +273,26 @@ export async function endsSlowRequests() {
   await close(server);
 }
 
+export async function timesEachRequestOfAConnectionSeparately() {
+  const options = { headersTimeout: 1000, requestTimeout: 1000, connectionsCheckingInterval: 20 };
+  const server = http.createServer(options, (request, response) => {
+    request.resume().on('end', () => response.end());
+  });
+  const port = await listen(server);
+  const agent = new http.Agent({ keepAlive: true });
+  for (const idleMs of [0, 1100]) {
+    await new Promise((resolve) => setTimeout(resolve, idleMs));
+    const request = http.request({ host: '127.0.0.1', port, agent, method: 'POST' });
+    request.write('a');
+    setTimeout(() => request.end('b'), 60);
+    const response = await new Promise((resolve) => request.on('response', resolve));
+    say('client', response.statusCode, request.reusedSocket);
+    await new Promise((resolve) => response.resume().on('end', resolve));
+  }
+  agent.destroy();
+  await close(server);
+}
+
 export async function refusesNonsense() {
   const server = http.createServer((_, response) => response.end());
   const port = await listen(server);

@@ -15,9 +15,9 @@ export async function simulateInstalledPostgres(
   machine: SimulatedMachine,
   { port, settings, isDurable, content }: ServerConfig,
 ): Promise<void> {
-  const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.start}`);
+  const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.incarnation}`);
   const instance = await runInRealTime(machine, async () => {
-    const created = await machine.forRun(
+    const created = await machine.runScoped(
       () => PostgresInstance.create(content),
       // If this fails, the files are removed when the thread ends.
       (resource) => void resource.then((server) => server.discard()).catch(() => undefined),
@@ -28,7 +28,7 @@ export async function simulateInstalledPostgres(
     throw toUsageError(error);
   });
   const warnNotDurable = (): void =>
-    machine.notTried(
+    machine.warn(
       `${machine.node} never lost commits that were not yet durable, because an installed server keeps them through a crash`,
     );
   if (!isDurable) warnNotDurable();

@@ -1,0 +1,91 @@
+import { existsSync } from 'node:fs';
+import type { Command, Option } from 'commander';
+import { UsageError, unknownNameError } from '../base/errors.ts';
+import { givenTwice } from '../base/options.ts';
+import { type Fields, isRecord, recordOf } from '../base/value-checks.ts';
+
+export const configFiles = ['ts', 'mts', 'js', 'mjs', 'json'].map((extension) => `raft-chaos.config.${extension}`);
+
+/** Fills in a command's options from environment variables, and then from the configuration file. */
+export function addConfigHook(program: Command): void {
+  program.option('--config <file>', 'the configuration file, or none (default: raft-chaos.config.ts, if it exists)');
+  program.hook('preAction', async (_, command) => {
+    const config = await loadConfig(program.opts<{ config?: string }>().config ?? readEnv('RAFT_CHAOS_CONFIG'));
+    const { parent } = command;
+    if (parent !== null && parent !== program) inheritOptions(command, parent);
+    const [shared, section] = [config, recordOf(config[(parent === program ? command : (parent ?? command)).name()])];
+    for (const option of command.options) {
+      const name = option.attributeName();
+      if (command.getOptionValueSource(name) === 'cli') continue;
+      const envValue = readEnv(`RAFT_CHAOS_${option.name().replaceAll('-', '_').toUpperCase()}`);
+      // `shrink` is both a section and an option of `run`.
+      const value = section[name] ?? (name === 'shrink' && isRecord(shared[name]) ? undefined : shared[name]);
+      if (envValue !== undefined) command.setOptionValueWithSource(name, parseEnvValue(option, envValue), 'env');
+      else if (value !== undefined) command.setOptionValueWithSource(name, value, 'config');
+    }
+  });
+}
+
+/** Commander assigns a flag to the outermost command that defines it. This passes it on to the subcommand, or rejects it. */
+function inheritOptions(command: Command, parent: Command): void {
+  for (const option of parent.options) {
+    const name = option.attributeName();
+    if (parent.getOptionValueSource(name) !== 'cli') continue;
+    if (!command.options.some(({ long }) => long === option.long))
+      throw new UsageError('bad-option', `${option.long} does not apply to ${command.name()}`, { remedy: 'Omit it.' });
+    command.setOptionValueWithSource(name, parent.getOptionValue(name), 'cli');
+  }
+}
+
+/** Makes a command and its subcommands reject an option that is repeated with a different value. Commander would keep only the last. */
+export function rejectRepeatedOptions(command: Command): void {
+  // Options with a custom parser are repeatable.
+  for (const option of command.options.filter(({ parseArg }) => parseArg === undefined)) {
+    const values: unknown[] = [];
+    command.on(`option:${option.name()}`, (value: unknown) => {
+      values.push(value);
+      if (value !== values[0]) throw givenTwice(`--${option.name()}`, values[0], value);
+    });
+  }
+  command.commands.forEach(rejectRepeatedOptions);
+}
+
+/** Treats an empty variable as unset, because CI systems cannot unset variables. */
+function readEnv(name: string): string | undefined {
+  return process.env[name] || undefined;
+}
+
+function parseEnvValue({ required, parseArg }: Option, value: string): unknown {
+  if (!required) return !/^(0|false|no)$/i.test(value);
+  return parseArg === undefined ? value : parseArg(value, undefined);
+}
+
+/** Loads the given configuration file, or the default one in the current directory. Throws a UsageError for unknown names. */
+async function loadConfig(path = configFiles.find((name) => existsSync(name))): Promise<Fields> {
+  if (path === undefined || path === 'none') return {};
+  const { loadModule } = await import('../controller/spec/load-module.ts');
+  const { configNames, configSections } = await import('../api/options.ts');
+  const config = await loadModule('--config', path);
+  if (!isRecord(config)) {
+    const remedy = 'End it with `export default defineConfig({ ... })`.';
+    throw new UsageError('bad-config', `${path} does not export an object`, { remedy });
+  }
+  for (const [name, value] of Object.entries(config)) {
+    if (configNames.includes(name) && !(name in configSections && isRecord(value))) continue;
+    const knownNames = Object.hasOwn(configSections, name) ? configSections[name] : undefined;
+    if (knownNames === undefined)
+      throw unknownNameError('bad-config', `option in ${path} named`, name, [
+        ...configNames,
+        ...Object.keys(configSections),
+      ]);
+    if (!isRecord(value)) {
+      throw new UsageError('bad-config', `${path}: ${name} must be an object of options`, {
+        remedy: `Write ${name}: { ${knownNames[0]}: ... }.`,
+      });
+    }
+    const unknownName = Object.keys(value).find((option) => !knownNames.includes(option));
+    if (unknownName !== undefined)
+      throw unknownNameError('bad-config', `option of ${name} in ${path} named`, unknownName, knownNames);
+  }
+  return config;
+}

@@ -1,0 +1,30 @@
+import { crashPatterns, type NodeLog, type NodeLogsValue, searchLogs } from '../../checker/health/log-patterns.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+
+/** The kinds of log lines that are a legitimate reaction to a disk fault, such as PostgreSQL's `PANIC: could not write to log file`. */
+const diskFaultReactions = ['crash', 'assertion', 'corruption'];
+/** An invalid memory access is a bug, whatever the disk did. */
+const invalidAccess = /SIGSEGV|segmentation fault|signal:? 11\b/i;
+
+/** Searches the nodes' output for signs of crashes, and for the system's failure patterns. `damagedNodes` are the nodes that had a disk fault. */
+export function searchNodeLogs(
+  logs: Iterable<NodeLog>,
+  {
+    failurePatterns = [],
+    ignorePatterns = [],
+    restart,
+  }: Pick<SystemDefinition, 'failurePatterns' | 'ignorePatterns' | 'restart'>,
+  damagedNodes: ReadonlySet<string>,
+  isSimulated = false,
+): NodeLogsValue {
+  const systemPatterns = failurePatterns.map((pattern) => ({ kind: 'failing-line', pattern }));
+  // If a supervisor restarts the nodes, crashes are expected, so crash output does not indicate a failure. A simulation prints such lines itself,
+  // also for exits that a fault explains, and records every other crash anyway.
+  const genericPatterns = crashPatterns.filter(
+    ({ kind }) => (restart === undefined && !isSimulated) || kind !== 'crash',
+  );
+  const isHarmless = (line: string, node: string, kind: string): boolean =>
+    (damagedNodes.has(node) && diskFaultReactions.includes(kind) && !invalidAccess.test(line)) ||
+    ignorePatterns.some((pattern) => line.search(pattern) >= 0);
+  return searchLogs(logs, [...systemPatterns, ...genericPatterns], isHarmless);
+}

@@ -1,0 +1,41 @@
+import type { Deadline } from '../base/ports/clock.ts';
+import type { Cluster, NodeCrash } from '../cluster/cluster.ts';
+import { restartDelayMs, stableAfterMs } from '../cluster/supervisor.ts';
+
+/** A node that crashes after its deadline is in a crash loop if it has been restarted more often than this in a row. */
+const maxConsecutiveRestarts = 5;
+
+/**
+ * - `stable`: the node has not crashed recently.
+ * - `restarting`: it has crashed recently, and may still recover.
+ * - `crash-loop`: it keeps crashing, even after its deadline.
+ * - `exited`: it has exited and will not be restarted.
+ */
+export type CrashState = 'stable' | 'restarting' | 'crash-loop' | 'exited';
+
+/** Tracks each node's last crash, so that the controller knows whether waiting for the node is worthwhile. */
+export class CrashMonitor {
+  readonly #cluster: Cluster;
+  readonly #lastCrashes = new Map<string, { readonly crash: NodeCrash; readonly timeMs: number }>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    cluster.onCrash((crash) => this.#lastCrashes.set(crash.node, { crash, timeMs: cluster.clock.nowNs() / 1e6 }));
+  }
+
+  /** Returns a function that reports the node's current state. Use it only while no fault is active, because a fault may keep a node down. */
+  track(node: string, deadline: Deadline): () => Promise<CrashState> {
+    let beforeDeadline = this.#lastCrashes.get(node);
+    return async () => {
+      const last = this.#lastCrashes.get(node);
+      if (last === undefined) return 'stable';
+      const { restart } = last.crash;
+      // Healing restarts dead nodes, so the node may be running again.
+      if (restart === undefined) return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
+      if (!deadline.isExpired()) beforeDeadline = last;
+      if (last !== beforeDeadline && restart > maxConsecutiveRestarts) return 'crash-loop';
+      const uptimeMs = this.#cluster.clock.nowNs() / 1e6 - last.timeMs - restartDelayMs(restart);
+      return uptimeMs > stableAfterMs ? 'stable' : 'restarting';
+    };
+  }
+}

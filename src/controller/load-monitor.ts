@@ -1,0 +1,101 @@
+import { type CancellableSleep, cancellableSleep, type Deadline } from '../base/ports/clock.ts';
+import { type DelayTolerance, lostFraction } from '../checker/health/machine.ts';
+import type { Cluster, MachineMeter } from '../cluster/cluster.ts';
+import type { RecordOperation } from './clients.ts';
+import type { RunSpec } from './spec/run-spec.ts';
+
+const periodMs = 1000;
+/** The maximum factor by which timeouts are extended on a busy machine. */
+const maxTimeoutFactor = 4;
+
+/**
+ * Thresholds for stalls caused by machine load when testing a user's system, in milliseconds. The system's timeouts are unknown, so typical ones are
+ * assumed. Nodes exchange messages about every 100 ms, so longer stalls slow them down. Stalls of a second or more may trigger an election.
+ */
+const defaultTolerance = { slowedFromMs: 100, nodesMs: 1000 };
+
+/**
+ * Returns the longest node and controller stalls that a run can tolerate. If the leader stalled for longer, its followers would elect a new one. If
+ * the controller stalled for longer, operations would time out.
+ */
+export function delayToleranceOf({ system: { timing }, opTimeoutMs: [opTimeoutMs] }: RunSpec): DelayTolerance {
+  if (timing === null) {
+    return {
+      ...defaultTolerance,
+      controllerMs: opTimeoutMs / 2,
+      remedy: 'Reduce the load on this machine, increase the node timeouts, or use fewer nodes (--nodes 3).',
+    };
+  }
+  const [minMs, maxMs] = timing.electionTimeoutMs;
+  return {
+    nodesMs: minMs - timing.heartbeatIntervalMs,
+    controllerMs: opTimeoutMs / 2,
+    remedy:
+      `Election timeouts are ${minMs} to ${maxMs} ms. Increase them (for raft: --option election-timeout=2s..4s), use fewer nodes ` +
+      '(--nodes 3), or use the simulator (--backend sim), which machine load does not affect.',
+  };
+}
+
+/** Measures machine load during a run, and records the results as `machine-load` operations. Does nothing in simulations. */
+export class LoadMonitor {
+  readonly #cluster: Cluster;
+  readonly #tolerance: DelayTolerance;
+  readonly #sleeper: CancellableSleep;
+  readonly #finished: Promise<void>;
+  #record: RecordOperation | null = null;
+  /** Total time lost because the machine was too busy. */
+  #lostNs = 0;
+
+  constructor(cluster: Cluster, tolerance: DelayTolerance) {
+    this.#cluster = cluster;
+    this.#tolerance = tolerance;
+    this.#sleeper = cancellableSleep(cluster.clock);
+    this.#finished = cluster.machine === null ? Promise.resolve() : this.#measureLoop(cluster.machine);
+  }
+
+  get wasOverloaded(): boolean {
+    return this.#lostNs > 0;
+  }
+
+  get lostMs(): number {
+    return this.#lostNs / 1e6;
+  }
+
+  /** Starts recording measurements in the history. */
+  recordTo(record: RecordOperation): void {
+    this.#record = record;
+  }
+
+  /** Creates a deadline `timeoutMs` from now. Time lost to machine overload extends the deadline, by up to three times `timeoutMs`. */
+  deadline(timeoutMs: number): Deadline {
+    const { clock } = this.#cluster;
+    const startNs = clock.nowNs();
+    const lostBeforeNs = this.#lostNs;
+    const timeoutNs = timeoutMs * 1e6;
+    return {
+      isExpired: () => {
+        const extensionNs = Math.min(this.#lostNs - lostBeforeNs, (maxTimeoutFactor - 1) * timeoutNs);
+        return clock.nowNs() - startNs - extensionNs > timeoutNs;
+      },
+    };
+  }
+
+  /** Stops measuring. Resolves when the last result has been recorded. */
+  stop(): Promise<void> {
+    this.#sleeper.cancel();
+    return this.#finished;
+  }
+
+  async #measureLoop(meter: MachineMeter): Promise<void> {
+    const { clock } = this.#cluster;
+    while (!this.#sleeper.isCancelled) {
+      const record = this.#record;
+      const startNs = clock.nowNs();
+      record?.({ type: 'invoke', process: 'nemesis', f: 'machine-load' });
+      await this.#sleeper.sleep(periodMs);
+      const load = await meter.measure();
+      record?.({ type: 'info', process: 'nemesis', f: 'machine-load', value: load });
+      this.#lostNs += lostFraction(load, this.#tolerance) * (clock.nowNs() - startNs);
+    }
+  }
+}

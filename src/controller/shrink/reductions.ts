@@ -1,0 +1,174 @@
+import { nodeNames } from '../../base/node-names.ts';
+import { nonVoters } from '../../nemesis/faults/membership-shapes.ts';
+import { cutLinks, type PartitionShape } from '../../nemesis/faults/partition-shapes.ts';
+import type { PlannedFault } from '../../nemesis/plan.ts';
+import { nemesisSpec } from '../../nemesis/spec.ts';
+import type { SystemOptions } from '../../system/tuning.ts';
+import type { Script, ScriptedOperation } from '../script.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
+
+export interface ScriptedRun extends RunSpec {
+  readonly script: Script;
+}
+
+/** Derives the options for a run that replays the faults and operations in `script`. */
+export function toScriptedRun(options: RunSpec, script: Script): ScriptedRun {
+  const { faults, operations } = script;
+  return {
+    ...options,
+    nemeses: [...new Set(faults.map(({ nemesis }) => nemesis))].map((name) => nemesisSpec(name)),
+    concurrency: operations.reduce((max, { client }) => Math.max(max, client), 0) + 1,
+    readers: 0,
+    script,
+  };
+}
+
+export function withScript(run: ScriptedRun, change: Partial<Script>): ScriptedRun {
+  return toScriptedRun(run, { ...run.script, ...change });
+}
+
+export function withSystemOptions(run: ScriptedRun, change: SystemOptions): ScriptedRun {
+  return { ...run, system: { ...run.system, options: { ...run.system.options, ...change } } };
+}
+
+/**
+ * Truncates a run just after `detectedMs`, the time at which its failure became visible. A run whose script ends with recovery or final reads is
+ * returned unchanged.
+ */
+export function truncateRun(run: ScriptedRun, detectedMs: number): ScriptedRun {
+  const { faults, operations, ending } = run.script;
+  if (ending.kind !== 'cut-off') return run;
+  const timeLimitMs = Math.min(run.timeLimitMs, Math.ceil(detectedMs) + 1);
+  const isBefore = (atNs: number): boolean => atNs <= timeLimitMs * 1e6;
+  const early = {
+    faults: faults.filter(({ startNs }) => isBefore(startNs)),
+    operations: operations.filter(({ atNs }) => isBefore(atNs)),
+  };
+  const isUnchanged = early.faults.length === faults.length && early.operations.length === operations.length;
+  return isUnchanged && timeLimitMs === run.timeLimitMs ? run : { ...withScript(run, early), timeLimitMs };
+}
+
+/** Keeps only the last `durationMs` of a run. Earlier faults are kept if they are still active in that window. */
+export function tailOf(run: ScriptedRun, durationMs: number): ScriptedRun {
+  const fromMs = run.timeLimitMs - durationMs;
+  if (fromMs <= 0) return run;
+  const { faults, operations } = run.script;
+  const late = withScript(run, {
+    faults: faults.filter(({ stopNs }) => stopNs > fromMs * 1e6),
+    operations: operations.filter(({ atNs }) => atNs >= fromMs * 1e6),
+  });
+  return removeInterval(late, 0, fromMs);
+}
+
+/** Keeps an evenly spaced fraction of the operations. */
+export function sampleOperations(run: ScriptedRun, fraction: number): ScriptedRun {
+  const { operations } = run.script;
+  const count = Math.floor(fraction * operations.length);
+  const indexes = new Set(Array.from({ length: count }, (_, index) => Math.floor((index * operations.length) / count)));
+  return withScript(run, { operations: operations.filter((_, index) => indexes.has(index)) });
+}
+
+/** Cuts a time interval out of a run. Events inside the interval move to its start, and later events shift earlier. */
+export function removeInterval(run: ScriptedRun, fromMs: number, toMs: number): ScriptedRun {
+  const shift = (atNs: number): number => atNs - Math.round(1e6 * Math.max(0, Math.min(atNs / 1e6, toMs) - fromMs));
+  const { faults, operations } = run.script;
+  const shifted = withScript(run, {
+    faults: faults.map((fault) => ({ ...fault, startNs: shift(fault.startNs), stopNs: shift(fault.stopNs) })),
+    operations: operations.map((operation) => ({ ...operation, atNs: shift(operation.atNs) })),
+  });
+  return { ...shifted, timeLimitMs: Math.max(1, Math.ceil(shift(run.timeLimitMs * 1e6) / 1e6)) };
+}
+
+/**
+ * Removes all nodes except `remaining` from a run. Clients of removed nodes are reassigned to the remaining nodes. Faults that affected only removed
+ * nodes are dropped.
+ */
+export function withNodes(run: ScriptedRun, remaining: readonly string[]): ScriptedRun {
+  const nodes = nodeNames(remaining.length);
+  const names = new Map(run.nodes.map((node) => [node, nodes[remaining.indexOf(node)] ?? null]));
+  const faults = run.script.faults
+    .map((fault) => renameFaultNodes(fault, names))
+    .filter(({ target }) => hasEffect(target, nodes));
+  const operations = run.script.operations.map((operation): ScriptedOperation => {
+    const node = names.get(operation.node) ?? nodes[operation.client % nodes.length] ?? operation.node;
+    return { ...operation, node };
+  });
+  return { ...withScript(run, { faults, operations }), nodes };
+}
+
+/** Whether a fault still does anything after nodes have been removed from the run. It must still hit a node, cut a link or change the membership. */
+function hasEffect({ nodes: targets, shape, groups, stages }: Target, nodes: readonly string[]): boolean {
+  if (Array.isArray(groups)) return cutLinks(shape as PartitionShape, groups).length > 0;
+  if (Array.isArray(stages))
+    return stages.every(({ voters }) => voters.length > 0) && nonVoters(nodes, stages).length > 0;
+  return !Array.isArray(targets) || targets.length > 0;
+}
+
+export function renameFaultNodes(fault: PlannedFault, names: ReadonlyMap<string, string | null>): PlannedFault {
+  return { ...fault, target: renameNodes(fault.target, names) as PlannedFault['target'] };
+}
+
+/** Renames the nodes in a JSON value. Names that map to null are removed from arrays and objects. */
+function renameNodes(value: unknown, names: ReadonlyMap<string, string | null>): unknown {
+  const nameOf = (name: string): string | null => names.get(name) ?? (names.has(name) ? null : name);
+  if (typeof value === 'string') return nameOf(value);
+  if (Array.isArray(value)) return value.map((item) => renameNodes(item, names)).filter((item) => item !== null);
+  if (typeof value !== 'object' || value === null) return value;
+  const fields = Object.entries(value).map(([name, field]) => [nameOf(name), renameNodes(field, names)] as const);
+  return Object.fromEntries(fields.filter(([name]) => name !== null));
+}
+
+/** Variants of a run in which one of the faults targets one fewer node. */
+export function withSmallerTargets(run: ScriptedRun): readonly ScriptedRun[] {
+  const { faults } = run.script;
+  return faults.flatMap((fault, index) =>
+    smallerTargets(fault.target).map((target) => withScript(run, { faults: faults.with(index, { ...fault, target }) })),
+  );
+}
+
+type Target = PlannedFault['target'];
+
+/** Variants of a target, each with one node removed. Empty if the target does not list its nodes. */
+function smallerTargets(target: Target): readonly Target[] {
+  const { nodes, groups, shape } = target;
+  if (Array.isArray(nodes) && nodes.length > 1)
+    return nodes.map((_, index) => removeTargetNode(target, nodes.length, index));
+  if (!Array.isArray(groups) || shape === 'ring') return [];
+  return groups.flatMap((group: unknown, groupIndex) => {
+    // The middle group of a `bridge` partition can reach all nodes. Skip it, since removing a node from it changes nothing.
+    if (!Array.isArray(group) || group.length < 2 || (shape === 'bridge' && groupIndex === 1)) return [];
+    return group.map((_, index) => ({ ...target, groups: groups.with(groupIndex, without(group, index, 1)) }));
+  });
+}
+
+/** Removes a node from a target, along with the node's entries in any parallel arrays, such as the per-node clock changes. */
+function removeTargetNode(target: Target, nodeCount: number, index: number): Target {
+  const fields = Object.entries(target).map(([name, field]) => {
+    return [name, Array.isArray(field) && field.length === nodeCount ? without(field, index, 1) : field] as const;
+  });
+  return Object.fromEntries(fields) as Target;
+}
+
+export function withClients(run: ScriptedRun, count: number): ScriptedRun {
+  const used = [...new Set(run.script.operations.map(({ client }) => client))].sort((a, b) => a - b);
+  const operations = run.script.operations.map((operation) => ({
+    ...operation,
+    client: used.indexOf(operation.client) % count,
+  }));
+  return withScript(run, { operations });
+}
+
+/** The intervals between consecutive events, in milliseconds. */
+export function idleIntervals({
+  script,
+  timeLimitMs,
+}: ScriptedRun): readonly { readonly fromMs: number; readonly toMs: number }[] {
+  const faultTimesNs = script.faults.flatMap(({ startNs, stopNs }) => [startNs, stopNs]);
+  const timesMs = [...faultTimesNs, ...script.operations.map(({ atNs }) => atNs)].map((atNs) => atNs / 1e6);
+  const sorted = [0, ...timesMs.filter((atMs) => atMs < timeLimitMs), timeLimitMs].sort((a, b) => a - b);
+  return sorted.slice(1).map((toMs, index) => ({ fromMs: sorted[index] ?? 0, toMs }));
+}
+
+export function without<T>(items: readonly T[], start: number, length: number): readonly T[] {
+  return [...items.slice(0, start), ...items.slice(start + length)];
+}

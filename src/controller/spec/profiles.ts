@@ -1,0 +1,183 @@
+import type { ValuesOf } from '../../base/options.ts';
+import { defaultEvery } from '../../nemesis/schedule.ts';
+import { hasSchedule, type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { append, rwRegister } from '../../workload/catalog/transactions.ts';
+import type { WorkloadOptions } from '../../workload/workload.ts';
+import {
+  dependencyFaults,
+  isAllowedInProfile,
+  type SystemConfig,
+  singleRunFaults,
+  withNemesisOptions,
+} from './default-faults.ts';
+import type { derivedOptions, plainOptions } from './run-options.ts';
+
+/** The options of a run that a profile sets. */
+type ProfileSettings = ValuesOf<
+  typeof plainOptions & Pick<typeof derivedOptions, 'concurrency' | 'readers' | 'opTimeoutMs'>
+>;
+
+/** The defaults for one run in Docker. No single run can expose every kind of bug, so consecutive seeds get different profiles. */
+interface RunProfile {
+  readonly name: string;
+  readonly summary: string;
+  readonly settings: ProfileSettings & { readonly timeLimitMs: number };
+  /** The options of the transaction workloads. */
+  readonly transactions?: WorkloadOptions;
+  /**
+   * Returns the nemeses for a run of `seconds`. A system gets only the kinds that it claims to survive. Absent if the profile has the default
+   * nemeses.
+   */
+  readonly nemeses?: (seconds: number) => readonly NemesisSpec[];
+}
+
+const standardProfile: RunProfile = {
+  name: 'standard',
+  summary: 'the default faults, overlapping',
+  settings: { timeLimitMs: 30_000 },
+};
+
+const profiles: readonly RunProfile[] = [
+  standardProfile,
+  {
+    // Races between transactions need many of them. Some occur only among rows that were just inserted, so keys are replaced quickly.
+    name: 'full-speed',
+    summary: 'many busy clients and short-lived keys, without faults',
+    settings: {
+      timeLimitMs: 60_000,
+      rate: 2000,
+      concurrency: { count: 20 },
+      readers: { count: 0 },
+      opTimeoutMs: [10_000, 10_000],
+    },
+    transactions: { keys: 6, writes: 4 },
+    nemeses: () => [],
+  },
+  {
+    // A client must still be waiting when its node resumes, or nobody sees what the node does with an expired lease. But clients with a long timeout
+    // may all end up waiting for a paused leader. So the other half time out early: they write to its successor, and then to the old leader again.
+    name: 'pauses',
+    summary: 'the leader, or else any node, pauses for longer than a lease, and half of the clients wait for it',
+    settings: { timeLimitMs: 60_000, concurrency: { count: 24 }, opTimeoutMs: [2000, 15_000] },
+    nemeses: (seconds) => [nemesisSpec('pause', { target: 'leader', ...repeatSchedule(seconds, 8, 6) })],
+  },
+  {
+    // A young cluster may not have stored its first state yet. Some systems clean up half a minute after an election, and only then lose data.
+    name: 'crashes',
+    summary: 'all nodes are killed at once, first soon after the start; a quiet time precedes the final reads',
+    settings: { timeLimitMs: 40_000, rate: 300, quietTimeMs: 35_000 },
+    nemeses: (seconds) => [
+      ...[3, 20, 36].map((at) => nemesisSpec('kill', { target: 'all', ...oneShotSchedule(seconds / 40, at, 1) })),
+      nemesisSpec('power', { target: 'all', ...oneShotSchedule(seconds / 40, 28, 1) }),
+    ],
+  },
+  {
+    // Six faults are enough for every shape. Long lists stay in use from before a partition until after it.
+    name: 'partitions',
+    summary: 'partitions of every shape, and long-lived keys',
+    settings: { timeLimitMs: 60_000, rate: 200 },
+    transactions: { keys: 3, writes: 200 },
+    nemeses: (seconds) => [nemesisSpec('partition', repeatSchedule(seconds, 9, 6))],
+  },
+];
+
+/** The number of consecutive seeds that cover all profiles. Seed 1 has the first. */
+export const profileCount = profiles.length;
+
+/** Describes the profile of a run, such as `pauses (3 of 5): nodes pause ...`. An unknown profile has only its name. */
+export function describeProfile(name: string): string {
+  const index = profiles.findIndex((profile) => profile.name === name);
+  return index < 0 ? name : `${name} (${index + 1} of ${profileCount}): ${profiles[index]?.summary}`;
+}
+
+interface ProfileOptions extends ProfileSettings {
+  readonly profile: string;
+  readonly nemeses?: readonly NemesisSpec[];
+  readonly workloadOptions?: WorkloadOptions;
+}
+
+/**
+ * Returns the options of the seed's profile. If the system does not claim to survive any of that profile's faults, returns those of the standard
+ * profile.
+ */
+export function profileOptions(
+  config: SystemConfig,
+  run: { readonly workload: string; readonly seed: number; readonly timeLimitMs: number | undefined },
+): ProfileOptions {
+  const { name, settings, transactions, nemeses } =
+    profiles[(run.seed + profileCount - 1) % profileCount] ?? standardProfile;
+  const { timeLimitMs = settings.timeLimitMs } = run;
+  const specs = nemeses?.(timeLimitMs / 1000);
+  const allowed = specs?.filter((spec) => isAllowedInProfile(config, spec));
+  if (allowed === undefined || (allowed.length === 0 && specs?.length !== 0)) {
+    return { ...standardProfile.settings, profile: standardProfile.name };
+  }
+  const hasTransactions = transactions !== undefined && [append.name, rwRegister.name].includes(run.workload);
+  return {
+    ...settings,
+    ...(settings.quietTimeMs !== undefined && { quietTimeMs: Math.min(settings.quietTimeMs, timeLimitMs) }),
+    ...(hasTransactions && { workloadOptions: transactions }),
+    profile: name,
+    nemeses: withDependencyFaults(allowed, config.system, timeLimitMs),
+  };
+}
+
+/** The nemeses of a run that names none, unless its profile has others. */
+export function defaultNemeses(config: SystemConfig, backend: 'docker' | 'sim', timeLimitMs: number) {
+  const specs = singleRunFaults(config, backend);
+  const hasOthers = specs.some(({ name }) => briefFaultStartS[name] === undefined);
+  const scheduled = specs.map((spec) => {
+    const startS = briefFaultStartS[spec.name];
+    const isScheduled = hasSchedule(spec) || 'times' in spec.options || 'call' in spec.options;
+    if (startS === undefined || !hasOthers || isScheduled) return spec;
+    return withNemesisOptions(spec, oneShotSchedule(timeLimitMs / standardProfile.settings.timeLimitMs, startS, 2));
+  });
+  return withDependencyFaults(scheduled, config.system, timeLimitMs);
+}
+
+/**
+ * When the standard profile injects faults into clocks, disks and power, in seconds. Beside other nemeses each gets one short fault, or the cluster
+ * would hardly ever be healthy enough to be checked. They come at different times, because each hits the leader, and a dead node shows no effect.
+ */
+const briefFaultStartS: Readonly<Partial<Record<string, number>>> = { clock: 0.2, disk: 8, power: 26 };
+
+/**
+ * Adds the faults of a system's dependencies. Lost responses and lost writes need requests that reach the database, and overlapping faults let few
+ * through. So lost responses are the first fault, which comes alone, unless the system states a `failoverMs`, which takes a partition to test.
+ * Durable dependencies are killed right after it, except in a profile without faults.
+ */
+function withDependencyFaults(
+  specs: readonly NemesisSpec[],
+  system: SystemDefinition,
+  timeLimitMs: number,
+): readonly NemesisSpec[] {
+  const faults = dependencyFaults(system);
+  if (faults === null) return specs;
+  const { lostResponses, delay, kill } = faults;
+  // The first fault ends after three quarters of a period, and the others begin after a whole one.
+  const percentOfPeriod = (percent: number): string =>
+    `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
+  return [
+    ...(system.failoverMs === undefined ? [lostResponses, ...specs] : [...specs, lostResponses]),
+    delay,
+    ...(kill === null || specs.length === 0
+      ? []
+      : [withNemesisOptions(kill, { at: percentOfPeriod(85), for: percentOfPeriod(10) })]),
+  ];
+}
+
+/** The schedule of a repeated fault, in seconds. It is shortened to fit a run that is shorter than one period. */
+function repeatSchedule(seconds: number, every: number, duration: number) {
+  const scale = Math.min(1, seconds / every);
+  return { every: roundToMs(every * scale), for: roundToMs(duration * scale) };
+}
+
+/** The schedule of a single fault, in seconds. It is shortened by `scale` if that is less than 1. */
+function oneShotSchedule(scale: number, at: number, duration: number) {
+  return { at: roundToMs(at * Math.min(1, scale)), for: roundToMs(duration * Math.min(1, scale)) };
+}
+
+function roundToMs(seconds: number): number {
+  return Math.floor(seconds * 1000) / 1000;
+}

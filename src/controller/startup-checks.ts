@@ -1,0 +1,78 @@
+import { asChaosError, ChaosError } from '../base/errors.ts';
+import type { Interrupt } from '../base/interrupt.ts';
+import { pollUntil } from '../base/ports/clock.ts';
+import { type Cluster, servingNodes } from '../cluster/cluster.ts';
+import { findLeader, nodeStatus, requestStatus } from '../cluster/status.ts';
+import type { LoadMonitor } from './load-monitor.ts';
+
+// The requests that a run sends to its nodes before its history begins.
+
+/** The timeout for a status request, in milliseconds. It is generous enough for a busy machine, and matters only if a node does not respond. */
+const statusTimeoutMs = 5000;
+
+export interface ClockOffsets {
+  /** The time on the cluster's clock at which the history begins, in nanoseconds. */
+  readonly originNs: number;
+  /** For each node, the offset in nanoseconds to add to a trace timestamp to convert it to history time. */
+  readonly traceOffsetsNs: Readonly<{ [node: string]: number }>;
+}
+
+/**
+ * Waits for the first leader to be elected. Resolves to true if the wait times out. Resolves to false if there is a leader, if the run is
+ * interrupted, or if machine overload may explain the timeout.
+ */
+export async function electionTimesOut(
+  cluster: Cluster,
+  machine: LoadMonitor,
+  timeoutMs: number,
+  interrupt: Interrupt,
+): Promise<boolean> {
+  const deadline = machine.deadline(timeoutMs);
+  const leader = await pollUntil(cluster.clock, 50, deadline, async () =>
+    interrupt.requested ? 'interrupted' : findLeader(cluster, statusTimeoutMs),
+  );
+  return leader === null && !machine.wasOverloaded;
+}
+
+export async function noLeaderError(cluster: Cluster): Promise<ChaosError> {
+  const responses = servingNodes(cluster).map((node) =>
+    requestStatus(cluster, node, statusTimeoutMs).then(
+      () => `${node} is not the leader`,
+      (thrown: unknown) => asChaosError(thrown, node).message,
+    ),
+  );
+  const statuses = (await Promise.all(responses)).join('; ');
+  return new ChaosError('no-leader', `timed out waiting for a leader: ${statuses}`, {
+    remedy: 'No fault had been injected yet. Check the node logs in the run folder.',
+  });
+}
+
+/**
+ * Measures the offset between each node's clock and the run's clock, because traces are timestamped with node clocks. The error is up to half the
+ * round-trip time of a status request, so the fastest of three requests is used.
+ */
+export async function measureClockOffsets(cluster: Cluster): Promise<ClockOffsets> {
+  const { clock } = cluster;
+  const offsets = await Promise.all(
+    servingNodes(cluster).map(async (node) => {
+      let best = { roundTripNs: Number.POSITIVE_INFINITY, node, offsetNs: 0 };
+      for (let attempt = 0; attempt < 3; attempt++) {
+        const startNs = clock.nowNs();
+        const status = await nodeStatus(cluster, node, statusTimeoutMs);
+        const roundTripNs = clock.nowNs() - startNs;
+        if (status?.nowNs !== undefined && roundTripNs < best.roundTripNs) {
+          best = { roundTripNs, node, offsetNs: Math.round(startNs + roundTripNs / 2 - status.nowNs) };
+        }
+      }
+      return best;
+    }),
+  );
+  const originNs = clock.nowNs();
+  const traceOffsetsNs: { [node: string]: number } = {};
+  for (const { node, roundTripNs, offsetNs } of offsets) {
+    if (Number.isFinite(roundTripNs)) traceOffsetsNs[node] = offsetNs - originNs;
+  }
+  // Simulated nodes already timestamp their traces with the simulation clock, so there is no skew to measure.
+  if (cluster.backend === 'sim') for (const node of cluster.nodes) traceOffsetsNs[node] = -originNs;
+  return { originNs, traceOffsetsNs };
+}

@@ -1,0 +1,82 @@
+import * as v from 'valibot';
+import { isRecord } from '../../base/value-checks.ts';
+import { validateAnomaly, validateResult } from '../../checker/result-shape.ts';
+import { runSpecSchema } from '../spec/run-spec.ts';
+
+/* Schemas of stored JSON files. The files may be damaged, or come from another version of this program or from another person. */
+
+/** Lists the paths of the missing or invalid fields of a document, down to the second level. */
+export function invalidFields(schema: v.GenericSchema, document: unknown): readonly string[] {
+  const paths = (v.safeParse(schema, document).issues ?? []).map(({ path = [] }) =>
+    path.slice(0, 2).map(({ key }) => key),
+  );
+  return [...new Set(paths.map((keys) => keys.join('.') || '(root)'))].slice(0, 10);
+}
+
+const number = v.pipe(v.number(), v.finite());
+const strings = v.array(v.string());
+const validity = v.union([v.boolean(), v.literal('unknown')]);
+const continuations = v.object({ fromMs: number, count: number, failed: number });
+
+export const testRecordSchema = v.object({
+  name: v.string(),
+  command: v.string(),
+  runId: v.string(),
+  startedAt: v.string(),
+  options: runSpecSchema,
+  versions: v.record(v.string(), v.string()),
+  cluster: v.looseObject({}),
+  traceOffsetsNs: v.record(v.string(), number),
+  environment: v.optional(v.record(v.string(), v.nullable(v.union([v.literal(true), v.string()])))),
+  noReturn: v.optional(v.object({ after: continuations, before: v.nullable(continuations) })),
+});
+
+const checkerResult = v.pipe(
+  v.looseObject({ unlisted: v.optional(v.record(v.string(), number)) }),
+  v.check((result) => validateResult(result) === null),
+);
+
+export const resultsSchema = v.object({
+  valid: validity,
+  summary: v.string(),
+  // `v.record` alone accepts an array.
+  checkers: v.pipe(v.custom(isRecord), v.record(v.string(), checkerResult)),
+  anomalies: v.array(v.custom((anomaly) => validateAnomaly(anomaly) === null)),
+  faults: v.array(
+    v.object({
+      nemesis: v.string(),
+      description: v.string(),
+      startTime: number,
+      endTime: v.optional(number),
+      effective: v.boolean(),
+      leavesQuorum: v.boolean(),
+      evidence: strings,
+      operations: v.array(number),
+    }),
+  ),
+  warnings: v.optional(strings),
+});
+
+const nightlyRunRef = v.object({ id: v.string(), startedAt: v.string(), commit: v.nullish(v.string()) });
+
+/** An entry in `raft-chaos.failures.json`, the list of known failures. */
+export const knownFailureSchema = v.object({
+  fingerprint: v.string(),
+  command: v.string(),
+  firstSeen: nightlyRunRef,
+  lastSeen: nightlyRunRef,
+  cleanRuns: number,
+  cleanRunsNeeded: number,
+  test: v.string(),
+});
+
+/** A line in `nightly-runs/history.jsonl`, which describes a past nightly run. */
+export const pastNightlySchema = v.object({
+  ...nightlyRunRef.entries,
+  id: v.pipe(v.string(), v.regex(/^\w[\w.-]*$/)),
+  valid: validity,
+  counts: v.object({ valid: number, invalid: number, inconclusive: number }),
+  groups: v.array(v.object({ fingerprint: v.string(), failed: number, runs: number })),
+  duringFaults: v.record(v.string(), v.object({ ok: number, all: number })),
+  recoveryMs: v.nullish(v.object({ median: number, max: number })),
+});

@@ -1,0 +1,60 @@
+import type { Random } from '../../base/random.ts';
+import type { MemberNames } from '../../cluster/membership.ts';
+
+/**
+ * The kinds of membership change. Nodes can be removed, demoted to learners or replaced. `churn` changes the entire membership several times.
+ * `offline` removes and kills nodes, then adds them back while they are still down.
+ */
+export const membershipShapes = ['remove', 'demote', 'replace', 'churn', 'offline'] as const;
+export type MembershipShape = (typeof membershipShapes)[number];
+
+const churnStages = 5;
+
+/** Returns the sequence of memberships to request. Each has at least one voter. */
+export function membershipStages(
+  shape: MembershipShape,
+  nodes: readonly string[],
+  targets: readonly string[],
+  random: Random,
+): readonly MemberNames[] {
+  switch (shape) {
+    case 'remove':
+    case 'offline':
+      return [without(nodes, targets)];
+    case 'demote':
+      return [{ ...without(nodes, targets), learners: targets }];
+    case 'replace': {
+      const others = nodes.filter((node) => !targets.includes(node));
+      return [without(nodes, targets), without(nodes, random.shuffle(others).slice(0, targets.length))];
+    }
+    case 'churn':
+      return Array.from({ length: churnStages }, () => randomMembership(nodes, random));
+  }
+}
+
+function without(nodes: readonly string[], targets: readonly string[]): MemberNames {
+  return { voters: nodes.filter((node) => !targets.includes(node)), learners: [] };
+}
+
+/** Returns a random membership with at least one voter and at least one non-voter. */
+function randomMembership(nodes: readonly string[], random: Random): MemberNames {
+  const shuffled = random.shuffle(nodes);
+  const voterCount = random.integer(1, nodes.length - 1);
+  const learnerCount = random.integer(0, nodes.length - voterCount);
+  const sorted = (from: number, count: number): string[] => shuffled.slice(from, from + count).sort();
+  return { voters: sorted(0, voterCount), learners: sorted(voterCount, learnerCount) };
+}
+
+/** Returns the nodes that are non-voters in at least one stage. */
+export function nonVoters(nodes: readonly string[], stages: readonly MemberNames[]): readonly string[] {
+  return nodes.filter((node) => stages.some(({ voters }) => !voters.includes(node)));
+}
+
+/** Describes a membership, such as `voters n1 n2, learners n3, removed n4`. */
+export function describeMembership(nodes: readonly string[], { voters, learners }: MemberNames): string {
+  const removed = nodes.filter((node) => !voters.includes(node) && !learners.includes(node));
+  return Object.entries({ voters, learners, removed })
+    .filter(([, names]) => names.length > 0)
+    .map(([role, names]) => `${role} ${names.join(' ')}`)
+    .join(', ');
+}

@@ -1,0 +1,47 @@
+import { UsageError } from '../base/errors.ts';
+import { isRecord } from '../base/value-checks.ts';
+import type { NemesisSpec } from './spec.ts';
+
+/**
+ * One fault in a handwritten schedule: the nemesis, its start time, its duration and its options. Times are either numbers of seconds or strings such
+ * as `500ms`. `raft-chaos list nemeses` lists the options.
+ *
+ * Example: `{ nemesis: 'kill', nodes: ['n2'], at: 12, for: 2 }`
+ */
+export interface ScheduledFault {
+  readonly nemesis: string;
+  readonly at: number | string;
+  readonly for: number | string;
+  readonly [option: string]: number | string | readonly string[];
+}
+
+/** Defines a schedule of faults for `runChaos` or `raft-chaos run --nemesis FILE`. Targets such as `leader` are resolved when a fault begins. */
+export function defineSchedule(faults: readonly ScheduledFault[]): readonly ScheduledFault[] {
+  return faults;
+}
+
+/** Converts the schedule in a file. Throws a UsageError if it is malformed. */
+export function parseScheduleFile(schedule: readonly unknown[], file: string): readonly NemesisSpec[] {
+  return schedule.map((fault, index) => parseFault(fault, `${file}: fault ${index + 1}`, ['at', 'for']));
+}
+
+/** Converts a fault such as `{ nemesis: 'kill', nodes: ['n2'] }`. Throws a UsageError that begins with `label` if it is malformed. */
+export function parseFault(fault: unknown, label: string, required: readonly string[] = []): NemesisSpec {
+  const usageError = (problem: string) =>
+    new UsageError('bad-schedule', `${label} ${problem}`, {
+      remedy: 'Write each as { "nemesis": "kill", "target": "leader", "at": 5, "for": 2 }, with times in seconds.',
+    });
+  if (!isRecord(fault)) throw usageError('is not an object');
+  const { nemesis: name, ...options } = fault;
+  if (typeof name !== 'string') throw usageError('has no "nemesis"');
+  const missing = required.find((option) => options[option] === undefined);
+  if (missing !== undefined) throw usageError(`has no "${missing}"`);
+  const entries = Object.entries(options).map(([option, value]) => {
+    const text = Array.isArray(value) ? value.join('+') : String(value);
+    if (/[:,=]/.test(text) || (typeof value === 'object') !== Array.isArray(value)) {
+      throw usageError(`has an invalid "${option}": ${JSON.stringify(value)}`);
+    }
+    return [option, text];
+  });
+  return { name, options: Object.fromEntries(entries) };
+}

@@ -1,0 +1,112 @@
+import type { Random } from '../base/random.ts';
+import type { NodeLimits } from '../raft/member.ts';
+import type { SwarmRunInfo, SystemOptions } from '../system/tuning.ts';
+import { raftSettings } from './options.ts';
+import { type ApplicationKind, formatLimits } from './program/settings.ts';
+
+type Nemeses = SwarmRunInfo['nemeses'];
+
+/** Chooses random timeouts. The election timeout follows from the heartbeat interval, which the user may have set. */
+export function randomTiming(random: Random, options: SystemOptions): SystemOptions {
+  const { heartbeatIntervalMs } = raftSettings(options).timing;
+  const heartbeatMs = 'heartbeat' in options ? heartbeatIntervalMs : random.fork('heartbeat').pick([20, 40, 75, 100]);
+  const minElectionMs = heartbeatMs * random.fork('election').integer(3, 6);
+  return { heartbeat: `${heartbeatMs}ms`, 'election-timeout': `${minElectionMs}ms..${2 * minElectionMs}ms` };
+}
+
+export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOptions {
+  const { nemeses, operations, bug } = run;
+  // Runs with a planted bug use the `memory` application, because the others may not include the buggy code.
+  const application = bug === null ? randomApplication(random.fork('application'), nemeses) : 'memory';
+  const paddingBytes = randomPaddingBytes(random.fork('padding'), operations, nemeses);
+  const snapshotEvery = randomSnapshotEvery(random.fork('snapshots'), operations, waitsForSnapshots(nemeses));
+  const limits = formatLimits(randomLimits(random.fork('limits'), run, application));
+  return {
+    ...randomLeases(random.fork('leases'), nemeses),
+    'snapshot-every': String(snapshotEvery ?? 'never'),
+    ...(limits !== '' && { limits }),
+    ...(application !== 'memory' && { application }),
+    ...(paddingBytes > 0 && { padding: String(paddingBytes) }),
+  };
+}
+
+/**
+ * Chooses a random application for the nodes to run. Favors `disk`, which keeps its own data on disk, if the run has disk faults or
+ * snapshot-triggered faults. Those faults test less in the other applications, which do not notice a faulty disk and take identical snapshots on all
+ * nodes.
+ */
+function randomApplication(random: Random, nemeses: Nemeses): ApplicationKind {
+  const favorsDisk = waitsForSnapshots(nemeses) || nemeses.some(({ name }) => name === 'disk');
+  return favorsDisk && random.integer(1, 2) === 1 ? 'disk' : random.pick(weightedApplications);
+}
+
+/** Whether any fault is triggered by a node taking or receiving a snapshot. */
+function waitsForSnapshots(nemeses: Nemeses): boolean {
+  return nemeses.some(({ options: { every } }) => every === 'snapshot' || every === 'catch-up');
+}
+
+const weightedApplications: readonly ApplicationKind[] = ['memory', 'memory', 'memory', 'disk', 'deliveries'];
+
+/**
+ * Chooses a random limit for message padding, in bytes. Two thirds of runs use no padding. The rest use up to 3 KB, or up to 1 MB if there are few
+ * enough messages to keep the run fast. Power cuts between disk calls always get padding, because only a write of several sectors can be torn.
+ */
+function randomPaddingBytes(random: Random, messages: number, nemeses: Nemeses): number {
+  const maxSizes = [3000, ...(messages <= 1000 ? [30_000] : []), ...(messages <= 100 ? [1_000_000] : [])];
+  const tearsWrites = nemeses.some(({ options }) => 'call' in options);
+  return random.integer(1, 3) > 1 && !tearsWrites ? 0 : random.pick(maxSizes);
+}
+
+/**
+ * Randomly decides whether leaders serve reads under a lease, without contacting other nodes. Leases require clocks that run at nearly the same rate,
+ * so they are disabled if a nemesis changes the clocks.
+ */
+function randomLeases(random: Random, nemeses: Nemeses): SystemOptions {
+  const isDrifting = nemeses.some(({ name }) => name === 'clock');
+  return !isDrifting && random.integer(1, 2) === 1 ? { 'lease-clock-drift': '0.1' } : {};
+}
+
+/**
+ * Chooses a random snapshot interval, in log entries, or null for no snapshots. The interval is long enough that a node takes at most a few hundred
+ * snapshots per run. Each snapshot contains every message so far, so taking more would dominate CPU time.
+ *
+ * `isNeeded` means that some fault is triggered by snapshots. In that case, the result is one of the two shortest allowed intervals.
+ */
+function randomSnapshotEvery(random: Random, messages: number, isNeeded: boolean): number | null {
+  if (random.integer(1, 4) === 1 && !isNeeded) return null;
+  const maxSnapshots = 400;
+  const intervals = [4, 10, 100, 1000].filter((every) => every === 1000 || messages / every <= maxSnapshots);
+  return random.pick(isNeeded ? intervals.slice(0, 2) : intervals);
+}
+
+/**
+ * Chooses random overrides for a node's limits. Half of the runs keep the defaults. The rest use small log files, small snapshot chunks, and few
+ * entries per message.
+ *
+ * The chosen limits leave room for more than three times the in-flight log entries. Runs with snapshot-triggered faults or with sessions always get
+ * small limits, because with the defaults most snapshots fit in a single chunk and no session expires.
+ */
+function randomLimits(
+  random: Random,
+  { nemeses, workload, inFlight }: SwarmRunInfo,
+  application: ApplicationKind,
+): Partial<NodeLimits> {
+  if (random.integer(1, 2) === 1 && !waitsForSnapshots(nemeses) && workload !== 'sessions') return {};
+  const messageLimits = [
+    { maxEntriesPerMessage: 1, maxInflightMessages: 1 },
+    { maxEntriesPerMessage: 1, maxInflightMessages: 16 },
+    { maxEntriesPerMessage: 3, maxInflightMessages: 2 },
+    { maxEntriesPerMessage: 4, maxInflightMessages: 4, maxBytesPerMessage: 500 },
+    { maxEntriesPerMessage: 40, maxInflightMessages: 1 },
+    { maxEntriesPerMessage: 200, maxInflightMessages: 4 },
+  ].filter((limits) => limits.maxEntriesPerMessage * limits.maxInflightMessages > 3 * inFlight);
+  return {
+    segmentBytes: random.pick([2000, 10_000, 50_000]),
+    chunkBytes: random.pick([500, 5000]),
+    maxUncommittedBytes: random.pick([1000, 10_000, 1_000_000]),
+    // With the `disk` application, each node opens its own session, so the session limit must be high.
+    maxSessions: application === 'disk' ? 1000 : random.fork('sessions').pick([1, 2, 4, 1000]),
+    // If none of the reduced per-message limits can carry this run's load, keep the defaults.
+    ...(messageLimits.length === 0 ? {} : random.pick(messageLimits)),
+  };
+}

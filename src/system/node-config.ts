@@ -1,0 +1,51 @@
+import { UsageError } from '../base/errors.ts';
+import { isText, isTexts } from '../base/value-checks.ts';
+import type { ClusterInfo, NodeDescriptor, SystemDefinition } from './definition.ts';
+
+interface NodeConfig {
+  readonly command: readonly string[];
+  readonly environment: Readonly<Record<string, string>>;
+  /** The contents of a node's text files, keyed by absolute path. */
+  readonly files: Readonly<Record<string, string>>;
+}
+
+/**
+ * Calls one of a system definition's functions for a node and returns the validated result. Returns undefined if the definition has no such function.
+ * Throws a UsageError if the function fails or returns an invalid value.
+ */
+export function resolveNodeField<Field extends keyof NodeConfig>(
+  system: SystemDefinition,
+  field: Field,
+  node: NodeDescriptor,
+  cluster: ClusterInfo,
+): NodeConfig[Field] | undefined {
+  const badSystem = (problem: string, cause?: unknown) =>
+    new UsageError('bad-system', `system ${system.name}: ${field}() failed for ${node.name}: ${problem}`, {
+      remedy: `Fix ${field}() in the system's module.`,
+      cause,
+    });
+  let result: NodeConfig[Field] | undefined;
+  try {
+    result = system[field]?.(node, cluster) as NodeConfig[Field] | undefined;
+  } catch (error) {
+    throw badSystem(error instanceof Error ? error.message : String(error), error);
+  }
+  const [expected, isValid] = validators[field];
+  if (result === undefined || isValid(result)) return result;
+  // JSON omits undefined values, such as that of an environment variable that is not set.
+  const [unsetKey] = Object.entries(result ?? {}).find(([, value]) => value === undefined) ?? [];
+  throw badSystem(
+    `expected ${expected}, found ${unsetKey === undefined ? JSON.stringify(result) : `undefined for ${unsetKey}`}`,
+  );
+}
+
+const validators: {
+  readonly [Field in keyof NodeConfig]: readonly [expected: string, is: (result: NodeConfig[Field]) => boolean];
+} = {
+  command: ['an array of strings', isTexts],
+  environment: ['an object of strings', (record) => Object.values(record).every(isText)],
+  files: [
+    'an object of strings keyed by absolute path',
+    (record) => Object.entries(record).every(([path, content]) => path.startsWith('/') && isText(content)),
+  ],
+};

@@ -1,0 +1,116 @@
+import * as v from 'valibot';
+import { expect, it } from 'vitest';
+import { loadRequest } from '../../src/api/run.ts';
+import { parseOptions } from '../../src/base/options.ts';
+import { simulateRun } from '../../src/controller/simulation.ts';
+import { commandOf, optionsOfCommand } from '../../src/controller/spec/command.ts';
+import { randomSeed, resolveSpec } from '../../src/controller/spec/resolve.ts';
+import { runOptions } from '../../src/controller/spec/run-options.ts';
+import { type RunSpec, runSpecSchema } from '../../src/controller/spec/run-spec.ts';
+import { defineSystem } from '../../src/system/define-system.ts';
+import type { SystemDefinition } from '../../src/system/definition.ts';
+import { getWorkload } from '../../src/workload/workloads.ts';
+import { nemesesIn, specOf, type TestRequest } from '../support/spec.ts';
+
+const database = defineSystem({
+  name: 'database',
+  image: 'database:1',
+  port: 5432,
+  nodes: 3,
+  clients: { append: () => ({ transact: async (operations) => operations }) },
+});
+const system = { module: './database.ts', definition: database };
+
+/** The options of the runs with the seeds 1 to 5. */
+function series(overrides: Partial<TestRequest> = {}, changes: Partial<SystemDefinition> = {}) {
+  const changed = { ...system, definition: { ...database, ...changes } };
+  return [1, 2, 3, 4, 5].map((seed) => specOf({ backend: 'docker', system: changed, ...overrides }, seed));
+}
+
+const profilesOf = (...args: Parameters<typeof series>) => series(...args).map(({ profile }) => profile);
+
+it('gives five seeds five profiles, and a random seed the standard one', () => {
+  expect(profilesOf()).toEqual(['standard', 'full-speed', 'pauses', 'crashes', 'partitions']);
+  expect(Math.max(...series().map(({ timeLimitMs }) => timeLimitMs))).toBeLessThanOrEqual(60_000);
+  const drawn = Array.from({ length: 20 }, () => specOf({ backend: 'docker', system }, randomSeed()));
+  expect(new Set(drawn.map(({ profile }) => profile))).toEqual(new Set(['standard']));
+});
+
+it('has no profile if the user names the faults, or for the built-in system', () => {
+  for (const options of series({ nemeses: ['kill'] }))
+    expect(options).toMatchObject({ rate: 100, opTimeoutMs: [2000, 2000] });
+  expect(specOf({ backend: 'docker' }, 2)).not.toHaveProperty('profile');
+});
+
+it.each([100, 5000, 33_333, 600_000])('respects user overrides, and fits its faults into %i ms', (timeLimitMs) => {
+  const overrides = { timeLimitMs, rate: 7, opTimeoutMs: [3, 3], quietTimeMs: 0 } as const;
+  const workload = { module: null, definition: getWorkload('append'), options: { writes: 9 } };
+  const all = series({ ...overrides, workload });
+  for (const options of all) expect(options).toMatchObject({ ...overrides, workload: { options: { writes: 9 } } });
+  expect(all[1]?.workload.options).toEqual({ keys: 6, writes: 9 });
+});
+
+it('has no fault that the system does not claim to survive', () => {
+  const survives = ['kill:target=one', 'pause'];
+  expect(profilesOf({}, { survives })).toEqual(['standard', 'full-speed', 'pauses', 'standard', 'standard']);
+  expect(series({}, { survives }).map(nemesesIn)[3]).toEqual(survives);
+  expect(series({}, { survives: [] }).flatMap(({ nemeses }) => nemeses)).toEqual([]);
+  expect(profilesOf({ nodeCount: 1 })).toEqual(['standard', 'full-speed', 'pauses', 'crashes', 'standard']);
+});
+
+it('injects disk, power and clock faults only if `survives` lists them', () => {
+  const machineFaults = (options: RunSpec) => nemesesIn(options).filter((spec) => /^(disk|power|clock)/.test(spec));
+  expect(series().flatMap(machineFaults)).toEqual([]);
+  const [standard, fullSpeed, , crashes] = series(
+    {},
+    { survives: ['kill', 'power', 'disk:fault=slow', 'clock:at=3'] },
+  ).map(machineFaults);
+  expect(standard).toEqual(['power:at=26:for=2', 'disk:fault=slow:at=8:for=2', 'clock:at=3']);
+  expect([fullSpeed, crashes]).toEqual([[], ['power:target=all:at=28:for=1']]);
+  const builtInFaults = (overrides: TestRequest) =>
+    machineFaults(specOf(overrides, 1)).map((spec) => spec.replace(/:at.*/, ''));
+  expect(builtInFaults({ backend: 'docker' })).toEqual(['power', 'disk', 'clock']);
+  expect(builtInFaults({ backend: 'docker', systemOptions: { 'lease-clock-drift': '0.1' }, timeLimitMs: 100 })).toEqual(
+    ['power', 'disk', 'clock:fault=jump'],
+  );
+  expect(builtInFaults({ backend: 'sim' })).toEqual([]);
+});
+
+it('drops responses of dependencies in every profile', () => {
+  const all = series({}, { dependencies: { db: { image: 'db:1', port: 1 } } });
+  expect(all.map((options) => nemesesIn(options)[0])).toEqual(all.map(() => 'network:fault=drop-responses:nodes=db'));
+});
+
+it('stores the options of a profile, and prints a command that has them all', async () => {
+  for (const options of series()) {
+    expect(v.parse(runSpecSchema, JSON.parse(JSON.stringify(options)))).toEqual(options);
+    const { system: module, ...values } = parseOptions(runOptions, optionsOfCommand(commandOf(options)));
+    expect([module, values.backend]).toEqual([system.module, 'docker']);
+    const request = { ...(await loadRequest(values)), backend: 'docker', system } as const;
+    expect({ ...resolveSpec(request, values.seed ?? 0), profile: options.profile }).toEqual(options);
+  }
+});
+
+it('leaves the cluster idle for the quiet time before the final reads', async () => {
+  const overrides = {
+    backend: 'sim',
+    workload: 'set',
+    nodeCount: 1,
+    nemeses: [],
+    timeLimitMs: 500,
+    quietTimeMs: 3000,
+  } as const;
+  const { operations, results } = await simulateRun(specOf(overrides, 1));
+  const recovered = operations.findLast(({ f }) => f === 'recovery');
+  const read = operations.slice(recovered?.index).find(({ f, type }) => f === 'read' && type === 'invoke');
+  expect((read?.time ?? 0) - (recovered?.time ?? 0)).toBeGreaterThanOrEqual(3e9);
+  expect(results.valid).toBe(true);
+});
+
+it('makes half of the clients wait out a pause, while the others time out', async () => {
+  const load = { timeLimitMs: 4000, opTimeoutMs: [1000, 5000], readers: { count: 0 } } as const;
+  const overrides = { backend: 'sim', workload: 'set', nodeCount: 1, concurrency: { count: 2 }, ...load } as const;
+  const { operations } = await simulateRun(specOf({ ...overrides, nemeses: ['pause:at=0.5:for=2.5'] }, 1));
+  const unknown = operations.filter(({ type, process }) => type === 'info' && process !== 'nemesis');
+  expect(new Set(unknown.map(({ process }) => Number(process) % 2))).toEqual(new Set([1]));
+});
