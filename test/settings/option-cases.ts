@@ -131,6 +131,10 @@ export const optionCases: Readonly<Record<string, Case>> = {
     const outcome = await loadedRun(runner);
     expect(seconds(outcome, 'read') - seconds(outcome, 'recovery', 'info')).toBeGreaterThan(1.9);
   },
+  '--check-timeout': async ({ raft }) => {
+    const { stdout } = await expectVerdict(raft('--workload register --check-timeout 0'), 'unknown');
+    expect(stdout).toContain('the time limit was reached');
+  },
   '--latency': simulatorOptionCase('--latency link=10ms..11ms,sync=30ms..31ms', async (outcome, { raft }) => {
     expect(latencyMs(outcome)).toBeGreaterThan(20 + 30);
     await expectUsageError(raft('--latency lnik=1ms'), 'lnik');

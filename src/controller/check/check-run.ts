@@ -34,10 +34,11 @@ export function checkRun(
   const machine = new MachineLoad(history, delayToleranceOf(options));
   const driverErrors = checkDriverErrors(history);
   const stop = history.find(({ process, f }) => process === 'nemesis' && f === stoppedOpName);
+  const timeLimit = options.checkTimeoutMs === undefined ? {} : { timeMs: options.checkTimeoutMs };
   const checkers = {
     ...(stop === undefined ? {} : { run: () => stoppedResult(options, stop) }),
     ...(options.watched || checkedTraces(history) !== undefined ? { protocol: checkProtocol } : {}),
-    ...workloadCheckers(workloadOf(options, { workload }), limits, options.system.guarantee),
+    ...workloadCheckers(workloadOf(options, { workload }), { ...timeLimit, ...limits }, options.system.guarantee),
     // Check for crashes first, because a crash may explain a lack of progress or a failed recovery.
     crashes: checkCrashes,
     progress: (operations: readonly Operation[]) => {

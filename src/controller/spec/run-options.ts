@@ -245,6 +245,12 @@ export const plainOptions = {
     description: 'how long incomplete final reads are repeated while the system does not catch up',
     defaultDescription: '120; 30 if it is linearizable',
   },
+  checkTimeoutMs: {
+    name: 'checkTimeout',
+    type: durationType(0),
+    description: "the time limit of the checkers' search, after which the verdict is unknown",
+    defaultDescription: 'none',
+  },
   engines: {
     name: 'engines',
     type: listType,
