@@ -32,8 +32,8 @@ const optimizations = [
   {
     name: 'state demand: the search keeps states that later calls need',
     file: `${linearizability}/search/configuration.js`,
-    from: 'this.#demand = countStateDemand(problem, this.transitions);',
-    to: 'this.#demand = null;',
+    from: 'this.#stateDemand = countStateDemand(problem, this.transitions);',
+    to: 'this.#stateDemand = null;',
     benchmark: 'checker/ablated.mjs many-clients',
   },
   {

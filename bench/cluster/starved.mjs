@@ -66,7 +66,7 @@ for (let run = 1; run <= Number(values.runs) && !isStopping; run++) {
   const verdict = { 0: 'valid', 1: 'invalid', 2: 'unknown' }[status] ?? 'failed';
   verdicts[verdict]++;
   const summary = document?.summary ?? errors.trim().split('\n').slice(-3).join(' ');
-  if (verdict === 'unknown' && !summary.includes('machine was too busy')) unexplained++;
+  if (verdict === 'unknown' && !/machine was too busy|overloaded host/.test(summary)) unexplained++;
   const seconds = Math.round((performance.now() - startedMs) / 1000);
   print(`${String(run).padStart(3)}  ${verdict.padEnd(7)}  ${seconds} s  ${summary}\n     ${document?.folder ?? ''}`);
 }

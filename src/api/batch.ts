@@ -22,7 +22,7 @@ export async function executeBatch(
   options: BatchOptions,
   { interrupt: outer, timeoutMs, cwd, distFolder = builtFolder }: BatchProcess,
 ): Promise<BatchResult> {
-  // The process has its own group, so that Ctrl-C reaches only this one, which then forwards it.
+  // The subprocess has its own process group, so that Ctrl-C reaches only this process, which then forwards it.
   const subprocess = new Subprocess({ detached: true, silent: true, cwd });
   const interrupt = new Interrupt();
   const timer = timeoutMs === undefined ? undefined : setTimeout(() => interrupt.request(), timeoutMs);

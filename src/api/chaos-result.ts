@@ -24,7 +24,7 @@ export interface ChaosResult {
 }
 
 type Summary = Omit<ChaosResult, 'details' | 'assertValid'> & {
-  /** The failure that kept the runs from reaching a verdict. */
+  /** The harness error that prevented a verdict, or null if there was none. */
   readonly error: ChaosError | null;
   readonly explanation: string;
 };
@@ -38,11 +38,11 @@ export function summarize(details: RunsResult): Summary {
   const checked = worst !== undefined && 'folder' in worst ? worst : null;
   const smallest = swarm?.shrunk?.run;
   const shrunk = smallest != null && 'folder' in smallest ? smallest : null;
-  const unstored = valid === true ? undefined : swarm?.notValid.find((run) => run.valid !== 'unknown');
+  const unstoredFailure = valid === true ? undefined : swarm?.notValid.find((run) => run.valid !== 'unknown');
   const counts =
     swarm &&
     `${swarm.completed} of ${swarm.requested} runs: ${swarm.valid} valid, ${swarm.invalid} invalid, ${swarm.unknown} unknown.`;
-  const summary = checked?.summary ?? worst?.error?.message ?? unstored?.summary ?? counts ?? '';
+  const summary = checked?.summary ?? worst?.error?.message ?? unstoredFailure?.summary ?? counts ?? '';
   const lines = [
     valid === false ? summary : `The verdict is unknown. ${summary}`,
     summary === counts ? null : counts,
@@ -61,7 +61,7 @@ export function summarize(details: RunsResult): Summary {
       ),
     ],
     report: checked?.report ?? null,
-    seed: worst?.seed ?? unstored?.seed ?? swarm?.firstSeed ?? 0,
+    seed: worst?.seed ?? unstoredFailure?.seed ?? swarm?.firstSeed ?? 0,
     shrunk,
     error: errorOf(status, worst, summary),
     explanation: lines.filter((line) => line != null).join('\n'),

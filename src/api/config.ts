@@ -10,7 +10,7 @@ export interface Config extends Omit<ChaosOptions, 'shrink'>, Pick<NightlyOption
   readonly nightly?: NightlyOptions;
   readonly check?: CheckOptions;
   readonly replay?: ReplayOptions;
-  /** The options of the command, or the option of `run`. */
+  /** Either the options of `raft-chaos shrink`, or the value of the `--shrink` option of `raft-chaos run`. */
   readonly shrink?: ShrinkOptions | ChaosOptions['shrink'];
 }
 

@@ -7,7 +7,7 @@ import type { CheckResult } from './check/check.ts';
 import type { CheckOptions } from './check/options.ts';
 import type { NightlyResult } from './nightly/result.ts';
 import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './options.ts';
-import type { ProgressEvent } from './progress.ts';
+import type { Context, ProgressEvent } from './progress.ts';
 import type { ReplayResult } from './replay.ts';
 import type { RunsResult } from './run.ts';
 import type { ShrinkResult } from './shrink/shrink.ts';
@@ -21,6 +21,7 @@ export interface CallOptions {
    * was done until then. `check` has no partial result, and rejects.
    */
   readonly signal?: AbortSignal | undefined;
+  /** If it throws, the call stops and rejects with that error. */
   readonly onProgress?: ((event: ProgressEvent) => void) | undefined;
 }
 
@@ -79,18 +80,25 @@ export function nightly({ signal, onProgress, ...options }: NightlyOptions & Cal
 async function call<Result>(task: ApiCall, { signal, onProgress }: CallOptions, callerStack: string): Promise<Result> {
   signal?.throwIfAborted();
   const interrupt = new Interrupt();
-  // A check cannot stop gracefully.
-  const stop = (): void => (task.name === 'check' ? interrupt.force() : interrupt.request());
+  const stop = (): void => interrupt.request();
   signal?.addEventListener('abort', stop);
-  const context = { interrupt, emit: onProgress ?? (() => undefined) };
+  const listenerErrors: unknown[] = [];
+  const emit = (event: ProgressEvent): void => {
+    try {
+      onProgress?.(event);
+    } catch (thrown) {
+      listenerErrors.push(thrown);
+      stop();
+    }
+  };
   try {
-    if (!isCloneable(task)) return (await (await import('./worker.ts')).default(task, context)) as Result;
-    // In a subprocess, the tested code cannot block or end the test runner.
-    const { Subprocess } = await import('../base/subprocess/subprocess.ts');
-    const subprocess = new Subprocess({ execArgv: [] });
-    return await subprocess
-      .call<Result, ProgressEvent>(new URL('./worker.js', import.meta.url), task, context)
-      .finally(() => subprocess.end());
+    const result = await (isCloneable(task) ? callInSubprocess : callInProcess)(task, { interrupt, emit }).finally(
+      () => {
+        if (listenerErrors.length > 0) throw listenerErrors[0];
+        if (task.name === 'check') signal?.throwIfAborted();
+      },
+    );
+    return result as Result;
   } catch (thrown) {
     throw thrown instanceof ChaosError ? adaptForTestRunner(thrown, callerStack) : thrown;
   } finally {
@@ -98,7 +106,28 @@ async function call<Result>(task: ApiCall, { signal, onProgress }: CallOptions, 
   }
 }
 
-/** Definitions have functions, which cannot be sent to another process. */
+/** In a subprocess, the tested code cannot block or end the test runner. */
+async function callInSubprocess(task: ApiCall, context: Context): Promise<unknown> {
+  const { Subprocess } = await import('../base/subprocess/subprocess.ts');
+  const subprocess = new Subprocess({ execArgv: [] });
+  // A check cannot stop gracefully, and has nothing to clean up.
+  if (task.name === 'check') context.interrupt.onRequest(() => subprocess.child.kill('SIGKILL'));
+  return subprocess.call(new URL('./worker.js', import.meta.url), task, context).finally(() => subprocess.end());
+}
+
+let lastModuleCall: Promise<unknown> = Promise.resolve();
+
+/** Calls that load a system's module or a stored run execute one after another, because a process has one `process.env` to record or restore for it. */
+async function callInProcess(task: ApiCall, context: Context): Promise<unknown> {
+  const { default: execute } = await import('./worker.ts');
+  const { restoreEnvironment } = await import('../system/module-environment.ts');
+  if (task.name === 'run' && typeof task.options.system !== 'string') return execute(task, context);
+  const result = lastModuleCall.then(() => execute(task, context)).finally(() => restoreEnvironment({}));
+  lastModuleCall = result.catch(() => undefined);
+  return result;
+}
+
+/** Whether an API call can be sent to another process. It cannot if it contains functions, as an inline system definition does. */
 function isCloneable(task: ApiCall): boolean {
   try {
     structuredClone(task);

@@ -24,14 +24,14 @@ export const seriesOptions = {
   seeds: {
     name: 'seeds',
     type: integerType(1, 1_000_000),
-    description: 'the number of runs, with consecutive seeds; simulated runs form a swarm',
+    description: 'the number of runs, with consecutive seeds; in the simulator, each seed also randomizes the options',
     default: 1,
   },
-  keepGoing: { name: 'keepGoing', type: booleanType, description: 'continue a swarm after a failure', default: false },
+  keepGoing: { name: 'keepGoing', type: booleanType, description: 'continue after a seed fails', default: false },
   shrinkMs: {
     name: 'shrink',
     type: durationType(0),
-    description: 'how long a swarm may shrink its first invalid run; 0 to skip it',
+    description: 'time limit for shrinking the first failing run when simulating many seeds; 0 disables shrinking',
     default: 60_000,
   },
   keepCluster: {
@@ -69,7 +69,7 @@ export const replayOptions = {
 export type ReplayOptions = InputOf<typeof replayOptions>;
 
 export const shrinkOptions = {
-  budgetMs: { name: 'budget', type: durationType(0), description: 'how long to search', default: 120_000 },
+  budgetMs: { name: 'budget', type: durationType(0), description: 'the time limit for shrinking', default: 120_000 },
   ...storedCodeOptions,
   ...runsDirOption,
   ...historyOptions,
@@ -158,7 +158,7 @@ export const nightlyOptions = { ...runOptions, ...nightlyOnlyOptions };
 
 export type NightlyOptions = InputOf<typeof nightlyOptions>;
 
-/** The names that the configuration file may have at the top, and under each command. */
+/** The option names allowed at the top level of the configuration file. `configSections` lists those allowed under each command. */
 export const configNames = optionNames({ ...runCommandOptions, ...nightlyOutputOptions });
 export const configSections: Readonly<Record<string, readonly string[]>> = {
   run: optionNames(runCommandOptions),

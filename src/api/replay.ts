@@ -44,7 +44,7 @@ interface ExactReplays {
 }
 
 interface ReplayMethod {
-  readonly request: Pick<ReportedRunRequest, 'command' | 'fixedFaults' | 'compare'>;
+  readonly request: Pick<ReportedRunRequest, 'command' | 'scriptedFaults' | 'compare'>;
   readonly warnings: readonly string[];
   readonly compare: (replays: readonly ReportedRun[]) => Comparison;
 }
@@ -84,12 +84,12 @@ function caveatsOf(test: TestRecord): readonly string[] {
       (part) => `the run was recorded by ${part} ${test.versions[part] ?? 'unknown'}, this is ${now[part]}`,
     ),
     ...(test.ending?.interrupted === true ? ['the run was interrupted, but its replay runs to the end'] : []),
-    ...(test.ending === undefined ? ['the controller died before the end of the run'] : []),
+    ...(test.ending === undefined ? ['raft-chaos crashed or was killed before the run ended'] : []),
   ];
 }
 
 function replayInDocker(folder: string, definitions: Definitions): ReplayMethod {
-  const { test, faults: fixedFaults, results } = readOriginal(folder, definitions);
+  const { test, faults: scriptedFaults, results } = readOriginal(folder, definitions);
   const compare = (replays: readonly ReportedRun[]): Comparison => {
     const reproduction = summarizeReplays(
       results,
@@ -103,7 +103,7 @@ function replayInDocker(folder: string, definitions: Definitions): ReplayMethod 
       ...reproduction,
     };
   };
-  return { request: { fixedFaults, command: replayCommandOf(folder, test.options) }, warnings: [], compare };
+  return { request: { scriptedFaults, command: replayCommandOf(folder, test.options) }, warnings: [], compare };
 }
 
 function exactReplay(folder: string, original: SimulatedOriginal): ReplayMethod {

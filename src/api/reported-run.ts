@@ -24,7 +24,7 @@ export interface ReportedRunRequest extends Omit<StoredRunRequest, 'command' | '
 
 export interface ReportedRun {
   readonly result: RunResult;
-  /** Null for a `FailedRun`. */
+  /** The stored run, or null if the run failed before it recorded a history. */
   readonly run: StoredRun | null;
 }
 

@@ -13,7 +13,7 @@ export interface CheckedRun extends Results {
   /** The path of the HTML report. */
   readonly report: string;
   readonly seed: number;
-  /** The name of the run's profile, if it had one. */
+  /** The name of the run's profile (a preset of faults and load), if it had one. */
   readonly profile?: string;
   /** The command that repeats the run. */
   readonly command: string;
@@ -28,7 +28,7 @@ export interface CheckedRun extends Results {
   readonly detached?: readonly DetachedNode[];
 }
 
-/** A run that ended before it had a history. */
+/** A run that failed before recording any history, for example because the cluster did not start. */
 export interface FailedRun {
   readonly status: number;
   readonly seed: number;

@@ -42,7 +42,7 @@ export async function executeRuns(options: ChaosOptions, context: Context, disca
   if (backend === 'sim' && seeds > 1)
     return runSwarm({ request, firstSeed, count: seeds, keepGoing, shrinkMs, runsDirectory }, context);
   if (values.shrinkMs !== undefined && shrinkMs > 0) {
-    const message = '--shrink requires a swarm: --backend sim and --seeds above 1';
+    const message = '--shrink requires --backend sim and --seeds above 1';
     const remedy = 'Omit it, and shrink an invalid run with `raft-chaos shrink FOLDER`.';
     if (seeds === 1 || choice === 'docker') throw new UsageError('bad-option', message, { remedy });
     warn(message);
@@ -64,7 +64,7 @@ export async function executeRuns(options: ChaosOptions, context: Context, disca
   return { status: mergeStatuses(runs.map(({ status }) => status)), runs };
 }
 
-/** Loads the code that parsed options name. */
+/** Builds a run request from parsed options, loading the system, workload and nemesis modules that they refer to. */
 export async function loadRequest(values: ValuesOf<typeof runOptions>): Promise<Omit<RunRequest, 'backend'>> {
   const { system: _system, workload: _workload, nemeses: _nemeses, ...others } = values;
   return { ...others, ...(await loadCode(values)) };
@@ -72,7 +72,7 @@ export async function loadRequest(values: ValuesOf<typeof runOptions>): Promise<
 
 type Backend = RunSpec['backend'];
 
-/** Returns the backends that the choice allows and that `validate` accepts. If there is none, throws the most helpful of its errors. */
+/** Returns the backends that match `choice` and pass `validate`. If there are none, throws the most helpful validation error. */
 export function possibleBackends(
   choice: Backend | 'auto' = 'auto',
   validate: (backend: Backend) => void,

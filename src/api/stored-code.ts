@@ -1,5 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { relative } from 'node:path';
+import { UsageError } from '../base/errors.ts';
 import type { ValuesOf } from '../base/options.ts';
 import type { PoolCode } from '../controller/simulation-pool.ts';
 import { systemOf } from '../controller/spec/definitions.ts';
@@ -7,6 +8,7 @@ import { validateSpec } from '../controller/spec/resolve.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
 import type { TestRecord } from '../controller/store/run-folder.ts';
+import { isModule } from '../nemesis/spec.ts';
 import { restoreEnvironment } from '../system/module-environment.ts';
 import type { storedCodeOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';
@@ -23,8 +25,14 @@ export async function loadStoredCode(
   context: Context,
 ): Promise<{ readonly spec: RunSpec; readonly code: PoolCode }> {
   restoreEnvironment(environment).forEach(loggerOf(context));
+  if (values.nemeses?.every(({ name, definition }) => definition === undefined && !isModule(name))) {
+    const remedy = 'Omit it. The run is repeated with its own faults.';
+    throw new UsageError('bad-option', "--nemesis takes only the modules of the run's user-defined nemeses", {
+      remedy,
+    });
+  }
   const code = { ...(await loadCode(values)), environment };
-  // The module may have gained options since the run was stored.
+  // The system's module may define new options that did not exist when the run was stored.
   const known = Object.entries(systemOf(stored, definitionsOf(code)).options ?? {});
   const options = {
     ...Object.fromEntries(known.map(([name, option]) => [name, option.default])),

@@ -9,12 +9,12 @@ export interface SwarmWarning {
   readonly sentence: string;
   readonly runs: number;
   readonly seed: number;
-  /** The kind of fault that had no effect, if that is the warning. */
+  /** The kind of fault that had no effect. Set only for warnings about ineffective faults. */
   readonly ineffectiveFault?: string;
 }
 
 export interface SwarmCounts {
-  /** The numbers of runs that were requested and that have ended. */
+  /** How many runs were requested, and how many have finished. */
   readonly requested: number;
   readonly completed: number;
   readonly valid: number;
@@ -44,7 +44,7 @@ export class SwarmTally {
   readonly #warnings = new Map<string, SwarmWarning>();
   /** The kinds of faults that took effect in some run. */
   readonly #effectiveFaults = new Set<string>();
-  /** The workloads of valid runs. */
+  /** The names of the workloads that had at least one valid run. */
   readonly #checkedWorkloads = new Set<string>();
   #verified = 0;
   #livenessChecked = 0;
@@ -88,8 +88,8 @@ export class SwarmTally {
   /** Returns the swarm's exit status. An interrupted swarm is not valid, because it completed fewer runs than requested. */
   status(interrupted: boolean): number {
     const isUnknown = interrupted || this.#statuses.length === 0 || this.unknownReason() !== null;
-    const decisive = this.notValid.filter(({ valid }) => valid !== 'unknown').map(statusOf);
-    return mergeStatuses([...decisive, isUnknown ? exitStatus.unknown : exitStatus.valid]);
+    const failureStatuses = this.notValid.filter(({ valid }) => valid !== 'unknown').map(statusOf);
+    return mergeStatuses([...failureStatuses, isUnknown ? exitStatus.unknown : exitStatus.valid]);
   }
 
   /** Explains why the unknown runs determine the swarm's status. Returns null if they are few, and spread over the workloads. */

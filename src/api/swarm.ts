@@ -67,7 +67,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
   const invalid = stored.find(({ run }) => run?.results.valid === false)?.run;
   const shrunk = invalid && !interrupt.requested ? await shrinkExample(options, invalid, context) : null;
   const runs = stored.map(({ result }) => result);
-  // The tally has already weighed the unknown runs.
+  // Ignore runs with an unknown verdict here, because `tally.status` already decides whether there are too many of them.
   const statuses = runs.map(({ status }) => status).filter((status) => status !== exitStatus.unknown);
   return {
     status: mergeStatuses([tally.status(interrupted), ...statuses]),

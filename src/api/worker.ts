@@ -6,7 +6,7 @@ export default async function executeCall(call: ApiCall, context: Context): Prom
   switch (call.name) {
     case 'run':
     case 'batch':
-      // Batches of many runs would fill the disk with the traces of valid ones.
+      // Discard the traces of valid runs, because a large batch would fill the disk with them.
       return (await import('./run.ts')).executeRuns(call.options, context, call.name === 'batch');
     case 'replay':
       return (await import('./replay.ts')).replayRun(call.path, call.options, context);

@@ -7,12 +7,12 @@ import { foundText, isRecord } from './value-checks.ts';
 export interface OptionType<Input, Value> {
   /** The argument's name in the help, such as `duration`. Null for a flag without an argument. */
   readonly placeholder: string | null;
-  /** Completes the error message "expected ...". */
+  /** Describes the valid values. Follows the word "expected" in error messages. */
   readonly expected: string;
   readonly input: v.GenericSchema<Input>;
-  /** Validates the result of `parse`, and values that were stored. */
+  /** The schema of a parsed value. Validates the result of `parse`, and values that are read back from a file. */
   readonly value: v.GenericSchema<Value>;
-  /** Whether repetitions of the flag add up. They arrive as an array. */
+  /** Whether the flag may be repeated. Its arguments are then passed to `parse` as an array. */
   readonly isRepeatable?: true;
   /** `flag` is the option's name in error messages. */
   parse(input: Input, flag: string): unknown;
@@ -28,24 +28,24 @@ export interface OptionDefinition {
   readonly default?: unknown;
   /** Describes a default that depends on other options. */
   readonly defaultDescription?: string;
-  /** The only backend that supports the option. */
+  /** If set, the only backend (Docker or simulation) that supports the option. */
   readonly backend?: 'docker' | 'sim';
 }
 
-/** Options by the key of their parsed value, such as `timeLimitMs`. */
+/** A table of option definitions, keyed by the name of the parsed value, such as `timeLimitMs`. */
 export type OptionTable = Readonly<Record<string, OptionDefinition>>;
 
-/** The options of a table as users give them. */
+/** The unparsed options that users may pass for an `OptionTable`. */
 export type InputOf<Table extends OptionTable> = {
   readonly [Key in keyof Table as Table[Key]['name']]?: v.InferInput<Table[Key]['type']['input']> | undefined;
 };
 
-/** The parsed options of a table. */
+/** The parsed option values for an `OptionTable`. */
 export type ValuesOf<Table extends OptionTable> = {
   readonly [Key in keyof Table]?: v.InferOutput<Table[Key]['type']['value']>;
 };
 
-/** The parsed options of a table, with their defaults. */
+/** The parsed option values for an `OptionTable`, with defaults filled in. */
 export type WithDefaults<Table extends OptionTable> = ValuesOf<Table> & {
   readonly [Key in keyof Table as Table[Key] extends { default: unknown } ? Key : never]: v.InferOutput<
     Table[Key]['type']['value']
@@ -65,13 +65,13 @@ export function parseOptions<Table extends OptionTable>(table: Table, input: Inp
 
 /** Parses one option. Throws a UsageError that names `flag` if the input is invalid. */
 export function parseOption<Input, Value>(flag: string, type: OptionType<Input, Value>, input: unknown): Value {
-  const parse = v.transform((each: Input) => type.parse(each, flag) as Value);
+  const parse = v.transform((rawValue: Input) => type.parse(rawValue, flag) as Value);
   const result = v.safeParse(v.pipe(type.input, parse, type.value), input);
   if (result.success) return result.output;
   throw badOption(flag, input, type.expected);
 }
 
-/** Returns the values that belong to a table, and the defaults of those that are absent. */
+/** Picks the values of the options that the table defines, and fills in defaults for the missing ones. */
 export function withDefaults<Table extends OptionTable>(
   table: Table,
   values: NoInfer<ValuesOf<Table>>,
@@ -83,7 +83,7 @@ export function withDefaults<Table extends OptionTable>(
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
 }
 
-/** Converts parsed values back to options. */
+/** Converts parsed option values back to the form in which users pass them. */
 export function formatOptions<Table extends OptionTable>(table: Table, values: ValuesOf<Table>): InputOf<Table> {
   const entries = Object.entries(table).flatMap(([key, { name, type }]) =>
     values[key] === undefined ? [] : [[name, type.format(values[key])]],
@@ -124,7 +124,7 @@ export function badOption(flag: string, found: unknown, expected: string): Usage
 
 export function givenTwice(flag: string, first: unknown, second: unknown): UsageError {
   return new UsageError('bad-option', `${flag} is given twice: ${first} and ${second}`, {
-    remedy: 'Give it once. Separate the items of a list with commas.',
+    remedy: 'Give the option only once. Separate the items of a list with commas.',
   });
 }
 
@@ -140,8 +140,8 @@ export function parsePairs(flag: string, pairs: readonly string[]): Record<strin
   return Object.fromEntries(values);
 }
 
-export function formatPairs(values: Readonly<Record<string, string | number>>): string[] {
-  return Object.entries(values).map(([name, value]) => `${name}=${value}`);
+export function formatPairs(values: Readonly<Record<string, string | number | undefined>>): string[] {
+  return Object.entries(values).flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`));
 }
 
 export const numberOrString = v.union([v.number(), v.string()]);

@@ -45,7 +45,7 @@ export function isPair(value: unknown): boolean {
   return Array.isArray(value) && value.length === 2 && value.every(isNumber);
 }
 
-/** A check for each field of an object, by name. */
+/** A type check for each field of an object, keyed by field name. */
 export type FieldChecks = Readonly<Record<string, ValueCheck>>;
 
 export function isRecordWith(checks: FieldChecks): ValueCheck {

@@ -1,4 +1,4 @@
-import type { NowAnswer, RunsAnswer, WatchData } from '../report/page-data.ts';
+import type { LiveRunResponse, RunListResponse, WatchData } from '../report/page-data.ts';
 import { byId, pageData } from './dom.ts';
 
 const pollIntervalMs = 1000;
@@ -9,10 +9,10 @@ export function watchServer(showRuns: (html: string) => void = () => {}): void {
   let shownVersion = version;
 
   async function poll(): Promise<boolean> {
-    const now = await fetchJson<NowAnswer>(address);
+    const now = await fetchJson<LiveRunResponse>(address);
     show(byId('now'), now.html);
     if (now.version !== shownVersion) {
-      const runs = await fetchJson<RunsAnswer>('/rows');
+      const runs = await fetchJson<RunListResponse>('/rows');
       showRuns(runs.html);
       shownVersion = runs.version;
     }

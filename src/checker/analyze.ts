@@ -57,10 +57,10 @@ function buildResults(
   machine?: MachineLoad,
 ): Results {
   const faults = overview.faults();
-  const basic = checkSafely(() => evaluateGuards(overview, faults));
-  // A run's `progress` checker applies these limits itself, because it knows the requested load.
-  const guards = 'progress' in checked ? basic : requireMinSuccessesInHistory(basic, overview);
-  const allResults = { ...checked, guards };
+  const baseResult = checkSafely(() => evaluateSanity(overview, faults));
+  // Require a minimum number of successful operations, unless the `progress` checker ran, which enforces that minimum itself.
+  const sanityResult = 'progress' in checked ? baseResult : requireMinSuccessesInHistory(baseResult, overview);
+  const allResults = { ...checked, guards: sanityResult };
   const valid = mergeValidity(Object.values(allResults).map((result) => result.valid));
   const results = Object.fromEntries(
     Object.entries(allResults).map(([name, result]) => [name, withRefusals(result, overview)]),
@@ -73,7 +73,7 @@ function buildResults(
     faults,
     stats: {
       ...overview.stats(),
-      ...(machine === undefined ? {} : { machineTooBusyNs: machine.lostNs() }),
+      ...(machine === undefined ? {} : { machineTooBusyNs: machine.stalledNs() }),
     },
   };
 }
@@ -101,8 +101,8 @@ function describeRefusal({ operations }: Anomaly, { refusals }: Overview): strin
   const by = node === undefined ? '' : ` by ${node}`;
   const code = error.code === error.message ? '' : ` (${error.code})`;
   const quoted = `"${truncateMiddle(error.message, maxErrorLength)}"${code}`;
-  const retry = /ECONNREFUSED/.test(quoted) ? ' If it retries, an earlier attempt may have taken effect.' : '';
-  return `${name} was refused${by} with ${quoted}, or the client wrongly reported a definite failure.${retry}`;
+  const retryHint = /ECONNREFUSED/.test(quoted) ? ' If it retries, an earlier attempt may have taken effect.' : '';
+  return `${name} was refused${by} with ${quoted}, or the client wrongly reported a definite failure.${retryHint}`;
 }
 
 /** Returns the reasons for a valid verdict, one sentence per checker. Client-facing guarantees are listed before protocol rules. */
@@ -117,24 +117,25 @@ function summarize(
   overview: Overview,
   machine?: MachineLoad,
 ): string {
-  const deciding = Object.entries(results).filter(([, result]) => result.valid === valid);
+  const decidingResults = Object.entries(results).filter(([, result]) => result.valid === valid);
   switch (valid) {
     case true:
       return validReasons(results).join(' ');
     case 'unknown': {
       const emptyReason = overview.emptyReason();
-      const reasons = emptyReason === null ? deciding.map(([name, { reason }]) => `${name}: ${reason}`) : [emptyReason];
+      const reasons =
+        emptyReason === null ? decidingResults.map(([name, { reason }]) => `${name}: ${reason}`) : [emptyReason];
       return [asSentence(reasons.join('; ')), machine?.describe() ?? ''].join(' ').trim();
     }
     case false: {
       const counts = new AnomalyCollector();
-      for (const [, result] of deciding) counts.addAll(result);
+      for (const [, result] of decidingResults) counts.addAll(result);
       const loss = describeLoss(counts.count('lost'), countAcknowledgedWrites(results), overview);
       const byKind = `${pluralize(counts.total, 'anomaly', 'anomalies')} (${counts.formatCounts()}).`;
       const total = loss !== '' && counts.kinds.length === 1 ? '' : byKind;
       // A protocol violation is listed first, because it may have caused all the other anomalies.
       const cause = results['protocol']?.anomalies[0]?.sentence;
-      const anomalies = deciding.flatMap(([, result]) => result.anomalies);
+      const anomalies = decidingResults.flatMap(([, result]) => result.anomalies);
       const first = (loss === '' ? undefined : anomalies.find(({ kind }) => kind === 'lost')) ?? anomalies[0];
       const example = first === undefined ? [] : [firstSentence(first.sentence), describeRefusal(first, overview)];
       return (cause === undefined ? [loss, total, ...example] : [cause, loss, total])
@@ -169,12 +170,12 @@ function describeLoss(lost: number, txnWrites: number, overview: Overview): stri
  * Guards against histories that test nothing. The verdict is `unknown` if no operation succeeded before all faults were healed, or if no fault took
  * effect. Otherwise, ineffective faults are mentioned but do not change the verdict.
  */
-export function checkGuards(history: readonly Operation[], faults: readonly FaultRecord[]): CheckerResult {
-  return evaluateGuards(buildOverview(history), faults);
+export function checkRunSanity(history: readonly Operation[], faults: readonly FaultRecord[]): CheckerResult {
+  return evaluateSanity(buildOverview(history), faults);
 }
 
-/** Like `checkGuards`, but for a history that has already been read. */
-function evaluateGuards(overview: Overview, faults: readonly FaultRecord[]): CheckerResult {
+/** Like `checkRunSanity`, but for a history that has already been read. */
+function evaluateSanity(overview: Overview, faults: readonly FaultRecord[]): CheckerResult {
   const effective = faults.filter((fault) => fault.effective);
   const ineffective = faults
     .filter((fault) => !fault.effective && recordsEffect(fault, overview))
@@ -189,7 +190,7 @@ function evaluateGuards(overview: Overview, faults: readonly FaultRecord[]): Che
   };
   const result = (valid: true | 'unknown', reason: string) => ({ valid, reason, anomalies: [], stats });
   if (!overview.hasSucceededBeforeHeal) {
-    return result('unknown', 'no operation succeeded before the faults were healed, except node-local ones');
+    return result('unknown', 'no operation succeeded before the faults were healed, except reads of deliveries');
   }
   if (ineffective.length > 0 && effective.length === 0) {
     const isTruncated = faults.some(({ endTime }) => endTime === undefined);

@@ -26,12 +26,12 @@ export function compose(checkers: Readonly<Record<string, Checker>>): Checker {
 
 function mergeResults(parts: readonly (readonly [name: string, CheckerResult])[]): CheckerResult {
   const valid = mergeValidity(parts.map(([, part]) => part.valid));
-  const deciding = parts.filter(([, part]) => part.valid === valid);
+  const decidingParts = parts.filter(([, part]) => part.valid === valid);
   const findings = new AnomalyCollector();
   for (const [, part] of parts) findings.addAll(part);
   return {
     valid,
-    reason: deciding.map(([name, part]) => `${name}: ${part.reason}`).join('; ') || 'there was nothing to check',
+    reason: decidingParts.map(([name, part]) => `${name}: ${part.reason}`).join('; ') || 'there was nothing to check',
     ...findings.result(),
     stats: { parts: Object.fromEntries(parts.map(([name, part]) => [name, withoutAnomalies(part)])) },
   };
@@ -124,7 +124,7 @@ function mergeKeyResults(all: readonly KeyResult[], idleKeys: ReadonlySet<Key>):
   const withValidity = (validity: Validity) => all.filter(([, result]) => result.valid === validity);
   const valid = mergeValidity((ignoredCount === 0 ? all : relevant).map(([, result]) => result.valid));
   const statOf = ([, { stats }]: KeyResult, name: string): number => Number(stats?.[name] ?? 0);
-  // The summary quotes one key: the one that converged last, because its time is that of the whole history.
+  // The summary quotes the key whose replicas converged last, because the whole history has converged only once that key has.
   const [first] = withValidity(valid).sort((a, b) => statOf(b, 'convergedAfterNs') - statOf(a, 'convergedAfterNs'));
   const missing = all.reduce((sum, entry) => sum + statOf(entry, 'missing'), 0);
   const findings = new AnomalyCollector();

@@ -61,7 +61,7 @@ export function defineInvariant(
     const anomalies = violations.map((violation: unknown, index) => {
       if (!isRecord(violation)) throw badResultError(`item ${index}`, '{ kind, sentence, calls }', violation);
       const { kind, sentence, calls: evidence } = violation;
-      if (!isText(kind) || !isText(sentence)) throw badResultError(`item ${index}`, 'a kind and a sentence', violation);
+      if (!isText(kind) || !isText(sentence)) throw badResultError(`item ${index}`, '{ kind, sentence }', violation);
       const isValidEvidence = Array.isArray(evidence) && evidence.every((call) => operations.has(call as ClientCall));
       if (!isValidEvidence) throw badResultError(`calls of item ${index}`, 'a subset of the input calls', evidence);
       return { kind, sentence, operations: evidence.flatMap((call) => operations.get(call as ClientCall) ?? []) };

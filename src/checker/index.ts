@@ -16,7 +16,7 @@ export type {
   OperationType,
 } from '../history/operation.ts';
 export { type Pair, pairOperations } from '../history/operation.ts';
-export { analyzeHistory, checkGuards } from './analyze.ts';
+export { analyzeHistory, checkRunSanity } from './analyze.ts';
 export type { Budget } from './budget.ts';
 export { type Checker, compose, independently, splitByKey } from './compose.ts';
 export { type ClientCall, defineInvariant, type InvariantViolation } from './define-invariant.ts';

@@ -132,7 +132,7 @@ export function checkProtocol(history: readonly Operation[]): CheckerResult {
   return { valid: false, reason: `Raft invariants violated: ${rules}`, anomalies };
 }
 
-/** The traces that were checked; undefined if none were. */
+/** Returns the record of which nodes' traces were checked for Raft invariant violations, or undefined if none were. */
 export function checkedTraces(history: readonly Operation[]): CheckedTraces | undefined {
   return nemesisEvents(history, 'node-traces').at(-1)?.value as CheckedTraces | undefined;
 }

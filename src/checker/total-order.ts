@@ -4,7 +4,7 @@ import { indicesOf, type Operation, type Pair, RejectedOperationError } from '..
 import { checkAcksDelivered, type DurabilityResult } from './total-order/acknowledged.ts';
 import { checkLog, Log } from './total-order/log.ts';
 import { type Observations, observe, totalOrderVocabulary } from './total-order/observations.ts';
-import { Claims, checkDensity, checkRealtimeOrder } from './total-order/realtime.ts';
+import { checkPositionGaps, checkRealtimeOrder, PositionClaims } from './total-order/realtime.ts';
 import { checkViews } from './total-order/views.ts';
 import {
   type Anomaly,
@@ -48,12 +48,12 @@ function checkBroadcasts(history: readonly Operation[]): CheckerResult {
   const observations = observe(history);
   const findings = new AnomalyCollector();
   const log = new Log(observations);
-  const claims = new Claims(observations, log);
+  const claims = new PositionClaims(observations, log);
   checkLog(observations, log, findings);
   checkViews(observations, log, findings);
   const acknowledged = checkAcksDelivered(observations, log, findings);
   checkRealtimeOrder(observations, log, claims, findings);
-  checkDensity(observations, claims, findings);
+  checkPositionGaps(observations, claims, findings);
   const stats = computeStats(observations, acknowledged, log);
   return findings.verdict(stats, () => {
     const unknown = unknownReason(observations, acknowledged);
@@ -70,7 +70,7 @@ function unknownReason(
   if (example === null) return null;
   const nodeList = formatList(uncheckedNodes);
   const first = `"${example.message}" at position ${example.position}`;
-  return `${unchecked} of ${pluralize(acks.length, 'acknowledged message')} could not be checked: no read shows what ${nodeList} delivered there (the first is ${first})`;
+  return `${unchecked} of ${pluralize(acks.length, 'acknowledged message')} could not be checked: no read shows what ${nodeList} delivered at their positions (the first is ${first})`;
 }
 
 function validReason({ acks, reads, nodes }: Observations, { restored }: DurabilityResult): string {

@@ -70,7 +70,7 @@ export interface Results {
   readonly checkers: Readonly<Record<string, CheckerResult>>;
   readonly anomalies: readonly Anomaly[];
   readonly faults: readonly FaultRecord[];
-  /** The run's warnings: restarts after crashes, what no fault affected, and what the backend could not try. Absent for histories from other sources. */
+  /** Warnings about the run: restarts after crashes, gaps in fault coverage, and features that the cluster lacks. Absent for imported histories. */
   readonly warnings?: readonly string[];
   readonly stats: Readonly<Record<string, unknown>>;
 }
@@ -174,13 +174,13 @@ export class AnomalyCollector {
     return Object.keys(unlisted).length === 0 ? { anomalies: this.anomalies } : { anomalies: this.anomalies, unlisted };
   }
 
-  /** Builds a checker's result. The verdict is false if there are any anomalies. Otherwise, `otherwise` supplies the verdict and its reason. */
+  /** Builds a checker's result. The verdict is false if there are any anomalies. Otherwise, `defaultVerdict` supplies the verdict and its reason. */
   verdict(
     stats: NonNullable<CheckerResult['stats']>,
-    otherwise: () => readonly [valid: true | 'unknown', reason: string],
+    defaultVerdict: () => readonly [valid: true | 'unknown', reason: string],
   ): CheckerResult {
     if (this.total > 0) return { valid: false, reason: `anomalies: ${this.formatCounts()}`, ...this.result(), stats };
-    const [valid, reason] = otherwise();
+    const [valid, reason] = defaultVerdict();
     return { valid, reason, anomalies: [], stats };
   }
 

@@ -32,7 +32,7 @@ export default defineSystem({
   name: ${quote(name.replace(/[^a-z\d]+/g, '-').replace(/^-|-$/g, '') || 'services')},
   image: { compose: ${quote(name)}, services: ${arrayLiteral(services.flatMap(({ nodes }) => nodes))} },
 ${dependenciesField(dependencies)}
-  // The port inside the containers${port === null ? '. This is a guess, because the Compose file has none' : ''}.
+  // The port inside the containers${port === null ? '. This is a guess: the Compose file names no port' : ''}.
   port: ${port ?? 8080},
 ${health === null ? '' : `  ready: { node: (node) => node.get(${quote(health)}) },\n`}
   clients: {
@@ -63,11 +63,11 @@ interface ComposeService {
   readonly name: string;
   /** The node names for this service's containers. */
   readonly nodes: readonly string[];
-  /** The services in its `depends_on`, and the hosts in the URLs of its environment. */
+  /** The services that this service depends on: those in `depends_on`, plus the hosts of URLs in its environment variables. */
   readonly dependsOn: readonly string[];
-  /** Whether its name or its image is that of a database or a queue. Many files have no `depends_on`. */
+  /** Whether the service's name or image suggests a database or a queue. This is needed because many Compose files omit `depends_on`. */
   readonly isDataStore: boolean;
-  /** Whether it is an SQL database with its default settings and with its data on a disk. Such a database keeps its commits when it is killed. */
+  /** Whether the service is an SQL database with default settings and its data on disk, and so keeps its commits when it is killed. */
   readonly isDurable: boolean;
   readonly port: number | null;
   readonly healthPath: string | null;
@@ -88,14 +88,14 @@ function parseCompose(path: string, source: string, environment: NodeJS.ProcessE
   const services = Object.entries(file['services']).flatMap(([name, service]): [string, Fields][] =>
     isRecord(service) ? [[name, service]] : [],
   );
-  const oneShots = services.flatMap(([, { depends_on: dependsOn }]) =>
+  const oneShotServices = services.flatMap(([, { depends_on: dependsOn }]) =>
     isRecord(dependsOn)
       ? Object.entries(dependsOn).flatMap(([name, dependency]) =>
           isRecord(dependency) && dependency['condition'] === 'service_completed_successfully' ? [name] : [],
         )
       : [],
   );
-  const running = services.filter(([name, { profiles }]) => !isTexts(profiles) && !oneShots.includes(name));
+  const running = services.filter(([name, { profiles }]) => !isTexts(profiles) && !oneShotServices.includes(name));
   if (running.length === 0) throw invalid('no long-running service is defined outside a profile');
   const folder = basename(resolve(path, '..'))
     .toLowerCase()

@@ -1,8 +1,8 @@
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import type { Command, Option } from 'commander';
 import { UsageError, unknownNameError } from '../base/errors.ts';
 import { givenTwice } from '../base/options.ts';
-import { type Fields, isRecord, recordOf } from '../base/value-checks.ts';
+import { type Fields, isRecord, isText, recordOf } from '../base/value-checks.ts';
 
 export const configFiles = ['ts', 'mts', 'js', 'mjs', 'json'].map((extension) => `raft-chaos.config.${extension}`);
 
@@ -13,17 +13,40 @@ export function addConfigHook(program: Command): void {
     const config = await loadConfig(program.opts<{ config?: string }>().config ?? readEnv('RAFT_CHAOS_CONFIG'));
     const { parent } = command;
     if (parent !== null && parent !== program) inheritOptions(command, parent);
-    const [shared, section] = [config, recordOf(config[(parent === program ? command : (parent ?? command)).name()])];
+    const commandName = (parent === program ? command : (parent ?? command)).name();
+    const [shared, section] = [sharedConfig(config, commandName, command.args[0]), recordOf(config[commandName])];
     for (const option of command.options) {
       const name = option.attributeName();
-      if (command.getOptionValueSource(name) === 'cli') continue;
       const envValue = readEnv(`RAFT_CHAOS_${option.name().replaceAll('-', '_').toUpperCase()}`);
       // `shrink` is both a section and an option of `run`.
       const value = section[name] ?? (name === 'shrink' && isRecord(shared[name]) ? undefined : shared[name]);
-      if (envValue !== undefined) command.setOptionValueWithSource(name, parseEnvValue(option, envValue), 'env');
+      if (command.getOptionValueSource(name) === 'cli') {
+        if (name === 'option' && isRecord(value))
+          command.setOptionValue(name, addPairs(command.getOptionValue(name), value));
+      } else if (envValue !== undefined) command.setOptionValueWithSource(name, parseEnvValue(option, envValue), 'env');
       else if (value !== undefined) command.setOptionValueWithSource(name, value, 'config');
     }
   });
+}
+
+/** The top-level options that apply to a command. One that reads a stored run takes only the modules among them, and one that reads a history none. */
+function sharedConfig(config: Fields, command: string, input = ''): Fields {
+  if (!['check', 'replay', 'shrink'].includes(command)) return config;
+  const isRun = command === 'replay' || statSync(input, { throwIfNoEntry: false })?.isDirectory() === true;
+  const isModule = (value: unknown): boolean =>
+    typeof value === 'string' ? /\.[cm]?[jt]s\b/.test(value) : isRecord(value) && !isText(value['nemesis']);
+  const entries = Object.entries(config).filter(
+    ([name, value]) => !['system', 'workload', 'nemesis'].includes(name) || (isRun && [value].flat().some(isModule)),
+  );
+  return Object.fromEntries(entries);
+}
+
+/** Adds the configuration's options of the system to the `NAME=VALUE` pairs of `--option`, unless those override them. */
+function addPairs(pairs: readonly string[], configured: Fields): readonly string[] {
+  const others = Object.entries(configured).filter(
+    ([name, value]) => value !== undefined && !pairs.some((pair) => pair.startsWith(`${name}=`)),
+  );
+  return [...others.map(([name, value]) => `${name}=${value}`), ...pairs];
 }
 
 /** Commander assigns a flag to the outermost command that defines it. This passes it on to the subcommand, or rejects it. */

@@ -88,7 +88,7 @@ function describeCoverage({ result, settings }: CheckReport): string {
   const coverageNote = strategy === 'bfs' ? ` All states up to depth ${completeDepth} were visited.` : '';
   switch (stopReason) {
     case null:
-      return 'All states within the scope were visited.';
+      return 'All states within the bounds were visited.';
     case 'depth':
       return strategy === 'bfs'
         ? `All states up to depth ${completeDepth} were visited; longer paths were not.`
@@ -129,7 +129,7 @@ function describeOutcome(result: SearchResult<unknown, unknown>, finding: Findin
     case 'holds':
       return 'holds';
     case 'never':
-      return 'no example: it never holds within the scope';
+      return 'no example: it never holds within the bounds';
     case 'open':
       return finding.property.expectation === 'sometimes' ? 'no example so far' : 'no counterexample so far';
     case 'violated':

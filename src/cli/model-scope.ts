@@ -16,7 +16,7 @@ import { collectValues } from './options.ts';
 const limits = {
   broadcasts: ['number of client broadcasts', 0, 20],
   reads: ['number of client reads', 0, 10],
-  retries: ['number of session messages that a client may retry', 0, 10],
+  retries: ['number of client messages that may be sent again', 0, 10],
   snapshots: ['number of snapshots', 0, 10],
   keptEntries: ['number of entries retained in memory before a snapshot', 0, 20],
   transfers: ['maximum leadership transfers per term', 0, 10],

@@ -21,7 +21,7 @@ export function collectValues(value: string, previous: readonly string[] = []): 
 }
 
 /** The options of a command, as commander returns them. */
-export type WithJson<Options> = Options & { readonly json?: boolean };
+export type WithJsonFlag<Options> = Options & { readonly json?: boolean };
 
-/** Passes a command's exit status to the program. */
+/** The callback through which a CLI command sets the process's exit status. */
 export type Exit = (status: number) => void;

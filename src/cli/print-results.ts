@@ -28,7 +28,7 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
   if (shrunk !== null) printShrinkResult(terminal, shrunk, '--shrink');
   terminal.print(`${describeCounts(swarm)}${swarm.interrupted ? '; interrupted' : ''}`);
   terminal.print(
-    `  seeds from ${firstSeed}; ${livenessChecked} required progress during faults; ${verified} passed the determinism check`,
+    `  seeds from ${firstSeed}; ${livenessChecked} were checked for liveness during faults; ${verified} passed the determinism check`,
   );
   const unknown = swarm.notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
   const seeds = [...unknown.slice(0, maxPrintedSeeds), ...(unknown.length > maxPrintedSeeds ? ['...'] : [])].join(', ');
@@ -56,7 +56,7 @@ function describeCoverage({
   return [unreached.length === 0 ? count : `${count}; not reached: ${unreached.join('; ')}`, ...rarelyReached];
 }
 
-/** `budgetFlag` is the flag that gives the search more time. */
+/** Prints the result of shrinking. `budgetFlag` is the flag to suggest for giving the search more time. */
 export function printShrinkResult(
   terminal: Terminal,
   result: RunShrinkResult | HistoryShrinkResult,

@@ -126,13 +126,13 @@ export interface PowerFaults {
    * of that call, such as `fdatasync of /data/log`. If the node makes fewer calls within `timeoutMs`, cuts the power at that deadline and resolves
    * to null. The nodes in `others` lose their power at the same moment.
    */
-  cutBefore(node: string, call: number, timeoutMs: number, others?: readonly string[]): Promise<string | null>;
+  cutBeforeCall(node: string, call: number, timeoutMs: number, others?: readonly string[]): Promise<string | null>;
 }
 
 /** Injects disk faults. An exit caused by a disk error does not count as a crash. */
 export interface DiskFaults {
-  /** Impairs the node's disk until `heal` is called for the same fault. */
-  impair(fault: string, node: string, impairment: DiskFault): Promise<void>;
+  /** Injects a fault, such as slow or failing calls, into the node's disk until `heal` is called with the same `fault` name. */
+  impair(fault: string, node: string, diskFault: DiskFault): Promise<void>;
   /**
    * Flips one bit in a dead node's log, until `heal` flips it back. `relativeOffset` is from 0 (start of the log) to 1 (end). Resolves to
    * null if the node has no log.
@@ -202,7 +202,7 @@ export interface DetachedNode {
   readonly address: string;
 }
 
-/** Facts for `test.json`: versions, image digests, addresses. */
+/** Details of the cluster that are stored in the run's `test.json`: versions, image digests and addresses. */
 export type ClusterMetadata = Readonly<Record<string, unknown>>;
 
 /**
@@ -230,7 +230,7 @@ export interface Cluster {
   /** The node's current client-facing address. */
   clientAddress(node: string): Address;
   /** Resolves to the address at which clients can reach any given port on the node, not just its client port. */
-  reach(node: string, port: number): Promise<Address>;
+  reachableAddress(node: string, port: number): Promise<Address>;
   /** Sends one client request to a node. Uses a callback instead of a promise because this is a hot path. */
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void;
 

@@ -37,7 +37,7 @@ export function measureEchoes(
     const counts = { duplicated: 0, reordered: 0 };
     let highestReceived = -1;
     const recordEcho = (sequenceNumber: number): void => {
-      const startNs = present(sentNs[sequenceNumber], 'every echo matches a sent message');
+      const startNs = present(sentNs[sequenceNumber], 'every echo reply must match a sent request');
       if (roundTripsNs.has(sequenceNumber)) {
         counts.duplicated++;
         return;

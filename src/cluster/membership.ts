@@ -49,7 +49,7 @@ export async function runAdmin(
   action: (administration: Administration, node: TestedNode) => Promise<unknown> | undefined,
 ): Promise<Outcome<void>> {
   const pending = action(cluster.system.administration ?? {}, new TestedNode(viaNode, cluster, callTimeoutMs));
-  if (pending === undefined) return adminFailure('the system does not define this administration function');
+  if (pending === undefined) return adminFailure("the system's `administration` does not define this operation");
   try {
     await awaitResponse(cluster, callTimeoutMs, pending);
     return success(undefined);

@@ -29,7 +29,7 @@ export async function createCluster(
     const { createSimulation } = await import('./simulation.ts');
     return createSimulation(spec, { system: definitions.system, traced: true });
   }
-  const { nodes, seed, engines = [], clientAddresses = 'auto' } = spec;
+  const { nodes, seed, engines = [] } = spec;
   const kinds = spec.nemeses.map(({ name }) => getNemesisKind(name, definitions.userNemeses));
   const { DockerCluster } = await import('../cluster/docker/docker-cluster.ts');
   return new DockerCluster(
@@ -39,7 +39,6 @@ export async function createCluster(
       system: systemOf(spec, definitions),
       systemOptions: spec.system.options,
       engines,
-      clientAddresses,
       diskFaultsEnabled: kinds.some(({ needsDiskFaults }) => needsDiskFaults),
       clockFaultsEnabled: kinds.includes(clock),
     },

@@ -21,13 +21,13 @@ export function recordNemesisOp(record: RecordOperation, f: string, invokeValue:
  */
 export type OperationListener = (operation: ScriptedOperation, isEmpty: boolean) => void;
 
-export interface ClientsPorts {
+export interface ClientsDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly record: RecordOperation;
   readonly workload: WorkloadRun;
   readonly workloadRandom: SeekableRandom;
-  /** Opens a client. `hasLongTimeout` is true for every other worker of a node. */
+  /** Opens a client for a node. `hasLongTimeout` is true for half of a node's workers, which use the longer operation timeout. */
   readonly openClient: (node: string, hasLongTimeout: boolean) => Client;
   /** Called whenever a client asks the workload for its next operation. */
   readonly onNextOperation?: OperationListener | undefined;
@@ -68,7 +68,7 @@ interface Worker {
  * If there are at least as many workers as nodes, each worker is pinned to one node. Otherwise, the workers rotate through the nodes.
  */
 export class Clients {
-  readonly #ports: ClientsPorts;
+  readonly #ports: ClientsDeps;
   readonly #settings: ClientSettings;
   readonly #workers: Worker[];
   readonly #waiting: ((worker: Worker) => void)[] = [];
@@ -85,7 +85,7 @@ export class Clients {
   #nextNs = 0;
   #onIdle: (() => void) | null = null;
 
-  constructor(ports: ClientsPorts, settings: ClientSettings) {
+  constructor(ports: ClientsDeps, settings: ClientSettings) {
     this.#ports = ports;
     this.#settings = settings;
     this.#backoff = new NodeBackoff(ports.clock);
@@ -301,7 +301,7 @@ export class Clients {
     if (cleanup === undefined) return;
     const error = {
       code: 'client-closed',
-      message: 'the client was closed before this operation, which may have had the same effect',
+      message: 'not sent, but closing the client may have had the same effect',
     };
     workload.completed?.(cleanup, { type: 'info', error }, index);
     record({ type: 'info', process, ...cleanup, error, node });

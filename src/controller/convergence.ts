@@ -7,19 +7,19 @@ import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
 import { workloadCheckers } from './check/named-checkers.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
-/** A system that keeps catching up gets at most this many convergence timeouts. */
+/** While replicas keep catching up, the wait for convergence is extended, up to this multiple of the convergence timeout. */
 export const maxConvergenceTimeouts = 5;
 
 function isLinearizable({ system }: RunSpec): boolean {
   return system.guarantee === 'linearizable';
 }
 
-/** The default outlasts common cache lifetimes and visibility timeouts. A linearizable system that lags is invalid, so it gets a shorter wait. */
+/** How long to wait for replicas to converge. The default exceeds common cache lifetimes, but is shorter for linearizable systems, which must not lag. */
 export function convergenceTimeoutMsOf(options: RunSpec): number {
-  return options.convergenceTimeoutMs ?? (isLinearizable(options) ? 30_000 : 120_000);
+  return options.system.convergenceMs ?? (isLinearizable(options) ? 30_000 : 120_000);
 }
 
-interface ConvergencePorts {
+interface ConvergenceDeps {
   readonly clock: Clock;
   readonly perform: Perform;
   /** The run's history, which grows as operations are performed. */
@@ -28,13 +28,13 @@ interface ConvergencePorts {
   readonly interrupt: { readonly requested: boolean };
 }
 
-/** Repeats `settle` and the final reads of each key until no value is missing, or there is no progress for the convergence timeout. */
+/** Repeats the workload's `settle` step and the final reads of each key until no value is missing, or there is no progress for the convergence timeout. */
 export async function awaitConvergence(
   options: RunSpec,
   workload: Workload,
   run: WorkloadRun,
   nodes: readonly string[],
-  { clock, perform, history, deadlineAfter, interrupt }: ConvergencePorts,
+  { clock, perform, history, deadlineAfter, interrupt }: ConvergenceDeps,
 ): Promise<ConvergenceOutcome> {
   const checkers = Object.values(workloadCheckers(workload, {}, options.system.guarantee));
   const countMissing = (operations: readonly Operation[]): number =>
@@ -45,7 +45,7 @@ export async function awaitConvergence(
   const hardDeadline = deadlineAfter(maxConvergenceTimeouts * timeoutMs);
   let [minMissing, stallDeadline] = [Number.POSITIVE_INFINITY, hardDeadline];
   for (let reads = run.finalReads?.(nodes) ?? []; ; ) {
-    // Only a round that begins after the deadline proves that the system missed it.
+    // Only a round of reads that begins after the convergence deadline proves that the system missed it.
     const [isStalled, deadline] = [stallDeadline.isExpired(), deadlineAfter(options.recoveryTimeoutMs)];
     await run.settle?.(perform, deadline, nodes);
     const byNode = nodes.map((node) => reads.filter((finalRead) => finalRead.node === node));
@@ -63,7 +63,7 @@ export async function awaitConvergence(
     else if (isStalled) return 'timeout';
     if (hardDeadline.isExpired()) return 'progressing';
     reads = reads.filter(({ invocation }) => missingByKey.get(invocation.key) !== 0);
-    // A pause is a quarter of the time waited so far, which keeps the history small and the measured time close to the real one.
+    // Sleep for a quarter of the time waited so far, at most 5 s. This keeps the history small and the measured convergence time accurate.
     await sleep(clock, Math.min(5000, Math.ceil((clock.nowNs() - startNs) / 4e6)));
   }
 }

@@ -2,7 +2,7 @@ import type { Deadline } from '../base/ports/clock.ts';
 import type { Cluster, NodeCrash } from '../cluster/cluster.ts';
 import { restartDelayMs, stableAfterMs } from '../cluster/supervisor.ts';
 
-/** A node that crashes after its deadline is in a crash loop if it has been restarted more often than this in a row. */
+/** A node that still crashes after the recovery deadline is in a crash loop if it has had more than this many consecutive restarts. */
 const maxConsecutiveRestarts = 5;
 
 /**

@@ -2,7 +2,7 @@ import type { Clock } from '../base/ports/clock.ts';
 import { attemptOutcome, isResponse } from '../checker/health/progress.ts';
 import { isLocal } from '../checker/overview.ts';
 import type { NewOperation } from '../history/operation.ts';
-import type { FailoverTrial } from '../nemesis/rounds.ts';
+import type { FailoverTest } from '../nemesis/rounds.ts';
 
 /**
  * Extra time for the first fault, in milliseconds. If clients are still not served when the system's guaranteed failover time has passed, the fault
@@ -20,10 +20,10 @@ interface Attempt {
 }
 
 /** Watches client operations during a fault to determine whether the system keeps serving them. */
-export function createFailoverTrial(
+export function createFailoverTest(
   clock: Clock,
   failoverMs: number,
-): FailoverTrial & { readonly observe: (operation: NewOperation) => void } {
+): FailoverTest & { readonly observe: (operation: NewOperation) => void } {
   const attempts: Attempt[] = [];
   const inFlight = new Map<NewOperation['process'], Attempt>();
   const trial = {

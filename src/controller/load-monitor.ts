@@ -1,5 +1,5 @@
 import { type CancellableSleep, cancellableSleep, type Deadline } from '../base/ports/clock.ts';
-import { type DelayTolerance, lostFraction } from '../checker/health/machine.ts';
+import { type DelayTolerance, stalledFraction } from '../checker/health/machine.ts';
 import type { Cluster, MachineMeter } from '../cluster/cluster.ts';
 import type { RecordOperation } from './clients.ts';
 import type { RunSpec } from './spec/run-spec.ts';
@@ -12,7 +12,7 @@ const maxTimeoutFactor = 4;
  * Thresholds for stalls caused by machine load when testing a user's system, in milliseconds. The system's timeouts are unknown, so typical ones are
  * assumed. Nodes exchange messages about every 100 ms, so longer stalls slow them down. Stalls of a second or more may trigger an election.
  */
-const defaultTolerance = { slowedFromMs: 100, nodesMs: 1000 };
+const defaultTolerance = { slowThresholdMs: 100, nodesMs: 1000 };
 
 /**
  * Returns the longest node and controller stalls that a run can tolerate. If the leader stalled for longer, its followers would elect a new one. If
@@ -44,7 +44,7 @@ export class LoadMonitor {
   readonly #finished: Promise<void>;
   #record: RecordOperation | null = null;
   /** Total time lost because the machine was too busy. */
-  #lostNs = 0;
+  #stalledNs = 0;
 
   constructor(cluster: Cluster, tolerance: DelayTolerance) {
     this.#cluster = cluster;
@@ -54,11 +54,11 @@ export class LoadMonitor {
   }
 
   get wasOverloaded(): boolean {
-    return this.#lostNs > 0;
+    return this.#stalledNs > 0;
   }
 
   get lostMs(): number {
-    return this.#lostNs / 1e6;
+    return this.#stalledNs / 1e6;
   }
 
   /** Starts recording measurements in the history. */
@@ -70,11 +70,11 @@ export class LoadMonitor {
   deadline(timeoutMs: number): Deadline {
     const { clock } = this.#cluster;
     const startNs = clock.nowNs();
-    const lostBeforeNs = this.#lostNs;
+    const stalledBeforeNs = this.#stalledNs;
     const timeoutNs = timeoutMs * 1e6;
     return {
       isExpired: () => {
-        const extensionNs = Math.min(this.#lostNs - lostBeforeNs, (maxTimeoutFactor - 1) * timeoutNs);
+        const extensionNs = Math.min(this.#stalledNs - stalledBeforeNs, (maxTimeoutFactor - 1) * timeoutNs);
         return clock.nowNs() - startNs - extensionNs > timeoutNs;
       },
     };
@@ -95,7 +95,7 @@ export class LoadMonitor {
       await this.#sleeper.sleep(periodMs);
       const load = await meter.measure();
       record?.({ type: 'info', process: 'nemesis', f: 'machine-load', value: load });
-      this.#lostNs += lostFraction(load, this.#tolerance) * (clock.nowNs() - startNs);
+      this.#stalledNs += stalledFraction(load, this.#tolerance) * (clock.nowNs() - startNs);
     }
   }
 }

@@ -4,8 +4,8 @@ import type { Random } from '../base/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { type PlannedFault, replayFaults } from '../nemesis/plan.ts';
 import {
-  type FailoverTrial,
-  type FaultPorts,
+  type FailoverTest,
+  type FaultDeps,
   faultWindows,
   type RunningNemesis,
   scheduleNemesis,
@@ -21,14 +21,14 @@ export interface FaultContext {
   readonly options: RunSpec;
   readonly definitions: Definitions;
   /** The faults to inject, if they are fixed in advance. Otherwise the nemeses choose them. */
-  readonly fixedFaults?: readonly PlannedFault[] | undefined;
+  readonly scriptedFaults?: readonly PlannedFault[] | undefined;
   readonly cluster: Cluster;
   readonly record: RecordOperation;
 }
 
 /** Throws `cannot-inject` if the cluster does not support one of the faults. */
-export function requireInjectable({ options, fixedFaults, cluster, definitions }: FaultContext): void {
-  const faults = fixedFaults ?? options.script?.faults;
+export function requireInjectable({ options, scriptedFaults, cluster, definitions }: FaultContext): void {
+  const faults = scriptedFaults ?? options.script?.faults;
   const specs = faults?.map(({ nemesis }) => nemesisSpec(nemesis)) ?? options.nemeses;
   const unsupported = specs.filter((spec) => !isInjectable(spec, cluster, definitions.userNemeses));
   const names = [...new Set(unsupported.map(formatNemesis))];
@@ -40,20 +40,20 @@ export function requireInjectable({ options, fixedFaults, cluster, definitions }
 
 /** Starts the nemeses that inject a run's faults. `originNs` is the time at which the history begins. */
 export function startNemeses(
-  context: FaultContext & { readonly trial: FailoverTrial | undefined; readonly writes: WriteMonitor },
+  context: FaultContext & { readonly failoverTest: FailoverTest | undefined; readonly writes: WriteMonitor },
   random: Random,
   originNs: number,
 ): readonly RunningNemesis[] {
-  const { options, fixedFaults = options.script?.faults, cluster, trial, writes } = context;
+  const { options, scriptedFaults = options.script?.faults, cluster, failoverTest, writes } = context;
   const { userNemeses } = context.definitions;
-  const ports: FaultPorts = {
+  const ports: FaultDeps = {
     cluster,
     userNemeses,
     record: (operation) => context.record({ process: 'nemesis', ...operation }),
-    trial,
+    failoverTest,
     writes,
   };
-  if (fixedFaults !== undefined) return [replayFaults(fixedFaults, ports, originNs)];
+  if (scriptedFaults !== undefined) return [replayFaults(scriptedFaults, ports, originNs)];
   const nemeses = options.nemeses.map((spec, index) => {
     const nemesisRandom = random.fork(`nemesis ${index}`);
     const environment = { random: nemesisRandom, nodes: cluster.nodes, hosts: cluster.hosts, userNemeses };
@@ -64,10 +64,10 @@ export function startNemeses(
     nemeses.map(({ nemesis }) => nemesis.schedule),
     startNs,
     startNs + options.timeLimitMs * 1e6,
-    trial !== undefined,
+    failoverTest !== undefined,
   );
   return nemeses.map(({ nemesis, nemesisRandom }, index) => {
-    const time = { ...present(times[index], 'every nemesis has a time window'), random: nemesisRandom.fork('gaps') };
+    const time = { ...present(times[index], 'a nemesis has no time window'), random: nemesisRandom.fork('gaps') };
     return scheduleNemesis(`${nemesis.name}-${index + 1}`, nemesis, ports, time);
   });
 }

@@ -47,7 +47,7 @@ export async function awaitRecovery(
   const silent: { [node: string]: UnresponsiveNode } = {};
   const declining: string[] = [];
   const crashTrackers = new Map(cluster.nodes.map((node) => [node, crashes.track(node, deadline)]));
-  const crashState = (node: string) => present(crashTrackers.get(node), `${node} is a node of this cluster`)();
+  const crashState = (node: string) => present(crashTrackers.get(node), `${node} is not in this cluster`)();
   const awaitResponse = async (node: string): Promise<number | null> => {
     const completion = await probeUntilOk(cluster, workload, perform, node, deadline, () => crashState(node));
     if (completion.type === 'ok') return elapsedMs();
@@ -184,7 +184,7 @@ export async function requireWorkingClients(
   );
   const index = completions.findIndex(({ type }) => type !== 'ok');
   if (index < 0) return;
-  const reason = formatError(present(completions[index], 'every node has a completion'));
+  const reason = formatError(present(completions[index], 'a node has no operation result'));
   const message = `no operation succeeded on ${nodes[index]} before the first fault. Last error: ${reason}`;
   throw new UsageError('no-operation-succeeds', message, {
     remedy: "Check the client in the system's module. If only the leader accepts requests, redirect them to it.",

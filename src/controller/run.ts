@@ -10,7 +10,7 @@ import { convergenceOpName } from '../checker/invariants/convergence.ts';
 import { type Cluster, type ClusterMetadata, servingNodes } from '../cluster/cluster.ts';
 import { crashedAtStart } from '../cluster/startup.ts';
 import type { NewOperation, Operation } from '../history/operation.ts';
-import type { FailoverTrial, WriteMonitor } from '../nemesis/rounds.ts';
+import type { FailoverTest, WriteMonitor } from '../nemesis/rounds.ts';
 import { requestedFaultCount } from '../nemesis/spec.ts';
 import { isComposeProject } from '../system/definition.ts';
 import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
@@ -23,7 +23,7 @@ import { searchNodeLogs } from './check/check-logs.ts';
 import { Clients, type OperationListener, type RecordOperation, recordNemesisOp } from './clients.ts';
 import { awaitConvergence } from './convergence.ts';
 import { CrashMonitor } from './crash-monitor.ts';
-import { createFailoverTrial } from './failover-trial.ts';
+import { createFailoverTest } from './failover-trial.ts';
 import { interruptedError } from './harness-failure.ts';
 import { delayToleranceOf, LoadMonitor } from './load-monitor.ts';
 import { type FaultContext, requireInjectable, startNemeses } from './nemeses.ts';
@@ -52,7 +52,7 @@ interface ExecutionContext extends RunContext {
    * Tests the failover time that the system guarantees, by keeping the first fault active until clients are served again or that time has clearly
    * passed. Undefined for systems that state no failover time.
    */
-  readonly trial: FailoverTrial | undefined;
+  readonly failoverTest: FailoverTest | undefined;
   readonly writes: WriteMonitor;
   /** The history so far, without times. It is kept only for a workload that waits for convergence. */
   readonly history: readonly Operation[];
@@ -80,7 +80,7 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
   requireInjectable(baseContext);
   const { options, cluster, interrupt, onPhase, onNextOperation, random = seekableRandom(options.seed) } = baseContext;
   const { failoverMs } = options.system;
-  const trial = failoverMs === null ? undefined : createFailoverTrial(cluster.clock, failoverMs);
+  const failoverTest = failoverMs === null ? undefined : createFailoverTest(cluster.clock, failoverMs);
   const nodes = servingNodes(cluster);
   const writes = createWriteMonitor(nodes, options.recoveryTimeoutMs);
   const damagedNodes = new Set<string>();
@@ -89,11 +89,11 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
   const record: RecordOperation = (operation) => {
     for (const node of nodesDamagedBy(operation)) damagedNodes.add(node);
     if (workload.converges === true) history.push({ ...operation, index: history.length });
-    trial?.observe(operation);
+    failoverTest?.observe(operation);
     writes.observe(operation);
     baseContext.record(operation);
   };
-  const context: ExecutionContext = { ...baseContext, record, trial, writes, history };
+  const context: ExecutionContext = { ...baseContext, record, failoverTest, writes, history };
   const { clock } = cluster;
   const workloadRandom = random.fork('workload');
   let hasFailed = false;
@@ -169,7 +169,7 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
     machine.recordTo(record);
     const isTraced = cluster.backend === 'sim' && cluster.system.observer?.traces !== undefined;
     if (cluster.system.status !== undefined && !isTraced) stopWatching = watchRoles(cluster, record);
-    // A script comes from a run that has already passed this check.
+    // Check that the clients work before injecting faults. Skip this for a scripted run, because the run it was recorded from has already passed.
     if (cluster.system.tuning?.skipSetupChecks !== true && options.script === null) {
       const timeout = machine.deadline(options.recoveryTimeoutMs);
       const deadline = { isExpired: () => hasFailed || interrupt.requested || timeout.isExpired() };
@@ -220,16 +220,16 @@ function openClient(
   workload: Workload,
   node: string,
   timeoutMs: number,
-  lostMs: () => number,
+  stalledMs: () => number,
 ): Client {
   const { clock, plan, system } = cluster;
-  const opener = present(clientOpener(workload, system), 'the system supports the workload');
+  const clientFactory = present(clientOpener(workload, system), 'the system lacks this workload');
   const requests: LoggedRequest[] = [];
   // Allow real nodes twice the operation timeout to respond, because the machine may be busy.
   const testedNode = new TestedNode(node, cluster, cluster.machine === null ? timeoutMs : 2 * timeoutMs, requests);
-  const open = () => opener(testedNode, plan);
+  const open = () => clientFactory(testedNode, plan);
   const isStarting = () => startingClients.has(testedNode);
-  return typedClient(workload, { clock, node, timeoutMs, lostMs, requests, open, isStarting });
+  return typedClient(workload, { clock, node, timeoutMs, lostMs: stalledMs, requests, open, isStarting });
 }
 
 /** Runs clients and nemeses until time is up and all faults are healed. */

@@ -9,7 +9,7 @@ import type { WorkerTask } from './simulation-worker.ts';
 import { isInline } from './spec/command.ts';
 import { definitionsOf, type LoadedCode } from './spec/user-module.ts';
 
-/** The code that the runs of a pool need, and the environment variables of the stored run that they derive from. */
+/** The system, workload and nemeses that the pool's workers load, plus the environment variables of the stored run being repeated, if any. */
 export interface PoolCode extends LoadedCode {
   readonly environment?: StoredEnvironment | undefined;
 }
@@ -58,7 +58,7 @@ export class SimulationPool<Task extends object, Result> {
     }
   }
 
-  /** Aborts the pending runs that do not yield. */
+  /** Aborts the runs whose worker process is blocked, for example in an endless loop. */
   abortBlocked(): void {
     for (const subprocess of this.#subprocesses) subprocess.abortIfBlocked();
   }

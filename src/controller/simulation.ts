@@ -23,7 +23,7 @@ export function createSimulation(
   { system, ...overrides }: Pick<SimOptions, 'traced' | 'random'> & Pick<Definitions, 'system'>,
 ): SimCluster {
   const { nodes, seed, timeLimitMs, recoveryTimeoutMs, watched } = options;
-  const { link, sync, read } = present(options.latencyUs, 'a simulated run has latencies');
+  const { link, sync, read } = present(options.latencyUs, 'the simulated latencies are not set');
   const convergenceMs = maxConvergenceTimeouts * convergenceTimeoutMsOf(options);
   const timeoutMs = 2 * timeLimitMs + 10 * recoveryTimeoutMs + convergenceMs + 600_000;
   return new SimCluster({
@@ -67,7 +67,7 @@ export interface SimulatedRun extends SimulationOutput {
 
 export interface SimulationOptions extends Definitions {
   /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
-  readonly fixedFaults?: readonly PlannedFault[];
+  readonly scriptedFaults?: readonly PlannedFault[];
   readonly prepare?: (cluster: SimCluster) => void;
   /** Called whenever a client asks the workload for its next operation. */
   readonly onNextOperation?: OperationListener;
@@ -90,7 +90,7 @@ export async function simulateRun(options: RunSpec, simulation?: SimulationOptio
 /** Simulates a run without checking it. */
 export async function simulateUnchecked(
   options: RunSpec,
-  { fixedFaults, prepare, onNextOperation, reseed, ...definitions }: SimulationOptions = {},
+  { scriptedFaults, prepare, onNextOperation, reseed, ...definitions }: SimulationOptions = {},
 ): Promise<SimulationOutput> {
   const random = reseedableRandom(options.seed);
   const cluster = createSimulation(options, { system: definitions.system, traced: false, random });
@@ -106,7 +106,7 @@ export async function simulateUnchecked(
         executeRun({
           options,
           definitions,
-          fixedFaults,
+          scriptedFaults,
           onNextOperation,
           cluster,
           random,

@@ -24,7 +24,7 @@ export interface FileLocation {
   readonly column?: number;
 }
 
-/** The result of finishing a file: the operations not already returned while streaming, plus warnings about anything unusual in the file. */
+/** The result returned at the end of a history file: the operations not already streamed, plus warnings about anything unusual in the file. */
 export interface ParsedHistory {
   readonly operations: readonly Operation[];
   readonly warnings: readonly string[];

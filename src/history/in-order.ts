@@ -36,7 +36,7 @@ export class OrderCheck {
     this.#time = last;
   }
 
-  /** Checks the next operation. If it is a completion, also fills in its missing fields from the invocation. */
+  /** Returns whether the next operation is consistent with line order being time order. Also fills in a completion's missing fields from its invocation. */
   accept(operation: DraftOperation): boolean {
     const { time, process, type } = operation;
     if (time !== undefined) {

@@ -8,11 +8,11 @@ export type DraftOperation = { -readonly [Field in keyof Operation]: Operation[F
 /** Copies missing fields from an invocation to its completion. Returns null if the two match, or a description of the mismatch otherwise. */
 export function matchCompletion(invocation: DraftOperation, completion: DraftOperation): string | null {
   if (completion.f === '') completion.f = invocation.f;
-  else if (completion.f !== invocation.f) return `"${completion.f}" completes "${invocation.f}"`;
+  else if (completion.f !== invocation.f) return `expected "${invocation.f}", found "${completion.f}"`;
   if (invocation.key !== undefined) {
     if (completion.key === undefined) completion.key = invocation.key;
     else if (completion.key !== invocation.key) {
-      return `the key ${quoteValue(completion.key)} completes the key ${quoteValue(invocation.key)}`;
+      return `expected key ${quoteValue(invocation.key)}, found ${quoteValue(completion.key)}`;
     }
   }
   const mismatch = transactionMismatch(invocation.value, completion.value);
@@ -27,7 +27,7 @@ export function matchCompletion(invocation: DraftOperation, completion: DraftOpe
 function transactionMismatch(invoked: unknown, completed: unknown): string | null {
   if (!isTransaction(invoked) || !isTransaction(completed)) return null;
   if (invoked.length !== completed.length) {
-    return `a transaction of ${completed.length} operations completes one of ${invoked.length}`;
+    return `expected ${invoked.length} micro-operations, found ${completed.length}`;
   }
   for (let index = 0; index < invoked.length; index++) {
     const [before, after] = [invoked[index] as readonly unknown[], completed[index] as readonly unknown[]];
@@ -35,7 +35,7 @@ function transactionMismatch(invoked: unknown, completed: unknown): string | nul
       before[0] === after[0] &&
       isEqual(before[1], after[1]) &&
       (readNames.includes(before[0]) || before[2] === undefined || isEqual(before[2], after[2]));
-    if (!isSame) return `${quoteValue(after)} completes ${quoteValue(before)}`;
+    if (!isSame) return `expected ${quoteValue(before)}, found ${quoteValue(after)}`;
   }
   return null;
 }

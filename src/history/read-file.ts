@@ -86,14 +86,14 @@ type Parser = JsonlParser | CsvParser | JepsenLinesParser | EdnHistoryParser;
 
 const sniffBytes = 1 << 16;
 
-/** One pass through a file. */
+/** One pass of reading and parsing a history file, from start to end. */
 class FilePass {
   readonly format: HistoryFormat;
   /** Whether the file turned out not to be in time order after some operations had already been returned. */
   isOutOfOrder = false;
   readonly #path: string;
   readonly #parser: Parser;
-  /** Each iteration reads one chunk of the file and passes it to the parser. */
+  /** Parses the history file lazily: each iteration reads one chunk and passes it to the parser. */
   readonly #parseSteps: Iterable<void>;
 
   constructor(source: FileSource, format: HistoryFormat | 'auto', options: ReadOptions = {}) {

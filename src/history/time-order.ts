@@ -207,8 +207,8 @@ function longestChain(events: readonly Event[]): ReadonlySet<Event> {
   const sequenced = events.filter(({ sequence }) => sequence !== null);
   for (const processEvents of groupByProcess(sequenced).values()) {
     processEvents.sort((a, b) => (a.sequence as number) - (b.sequence as number));
-    const invokesAgain = processEvents.some(({ isInvocation }, index) => index > 0 && isInvocation);
-    if (invokesAgain && processEvents.length > longest.length) longest = processEvents;
+    const hasLaterInvocation = processEvents.some(({ isInvocation }, index) => index > 0 && isInvocation);
+    if (hasLaterInvocation && processEvents.length > longest.length) longest = processEvents;
   }
   return new Set(longest);
 }
@@ -223,7 +223,7 @@ function withClockError(events: readonly Event[], errorNs: number): readonly Eve
   for (const [position, event] of events.entries()) {
     const { operation, line } = event.entry;
     if (operation.process === 'nemesis') continue;
-    if (operation.time === undefined) throw untimedSkewError(line);
+    if (operation.time === undefined) throw skewWithoutTimesError(line);
     const node = operation.node ?? event.invocation?.entry.operation.node ?? nodes.get(event);
     operation.recorded = { position, process: operation.process, ...(node === undefined ? {} : { node }) };
   }
@@ -266,7 +266,7 @@ function missingTimeError(line: number): OrderError {
   );
 }
 
-function untimedSkewError(line: number): OrderError {
+function skewWithoutTimesError(line: number): OrderError {
   return new OrderError(
     line,
     'this operation has no time, which --clock-error requires',

@@ -14,7 +14,7 @@ import { VisitedSet } from './visited-set.ts';
 /** Expands a model's states level by level, finishing each depth before starting the next. */
 export class LevelSearch<State, Action> {
   readonly expander: Expander<State, Action>;
-  /** The unread blocks of states at the current depth. */
+  /** The buffers of states at the current search depth that have not been expanded yet. */
   current: SharedArrayBuffer[] = [];
   /** The blocks of states at the next depth. */
   next: SharedArrayBuffer[] = [];

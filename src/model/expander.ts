@@ -168,7 +168,7 @@ export class Expander<State, Action> {
 
 type Parent = Omit<FrontierEntry, 'words'>;
 
-/** A placeholder parent for initial states. */
+/** A placeholder predecessor for the model's initial states, which have none. */
 const rootParent: Parent = { high: 0, low: 0, depth: 0, pending: 0 };
 
 /**
@@ -186,7 +186,7 @@ export function eventuallyBits<State>(properties: readonly Property<State>[]): M
   for (const [index, { expectation }] of properties.entries()) {
     if (expectation === 'eventually') bits.set(index, 1 << bits.size);
   }
-  assert(bits.size <= maxEventuallyProperties, `a model has at most ${maxEventuallyProperties} eventually properties`);
+  assert(bits.size <= maxEventuallyProperties, `the limit is ${maxEventuallyProperties} "eventually" properties`);
   return bits;
 }
 

@@ -23,10 +23,10 @@ export const maxEventuallyProperties = 8;
 const pendingMask = (1 << maxEventuallyProperties) - 1;
 const headerWords = 4;
 const blockWords = 2 ** 16;
-/** The index of the first entry in a block. The preceding word holds the number of words in use. */
+/** The index of the first state in a buffer of unexpanded states. The preceding 32-bit word holds the number of words in use. */
 const firstEntry = 1;
 
-/** Writes entries into blocks and emits each block when it fills up. */
+/** Packs unexpanded states into shared memory buffers, and emits each buffer when it fills up. */
 export class FrontierWriter {
   readonly #emit: (block: SharedArrayBuffer) => void;
   #block: Int32Array | null = null;
@@ -75,7 +75,7 @@ export class FrontierReader {
   }
 
   next(): FrontierEntry {
-    assert(!this.done, 'there is an entry left');
+    assert(!this.done, 'the search frontier must not be empty');
     const block = this.#block;
     let offset = this.position;
     const length = block[offset] as number;

@@ -48,7 +48,7 @@ export function pathTo<State, Action>(
   const key = Int32Array.of(high, low);
   while (key[0] !== 0 || key[1] !== 0) {
     keys.unshift(formatFingerprint(key[0] as number, key[1] as number));
-    assert(visited.parentOf(key, key), 'a visited state has a parent');
+    assert(visited.parentOf(key, key), 'a visited state must have a parent');
   }
   return pathOfKeys(model, keys);
 }
@@ -63,7 +63,7 @@ export function pathOfKeys<State, Action>(model: Model<State, Action>, keys: rea
     const pending = pendingProperties(model.properties, bits, state, pendingBefore ?? allBits(bits));
     return { key: stateKey(model, state, pending), pending };
   });
-  return present(path, 'a model depends only on its arguments, so that paths can be replayed');
+  return present(path, 'a model must depend only on its arguments, so that paths can be replayed');
 }
 
 /** Returns a state's fingerprint as a hexadecimal string. */

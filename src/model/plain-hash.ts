@@ -128,12 +128,12 @@ function equalItems(a: ArrayLike<unknown>, b: ArrayLike<unknown>): boolean {
 }
 
 function equalFields(a: Fields, b: Fields): boolean {
-  let fieldSurplus = 0;
+  let fieldCountDiff = 0;
   for (const key in a) {
     if (a[key] === undefined) continue;
     if (!equalPlain(a[key], b[key])) return false;
-    fieldSurplus++;
+    fieldCountDiff++;
   }
-  for (const key in b) if (b[key] !== undefined) fieldSurplus--;
-  return fieldSurplus === 0;
+  for (const key in b) if (b[key] !== undefined) fieldCountDiff--;
+  return fieldCountDiff === 0;
 }

@@ -16,7 +16,7 @@ export interface PlainModelDefinition<State, Action>
   describeState?(state: State): readonly string[];
 }
 
-/** Creates a model from rules. See plain-values.ts for the values that a state may contain. */
+/** Creates a checkable model from a definition whose states are plain data. See plain-values.ts for the values that a state may contain. */
 export function plainModel<State, Action>(definition: PlainModelDefinition<State, Action>): Model<State, Action> {
   const { representative } = definition;
   return {
@@ -28,7 +28,7 @@ export function plainModel<State, Action>(definition: PlainModelDefinition<State
     withinBoundary: (state) => definition.withinBoundary?.(state) ?? true,
     fingerprint: (state: State, into: Fingerprint) => hashPlain(representative?.(state) ?? state, into),
     pack: packPlain,
-    // The cast is safe because the words were produced by `pack`, which encodes a state.
+    // The cast is safe because these integers were produced by `pack`, which encodes a state.
     unpack: (words) => unpackPlain(words) as State,
     describeAction: (action) => definition.describeAction?.(action) ?? JSON.stringify(action),
     describeState: (state) => definition.describeState?.(state) ?? JSON.stringify(state, null, 1).split('\n'),

@@ -21,7 +21,7 @@ export function sequenceDiagram<State, Action>(
   title?: string,
 ): string {
   const layout = layoutDiagram(
-    present(model.lifelines, 'only a model with lifelines has a diagram'),
+    present(model.lifelines, 'a model must have lifelines to draw a sequence diagram'),
     diagramSteps(model, path),
   );
   const titleOffset = title === undefined ? 0 : titleHeight;
@@ -46,7 +46,7 @@ export function sequenceDiagram<State, Action>(
 export function diagramSteps<State, Action>(model: Model<State, Action>, path: Path<State, Action>): DiagramStep[] {
   const before = statesAlong(path);
   return path.steps.map(({ action }, index) =>
-    present(model.diagramStep?.(before[index] as State, action), 'a model with lifelines implements diagramStep'),
+    present(model.diagramStep?.(before[index] as State, action), 'a model with lifelines must implement diagramStep'),
   );
 }
 
@@ -136,6 +136,6 @@ function drawLabel({ kind, x, y, anchor, text, width }: Label): string {
 function escapeXml(text: string): string {
   const entities: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
   // biome-ignore lint/suspicious/noControlCharactersInRegex: XML does not allow them
-  const special = /[&<>"\u0000-\u001f\ufffe\uffff]/g;
-  return text.toWellFormed().replace(special, (character) => entities[character] ?? '\ufffd');
+  const specialChars = /[&<>"\u0000-\u001f\ufffe\uffff]/g;
+  return text.toWellFormed().replace(specialChars, (character) => entities[character] ?? '\ufffd');
 }

@@ -117,15 +117,15 @@ export class Walker<State, Action> {
 
   #step(state: State): { readonly state: State } | 'end' | 'outside' {
     const actions = this.#random.shuffle(this.#model.actions(state));
-    let leftBoundary = false;
+    let isOutOfBounds = false;
     for (const action of actions) {
       const next = this.#model.next(state, action);
       if (next === null) continue;
       if (this.#model.withinBoundary(next)) return { state: next };
-      leftBoundary = true;
+      isOutOfBounds = true;
       this.counts.outOfBounds++;
     }
-    return leftBoundary ? 'outside' : 'end';
+    return isOutOfBounds ? 'outside' : 'end';
   }
 
   #checkProperties(state: State, keys: readonly string[]): void {

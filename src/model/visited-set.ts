@@ -13,7 +13,7 @@ export class VisitedSet {
   #segments: readonly Int32Array[] = [];
   #mask = 0;
 
-  /** Pass the `segments` of another thread's set to share its entries. */
+  /** Creates a visited set backed by the given shared memory. Pass another thread's `segments` to share its entries. */
   constructor(segments: readonly SharedArrayBuffer[]) {
     this.useSegments(segments);
   }
@@ -22,7 +22,7 @@ export class VisitedSet {
     return new VisitedSet(Array.from({ length: initialSegments }, () => new SharedArrayBuffer(segmentBytes)));
   }
 
-  /** Switches to the new segments after another thread has grown the set. */
+  /** Switches to the hash table's new shared memory segments after another thread has grown the table. */
   useSegments(segments: readonly SharedArrayBuffer[]): void {
     this.#segments = segments.map((segment) => new Int32Array(segment));
     this.#mask = segments.length - 1;
@@ -68,7 +68,7 @@ export class VisitedSet {
       if (storedHigh === high && lowHalf(segment, offset) === low) return false;
       offset = offset === lastSlot ? 0 : offset + 4;
     }
-    assert(false, 'the visited set was enlarged in time');
+    assert(false, 'the hash table of visited states is full');
   }
 
   /**
@@ -113,7 +113,7 @@ const slots = 2 ** 16;
 const initialSegments = 4;
 const fullCount = Math.floor(slots * 0.84);
 const lastSlot = 4 * (slots - 1);
-/** The index of the word that holds a segment's count of used slots. It follows the slots. */
+/** The index of the 32-bit word that counts the used slots in a hash table segment. It follows the slots. */
 const countOffset = 4 * slots;
 const segmentBytes = 4 * (countOffset + 4);
 

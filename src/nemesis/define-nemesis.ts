@@ -1,6 +1,8 @@
 import { UsageError } from '../base/errors.ts';
+import { isRecord, isText, recordOf } from '../base/value-checks.ts';
 import type { Cluster, Link } from '../cluster/cluster.ts';
 import { awaitResponse } from '../cluster/status.ts';
+import { type FieldRule, fieldProblems, functionRule } from '../system/define-system.ts';
 import type { ClusterInfo, SystemOption } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import type { Evidence, Fault, NemesisKind } from './nemesis.ts';
@@ -41,18 +43,29 @@ export interface InjectionContext {
   };
 }
 
+const fields: Readonly<Record<keyof NemesisDefinition, FieldRule>> = {
+  name: ['lower-case letters, digits and hyphens', (value) => isText(value) && /^[a-z][a-z0-9-]*$/.test(value)],
+  summary: ['a string', isText],
+  options: ['an object', isRecord],
+  inject: functionRule,
+  heal: functionRule,
+  observe: functionRule,
+  hasEffect: functionRule,
+};
+
 const observeTimeoutMs = 1000;
 const actionTimeoutMs = 10_000;
 
 /** Defines a nemesis for `raft-chaos run --nemesis FILE`. Throws a UsageError if a required part is missing. */
 export function defineNemesis<Observation>(definition: NemesisDefinition<Observation>): NemesisDefinition<Observation> {
-  const missing = (['inject', 'observe', 'hasEffect'] as const).filter(
-    (name) => typeof definition?.[name] !== 'function',
-  );
-  if (/^[a-z][a-z0-9-]*$/.test(definition?.name ?? '') && missing.length === 0) return definition;
-  const problem =
-    missing.length === 0 ? `invalid name ${JSON.stringify(definition.name)}` : `missing ${missing.join(', ')}`;
-  throw new UsageError('bad-nemesis', `defineNemesis: ${problem}`, {
+  const record = recordOf(definition);
+  const missing = ['name', 'inject', 'observe', 'hasEffect'].filter((name) => record[name] === undefined);
+  const problems = [
+    ...(missing.length > 0 ? [`missing ${missing.join(', ')}`] : []),
+    ...fieldProblems(record, fields, ''),
+  ];
+  if (problems.length === 0) return definition;
+  throw new UsageError('bad-nemesis', `defineNemesis: ${problems.join('; ')}`, {
     remedy:
       'A nemesis needs a name (lower-case letters, digits, hyphens) and the functions inject, observe and hasEffect.',
   });

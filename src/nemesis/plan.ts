@@ -2,7 +2,7 @@ import { UsageError } from '../base/errors.ts';
 import { cancellableSleep, toDelayMs } from '../base/ports/clock.ts';
 import type { Operation } from '../history/operation.ts';
 import {
-  type FaultPorts,
+  type FaultDeps,
   injectAndHeal,
   leaderTimeoutMs,
   type NamedFault,
@@ -19,7 +19,7 @@ export interface PlannedFault extends NamedFault {
 }
 
 /** Injects each fault in a plan at its scheduled time. `originNs` is the run's start time on the cluster's clock. */
-export function replayFaults(plan: readonly PlannedFault[], ports: FaultPorts, originNs: number): RunningNemesis {
+export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, originNs: number): RunningNemesis {
   const { clock } = ports.cluster;
   const sleeper = cancellableSleep(clock);
   const sleepUntil = (timeNs: number): Promise<void> => sleeper.sleep(toDelayMs(originNs + timeNs - clock.nowNs()));

@@ -9,19 +9,19 @@ import type { ChosenFault, Fault, FaultTarget, Nemesis, RecurringSchedule, Sched
 import { waitForStep } from './steps.ts';
 
 /** The cluster to inject faults into, and the function that records those faults. */
-export interface FaultPorts {
+export interface FaultDeps {
   readonly cluster: Cluster;
   readonly userNemeses?: UserNemeses | undefined;
   readonly record: (operation: Pick<Operation, 'type' | 'f' | 'value'>) => void;
   /** The test of the run's first failover, or undefined if the run has no such test. */
-  readonly trial?: FailoverTrial | undefined;
-  /** Needed by nemeses with `every=write`. */
+  readonly failoverTest?: FailoverTest | undefined;
+  /** Tracks acknowledged writes. Needed by nemeses with `every=write`, which inject a fault once every node has acknowledged one. */
   readonly writes?: WriteMonitor;
 }
 
 /** Reports whether the cluster accepts writes again after a fault. */
 export interface WriteMonitor {
-  /** The maximum time to wait for that, in milliseconds. */
+  /** The maximum time to wait for all nodes to acknowledge a write, in milliseconds. */
   readonly timeoutMs: number;
   /** Whether every node that serves clients has acknowledged a write that began after the last fault was healed. */
   haveAllWritten(): boolean;
@@ -31,7 +31,7 @@ export interface WriteMonitor {
  * Gives the cluster one undisturbed chance to fail over. The run's first fault stays active until clients are served again or `timeoutMs` has
  * passed. No other fault starts in the meantime. If the fault were healed sooner, a slow failover would look the same as one that never happens.
  */
-export interface FailoverTrial {
+export interface FailoverTest {
   /** The maximum time to keep the first fault active while waiting for clients to be served, in milliseconds. */
   readonly timeoutMs: number;
   /** Whether the nodes unaffected by the fault are serving their clients. `sinceNs` is the fault's start time. */
@@ -56,7 +56,7 @@ export interface FaultWindow {
   readonly beginNs: number;
   readonly endNs: number;
   /** Whether this nemesis injects the run's first fault. That fault starts early, overlaps no other fault, and preserves a majority if possible. */
-  readonly injectsFirst: boolean;
+  readonly injectsFirstFault: boolean;
 }
 
 /**
@@ -70,16 +70,16 @@ export function faultWindows(
   schedules: readonly Schedule[],
   beginNs: number,
   endNs: number,
-  hasTrial = false,
+  testsFailover = false,
 ): readonly FaultWindow[] {
   const repeated = schedules.filter((schedule) => 'everyMs' in schedule);
   const [first] = repeated;
   const firstFaultNs = first === undefined ? 0 : (minGapMs(first) + first.forMs) * 1e6;
   return schedules.map((schedule) => {
-    if ('atMs' in schedule) return { beginNs: beginNs + schedule.atMs * 1e6, endNs, injectsFirst: false };
-    if (schedule === first) return { beginNs, endNs, injectsFirst: hasTrial || repeated.length > 1 };
+    if ('atMs' in schedule) return { beginNs: beginNs + schedule.atMs * 1e6, endNs, injectsFirstFault: false };
+    if (schedule === first) return { beginNs, endNs, injectsFirstFault: testsFailover || repeated.length > 1 };
     const deadlineNs = Math.max(beginNs, endNs - schedule.everyMs * 1e6);
-    return { beginNs: Math.min(beginNs + firstFaultNs, deadlineNs), endNs, injectsFirst: false };
+    return { beginNs: Math.min(beginNs + firstFaultNs, deadlineNs), endNs, injectsFirstFault: false };
   });
 }
 
@@ -115,10 +115,10 @@ function minGapMs({ everyMs, forMs }: RecurringSchedule): number {
 export function scheduleNemesis(
   name: string,
   nemesis: Nemesis,
-  ports: FaultPorts,
-  { random, beginNs, endNs, injectsFirst }: FaultWindow & { readonly random: Random },
+  ports: FaultDeps,
+  { random, beginNs, endNs, injectsFirstFault }: FaultWindow & { readonly random: Random },
 ): RunningNemesis {
-  const { cluster, trial } = ports;
+  const { cluster, failoverTest } = ports;
   const { clock } = cluster;
   const { schedule } = nemesis;
   const sleeper = cancellableSleep(clock);
@@ -147,7 +147,7 @@ export function scheduleNemesis(
       await sleeper.sleep(electionPollMs);
     }
   };
-  const waitForService = async ({ timeoutMs, isServed }: FailoverTrial, hit: readonly string[], sinceNs: number) => {
+  const waitForService = async ({ timeoutMs, isServed }: FailoverTest, hit: readonly string[], sinceNs: number) => {
     const deadlineNs = Math.min(endNs, sinceNs + timeoutMs * 1e6);
     while (!sleeper.isCancelled && clock.nowNs() < deadlineNs && !isServed(sinceNs, hit))
       await sleeper.sleep(leaderTimeoutMs);
@@ -164,9 +164,9 @@ export function scheduleNemesis(
       if (!isTimed && schedule.trigger === 'election')
         await waitForElection(leaderInfo.leader ?? null, sinceNs + schedule.forMs * 1e6);
       else await (isTimed || affectedLeader === null ? sleeper.sleep(schedule.forMs) : waitForFailover(affectedLeader));
-      if (isFirstFault && leavesQuorum && trial !== undefined) await waitForService(trial, hit, sinceNs);
+      if (isFirstFault && leavesQuorum && failoverTest !== undefined) await waitForService(failoverTest, hit, sinceNs);
     });
-    if (isFirstFault && trial !== undefined) trial.isDone = true;
+    if (isFirstFault && failoverTest !== undefined) failoverTest.isDone = true;
   };
   const slackMs = ({ forMs }: RecurringSchedule): number => (endNs - clock.nowNs()) / 1e6 - forMs;
   /** Waits for the next step that should trigger a fault. Resolves to the node that took the step, or to null on timeout. */
@@ -182,7 +182,7 @@ export function scheduleNemesis(
   };
   /** Waits until all nodes have acknowledged a write. Resolves to false if they have not in time. */
   const waitForWrites = async (timeoutMs: number): Promise<boolean> => {
-    const writes = present(ports.writes, 'a write monitor for every=write');
+    const writes = present(ports.writes, 'every=write requires a write monitor');
     const deadlineNs = clock.nowNs() + Math.min(timeoutMs, writes.timeoutMs) * 1e6;
     while (!sleeper.isCancelled && clock.nowNs() < deadlineNs) {
       if (writes.haveAllWritten()) return true;
@@ -193,7 +193,7 @@ export function scheduleNemesis(
   const repeat = async (recurring: RecurringSchedule): Promise<void> => {
     const { trigger = null, forMs, times = Number.POSITIVE_INFINITY } = recurring;
     for (let round = 1; round <= times; round++) {
-      const isFirstFault = injectsFirst && round === 1;
+      const isFirstFault = injectsFirstFault && round === 1;
       if (trigger === 'write') {
         if (!(await waitForWrites(slackMs(recurring)))) return;
         await runRound(round, isFirstFault);
@@ -221,8 +221,8 @@ export function scheduleNemesis(
   };
   const run = async (): Promise<void> => {
     if (beginNs > clock.nowNs()) await sleeper.sleep((beginNs - clock.nowNs()) / 1e6);
-    const mustWait = 'everyMs' in schedule && !injectsFirst && trial !== undefined;
-    while (mustWait && !trial.isDone && !sleeper.isCancelled) await sleeper.sleep(leaderTimeoutMs);
+    const mustWait = 'everyMs' in schedule && !injectsFirstFault && failoverTest !== undefined;
+    while (mustWait && !failoverTest.isDone && !sleeper.isCancelled) await sleeper.sleep(leaderTimeoutMs);
     if ('everyMs' in schedule) await repeat(schedule);
     else if (!sleeper.isCancelled) await runRound(1, false);
   };
@@ -256,7 +256,7 @@ interface LeaderInfo {
 /** The timeout for querying the nodes for the current leader. */
 export const leaderTimeoutMs = 300;
 
-export async function queryLeader({ cluster }: FaultPorts): Promise<LeaderInfo> {
+export async function queryLeader({ cluster }: FaultDeps): Promise<LeaderInfo> {
   const canQuery = cluster.inspectLeader !== null || cluster.system.status !== undefined;
   return canQuery ? { leader: await findLeader(cluster, leaderTimeoutMs) } : {};
 }
@@ -276,7 +276,7 @@ export interface NamedFault {
  * records carry the fault's name in their `fault` field. The first also holds the target, which is enough to replay the fault.
  */
 export async function injectAndHeal(
-  { cluster, record }: FaultPorts,
+  { cluster, record }: FaultDeps,
   { name, nemesis, target, fault, leader }: NamedFault & ChosenFault & LeaderInfo,
   waitForEnd: (fault: Fault, affectedLeader: string | null) => Promise<void>,
 ): Promise<void> {

@@ -12,7 +12,7 @@ export interface ScheduledFault {
   readonly nemesis: string;
   readonly at: number | string;
   readonly for: number | string;
-  readonly [option: string]: number | string | readonly string[];
+  readonly [option: string]: number | string | readonly string[] | undefined;
 }
 
 /** Defines a schedule of faults for `runChaos` or `raft-chaos run --nemesis FILE`. Targets such as `leader` are resolved when a fault begins. */
@@ -20,7 +20,7 @@ export function defineSchedule(faults: readonly ScheduledFault[]): readonly Sche
   return faults;
 }
 
-/** Converts the schedule in a file. Throws a UsageError if it is malformed. */
+/** Converts the fault schedule from a file to nemesis specs. Throws a UsageError if it is malformed. */
 export function parseScheduleFile(schedule: readonly unknown[], file: string): readonly NemesisSpec[] {
   return schedule.map((fault, index) => parseFault(fault, `${file}: fault ${index + 1}`, ['at', 'for']));
 }
@@ -29,19 +29,20 @@ export function parseScheduleFile(schedule: readonly unknown[], file: string): r
 export function parseFault(fault: unknown, label: string, required: readonly string[] = []): NemesisSpec {
   const usageError = (problem: string) =>
     new UsageError('bad-schedule', `${label} ${problem}`, {
-      remedy: 'Write each as { "nemesis": "kill", "target": "leader", "at": 5, "for": 2 }, with times in seconds.',
+      remedy: 'Write each fault as { "nemesis": "kill", "target": "leader", "at": 5, "for": 2 } (in seconds).',
     });
   if (!isRecord(fault)) throw usageError('is not an object');
   const { nemesis: name, ...options } = fault;
   if (typeof name !== 'string') throw usageError('has no "nemesis"');
   const missing = required.find((option) => options[option] === undefined);
   if (missing !== undefined) throw usageError(`has no "${missing}"`);
-  const entries = Object.entries(options).map(([option, value]) => {
+  const entries = Object.entries(options).flatMap(([option, value]) => {
+    if (value === undefined) return [];
     const text = Array.isArray(value) ? value.join('+') : String(value);
     if (/[:,=]/.test(text) || (typeof value === 'object') !== Array.isArray(value)) {
       throw usageError(`has an invalid "${option}": ${JSON.stringify(value)}`);
     }
-    return [option, text];
+    return [[option, text]];
   });
   return { name, options: Object.fromEntries(entries) };
 }

@@ -6,10 +6,10 @@ import type { NemesisOptions, Schedule } from './nemesis.ts';
 /** Options that every nemesis accepts. */
 export const scheduleOptions: Readonly<Record<string, string>> = {
   every:
-    'mean interval between fault starts (10, or the time limit if shorter); election: each fault lasts until a new leader is elected, and the next starts immediately; write: each starts once all nodes have acknowledged a write; candidacy, snapshot, catch-up, start, config-change: each starts when a node takes that step, and targets that node first',
-  for: 'duration of each fault (half of every, or 5 with at); with every=election, the maximum duration (1)',
+    'mean interval between fault starts (default: 10 s, or the time limit if shorter); election: each fault lasts until a new leader is elected, and the next starts immediately; write: each starts once all nodes have acknowledged a write; candidacy, snapshot, catch-up, start, config-change: each starts when a node takes that step, and targets that node first',
+  for: 'duration of each fault (default: half of every=, or 5 s with at=); with every=election, the maximum duration (1 s)',
   times: 'number of faults; if every nemesis has this option, the run ends after the last fault',
-  at: 'start time of a single fault; replaces every',
+  at: 'start time of a single fault; use instead of every=',
 };
 
 const defaultEveryMs = 10_000;

@@ -10,7 +10,7 @@ import { parseChoice, ShuffledCycle } from './options.ts';
 export const targets = ['one', 'minority', 'majority', 'all', 'leader'] as const;
 export type Target = (typeof targets)[number];
 
-export const nodesOption = { nodes: 'the nodes to target, such as n2 or n2+n3; replaces target' };
+export const nodesOption = { nodes: 'the nodes to target, such as n2 or n2+n3; use instead of target=' };
 
 export const targetOption = {
   target: `one of ${targets.join(', ')} (default: each except all, in random order)`,
@@ -53,7 +53,7 @@ export class TargetSelector<Choice extends string> {
   readonly #cycle: ShuffledCycle<Choice>;
   readonly #leaderChoice: Choice;
   readonly #hits = new Map<string, number>();
-  #sparesLeader = false;
+  #skipsLeader = false;
 
   /**
    * `choices` are the targets (such as `minority`) or partition shapes to cycle through. `leaderChoice` is the one that hits the leader, such as
@@ -77,7 +77,10 @@ export class TargetSelector<Choice extends string> {
    * Finds the current leader so that a fault can target it. If there is no leader, returns `fallback` instead and makes the next fault try the leader
    * again.
    */
-  async leaderOr(fallback: string, cluster: Cluster): Promise<{ readonly node: string; readonly note?: string }> {
+  async leaderOrFallback(
+    fallback: string,
+    cluster: Cluster,
+  ): Promise<{ readonly node: string; readonly note?: string }> {
     if (cluster.nodes.length === 1) return { node: fallback };
     const leader = await awaitLeader(cluster, electionWaitMs);
     if (leader !== null) return { node: leader };
@@ -98,9 +101,9 @@ export class TargetSelector<Choice extends string> {
    * Targets are taken from the front of the list, which holds the least-hit nodes. A newly elected leader escaped the previous fault, so it is among
    * them. Left there, it would be hit by every fault on a majority.
    */
-  async leaderLast(nodes: readonly string[], cluster: Cluster): Promise<readonly string[]> {
-    this.#sparesLeader = !this.#sparesLeader;
-    const leader = this.#sparesLeader ? await findLeader(cluster, leaderTimeoutMs) : null;
+  async orderLeaderLast(nodes: readonly string[], cluster: Cluster): Promise<readonly string[]> {
+    this.#skipsLeader = !this.#skipsLeader;
+    const leader = this.#skipsLeader ? await findLeader(cluster, leaderTimeoutMs) : null;
     return leader === null ? nodes : [...nodes.filter((node) => node !== leader), leader];
   }
 
@@ -159,11 +162,11 @@ export class NodeTargets {
       case 'minority':
         return { nodes: ordered.slice(0, Math.max(1, Math.floor((count - 1) / 2))) };
       case 'majority':
-        return { nodes: (await this.#selector.leaderLast(ordered, cluster)).slice(0, Math.floor(count / 2) + 1) };
+        return { nodes: (await this.#selector.orderLeaderLast(ordered, cluster)).slice(0, Math.floor(count / 2) + 1) };
       case 'all':
         return { nodes: cluster.nodes.filter((node) => ordered.includes(node)) };
       case 'leader': {
-        const { node, ...note } = await this.#selector.leaderOr(present(ordered[0], 'a node'), cluster);
+        const { node, ...note } = await this.#selector.leaderOrFallback(present(ordered[0], 'a node'), cluster);
         return { nodes: [node], ...note };
       }
     }

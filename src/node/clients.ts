@@ -24,7 +24,7 @@ export const raftClients: SystemClients = {
   }),
   append: (node) => ({ transact: (operations) => transact(node, operations) }),
   'rw-register': (node) => ({
-    transact: async (operations) => (await transact<readonly MicroOperation[]>(node, operations)).map(asRegister),
+    transact: async (operations) => (await transact<readonly MicroOperation[]>(node, operations)).map(toRegisterOp),
   }),
   requests: (node) => ({
     request: (key) => transact(node, [['append', 'requests', key]]),
@@ -78,7 +78,7 @@ async function transact<Operations>(node: TestedNode, operations: Operations): P
  * Adapts an operation's result to register semantics. For a key that was never written, the node returns an empty list, whereas a register reads as
  * null.
  */
-function asRegister([f, key, value]: MicroOperation) {
+function toRegisterOp([f, key, value]: MicroOperation) {
   return [f, key, f === 'r' && Array.isArray(value) ? null : value] as never;
 }
 

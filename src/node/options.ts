@@ -29,11 +29,11 @@ export const raftOptions = {
   },
   'snapshot-every': { summary: 'the number of log entries between snapshots, or never', default: '1000' },
   limits: {
-    summary: 'small limits that stand in for heavy load, such as segmentBytes=4096,maxEntriesPerMessage=2',
+    summary: 'lowers internal limits to emulate heavy load, such as segmentBytes=4096,maxEntriesPerMessage=2',
     default: 'none',
   },
   application: {
-    summary: 'how the node uses the library: a state machine in memory, one on disk with sessions, or deliveries',
+    summary: 'the Raft library API to test: an in-memory state machine, an on-disk one with sessions, or deliveries()',
     default: 'memory',
     values: applications,
   },

@@ -18,7 +18,7 @@ import { raftTuning } from './tuning.ts';
  * The directory of `pure-rand`, the built-in node's only dependency. It is located via its `package.json` because the package root cannot be
  * resolved.
  */
-const pureRand = dirname(createRequire(import.meta.url).resolve('pure-rand/package.json'));
+const pureRandFolder = dirname(createRequire(import.meta.url).resolve('pure-rand/package.json'));
 
 /**
  * Defines the built-in Raft node as an ordinary system under test. Its image is built from `program`, the directory that holds the compiled package.
@@ -35,7 +35,7 @@ export function raftSystem(program = builtFolder): SystemDefinition {
       'dist/base': join(program, 'base'),
       'dist/raft': join(program, 'raft'),
       'dist/node/program': join(program, 'node', 'program'),
-      'node_modules/pure-rand': pureRand,
+      'node_modules/pure-rand': pureRandFolder,
     },
   };
   return {

@@ -36,8 +36,8 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
  * nodes.
  */
 function randomApplication(random: Random, nemeses: Nemeses): ApplicationKind {
-  const favorsDisk = waitsForSnapshots(nemeses) || nemeses.some(({ name }) => name === 'disk');
-  return favorsDisk && random.integer(1, 2) === 1 ? 'disk' : random.pick(weightedApplications);
+  const stressesDisk = waitsForSnapshots(nemeses) || nemeses.some(({ name }) => name === 'disk');
+  return stressesDisk && random.integer(1, 2) === 1 ? 'disk' : random.pick(weightedApplications);
 }
 
 /** Whether any fault is triggered by a node taking or receiving a snapshot. */
@@ -53,8 +53,8 @@ const weightedApplications: readonly ApplicationKind[] = ['memory', 'memory', 'm
  */
 function randomPaddingBytes(random: Random, messages: number, nemeses: Nemeses): number {
   const maxSizes = [3000, ...(messages <= 1000 ? [30_000] : []), ...(messages <= 100 ? [1_000_000] : [])];
-  const tearsWrites = nemeses.some(({ options }) => 'call' in options);
-  return random.integer(1, 3) > 1 && !tearsWrites ? 0 : random.pick(maxSizes);
+  const causesTornWrites = nemeses.some(({ options }) => 'call' in options);
+  return random.integer(1, 3) > 1 && !causesTornWrites ? 0 : random.pick(maxSizes);
 }
 
 /**

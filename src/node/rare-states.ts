@@ -76,7 +76,7 @@ const rareStates = {
     'a read waits for its node to reach the read index': ({ after }) => after.waitingReads.length > 0,
   },
   applied: {
-    'a session is open': ({ after }) => after.applied.sessions.length > 0,
+    'a client session is open': ({ after }) => after.applied.sessions.length > 0,
     'a session is evicted at the session limit': ({ before, after }) => {
       const [previous, current] = [before.applied.sessions, after.applied.sessions];
       return previous.length === current.length && previous.at(-1)?.id !== current.at(-1)?.id;
@@ -84,11 +84,11 @@ const rareStates = {
   },
 } as const satisfies Readonly<Record<string, Readonly<Record<string, IsReached>>>>;
 
-type Part = keyof typeof rareStates;
+type StateCategory = keyof typeof rareStates;
 
-/** The name of a rare state, which doubles as its display text. */
+/** The name of a rarely reached Raft scenario, which doubles as its display text. */
 export type RareState =
-  | { [P in Part]: keyof (typeof rareStates)[P] }[Part]
+  | { [P in StateCategory]: keyof (typeof rareStates)[P] }[StateCategory]
   | keyof typeof restartStates
   | (typeof otherStates)[keyof typeof otherStates];
 
@@ -104,7 +104,7 @@ const restartStates = {
     logStart.index > 0 && log.last === logStart.index && unsynced.length > 0,
 } as const;
 
-/** Rare states that are detected from a node's files, notices and received messages. */
+/** Rarely reached Raft scenarios that are detected from a node's files, operator notices and received messages. */
 const otherStates = {
   fullSegment: 'a log segment is full',
   tornWrite: 'a node drops a torn write when it starts',
@@ -121,11 +121,11 @@ export const allRareStates = [
 /** Records which rare states the nodes of a simulated cluster reach. */
 export class StateCoverage {
   readonly #reached = new Set<RareState>();
-  /** For each node that has dropped a torn write, its last index after that start. Null until the first step. */
+  /** For each node that discarded a torn write at startup, its last log index after recovery. Null until its first protocol step. */
   readonly #tornWriteIndexes = new Map<NodeId, number | null>();
-  /** The rare states that no node has reached yet. */
+  /** The rare Raft scenarios (coverage targets) that no node has reached yet. */
   readonly #unreached = Object.entries(rareStates).map(([part, states]) => ({
-    part: part as Part,
+    part: part as StateCategory,
     states: new Map(Object.entries<IsReached>(states) as [RareState, IsReached][]),
   }));
 
@@ -176,7 +176,7 @@ export class StateCoverage {
   }
 }
 
-function isChanged(part: Part, before: State, after: State): boolean {
+function isChanged(part: StateCategory, before: State, after: State): boolean {
   if (part === 'termAndRole') return after.term !== before.term || after.role.name !== before.role.name;
   return after[part] !== before[part];
 }

@@ -3,7 +3,7 @@ import type { State } from '../raft/protocol/state.ts';
 import type { StepKind, TriggerStep } from '../system/observer.ts';
 import type { NodeObserver } from './program/node-observer.ts';
 
-/** Returns an observer that calls `onStep` whenever a node takes a step that can trigger a fault. The observer also forwards every event to `trace`. */
+/** Returns an observer that calls `onStep` on each protocol event that a nemesis can use as a fault trigger. Forwards all events to `trace`. */
 export function withStepListener(node: string, trace: NodeObserver, onStep: (step: TriggerStep) => void): NodeObserver {
   onStep({ kind: 'start', node });
   return {

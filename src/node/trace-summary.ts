@@ -128,7 +128,7 @@ export class TraceCollector {
     const last = this.#commits.at(-1);
     const before = this.#skippedCommit;
     if (last === undefined || point.time - last.time >= commitStepNs || point.commitIndex < last.commitIndex) {
-      // Commit points are thinned out for the chart. Before adding this one, also add the last point that was skipped. The chart then shows an idle
+      // Commit index samples are thinned out for the chart. Before adding this one, also add the last point that was skipped. The chart then shows an idle
       // period as a flat line, followed by a jump.
       if (before !== null) this.#push(this.#commits, maxCommits, before);
       this.#push(this.#commits, maxCommits, point);

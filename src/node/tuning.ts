@@ -4,11 +4,11 @@ import { plantedBugs } from './program/bugs.ts';
 import { applications } from './program/settings.ts';
 import { randomNodeOptions, randomTiming } from './random-options.ts';
 
-/** Every new leader is isolated, and messages are delayed until a later term. This is hard on Raft, and swarms rarely combine the two. */
+/** A nemesis that isolates every new leader and delays messages until a later term. This stresses Raft, and random tests rarely combine the two. */
 export const raftStressNemesis = 'network:fault=reorder,partition:shape=isolate-leader:every=election';
 
-/** Only Docker can run `thread: true`. Each application uses other parts of the library, and frequent snapshots cross the threads. */
-const threadTests: readonly ExtraNightlyTest[] = [
+/** Nightly tests of the `thread: true` option, which needs Docker. They cover each application, with frequent snapshots sent between the threads. */
+const workerThreadTests: readonly ExtraNightlyTest[] = [
   ...applications.map(
     (application): ExtraNightlyTest => ({
       backend: 'docker',
@@ -21,7 +21,7 @@ const threadTests: readonly ExtraNightlyTest[] = [
 
 export const raftTuning: SystemTuning = {
   defaults: { opTimeoutMs: 5000, recoveryTimeoutMs: 30_000, clientsPerNode: 2 },
-  // Leases depend on the rate of clocks, so a node with leases survives only their jumps.
+  // Leases assume a bounded clock drift, so with leases enabled, inject only clock jumps.
   dockerFaults: (options) => ['power', 'disk', hasLeases(options) ? 'clock:fault=jump' : 'clock'],
   unsafeFaults: (options) => (hasLeases(options) ? ['clock'] : []),
   timing: (options) => {
@@ -31,12 +31,12 @@ export const raftTuning: SystemTuning = {
   validate: validateRaftOptions,
   skipSetupChecks: true,
   bugs: plantedBugs,
-  // No other workload reaches the limit on sessions.
+  // Favor the `sessions` workload, because no other reaches the limit on client sessions.
   swarm: { favoredWorkload: 'sessions', randomTiming, randomOptions: randomNodeOptions },
   simplify,
   nightlyTests: (options) => [
-    // A planted bug needs its own workload and application.
-    ...(raftSettings(options).bug === null ? threadTests : []),
+    // Skip the `thread: true` tests if a bug is planted, because the bug needs a specific workload and application.
+    ...(raftSettings(options).bug === null ? workerThreadTests : []),
     { backend: 'sim', nemesis: raftStressNemesis },
   ],
 };
@@ -45,7 +45,7 @@ function hasLeases(options: SystemOptions): boolean {
   return raftSettings(options).timing.leaseClockDrift !== undefined;
 }
 
-/** Tries the defaults, and no snapshots. If the failure needs snapshots, tries more frequent ones, so that fewer operations trigger one. */
+/** Lists simpler node options to try when shrinking a failure: the defaults, no snapshots, or more frequent ones, which need fewer operations. */
 function simplify(options: SystemOptions): readonly (readonly SystemOptions[])[] {
   const changed = (['application', 'padding', 'limits'] as const).filter(
     (name) => options[name] !== raftOptions[name].default,

@@ -72,12 +72,12 @@ export function resolveConfig(config: RaftConfig) {
   };
 }
 
-/** Throws `bad-config` unless the constructor's second argument suits the `thread` option. */
+/** Throws `bad-config` unless the constructor's second argument is `RaftPorts` without `thread`, or a hooks module with it. */
 export function checkPorts({ thread = false }: RaftConfig, ports: object | null): void {
   if (ports === null || 'module' in ports === thread) return;
   throw thread
     ? badConfig('thread', 'true, but custom ports cannot be passed to a thread', 'Omit either `thread` or the ports.')
-    : badConfig('thread', 'not true, but thread hooks are given', 'Set `thread: true`, or pass ports instead.');
+    : badConfig('thread', 'disabled, but worker thread hooks are set', 'Set `thread: true`, or pass ports instead.');
 }
 
 /** Validates member names and addresses. `where` names the option they came from. */
@@ -135,7 +135,7 @@ export function checkStamp(stamp: SessionStamp): void {
   if (isIntegerAtLeast(acknowledged, 0) && acknowledged < sequence) return;
   throw badConfig(
     'stamp.acknowledged',
-    `${formatValue(acknowledged)} with the sequence ${sequence}`,
+    `${formatValue(acknowledged)} while the sequence number is ${sequence}`,
     'Pass the sequence number up to which the client has all responses, from 0 to sequence - 1.',
   );
 }

@@ -99,7 +99,7 @@ export class Deliveries {
       return null;
     }
     if (position >= this.#retained.first) return { position, payload: this.#retained.get(position).payload };
-    const first = `the first available message is ${this.#retained.first}`;
+    const first = `the first available position is ${this.#retained.first}`;
     throw new RaftError('compacted', `message ${position} was compacted: ${first}`, true);
   }
 }

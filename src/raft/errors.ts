@@ -52,9 +52,9 @@ export function stoppedError(failure: ChaosError | null, definite: boolean): Raf
 }
 
 /** The reason the other members permanently reject this node: either it was removed, or its directory is a copy or an old backup. */
-export type Exclusion = 'removed' | 'stale-directory';
+export type ExclusionReason = 'removed' | 'stale-directory';
 
-export function exclusionError(exclusion: Exclusion, definite: boolean): RaftError {
+export function exclusionError(exclusion: ExclusionReason, definite: boolean): RaftError {
   if (exclusion === 'removed') {
     return new RaftError('removed', 'this node was removed from the cluster', definite, {
       remedy: 'Send requests to another node. Stop this one, or add it again with `changeMembership`.',
@@ -88,7 +88,7 @@ const replyMessages: Record<RequestErrorCode, string> = {
   'leader-too-new': 'the new leader has not committed an entry in its term yet; retry shortly',
   'bad-membership': 'member names must be unique, and at least one member must be a voter',
   'not-caught-up':
-    'a new member did not catch up (see its notices); it remains a learner, and the voters have not changed',
+    'a new member did not catch up (see its `onNotice` output); it remains a learner, and the voters have not changed',
   'session-expired': 'the session was evicted; it is unknown whether the message was delivered',
   'already-acknowledged': 'the session already acknowledged this message and no longer stores its position',
   deposed: 'this node is no longer the leader of the term in which the task started',

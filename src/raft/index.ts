@@ -38,7 +38,7 @@ export type { DeliveredMessage } from './deliveries.ts';
 export type { Application } from './driver/application-queue.ts';
 export type { StalledDiskCall } from './driver/disk-watchdog.ts';
 export { RaftDriver } from './driver/driver.ts';
-export type { DriverEvents, DriverPorts, DriverSettings, DriverTrace } from './driver/driver-ports.ts';
+export type { DriverDeps, DriverEvents, DriverSettings, DriverTrace } from './driver/driver-ports.ts';
 export type { Leadership } from './driver/leadership.ts';
 export type { LogPosition } from './driver/pending-calls.ts';
 export type { SnapshotStats } from './driver/snapshot-store.ts';
@@ -59,10 +59,10 @@ export {
   backUp,
   type Recovery,
   type RecoveryConfig,
-  type RecoveryPorts,
+  type RecoveryDeps,
   recoverCluster,
 } from './recovery.ts';
-export type { Session, SessionMessage, SessionPorts } from './requests/session.ts';
+export type { Session, SessionDeps, SessionMessage } from './requests/session.ts';
 export type { ChangeStatus, FollowerStatus, RaftStatus } from './status.ts';
 export type { BootInfo, DirectoryOwner } from './storage/boot-record.ts';
 export { FileStorage, type FileStorageOptions } from './storage/file-storage.ts';

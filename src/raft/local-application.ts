@@ -122,7 +122,7 @@ export class LocalApplication<Result> implements Application {
 
   /** Resolves once the message at `position` has been applied on this node or is covered by a restored snapshot. */
   async waitUntilApplied(position: number, timeoutMs: number): Promise<void> {
-    // The caller goes on to read the database, which may be ahead of the cluster until this node has caught up with it.
+    // Also wait for the database's stored position. Until this node reaches it, the caller could read a state that is ahead of the cluster.
     const target = Math.max(position, this.#stored.position);
     const poll = () => {
       if (target <= this.position) return true;
@@ -132,7 +132,7 @@ export class LocalApplication<Result> implements Application {
     const onTimeout = () => {
       const within = `within ${Math.round(timeoutMs)} ms`;
       const progress = `the last applied position is ${this.position}`;
-      throw new RaftError('timeout', `this node has not applied message ${target} ${within}: ${progress}`, true);
+      throw new RaftError('timeout', `this node has not applied position ${target} ${within}: ${progress}`, true);
     };
     await this.#waiters.until(poll, { timeoutMs, onTimeout });
   }
@@ -182,7 +182,7 @@ export class LocalApplication<Result> implements Application {
 export function unknownResultError(position: number, reason: string, cause?: unknown): RaftError {
   return new RaftError(
     'result-unknown',
-    `message ${position} is committed, but its result is unknown: ${reason}`,
+    `the message at position ${position} is committed, but its result is unknown: ${reason}`,
     false,
     {
       remedy: 'Do not send it again, because every node applies it once. Read its effect from the state.',

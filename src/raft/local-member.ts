@@ -10,7 +10,7 @@ import { DiskWatchdog } from './driver/disk-watchdog.ts';
 import type { RaftDriver } from './driver/driver.ts';
 import type { DriverEvents, DriverTrace } from './driver/driver-ports.ts';
 import type { LogPosition } from './driver/pending-calls.ts';
-import { type Exclusion, RaftError, stoppedError } from './errors.ts';
+import { type ExclusionReason, RaftError, stoppedError } from './errors.ts';
 import { assembleMember, configuredMembers, describePeersMismatch, type RaftPorts } from './member.ts';
 import { type MemberMetrics, MetricsCollector } from './metrics.ts';
 import type { NoticeCode } from './notices.ts';
@@ -18,11 +18,11 @@ import { latestConfiguration } from './protocol/configuration.ts';
 import type { Configuration, NodeId, Request } from './protocol/messages.ts';
 import { leaderOf, type State } from './protocol/state.ts';
 import { backUpState, type Recovery } from './recovery.ts';
-import { leadershipGoal, membershipGoal } from './requests/goals.ts';
+import { leaderCondition, membershipCondition } from './requests/goals.ts';
 import { RequestRunner } from './requests/requests.ts';
 import type { RequestOptions } from './requests/retry.ts';
 import { pickTransferTarget, type RaftStatus, statusOf } from './status.ts';
-import { readEventually, StoredPositionCheck } from './stored-position-check.ts';
+import { readWithRetries, StoredPositionCheck } from './stored-position-check.ts';
 import type { PeerTransport } from './transport/peer-transport.ts';
 
 /**
@@ -65,7 +65,7 @@ export interface MemberEvents {
 export interface MemberEnvironment {
   readonly ports: RaftPorts;
   readonly directory: string;
-  /** The network in `ports` if it uses TLS with the configured certificates, otherwise null. */
+  /** The node's network if it uses TLS with the configured certificates, otherwise null. */
   readonly tlsNetwork: TlsNetwork | null;
 }
 
@@ -85,7 +85,7 @@ export class LocalMember implements MemberPort {
   #transport: PeerTransport | null = null;
   #boot = 0;
   /** The reason the other members gave for rejecting this node. Reset to null once a leader contacts this node. */
-  #exclusion: Exclusion | null = null;
+  #exclusion: ExclusionReason | null = null;
   #starting: Promise<void> | null = null;
   /** The promise that `stop` awaits while in-flight requests drain. Null until `stop` is called. Once it is set, the node accepts no new requests. */
   #draining: Promise<void> | null = null;
@@ -107,7 +107,7 @@ export class LocalMember implements MemberPort {
     const { clock, disk, network } = ports;
     this.#diskWatchdog = new DiskWatchdog(clock, disk, (message, code) => events.onNotice(message, code, 1));
     const stopError = () => (this.#stopped ? stoppedError(this.#failure, true) : null);
-    // The retries wrap the watchdog, so that waiting for a descriptor is not reported as a hanging disk.
+    // Retry outside the disk watchdog, so that waiting for a free file descriptor is not reported as a hung disk.
     const retryingDisk = withDescriptorRetry(clock, this.#diskWatchdog.disk, events.onNotice, stopError);
     this.#ports = { ...ports, disk: retryingDisk, network: this.#metrics.instrumentNetwork(network) };
     const { tls } = settings;
@@ -155,8 +155,8 @@ export class LocalMember implements MemberPort {
           ? null
           : describePeersMismatch(configuredMembers(this.#settings), initialMembers, latestConfiguration(state));
       if (difference !== null) this.#events.onNotice(difference, 'peers-mismatch', 1);
-      // A database that is ahead must stop the node even if the application never reads.
-      if (!positionCheck.hasPassed) void readEventually(clock, () => this.read(this.#settings.requestTimeoutMs));
+      // Issue a read now, so that the node stops if the application's database is ahead of the cluster, even if the application never reads.
+      if (!positionCheck.hasPassed) void readWithRetries(clock, () => this.read(this.#settings.requestTimeoutMs));
       return;
     }
     await toPromise<void>(clock, (done) => driver.stop(done));
@@ -169,7 +169,7 @@ export class LocalMember implements MemberPort {
     return mustWait ? this.#submitAfterCheck(positionCheck, request, options) : this.#requests.submit(request, options);
   }
 
-  /** Messages sent before the check could let the cluster catch up with a database that is ahead, and would then be skipped. */
+  /** Submits a request once the application's database is known not to be ahead of the cluster. If it were, it would silently skip the message. */
   async #submitAfterCheck(
     positionCheck: StoredPositionCheck,
     request: Request,
@@ -200,19 +200,19 @@ export class LocalMember implements MemberPort {
 
   async transferLeadership(to: NodeId, timeoutMs: number): Promise<void> {
     this.#driverForRequest();
-    const goal = leadershipGoal(to);
+    const condition = leaderCondition(to);
     const request = { type: 'transfer-leadership', to } as const;
-    // A retry would start another transfer, and each one holds writes back for an election timeout.
-    const submit = () => this.#requests.submitChange(goal, request, { timeoutMs, isIdempotent: false });
-    await this.#requests.waitForGoal(goal, timeoutMs, submit);
+    // Do not retry: that would start another leadership transfer, and each one blocks writes for up to an election timeout.
+    const submit = () => this.#requests.submitChange(condition, request, { timeoutMs, isIdempotent: false });
+    await this.#requests.submitAndAwait(condition, timeoutMs, submit);
   }
 
   async changeMembership(members: Configuration, timeoutMs: number): Promise<void> {
     this.#driverForRequest();
-    const goal = membershipGoal(members);
+    const condition = membershipCondition(members);
     const request = { type: 'change-membership', members } as const;
-    const submit = () => this.#requests.submitChange(goal, request, { timeoutMs, isIdempotent: false });
-    await this.#requests.waitForGoal(goal, timeoutMs, submit);
+    const submit = () => this.#requests.submitChange(condition, request, { timeoutMs, isIdempotent: false });
+    await this.#requests.submitAndAwait(condition, timeoutMs, submit);
   }
 
   status(): Omit<RaftStatus, 'position'> {
@@ -275,7 +275,7 @@ export class LocalMember implements MemberPort {
     const submit = () =>
       toPromise<LogPosition>(this.#ports.clock, (done) => driver.request(request, maxElectionMs, done));
     // A failed transfer can be ignored, because the other nodes will elect a leader after an election timeout.
-    await this.#requests.waitForGoal(leadershipGoal(to), maxElectionMs, submit).catch(() => {});
+    await this.#requests.submitAndAwait(leaderCondition(to), maxElectionMs, submit).catch(() => {});
   }
 
   /** Marks the node as stopped and fails its pending requests. `failure` is the cause, or null if the user requested the stop. */

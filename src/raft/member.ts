@@ -49,7 +49,7 @@ const defaultLimits: NodeLimits = {
   segmentBytes: defaultSizes.segmentBytes,
 };
 
-/** A node's clock, disk and network. Simulations replace them, and tests also use these ports to observe the protocol or plant bugs in it. */
+/** A node's clock, disk and network. Simulations replace them, and tests also use this object to observe the protocol or plant bugs in it. */
 export interface RaftPorts {
   readonly clock: Clock;
   readonly disk: Disk;
@@ -71,7 +71,7 @@ export interface RaftPorts {
   readonly limits?: Partial<NodeLimits>;
 }
 
-/** The ports that observe or alter the protocol without replacing the clock, disk or network. */
+/** The hooks that observe or alter the protocol without replacing the clock, disk or network. */
 export type ProtocolHooks = Pick<RaftPorts, 'trace' | 'step' | 'limits'>;
 
 /** Takes the place of `RaftPorts` on a node with `thread: true`. Functions cannot be passed to a thread, so the thread imports them. */
@@ -133,7 +133,7 @@ export async function assembleMember(
       timing,
       snapshotEvery: compaction?.snapshotEvery ?? null,
       snapshotBytes: compaction?.snapshotBytes ?? defaultMemoryLimitBytes,
-      // One chunk is sent per round trip. If small chunks could not grow much, a follower would need a new snapshot before it has the last one.
+      // One snapshot chunk is sent per round trip, so chunks must be able to grow. Otherwise a snapshot could be outdated before it has arrived.
       maxChunkBytes: Math.min(64 * limits.chunkBytes, Math.max(limits.chunkBytes, 8 * defaultLimits.chunkBytes)),
     },
     {
@@ -167,7 +167,7 @@ function protocolConfig(
     initial: withConfiguredAddresses(initialMembers, configuredMembers(config)),
     newLogId,
     keptEntries: compaction?.keptEntries ?? 0,
-    keptForFollowers: 10 * (compaction?.keptEntries ?? 0),
+    maxCatchUpEntries: 10 * (compaction?.keptEntries ?? 0),
     keptBytes: compaction?.keptBytes ?? defaultMemoryLimitBytes,
     preVote: true,
     checkQuorum: true,

@@ -34,7 +34,7 @@ import { copyPayload } from './requests/message-bytes.ts';
 import type { RequestOptions } from './requests/retry.ts';
 import { Session } from './requests/session.ts';
 import type { RaftStatus } from './status.ts';
-import { aheadError, readEventually } from './stored-position-check.ts';
+import { aheadOfLogError, readWithRetries } from './stored-position-check.ts';
 import { ThreadedMember } from './thread/threaded-member.ts';
 
 /**
@@ -54,7 +54,7 @@ export class Raft<Result = unknown> {
   /** Resolves a user-supplied path to a path on the node's disk. */
   readonly #resolvePath: (path: string) => string;
 
-  /** Throws `bad-config` if the configuration is invalid. `custom` is for tests: ports without `thread`, and hooks with it. */
+  /** Throws `bad-config` if the configuration is invalid. `custom` lets tests replace the I/O or, with `thread: true`, install hooks. */
   constructor(config: RaftConfig<Result>, custom: RaftPorts | ThreadHooks | null = null) {
     this.#settings = resolveConfig(config);
     checkPorts(config, custom);
@@ -195,12 +195,12 @@ export class Raft<Result = unknown> {
     checkKeys('the options argument of deliveries', options, ['signal']);
     const { signal = null } = options;
     if (from <= this.#application.position + 1) return this.#application.deliveries.iterateFrom(from, signal);
-    const aheadCheck = new AbortController();
-    void readEventually(this.#clock, () => this.#member.read(this.#settings.requestTimeoutMs)).then((read) => {
-      const error = read === null ? null : aheadError(from - 1, read);
-      if (error !== null) aheadCheck.abort(error);
+    const positionCheck = new AbortController();
+    void readWithRetries(this.#clock, () => this.#member.read(this.#settings.requestTimeoutMs)).then((read) => {
+      const error = read === null ? null : aheadOfLogError(from - 1, read);
+      if (error !== null) positionCheck.abort(error);
     });
-    const combinedSignal = signal === null ? aheadCheck.signal : AbortSignal.any([signal, aheadCheck.signal]);
+    const combinedSignal = signal === null ? positionCheck.signal : AbortSignal.any([signal, positionCheck.signal]);
     return this.#application.deliveries.iterateFrom(from, combinedSignal);
   }
 

@@ -60,7 +60,7 @@ export function describeRecovery({ lastTerm, lastIndex, members }: Recovery): st
   return `the log up to entry ${lastIndex} of term ${lastTerm}, of a cluster with ${members.join(', ')}`;
 }
 
-export interface RecoveryPorts {
+export interface RecoveryDeps {
   readonly clock: Clock;
   readonly disk: Disk;
 }
@@ -78,7 +78,7 @@ const retryDelayMs = 100;
  * Rejects with `wrong-directory` if `from` is not a node's directory or `path` is not empty or is inside `from`, and with `corrupt-log` or a similar
  * code if `from` is corrupt.
  */
-export async function backUp(config: BackupConfig, ports: RecoveryPorts | null = null): Promise<Recovery> {
+export async function backUp(config: BackupConfig, ports: RecoveryDeps | null = null): Promise<Recovery> {
   checkKeys('the backup configuration', config, ['from', 'path']);
   const { clock, disk, from, to } = resolveDirectories(config, ports);
   checkOutside(to, from.path);
@@ -90,7 +90,7 @@ export async function backUp(config: BackupConfig, ports: RecoveryPorts | null =
 
 /** Writes the committed state of a running node to a new directory. */
 export async function backUpState(
-  { clock, disk }: RecoveryPorts,
+  { clock, disk }: RecoveryDeps,
   { from, path }: BackupConfig,
   clusterId: string,
   node: { readonly state: () => State; readonly readSnapshotChunks: (index: number) => AsyncIterable<Uint8Array> },
@@ -138,7 +138,7 @@ async function copyWithRetries<T>(clock: Clock, to: Directory, copy: () => Promi
  * `corrupt-backup` if a file of a backup is missing, truncated, changed or stray, and with `corrupt-log` or a similar code if a node's directory is
  * corrupt. In these cases nothing is written to `path`.
  */
-export async function recoverCluster(config: RecoveryConfig, ports: RecoveryPorts | null = null): Promise<Recovery> {
+export async function recoverCluster(config: RecoveryConfig, ports: RecoveryDeps | null = null): Promise<Recovery> {
   checkKeys('the recovery configuration', config, ['from', 'path', 'self', 'address', 'clusterId']);
   const { self, address } = config;
   checkName('self', self);
@@ -186,7 +186,7 @@ interface CopiedState {
   readonly entries: readonly Entry[];
 }
 
-function resolveDirectories({ from, path }: BackupConfig, ports: RecoveryPorts | null) {
+function resolveDirectories({ from, path }: BackupConfig, ports: RecoveryDeps | null) {
   const environmentFor = (path: string) => (ports === null ? realEnvironment(null, path) : { ports, directory: path });
   const { clock, disk } = environmentFor(path).ports;
   const directory = (path: string) => createDirectoryHandle(clock, disk, environmentFor(path).directory);
@@ -194,7 +194,7 @@ function resolveDirectories({ from, path }: BackupConfig, ports: RecoveryPorts |
 }
 
 type OwnerRecord = Pick<BootRecord, 'initialMembers'> & { readonly owner: DirectoryOwner };
-/** A backup with its manifest, or a node's directory, which has none. */
+/** The metadata of the directory being copied: its owner, and its manifest if it is a backup rather than a node's directory. */
 type Source = OwnerRecord & { readonly manifest: Manifest | null };
 
 async function verifySource(from: Directory): Promise<Source> {
@@ -210,7 +210,7 @@ async function verifySource(from: Directory): Promise<Source> {
   });
 }
 
-/** Throws if the copy would be inside its source, and so would change it and be deleted with it. */
+/** Throws if the destination is inside the source directory. The copy would modify the source and be deleted along with it. */
 function checkOutside(to: Directory, source: string): void {
   if (!to.path.startsWith(`${source}/`)) return;
   throw new ChaosError('wrong-directory', `${to.path} is inside ${source}, the source directory`, {
@@ -221,7 +221,7 @@ function checkOutside(to: Directory, source: string): void {
 /** Creates the directory and runs `write` under its lock, so that two copies cannot mix. Throws unless the directory is empty. */
 async function writeToEmptyDirectory<T>(to: Directory, write: () => Promise<T>): Promise<T> {
   await to.mkdir();
-  // The first check keeps lock files out of a directory that is refused. The second one catches a copy that finished in between.
+  // Check for emptiness twice: before locking, to leave no lock file in a rejected directory, and after, in case another copy finished meanwhile.
   await checkEmpty(to);
   const unlock = await to.lock();
   try {
@@ -263,7 +263,7 @@ async function readState(from: Directory, { manifest, initialMembers }: Source):
   async function* chunks(): AsyncGenerator<Uint8Array> {
     for (let [offset, isLast] = [0, false]; !isLast; ) {
       const chunk = await snapshots.read(snapshot?.index ?? 0, offset, chunkBytes);
-      assert(chunk !== null, 'the snapshot was found before');
+      assert(chunk !== null, 'the snapshot disappeared while it was being copied');
       yield chunk.data;
       isLast = chunk.last;
       offset += chunk.data.length;

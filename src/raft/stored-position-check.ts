@@ -16,7 +16,7 @@ import { Waiters } from './requests/waiters.ts';
 export class StoredPositionCheck {
   readonly #stored: StoredPosition;
   readonly #waiters: Waiters;
-  /** The request ids of the reads made before the check has passed. */
+  /** The request ids of the reads issued before the database's position was verified against the cluster. */
   readonly #reads = new Set<number>();
   #isLogChecked: boolean;
   #committedPosition = 0;
@@ -31,7 +31,7 @@ export class StoredPositionCheck {
     return this.#isLogChecked && this.#committedPosition >= this.#stored.position;
   }
 
-  /** Resolves when the check passes, in the order of the calls. Rejects if `read`, which drives the check, fails before that. */
+  /** Resolves, in call order, once the database's position is verified. Rejects if `read`, the linearizable read that verifies it, fails first. */
   waitUntilPassed(read: Promise<unknown>): Promise<unknown> {
     let failure: { readonly error: unknown } | null = null;
     read.catch((error: unknown) => {
@@ -53,23 +53,23 @@ export class StoredPositionCheck {
     for (const event of events) if (event.type === 'read') this.#reads.add(event.requestId);
     for (const effect of effects) {
       const isRead = effect.type === 'reply' && this.#reads.delete(effect.requestId);
-      const error = isRead && effect.reply.ok ? aheadError(position, effect.reply) : null;
+      const error = isRead && effect.reply.ok ? aheadOfLogError(position, effect.reply) : null;
       if (error !== null) throw error;
     }
     this.#committedPosition = state.applied.position;
-    // A leader may be unable to report the id, because its log is older than such ids. Waiting for it would block the node forever.
+    // A log written before log IDs existed has none. Skip the ID check in that case, or the node would wait forever.
     this.#isLogChecked ||= logId !== null || (leaderOf(state) !== null && state.commitIndex > 0);
     this.#waiters.check();
   }
 
-  /** Returns the application with its snapshots and restores held back until they are safe. */
+  /** Wraps the application to delay taking and restoring snapshots until its database has been checked against the cluster. */
   guard(application: Application): Application {
     const { restoreFrom } = application;
     // Only a state machine with `restoreFrom` has a stored position.
     if (this.hasPassed || restoreFrom === undefined) return application;
     return {
       deliver: (deliveries, shouldYield) => application.deliver(deliveries, shouldYield),
-      // Until the node has caught up with the database, a snapshot would hold a later state than its position claims.
+      // Until the node reaches the database's stored position, a snapshot would contain messages beyond its declared position.
       snapshot: () => (this.hasPassed ? application.snapshot() : null),
       restore: (data, position) => application.restore(data, position),
       restoreFrom: async (chunks, position) => {
@@ -85,7 +85,7 @@ export class StoredPositionCheck {
  * Returns `cluster-mismatch` if `position` is ahead of the result of a linearizable read. With a database at 100 and the cluster at 90, the next 10
  * messages would silently never reach the database.
  */
-export function aheadError(position: number, read: LogPosition): RaftError | null {
+export function aheadOfLogError(position: number, read: LogPosition): RaftError | null {
   return read.position >= position
     ? null
     : databaseMismatchError(`it has ${position} messages, but the cluster has only ${read.position}`);
@@ -95,7 +95,7 @@ export function aheadError(position: number, read: LogPosition): RaftError | nul
 const retryMs = 1000;
 
 /** Retries `read` until it succeeds. Resolves to null if the node stops first. */
-export async function readEventually(clock: Clock, read: () => Promise<LogPosition>): Promise<LogPosition | null> {
+export async function readWithRetries(clock: Clock, read: () => Promise<LogPosition>): Promise<LogPosition | null> {
   for (;;) {
     try {
       return await read();

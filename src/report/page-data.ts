@@ -71,7 +71,7 @@ export interface WatchData {
   readonly version: string;
 }
 
-export interface NowAnswer {
+export interface LiveRunResponse {
   readonly html: string;
   /** The version of the run list. It changes whenever the list does. Empty if the page shows no list. */
   readonly version: string;
@@ -79,4 +79,4 @@ export interface NowAnswer {
   readonly isOver: boolean;
 }
 
-export type RunsAnswer = Omit<NowAnswer, 'isOver'>;
+export type RunListResponse = Omit<LiveRunResponse, 'isOver'>;

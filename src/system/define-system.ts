@@ -30,8 +30,8 @@ export const defaultReadyTimeoutMs = 60_000;
 /** A description of a type, paired with a predicate that tests whether a value has that type. */
 export type FieldRule = readonly [expected: string, is: (value: unknown) => boolean];
 
-export const aString: FieldRule = ['a non-empty string', (value) => typeof value === 'string' && value !== ''];
-export const aFunction: FieldRule = ['a function', (value) => typeof value === 'function'];
+export const stringRule: FieldRule = ['a non-empty string', (value) => typeof value === 'string' && value !== ''];
+export const functionRule: FieldRule = ['a function', (value) => typeof value === 'function'];
 const duration: FieldRule = [
   'a positive number of milliseconds',
   (value) => Number.isFinite(value) && Number(value) > 0,
@@ -43,10 +43,10 @@ const regExpArray: FieldRule = [
 ];
 export const functionMap: FieldRule = [
   'an object of functions',
-  (value) => isRecord(value) && Object.values(value).every(aFunction[1]),
+  (value) => isRecord(value) && Object.values(value).every(functionRule[1]),
 ];
 
-export const aName: FieldRule = [
+export const nameRule: FieldRule = [
   'letters, digits and hyphens',
   (value) => typeof value === 'string' && /^[a-z\d][a-z\d-]*$/i.test(value) && value.length <= 50,
 ];
@@ -62,85 +62,86 @@ export function requireImage(image: ImageSource): ImageSource {
   throw new UsageError('bad-system', message, { remedy: `Return ${expectedImage}.` });
 }
 
-const anObject: FieldRule = ['an object', isRecord];
+const objectRule: FieldRule = ['an object', isRecord];
 
 const fields: Readonly<Record<keyof SystemDefinition, FieldRule>> = {
-  name: aName,
+  name: nameRule,
   options: [
     'an object of { summary, default }',
     (value) => isRecord(value) && Object.values(value).every((option) => isRecord(option) && isOption(option)),
   ],
-  program: ['the path of a JavaScript or TypeScript file', aString[1]],
-  image: [expectedImage, (value) => aFunction[1](value) || isImage(value)],
-  command: aFunction,
-  environment: aFunction,
-  files: aFunction,
+  program: ['the path of a JavaScript or TypeScript file', stringRule[1]],
+  image: [expectedImage, (value) => functionRule[1](value) || isImage(value)],
+  command: functionRule,
+  environment: functionRule,
+  files: functionRule,
   port: ['a port from 1 to 65535', (value) => Number.isInteger(value) && Number(value) > 0 && Number(value) < 65_536],
   nodes: ['a positive integer', (value) => Number.isInteger(value) && Number(value) > 0],
   dependencies: ['an object, or an array of Compose service names', (value) => isRecord(value) || isTexts(value)],
   restart: ["'on-failure'", (value) => value === 'on-failure'],
   ready: ['{ node, nodeTimeoutMs, cluster, clusterTimeoutMs }', isRecord],
-  status: aFunction,
-  version: aFunction,
+  status: functionRule,
+  version: functionRule,
   keepFiles: ['a regular expression', isRegExp],
   failurePatterns: regExpArray,
   ignorePatterns: regExpArray,
   administration: ['{ changeMembers, transferLeadership, upgradeTo }', isRecord],
-  simulate: aFunction,
+  simulate: functionRule,
   simulateClients: ['no value (it is set by the harness)', () => false],
   observer: ['an observer', isRecord],
-  tuning: anObject,
-  guarantees: aFunction,
+  tuning: objectRule,
+  guarantees: functionRule,
   survives: stringArray,
   failoverMs: duration,
+  convergenceMs: duration,
   clients: functionMap,
 };
 
 const dependencyFields: Readonly<Record<keyof Dependency, FieldRule>> = {
   program: fields.program,
   image: fields.image,
-  command: aFunction,
-  environment: aFunction,
-  files: aFunction,
+  command: functionRule,
+  environment: functionRule,
+  files: functionRule,
   port: fields.port,
   ready: ['{ node, nodeTimeoutMs }', isRecord],
   keepFiles: fields.keepFiles,
-  simulate: aFunction,
+  simulate: functionRule,
   survives: stringArray,
 };
 
-const nodeReadyFields = { node: aFunction, nodeTimeoutMs: duration };
+const nodeReadyFields = { node: functionRule, nodeTimeoutMs: duration };
 const readyFields: Readonly<Record<keyof Readiness, FieldRule>> = {
   ...nodeReadyFields,
-  cluster: aFunction,
+  cluster: functionRule,
   clusterTimeoutMs: duration,
 };
 
 const administrationFields: Readonly<Record<keyof Administration, FieldRule>> = {
-  changeMembers: aFunction,
-  transferLeadership: aFunction,
+  changeMembers: functionRule,
+  transferLeadership: functionRule,
   upgradeTo: [expectedImage, isImage],
 };
 
 const observerFields: Readonly<Record<keyof SystemObserver, FieldRule>> = {
-  createMonitor: aFunction,
+  createMonitor: functionRule,
   rareStates: stringArray,
-  corruption: anObject,
-  isKnownToPeers: aFunction,
-  traces: anObject,
+  corruption: objectRule,
+  isKnownToPeers: functionRule,
+  traces: objectRule,
 };
 
 const tuningFields: Readonly<Record<keyof SystemTuning, FieldRule>> = {
-  defaults: anObject,
-  dockerFaults: aFunction,
-  unsafeFaults: aFunction,
-  timing: aFunction,
-  validate: aFunction,
+  defaults: objectRule,
+  dockerFaults: functionRule,
+  unsafeFaults: functionRule,
+  timing: functionRule,
+  validate: functionRule,
   skipSetupChecks: ['true', (value) => value === true],
   bugs: ['an array', Array.isArray],
-  swarm: anObject,
-  simplify: aFunction,
-  nightlyTests: aFunction,
+  swarm: objectRule,
+  simplify: functionRule,
+  nightlyTests: functionRule,
 };
 
 const optionFields: Readonly<Record<keyof SystemOption, FieldRule>> = {
@@ -149,14 +150,14 @@ const optionFields: Readonly<Record<keyof SystemOption, FieldRule>> = {
   values: stringArray,
 };
 
-const imageSetupFields = { files: anObject, run: stringArray };
+const imageSetupFields = { files: objectRule, run: stringArray };
 
 /** The fields of each kind of image. The first field that an image has, in this order, decides its kind. */
 const imageFields: Readonly<Record<string, Readonly<Record<string, FieldRule>>>> = {
-  compose: { compose: aString, services: stringArray },
-  container: { container: aFunction },
+  compose: { compose: stringRule, services: stringArray },
+  container: { container: functionRule },
   dockerfile: {
-    dockerfile: aString,
+    dockerfile: stringRule,
     context: ['a folder, or an object that maps paths to sources', (value) => isText(value) || isRecord(value)],
     buildArgs: ['an object of strings', (value) => isRecord(value) && Object.values(value).every(isText)],
   },
@@ -195,7 +196,7 @@ function validateDefinition(definition: unknown): readonly string[] {
 
 function validateDependency([name, dependency]: [string, unknown]): readonly string[] {
   const path = `dependencies.${name}`;
-  if (!aName[1](name)) return [`${path}: the name may contain only ${aName[0]}`];
+  if (!nameRule[1](name)) return [`${path}: the name may contain only ${nameRule[0]}`];
   if (!isRecord(dependency)) return [`${path}: expected an object, found ${foundText(dependency)}`];
   const { program, image, simulate, port, ready } = dependency;
   const hasProgram = (program ?? image ?? simulate) !== undefined;
@@ -254,17 +255,17 @@ function isImage(value: unknown): boolean {
   if (value['compose'] !== undefined) {
     const { compose, services } = value;
     return (
-      aString[1](compose) && isTexts(services) && services.length > 0 && new Set(services).size === services.length
+      stringRule[1](compose) && isTexts(services) && services.length > 0 && new Set(services).size === services.length
     );
   }
   const { files } = value;
-  const isValidCopy = ([target, source]: [string, unknown]): boolean => target.startsWith('/') && aString[1](source);
+  const isValidCopy = ([target, source]: [string, unknown]): boolean => target.startsWith('/') && stringRule[1](source);
   if (files !== undefined && !(isRecord(files) && Object.entries(files).every(isValidCopy))) return false;
   return (
     files !== undefined ||
     [value['packages'], value['conda']].some(isTexts) ||
-    aString[1](value['dockerfile']) ||
-    aFunction[1](value['container'])
+    stringRule[1](value['dockerfile']) ||
+    functionRule[1](value['container'])
   );
 }
 
@@ -273,7 +274,7 @@ function isOption({ summary, default: defaultValue, values }: Fields): boolean {
   return values === undefined || (isTexts(values) && values.includes(defaultValue));
 }
 
-/** Not `instanceof`, because a module can come from another realm. */
+/** Whether a value is a RegExp. Avoids `instanceof`, which fails for values from another realm. */
 function isRegExp(value: unknown): boolean {
   return Object.prototype.toString.call(value) === '[object RegExp]';
 }

@@ -106,6 +106,11 @@ export interface SystemDefinition<Options extends string = string> {
    * 15,000, except that a system with a `program` has no limit by default.
    */
   readonly failoverMs?: number;
+  /**
+   * How long final reads that miss data are retried while the replicas make no progress, in milliseconds. Defaults to 120,000, or to 30,000 if the
+   * system is linearizable.
+   */
+  readonly convergenceMs?: number;
 
   /** The functions that open a client for a node, keyed by workload. */
   readonly clients: SystemClients<Options>;

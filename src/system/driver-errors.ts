@@ -18,7 +18,7 @@ addNodeLocator(() => {
 let isListening = false;
 
 /** Runs `call` and attributes any database driver errors it causes to `node`. `node` is empty if the call applies to all nodes. */
-type RunForNode = <Result>(node: string, call: () => Result) => Result;
+type NodeScopedRunner = <Result>(node: string, call: () => Result) => Result;
 
 /** Returns a copy of the system in which uncaught database driver errors are passed to `onError` instead of terminating the process. */
 export function withDriverErrors(
@@ -27,7 +27,7 @@ export function withDriverErrors(
 ): SystemDefinition {
   if (!isListening) process.on('uncaughtException', onUncaughtException);
   isListening = true;
-  const runForNode: RunForNode = (node, call) =>
+  const runForNode: NodeScopedRunner = (node, call) =>
     context.run({ node, onError: (error) => onError({ node, ...codeAndMessage(error) }) }, call);
   const clients = Object.entries(system.clients).map(([workload, open]) => [
     workload,
@@ -58,7 +58,7 @@ function onUncaughtException(error: unknown): void {
  * Returns a copy of a definition in which every function, including nested ones, attributes its uncaught driver errors to a node. The node is taken
  * from the function's first argument. If that argument is a list of nodes, the errors are attributed to no particular node.
  */
-function wrapFunctions<T extends object>(object: T, runForNode: RunForNode): T {
+function wrapFunctions<T extends object>(object: T, runForNode: NodeScopedRunner): T {
   const entries = Object.entries(object).map(([name, value]: [string, unknown]) => {
     if (typeof value === 'function') {
       return [
@@ -73,7 +73,7 @@ function wrapFunctions<T extends object>(object: T, runForNode: RunForNode): T {
   return Object.fromEntries(entries) as T;
 }
 
-function wrapClient<Client extends object>(client: Client, node: string, runForNode: RunForNode): Client {
+function wrapClient<Client extends object>(client: Client, node: string, runForNode: NodeScopedRunner): Client {
   return new Proxy(client, {
     get: (target, name) => {
       const member: unknown = Reflect.get(target, name, target);

@@ -1,4 +1,5 @@
 import process from 'node:process';
+import { UsageError } from '../base/errors.ts';
 import { callStack, isUserCode } from '../base/subprocess/call-stack.ts';
 
 /**
@@ -9,23 +10,25 @@ export type StoredEnvironment = Readonly<Record<string, string | null | true>>;
 
 const realEnv = process.env;
 const accessed = new Map<string, string | undefined>();
+/** The variables that each module read when this process evaluated it, by file. */
+const readAtLoad = new Map<string, typeof accessed>();
 let restored: StoredEnvironment = {};
 
 /** Variables that describe the machine or can execute code. They are never restored, because a run's folder is untrusted. */
-const machineVariable = /^(PATH|HOME|PWD|TMPDIR|SHELL|BASH_ENV|ENV|NODE_(?!ENV$).*|(LD|DYLD|JITI|npm)_.*)$/;
-const secretName =
+const hostVariablePattern = /^(PATH|HOME|PWD|TMPDIR|SHELL|BASH_ENV|ENV|NODE_(?!ENV$).*|(LD|DYLD|JITI|npm)_.*)$/;
+const secretNamePattern =
   /secret|token|pass|pwd|key|cred|auth|private|cert|session|cookie|salt|sign|dsn|(^|_)(pw|pin|sk)($|_)/i;
-/** Short words, numbers, paths and URLs without a user or a query. */
-const plainValue = /^(?!.*\w{16})[\w .,:/=+-]{0,48}$/;
+/** Matches values that are unlikely to be secrets: short words, numbers, paths, and URLs without credentials or a query. */
+const nonSecretPattern = /^(?!.*\w{16})[\w .,:/=+-]{0,48}$/;
 
 function variableValue(name: string): string | undefined {
-  const stored = Object.hasOwn(restored, name) && !machineVariable.test(name) ? restored[name] : true;
+  const stored = Object.hasOwn(restored, name) && !hostVariablePattern.test(name) ? restored[name] : true;
   return stored === true ? realEnv[name] : (stored ?? undefined);
 }
 
 function readVariable(name: string): string | undefined {
   const value = variableValue(name);
-  if (!accessed.has(name) && !machineVariable.test(name)) accessed.set(name, value);
+  if (!accessed.has(name) && !hostVariablePattern.test(name)) accessed.set(name, value);
   return value;
 }
 
@@ -55,17 +58,29 @@ export function moduleEnvironment(target: NodeJS.ProcessEnv = {}): NodeJS.Proces
   });
 }
 
-/** Starts recording the environment variables that user code reads, even outside simulations. */
-export function recordEnvironment(): void {
+/**
+ * Loads the module in `file`, and from then on records the environment variables that user code reads, even outside simulations. A process evaluates
+ * a module only once, so this throws a UsageError if a variable that the module has read has changed since.
+ */
+export async function recordEnvironment<Module>(file: string, load: () => Promise<Module>): Promise<Module> {
   accessed.clear();
   if (process.env === realEnv) process.env = moduleEnvironment(realEnv);
+  for (const [name, value] of readAtLoad.get(file) ?? []) {
+    if (readVariable(name) === value) continue;
+    throw new UsageError('stale-module', `${file} has already been loaded with another value of ${name}`, {
+      remedy: 'Pass all definitions as paths, so that each call has its own process, or use an option of the system.',
+    });
+  }
+  const module = await load();
+  if (!readAtLoad.has(file)) readAtLoad.set(file, new Map(accessed));
+  return module;
 }
 
-/** The variables that were read so far, without possible secrets. */
+/** Returns the environment variables that user code has read so far. Values that may be secrets are replaced with `true`. */
 export function recordedEnvironment(): StoredEnvironment {
   const entries = [...accessed].map(([name, value]) => {
     if (value === undefined) return [name, null] as const;
-    return [name, secretName.test(name) || !plainValue.test(value) ? true : value] as const;
+    return [name, secretNamePattern.test(name) || !nonSecretPattern.test(value) ? true : value] as const;
   });
   return Object.fromEntries(entries);
 }
@@ -78,6 +93,6 @@ export function restoreEnvironment(stored: StoredEnvironment): readonly string[]
       return (realEnv[name] ?? null) === value ? [] : [`restored from the run: ${name} is ${value ?? 'not set'}`];
     return name in realEnv
       ? []
-      : [`warning: the run read ${name}, which may be a secret and was not stored. Set it again`];
+      : [`warning: the run read the variable ${name}, which may be a secret and was not stored. Set it again`];
   });
 }

@@ -33,7 +33,7 @@ export class TestedNode {
    * them to another node, because the address that the server advertises may be unreachable.
    */
   mappedAddress(port: number, node = this.name): Promise<Address> {
-    return this.#access.reach(node, port);
+    return this.#access.reachableAddress(node, port);
   }
 
   /** Sends an HTTP GET request. Resolves and rejects like `post`. */
@@ -84,7 +84,7 @@ interface NodeAccess {
   /** The address at which clients can currently reach the node. */
   clientAddress(node: string): Address;
   /** Resolves to the address at which clients can reach another port on the node. */
-  reach(node: string, port: number): Promise<Address>;
+  reachableAddress(node: string, port: number): Promise<Address>;
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void;
 }
 

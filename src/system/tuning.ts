@@ -6,7 +6,7 @@ export type SystemOptions = Readonly<Record<string, string>>;
 
 /** Adapts the harness to a system whose internals are known. Every part is optional. Functions receive the system's options, with their defaults. */
 export interface SystemTuning {
-  /** Defaults for single runs. If set, they replace the default test plans. */
+  /** Default timeouts and client count for runs outside a swarm. If set, the harness's profiles (presets of faults and load) are not used. */
   readonly defaults?: {
     readonly opTimeoutMs: number;
     readonly recoveryTimeoutMs: number;
@@ -28,7 +28,7 @@ export interface SystemTuning {
   /** Bugs that `--bug` can enable, to demonstrate that a run detects them. The nodes receive the name as the option `bug`. */
   readonly bugs?: readonly BugPreset[];
   readonly swarm?: SwarmTuning;
-  /** Simplifications to try while shrinking. Each group lists alternative changes of the options, the simplest first. */
+  /** Simpler system options to try while shrinking a failed run. Each group lists alternatives, the simplest first. */
   readonly simplify?: (options: SystemOptions) => readonly (readonly SystemOptions[])[];
   /** Additional default tests for `raft-chaos nightly`. */
   readonly nightlyTests?: (options: SystemOptions) => readonly ExtraNightlyTest[];
@@ -41,7 +41,7 @@ export interface ElectionTiming {
 
 export interface RunConditions {
   readonly backend: 'docker' | 'sim';
-  /** The shortest operation timeout. */
+  /** The shortest timeout that any client uses for an operation, in milliseconds. */
   readonly opTimeoutMs: number;
   readonly recoveryTimeoutMs: number;
   /** The highest latencies of simulated links and disk syncs. Null in Docker. */
@@ -72,7 +72,7 @@ export interface SwarmRunInfo {
   readonly workload: string;
   readonly nemeses: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];
   readonly operations: number;
-  /** The average number of operations that wait for the network or a disk. */
+  /** The average number of client operations in flight, waiting for the network or a disk. */
   readonly inFlight: number;
 }
 

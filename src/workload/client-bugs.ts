@@ -12,11 +12,11 @@ export function detectClientBug(thrown: unknown): OperationError | null {
   // The workload itself calls the method that is missing from the client.
   if (!isUserCode(location)) return / is not a function$/.test(message) ? { code: clientBugCode, message } : null;
   if (location === undefined || location.includes('node_modules')) return null;
-  // Without folders and column, the history is the same on every machine.
+  // Strip the directory and column number from the error's location, so that the history is the same on every machine.
   return { code: clientBugCode, message: `${name}: ${message} (${location.replace(/^.*[/\\]|:\d+$/g, '')})` };
 }
 
-/** A TypeError may follow from an odd response under a fault. It counts as a bug once an operation has thrown this many without ever succeeding. */
+/** An unexpected response during a fault can cause a TypeError. It counts as a client bug only after an operation throws this many and never succeeds. */
 const maxTypeErrors = 5;
 
 /** Returns a function that takes every completion of a run, and returns whether it reveals a bug in the client. */

@@ -1,13 +1,13 @@
 import { UsageError } from '../base/errors.ts';
 import { foundText, isBoolean, isRecord } from '../base/value-checks.ts';
 import {
-  aFunction,
-  aName,
-  aString,
   type FieldRule,
   fieldProblems,
   functionMap,
+  functionRule,
+  nameRule,
   stringArray,
+  stringRule,
 } from '../system/define-system.ts';
 import type { Workload } from './workload.ts';
 
@@ -21,15 +21,15 @@ export function defineWorkload<Client extends object>(workload: Workload<Client>
 }
 
 const fields: Readonly<Record<keyof Workload, FieldRule>> = {
-  name: aName,
-  summary: aString,
-  client: aString,
+  name: nameRule,
+  summary: stringRule,
+  client: stringRule,
   options: [
     'an object of positive integers',
     (value) =>
       isRecord(value) && Object.values(value).every((option) => Number.isInteger(option) && Number(option) > 0),
   ],
-  start: aFunction,
+  start: functionRule,
   operations: functionMap,
   guarantees: stringArray,
   converges: ['true or false', isBoolean],

@@ -32,7 +32,7 @@ function pickWeighted(choices: readonly Weighted[], { random }: IdleClient): Wei
     return threshold < sum / total;
   });
   const last = choices.at(-1);
-  assert(last !== undefined, 'a mix has parts');
+  assert(last !== undefined, 'a weighted choice needs at least one option');
   return picked ?? last;
 }
 

@@ -8,7 +8,7 @@ import type { ClosableClient } from '../system/typed-clients.ts';
 import { detectClientBug } from './client-bugs.ts';
 import type { Workload } from './workload.ts';
 
-export interface TypedClientPorts {
+export interface TypedClientDeps {
   readonly clock: Clock;
   readonly node: string;
   readonly timeoutMs: number;
@@ -17,7 +17,7 @@ export interface TypedClientPorts {
   readonly isStarting?: () => boolean;
   /** The total time lost to machine overload so far, in milliseconds. Operation time limits are extended accordingly. */
   readonly lostMs?: () => number;
-  /** The log of the client's `TestedNode`. It is cleared before each operation. */
+  /** The HTTP requests that the client has sent during the current operation. The list is cleared before each operation. */
   readonly requests?: LoggedRequest[];
 }
 
@@ -35,7 +35,7 @@ const maxConnectTimeouts = 3;
  */
 export function typedClient(
   workload: Workload,
-  { clock, node, timeoutMs, open, isStarting = () => false, lostMs = () => 0, requests = [] }: TypedClientPorts,
+  { clock, node, timeoutMs, open, isStarting = () => false, lostMs = () => 0, requests = [] }: TypedClientDeps,
 ): Client {
   let connection: Promise<ClosableClient> | null = null;
   let connectTimeouts = 0;
@@ -60,7 +60,7 @@ export function typedClient(
     invoke: (invocation, done) => {
       const call = present(
         workload.operations[invocation.f],
-        `the workload ${workload.name} has an operation ${invocation.f}`,
+        `the workload ${workload.name} has no operation ${invocation.f}`,
       );
       let timer: Timer | null = null;
       const settle = (completion: Completion): void => {
@@ -80,8 +80,8 @@ export function typedClient(
       const onTimeout = (): void => settle({ type: isSent ? 'info' : 'fail', error: timeoutError() });
       timer = clock.setTimer(timeoutMs, () => {
         // Extend the time limit if this process was delayed, because the response may have arrived but not been read yet.
-        const lateMs = (clock.nowNs() - beginNs) / 1e6 - timeoutMs;
-        const extensionMs = Math.min(Math.max(lateMs, lostMs() - lostBeforeMs), timeoutMs);
+        const overdueMs = (clock.nowNs() - beginNs) / 1e6 - timeoutMs;
+        const extensionMs = Math.min(Math.max(overdueMs, lostMs() - lostBeforeMs), timeoutMs);
         if (extensionMs > 0) timer = clock.setTimer(extensionMs, onTimeout);
         else onTimeout();
       });
@@ -122,8 +122,8 @@ async function toCompletion(call: () => Promise<unknown>, requests: readonly Log
 }
 
 /**
- * Whether an operation may have taken effect although its last request was refused, as in a client that retries. A client that throws `Refused` after
- * a successful request knows what that request did. A refused connection says nothing about it.
+ * Whether an operation may have taken effect although its last HTTP request was refused. This is so if an earlier request has an unknown outcome, as
+ * in a client that retries, or if an earlier one succeeded and the last one could not be sent.
  */
 function mayHaveTakenEffect(requests: readonly LoggedRequest[]): boolean {
   const [last, ...earlier] = requests.map(({ outcome }) => outcome).reverse();

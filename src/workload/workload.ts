@@ -27,7 +27,7 @@ export interface Workload<Client extends object = object> {
   readonly operations: Readonly<Record<string, OperationHandler<Client>>>;
   /** Consistency levels that systems can guarantee, such as `linearizable`. The first one is the default. */
   readonly guarantees?: readonly string[];
-  /** Whether `settle` and the final reads are repeated while a checker reports the statistic `missing`, as those of sets, counters, banks and queues do. */
+  /** Whether to wait for eventual consistency, by repeating `settle` and the final reads for as long as a checker reports `missing` values. */
   readonly converges?: boolean;
   readonly checkers: Readonly<Record<string, WorkloadChecker>>;
 }

@@ -1,5 +1,5 @@
 import { existsSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import {
   type ChaosOptions,
@@ -161,5 +161,62 @@ it.runIf(isLong)('executes a nightly run', async () => {
     const { status, report, record } = await nightly({ ...small, ...output, nemesis: 'kill', seeds: 2, tests });
     expect([status, existsSync(report)]).toEqual([0, true]);
     expect(record.tests.map(({ counts }) => counts.valid)).toEqual([2, 2]);
+  });
+});
+
+const noop = defineNemesis({
+  name: 'noop',
+  summary: 'does nothing',
+  inject: async () => {},
+  observe: async () => 1,
+  hasEffect: () => true,
+});
+
+it('schedules a user-defined nemesis, and treats undefined values as absent', async () => {
+  await withDirectory(async (runsDir) => {
+    const nemesis = [
+      { nemesis: noop, at: 0.5, for: 0.1 },
+      { nemesis: noop, at: 1, for: 0.1 },
+      { nemesis: 'kill', target: undefined, at: 1.5, for: 0.1 },
+    ];
+    const unset = { option: { heartbeat: undefined }, latency: { link: undefined } };
+    const { details } = await runChaos({ ...small, ...unset, runsDir, nemesis });
+    expect(details).toMatchObject({ faults: [0.5e9, 1e9, 1.5e9].map((ns) => ({ startTime: expect.closeTo(ns, -8) })) });
+    await expect(runChaos({ ...small, runsDir, nemesis: { ...noop, at: 1 } })).rejects.toThrow('unknown field at');
+  });
+});
+
+it('rejects if onProgress throws, and if a check is aborted', async () => {
+  await withDirectory(async (runsDir) => {
+    const onProgress = () => expect.unreachable('listener');
+    await expect(runChaos({ ...small, runsDir, onProgress })).rejects.toThrow('listener');
+    const path = join(runsDir, 'history.jsonl');
+    writeFileSync(path, '{"type":"ok","process":0,"f":"write","value":1}');
+    const abort = new AbortController();
+    const checking = check(path, { signal: abort.signal });
+    abort.abort();
+    await expect(checking).rejects.toMatchObject({ name: 'AbortError' });
+  });
+});
+
+it('does not carry the environment of one call in this process into the next', async () => {
+  await withDirectory(async (runsDir) => {
+    const system = join(runsDir, 'system.mjs');
+    const source = `import { defineSystem } from 'raft-chaos';
+      const nodes = Number(process.env.API_TEST_NODES);
+      export default defineSystem({ name: 'late', program: ${JSON.stringify(resolve('test/support/late-server.ts'))}, port: 3000, nodes,
+        clients: { set: (node) => ({ add: (set, x) => node.post('/', ['push', set, x]), read: (set) => node.post('/', ['list', set]) }) } });`;
+    writeFileSync(system, source);
+    const code = { system, nemesis: { nemesis: noop, at: 0.5, for: 0.1 }, runsDir };
+    const realEnv = process.env;
+    try {
+      realEnv['API_TEST_NODES'] = '1';
+      const { report } = await runChaos({ ...code, backend: 'sim', timeLimit: 1 });
+      realEnv['API_TEST_NODES'] = '2';
+      expect(await replay(dirname(report ?? ''), code)).toMatchObject({ identical: 1 });
+      await expect(runChaos({ ...code, backend: 'sim' })).rejects.toMatchObject({ code: 'stale-module' });
+    } finally {
+      delete realEnv['API_TEST_NODES'];
+    }
   });
 });

@@ -79,7 +79,7 @@ describe('httpRequestClient', () => {
     const node = new TestedNode(
       'n1',
       {
-        ...{ clock, clientAddress: () => address, reach: async () => address },
+        ...{ clock, clientAddress: () => address, reachableAddress: async () => address },
         call: (_node, ...call) => requests.call(address, ...call),
       },
       2000,

@@ -70,7 +70,7 @@ test('a node that does not respond in time after the heal is no-recovery', () =>
   expect(anomalies).toMatchObject([{ kind: 'no-recovery', nodes: ['n2'], operations: [1] }]);
   expect(anomalies[0]?.sentence).toBe(
     'n2 did not complete an operation within 30 s after all faults were healed. ' +
-      'At the end n1 led in term 3, with 20 entries, 18 committed, of the members n1 and n2 (learner); n2 did not respond. ' +
+      'At the end n1 led in term 3, with 20 entries, 18 committed, in a cluster of n1 and n2 (learner); n2 did not respond. ' +
       'The last error of n2: connect ECONNREFUSED 10.0.0.2:1 (ECONNREFUSED). Its last output: no cookie.',
   );
 });

@@ -59,7 +59,7 @@ describe('a user-defined invariant', () => {
   it.each([
     [undefined, 'the result: expected a list of violations'],
     [[{ kind: 'cold', sentence: 'Cold.' }], 'calls of item 0: expected a subset of the input calls'],
-    [[{ kind: 'cold', calls: [] }], 'item 0: expected a kind and a sentence'],
+    [[{ kind: 'cold', calls: [] }], 'item 0: expected { kind, sentence }'],
   ])('explains why the result %j is invalid', (result, message) => {
     expect(() => defineInvariant(() => result as unknown as readonly InvariantViolation[])(history)).toThrow(message);
   });

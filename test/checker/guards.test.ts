@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { checkGuards } from '../../src/checker/analyze.ts';
+import { checkRunSanity } from '../../src/checker/analyze.ts';
 import { describeEffect, extractFaults } from '../../src/checker/health/faults.ts';
 import { NemesisScript } from './nemesis-script.ts';
 
 function guardsOf(script: NemesisScript) {
-  return checkGuards(script.history, extractFaults(script.history));
+  return checkRunSanity(script.history, extractFaults(script.history));
 }
 
 describe('valid', () => {

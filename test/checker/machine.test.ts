@@ -32,8 +32,8 @@ function loadOf({ history }: NemesisScript): MachineLoad {
 describe('machine load', () => {
   test('counts the time during which a delay was longer than tolerated, and names the worst', () => {
     const load = loadOf(measured(new NemesisScript(), 0, [idleLoad, starved, starved, idleLoad]));
-    expect(load.lostNs()).toBe(2e9);
-    expect(load.lostNs(1.5e9, 10e9)).toBe(1.5e9);
+    expect(load.stalledNs()).toBe(2e9);
+    expect(load.stalledNs(1.5e9, 10e9)).toBe(1.5e9);
     expect(load.describe()).toBe(
       'The machine was too busy for 2 s of the run: timers were up to 2.3 s late (n2). Use fewer nodes.',
     );
@@ -49,7 +49,7 @@ describe('machine load', () => {
 
   test('ignores tolerated and unmeasured delays', () => {
     for (const load of [loadOf(measured(new NemesisScript(), 0, [idleLoad, idleLoad])), loadOf(new NemesisScript())]) {
-      expect(load.lostNs()).toBe(0);
+      expect(load.stalledNs()).toBe(0);
       expect(load.describe()).toBeNull();
     }
   });
@@ -58,12 +58,12 @@ describe('machine load', () => {
 test('ignores malformed measurements', () => {
   for (const value of [null, 7, {}, { ...starved, diskWriteMs: { n1: 'long' } }]) {
     const load = loadOf(measured(new NemesisScript(), 0, [value as MachineLoadValue]));
-    expect(load.lostNs()).toBe(0);
+    expect(load.stalledNs()).toBe(0);
   }
 });
 
 describe('a system with unknown timeouts', () => {
-  const unknownTimeouts = { slowedFromMs: 100, nodesMs: 1000, controllerMs: 1000, remedy: 'Use fewer nodes.' };
+  const unknownTimeouts = { slowThresholdMs: 100, nodesMs: 1000, controllerMs: 1000, remedy: 'Use fewer nodes.' };
   const slow = (delayMs: number): MachineLoadValue => ({
     ...idleLoad,
     timersLateMs: { controller: 5, n1: delayMs },
@@ -77,7 +77,7 @@ describe('a system with unknown timeouts', () => {
     [1001, 10],
   ])('is slowed by delays of %i ms for %d of 10 s', (delayMs, lostS) => {
     const script = measured(new NemesisScript(), 0, new Array<MachineLoadValue>(10).fill(slow(delayMs)));
-    expect(new MachineLoad(script.history, unknownTimeouts).lostNs()).toBe(lostS * 1e9);
+    expect(new MachineLoad(script.history, unknownTimeouts).stalledNs()).toBe(lostS * 1e9);
   });
 
   test('is responsible for an outage that is longer than the delays explain', () => {
@@ -139,7 +139,7 @@ describe('an overloaded machine excuses lack of progress', () => {
     for (let second = 9; second < 15; second++) script.at(second).success();
     const { valid, reason } = checkProgress(script.stop('kill-2').history, 3000, loadOf(script));
     expect(valid).toBe('unknown');
-    expect(reason).toMatch(/^No broadcast succeeded for 8\.0 s, .*, but the machine was too busy to tell why$/);
+    expect(reason).toMatch(/^No broadcast succeeded for 8\.0 s, .*, but an overloaded host may be the cause$/);
   });
 });
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { checkGuards } from '../../src/checker/analyze.ts';
+import { checkRunSanity } from '../../src/checker/analyze.ts';
 import { firstOperations } from '../../src/checker/health/healthy-windows.ts';
 import { checkProgress } from '../../src/checker/health/progress.ts';
 import { NemesisScript } from './nemesis-script.ts';
@@ -75,10 +75,10 @@ describe('an operation that was never sent', () => {
     const { valid, reason, stats } = checkProgress(script.history);
     expect(valid).toBe('unknown');
     expect(reason).toMatch(
-      /^No broadcast succeeded for 7\.0 s, .*, but some were never sent, since no client was connected$/,
+      /^No broadcast succeeded for 7\.0 s, .*, but some operations were never sent, since no client was connected$/,
     );
     expect(stats).toMatchObject({ attempted: 2, answered: 2 });
-    expect(checkGuards(script.history, []).reason).toBe('2 of 2 operations succeeded');
+    expect(checkRunSanity(script.history, []).reason).toBe('2 of 2 operations succeeded');
   });
 
   test('does not excuse an outage that other operations show', () => {

@@ -287,7 +287,7 @@ describe('unknown', () => {
     const result = checkTotalOrder(script.history);
     expect(result.valid).toBe('unknown');
     expect(result.reason).toBe(
-      '2 of 4 acknowledged messages could not be checked: no read shows what n2 delivered there (the first is "c" at position 3)',
+      '2 of 4 acknowledged messages could not be checked: no read shows what n2 delivered at their positions (the first is "c" at position 3)',
     );
   });
 

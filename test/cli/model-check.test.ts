@@ -88,7 +88,7 @@ describe('model check', () => {
     const scope = ['--nodes', '2', '--members', '1', '--change', 'n2', '--broadcasts', '0', '--depth', 'none'];
     const { status, stdout } = await check(...scope);
     expect(status).toBe(0);
-    expect(stdout).toContain('All states within the scope were visited.');
+    expect(stdout).toContain('All states within the bounds were visited.');
     expect(stdout).toMatch(/Discovered "Membership Changed" example/);
     expect(stdout).toContain('change membership to n2');
   });
@@ -97,7 +97,7 @@ describe('model check', () => {
     const { status, stdout } = await check('--model', 'examples/two-phase-commit.ts');
     expect(status).toBe(0);
     expect(stdout).toMatch(/unique=288,/);
-    expect(stdout).toContain('All states within the scope were visited.\nConsistency: holds');
+    expect(stdout).toContain('All states within the bounds were visited.\nConsistency: holds');
   });
 
   it('exits with 2 if the time limit is reached', async () => {

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { captured, linesOfCode, namesIn, pageAt, pagePaths, rowsOf } from '../support/pages.ts';
@@ -95,5 +95,26 @@ it('distinguishes a configuration section from an option of the same name', asyn
     writeFileSync(config, JSON.stringify({ replay: 1 }));
     const doctor = await runInProcess(['--config', config, 'doctor']);
     expect([doctor.status, doctor.stderr]).toEqual([254, expect.stringContaining('Write replay: { system: ... }')]);
+  });
+});
+
+it('merges --option with the configured options, and does not apply a configured workload to a history', async () => {
+  await withDirectory(async (directory) => {
+    const config = join(directory, 'config.json');
+    const option = { heartbeat: '50ms', 'snapshot-every': 7 };
+    writeFileSync(config, JSON.stringify({ workload: 'register:keys=3', option, runsDir: directory, timeLimit: 1 }));
+    const cli = (...args: string[]) => runInProcess(['--config', config, ...args]);
+    const run = await cli('run', '--backend', 'sim', '--nemesis', 'none', '--option', 'snapshot-every=100', '--json');
+    const { folder } = JSON.parse(run.stdout);
+    const { options } = JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8'));
+    expect(options.system.options).toMatchObject({ heartbeat: '50ms', 'snapshot-every': '100' });
+    for (const path of [folder, join(folder, 'history.jsonl')]) expect((await cli('check', path)).status).toBe(0);
+    for (const args of [
+      ['check', folder, '--workload', 'set'],
+      ['replay', folder, '--workload', 'set'],
+      ['replay', folder, '--nemesis', 'kill'],
+      ['shrink', join(folder, 'history.jsonl'), '--system', './none.ts'],
+    ])
+      expect(await cli(...args)).toMatchObject({ status: 254, stderr: expect.stringContaining(args[2] ?? '') });
   });
 });

@@ -67,7 +67,7 @@ describe('forwarded ports', () => {
   });
 
   it('accept connections that the node refuses, then reset them', async () => {
-    const socket = connect(await addresses.reach('n1', 1));
+    const socket = connect(await addresses.reachableAddress('n1', 1));
     await once(socket, 'connect');
     expect(await once(socket, 'error')).toMatchObject([{ code: 'ECONNRESET' }]);
   });

@@ -51,7 +51,7 @@ describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 
   it('are rejected if all containers are replicas', async () => {
     const cluster = clusterOf('web-1', 'web-2');
     await expect(cluster.start().finally(() => cluster.stop())).rejects.toThrow(
-      'web-1 and web-2 cannot run under the launcher',
+      'replicas (web-1 and web-2) cannot be intercepted',
     );
   });
 
@@ -66,7 +66,7 @@ describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 
     try {
       await cluster.start();
       const disks = present(cluster.disks, 'disks were asked for');
-      expect(cluster.skippedFaults).toEqual([expect.stringContaining('web-1 cannot run under the launcher')]);
+      expect(cluster.skippedFaults).toEqual([expect.stringContaining('replicas (web-1) cannot be intercepted')]);
       await ask(cluster, '/synced/a');
       expect(await ask(cluster, '/unsynced/b')).toBe('ab');
       await disks.impair('full', 'db', { kind: 'full' });

@@ -130,7 +130,7 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
       const [node, other] = named(cluster.nodes);
       const cut: (string | null)[] = [];
       for (const call of [1, 2]) {
-        const stopped = power.cutBefore(node, call, 5000);
+        const stopped = power.cutBeforeCall(node, call, 5000);
         // A node may store a message with a single system call.
         for (let number = 1; number <= call; number++)
           await untilBroadcast(cluster, other, `${number} at call ${call}`);
@@ -142,7 +142,7 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
       }
       // After a restart a node also records the boots of its peers in its identity file.
       for (const call of cut) expect(call).toMatch(/^(write|fdatasync|rename) of .*(log-|identity|durable|data$)/);
-      expect(await power.cutBefore(node, 1_000_000, 10)).toBeNull();
+      expect(await power.cutBeforeCall(node, 1_000_000, 10)).toBeNull();
       await cluster.restart(node);
       await untilResponds(cluster, node);
     });

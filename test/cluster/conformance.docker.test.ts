@@ -14,7 +14,13 @@ describe.skipIf(!(await needsDocker()))('the port', { timeout: 120_000 }, () => 
       return {
         cluster: new DockerCluster(
           { runId, nodes, seed: 11 },
-          { system: raft, log, clientAddresses, diskFaultsEnabled: true, clockFaultsEnabled: true },
+          {
+            system: raft,
+            log,
+            environment: { ...process.env, RAFT_CHAOS_CLIENT_ADDRESSES: clientAddresses },
+            diskFaultsEnabled: true,
+            clockFaultsEnabled: true,
+          },
         ),
         crash: (node) => killContainer(runId, node),
       };

@@ -80,7 +80,7 @@ describe.skipIf(!isLong || !(await needsDocker()))('disks in Docker', () => {
 
   it('report a program that the launcher cannot find', async () => {
     const cluster = clusterOf({ command: () => ['nothing'] });
-    await expect(cluster.start().finally(() => cluster.stop())).rejects.toThrow('cannot execute nothing');
+    await expect(cluster.start().finally(() => cluster.stop())).rejects.toThrow('the entrypoint nothing');
   });
 
   it('are rejected with the reason if a system call is forbidden', async () => {

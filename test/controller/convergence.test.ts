@@ -1,15 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { type ChaosOptions, defineSystem, runChaos } from '../../src/index.ts';
+import { defineSystem, runChaos } from '../../src/index.ts';
 import { withDirectory } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';
 
 /** Runs a workload without faults on the service of late-server.ts. */
-function run(workload: string, style: string, guarantee?: string, options: ChaosOptions = {}) {
+function run(workload: string, style: string, guarantee?: string, limits: { convergenceMs?: number } = {}) {
   const system = defineSystem({
     name: 'late',
     program: 'test/support/late-server.ts',
     port: 3000,
     nodes: 3,
+    ...limits,
     environment: () => ({ STYLE: style }),
     guarantees: () => (guarantee === undefined ? {} : { [workload]: guarantee }),
     clients: {
@@ -37,7 +38,7 @@ function run(workload: string, style: string, guarantee?: string, options: Chaos
     },
   });
   const usual = { backend: 'sim', nemesis: 'none', timeLimit: '1s', rate: 60, seed: 1 } as const;
-  return withDirectory((runsDir) => runChaos({ ...usual, system, workload, runsDir, ...options }));
+  return withDirectory((runsDir) => runChaos({ ...usual, system, workload, runsDir }));
 }
 
 async function kindsOf(running: ReturnType<typeof run>): Promise<readonly string[]> {
@@ -82,19 +83,13 @@ describe.each([
 
 describe('the convergence timeout', () => {
   it('ends the wait', async () => {
-    expect(await kindsOf(run('set', 'late', 'eventual', { convergenceTimeout: '300ms' }))).toEqual(['lost']);
+    expect(await kindsOf(run('set', 'late', 'eventual', { convergenceMs: 300 }))).toEqual(['lost']);
   });
 
   it('restarts while the system catches up, and does not fail a system that is still progressing', async () => {
-    expect((await run('set', 'trickling', 'eventual', { convergenceTimeout: '8s' })).valid).toBe(true);
-    const { valid, summary } = await run('set', 'trickling', 'eventual', { convergenceTimeout: '1s' });
+    expect((await run('set', 'trickling', 'eventual', { convergenceMs: 8000 })).valid).toBe(true);
+    const { valid, summary } = await run('set', 'trickling', 'eventual', { convergenceMs: 1000 });
     expect(valid).toBe('unknown');
     expect(summary).toContain('still catching up');
-  });
-
-  it('is rejected by a workload that would ignore it', async () => {
-    await expect(run('register', 'prompt', undefined, { convergenceTimeout: '1s' })).rejects.toThrow(
-      '--convergence-timeout does not apply to the workload register',
-    );
   });
 });

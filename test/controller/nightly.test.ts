@@ -131,7 +131,7 @@ function nightlyWith(batches: readonly BatchRecord[], past: readonly PastNightly
 
 describe('a run on a machine that was too busy', () => {
   it('is listed separately with a short reason and its report', () => {
-    const summary = 'Progress: No read succeeded for 3.7 s, but the machine was too busy to tell why.';
+    const summary = 'Progress: No read succeeded for 3.7 s, but an overloaded host may be the cause.';
     const document = {
       valid: 'unknown',
       summary,

@@ -136,7 +136,7 @@ describe('malformed', () => {
       'line 2: process 0 completes "read" (ok), but has no pending invocation',
     );
     expect(errorOf(operation({}), second({ type: 'ok', f: 'cas' })).message).toContain(
-      'line 2: the completion does not match what process 0 invoked on line 1: "cas" completes "read"',
+      'line 2: the completion does not match what process 0 invoked on line 1: expected "read", found "cas"',
     );
   });
 });

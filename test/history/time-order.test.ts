@@ -193,7 +193,7 @@ describe('a file that cannot be ordered is rejected with a remedy', () => {
         { ...begin, key: 'x' },
         { ...end, key: 'y' },
       ],
-      'invoked on line 1: the key "y" completes the key "x"',
+      'invoked on line 1: expected key "x", found "y"',
       'the same f, key',
     ],
     [
@@ -209,7 +209,7 @@ describe('a file that cannot be ordered is rejected with a remedy', () => {
         },
         { ...end, value: [['r', 'y', 1]] },
       ],
-      'line 2: the completion does not match what process a invoked on line 1: a transaction of 1 operations completes one of 2',
+      'line 2: the completion does not match what process a invoked on line 1: expected 2 micro-operations, found 1',
       'its invocation',
     ],
     ['a call ends too early', [call('a', 'read', 1, 5, 3)], 'line 1: the call ends (3) before it starts (5)', 'times'],

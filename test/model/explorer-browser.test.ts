@@ -180,9 +180,9 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
     await expect.poll(() => broken.textContent()).toContain('violated here');
     await act(page, 'Ann', 'throw');
     const outside = page.locator('#actions button.outside');
-    expect(await outside.textContent()).toContain('outside the boundary');
+    expect(await outside.textContent()).toContain('out of bounds');
     await outside.click();
-    await expect.poll(() => page.locator('#now').textContent()).toContain('the search skips this state');
+    await expect.poll(() => page.locator('#now').textContent()).toContain('so it is not explored');
     expect(pageErrors).toEqual([]);
   });
 

@@ -57,7 +57,9 @@ describe('what a node delivers', () => {
     for (const scope of isLong ? [oneTerm, raftLiteScope(3, 'unordered-nonduplicating', true)] : [oneTerm]) {
       const { names, sentences } = violated(scope, delivering(change));
       expect(names).toEqual(['Delivered In Order']);
-      expect([sentence, 'responds with position 1 before it is delivered']).toEqual(expect.arrayContaining(sentences));
+      expect([sentence, 'acknowledges the message at position 1 before delivering it']).toEqual(
+        expect.arrayContaining(sentences),
+      );
       expect(sentences.length).toBeGreaterThan(0);
     }
   });
@@ -70,7 +72,7 @@ describe('what a node delivers', () => {
     };
     const { names, sentences } = violated(oneTerm, { step: late, recover });
     expect(names).toEqual(['Delivered In Order']);
-    expect(sentences).toContain('responds with position 1 before it is delivered');
+    expect(sentences).toContain('acknowledges the message at position 1 before delivering it');
   });
 
   it('decides Log Liveness', () => {

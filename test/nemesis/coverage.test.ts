@@ -2,7 +2,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import { findLeader } from '../../src/cluster/status.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
-import { type FaultPorts, scheduleNemesis } from '../../src/nemesis/rounds.ts';
+import { type FaultDeps, scheduleNemesis } from '../../src/nemesis/rounds.ts';
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 import { raft } from '../../src/node/raft.ts';
 import type { NodeStatus } from '../../src/system/definition.ts';
@@ -119,13 +119,13 @@ it('an isolated leader is reconnected only after a failover, or after twice the 
       system: { ...raft, status: async ({ name }) => ({ isLeader: leads(name), term: name === 'n2' ? 2 : 1 }) },
     });
     const times: number[] = [];
-    const ports: FaultPorts = { cluster: slow, record: () => times.push(simulation.clock.nowNs()) };
+    const ports: FaultDeps = { cluster: slow, record: () => times.push(simulation.clock.nowNs()) };
     const random = seededRandom(1);
     const nemesis = createNemesis(parseNemesis('partition:shape=isolate-leader:every=4:for=2'), {
       random,
       nodes: simulation.nodes,
     });
-    const time = { random, beginNs, endNs: beginNs + 10e9, injectsFirst: false };
+    const time = { random, beginNs, endNs: beginNs + 10e9, injectsFirstFault: false };
     await simulation.drive(scheduleNemesis('partition-1', nemesis, ports, time).run());
     return ((times[2] ?? 0) - (times[1] ?? 0)) / 1e9;
   };

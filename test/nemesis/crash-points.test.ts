@@ -43,7 +43,7 @@ describe('a simulated program that makes synchronous calls', () => {
     const node = new TestedNode('n1', cluster, 500);
     const scenario = async (): Promise<void> => {
       await cluster.start();
-      const stopped = cluster.power.cutBefore('n1', call, 1000);
+      const stopped = cluster.power.cutBeforeCall('n1', call, 1000);
       await expect(node.post('/a', {})).rejects.toMatchObject({ code: 'timeout' });
       expect(await stopped).toBe(diskCall);
       expect(await cluster.lastOutput('n1')).toBe('');

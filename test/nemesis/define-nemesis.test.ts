@@ -65,7 +65,7 @@ it('refuses a definition without functions, and a name that is already used', as
   expect(() => defineNemesis({ ...restarts, name: 'a b' })).toThrow('"a b"');
   const options = { times: { summary: 'number of kills', default: '2' } };
   expect(() => toNemesisKind({ ...restarts, options })).toThrow('times is reserved');
-  await expect(loadCode({ nemeses: [defineNemesis({ ...restarts, name: 'kill' })] })).rejects.toThrow(
-    'kill already exists',
-  );
+  await expect(
+    loadCode({ nemeses: [{ name: 'kill', options: {}, definition: { ...restarts, name: 'kill' } }] }),
+  ).rejects.toThrow('kill already exists');
 });

@@ -30,7 +30,7 @@ async function healEvidence(
 }
 
 it.each([
-  ['slow', /ms for each of [1-9]\d* syncs/],
+  ['slow', /ms for each sync \(mean of [1-9]/],
   ['full', /last output: .*ENOSPC/],
   ['eio', /last output: .*EIO/],
 ] as const)('the disk fault %s is detected from its effect on the node', async (fault, pattern) => {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
-import { createFailoverTrial } from '../../src/controller/failover-trial.ts';
+import { createFailoverTest } from '../../src/controller/failover-trial.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
-import { type FaultPorts, faultWindows, scheduleNemesis } from '../../src/nemesis/rounds.ts';
+import { type FaultDeps, faultWindows, scheduleNemesis } from '../../src/nemesis/rounds.ts';
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 import { specOf } from '../support/spec.ts';
 
@@ -12,9 +12,9 @@ async function faultTimes(servedAfterMs: number) {
   await cluster.drive(cluster.start());
   const { clock, nodes } = cluster;
   const beginNs = clock.nowNs();
-  const trial = createFailoverTrial(clock, 10_000);
+  const trial = createFailoverTest(clock, 10_000);
   const faults: { [f: string]: number } = {};
-  const record: FaultPorts['record'] = ({ type, f }) => {
+  const record: FaultDeps['record'] = ({ type, f }) => {
     if (type === 'invoke') faults[f] ??= (clock.nowNs() - beginNs) / 1e9;
     if (type !== 'info' || f !== 'start-partition') return;
     // One client succeeds regularly. Another always fails, but only uses the node that the fault hits.
@@ -36,7 +36,7 @@ async function faultTimes(servedAfterMs: number) {
   const times = faultWindows(schedules, beginNs, beginNs + 30e9, true);
   const rounds = nemeses.map((nemesis, index) => {
     const time = { random, ...(times[index] ?? expect.unreachable()) };
-    return scheduleNemesis(`${nemesis.name}-${index}`, nemesis, { cluster, record, trial }, time);
+    return scheduleNemesis(`${nemesis.name}-${index}`, nemesis, { cluster, record, failoverTest: trial }, time);
   });
   await cluster.drive(Promise.all(rounds.map((round) => round.run())));
   return faults;
@@ -55,7 +55,7 @@ it.each([
 
 it('clients count as served only if every kind of operation has succeeded recently', async () => {
   let nowNs = 1;
-  const trial = createFailoverTrial({ nowNs: () => nowNs } as Parameters<typeof createFailoverTrial>[0], 1000);
+  const trial = createFailoverTest({ nowNs: () => nowNs } as Parameters<typeof createFailoverTest>[0], 1000);
   const request = (process: number, f: string, type: 'ok' | 'fail' | 'info') => {
     trial.observe({ process, type: 'invoke', f, node: 'n2' });
     trial.observe({ process, type, f, node: 'n2' });

@@ -27,7 +27,7 @@ describe.each(['delay', 'loss', 'duplicate', 'reorder', 'bandwidth'])('%s', (fau
     withFault({ fault }, async ({ inject, heal }) => {
       expect(await inject('fault')).toMatchObject({ effective: true });
       const { effective, evidence } = await heal('fault');
-      expect([effective, evidence.join()]).toEqual([true, expect.not.stringContaining('only the link counters')]);
+      expect([effective, evidence.join()]).toEqual([true, expect.not.stringContaining('did not detect')]);
     }));
 
   it('counts as ineffective if the network does nothing', () =>
@@ -64,7 +64,7 @@ it('falls back to the link counters if a fault is too small for pings to detect'
     expect(await inject('fault')).toMatchObject({ effective: false });
     await sleep(clock, 3000);
     const { effective, evidence } = await heal('fault');
-    expect([effective, evidence[1]]).toEqual([true, expect.stringContaining('only the link counters')]);
+    expect([effective, evidence[1]]).toEqual([true, expect.stringContaining('did not detect')]);
   }));
 
 it('drops responses on existing connections, which only the link counters show', () =>

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { extractFaultPlan, type PlannedFault, replayFaults } from '../../src/nemesis/plan.ts';
-import type { FaultPorts } from '../../src/nemesis/rounds.ts';
+import type { FaultDeps } from '../../src/nemesis/rounds.ts';
 import { nemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';
 import { specOf } from '../support/spec.ts';
@@ -26,7 +26,7 @@ it.runIf(isLong)('replays the same faults on the same nodes at the same times', 
   const recorded: Operation[] = [];
   await cluster.drive(cluster.start());
   const originNs = cluster.clock.nowNs();
-  const record: FaultPorts['record'] = (operation) => {
+  const record: FaultDeps['record'] = (operation) => {
     const time = cluster.clock.nowNs() - originNs;
     recorded.push({ index: recorded.length, time, process: 'nemesis', ...operation });
   };

@@ -4,7 +4,7 @@ import { seededRandom } from '../../src/base/random.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { findLeader } from '../../src/cluster/status.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
-import { type FaultPorts, scheduleNemesis } from '../../src/nemesis/rounds.ts';
+import { type FaultDeps, scheduleNemesis } from '../../src/nemesis/rounds.ts';
 import { createNemesis, getNemesisKind, parseNemesis } from '../../src/nemesis/spec.ts';
 import { waitForStep } from '../../src/nemesis/steps.ts';
 import { type StepKind, stepKinds, type TriggerStep } from '../../src/system/observer.ts';
@@ -23,13 +23,18 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
   const steps: (TriggerStep & { readonly atNs: number })[] = [];
   const faults: { readonly node: string; readonly atNs: number }[] = [];
   cluster.onStep?.((step) => void steps.push({ ...step, atNs: clock.nowNs() }));
-  const record: FaultPorts['record'] = ({ type, f, value }) => {
+  const record: FaultDeps['record'] = ({ type, f, value }) => {
     const { hit: [node = ''] = [] } = value as { readonly hit?: readonly string[] };
     if (type === 'invoke' && f === 'start-kill') faults.push({ node, atNs: clock.nowNs() });
   };
   const runNemesis = (spec: string) => {
     const context = { random: seededRandom(1), nodes: cluster.nodes };
-    const time = { beginNs: clock.nowNs(), endNs: clock.nowNs() + 8e9, injectsFirst: false, random: seededRandom(2) };
+    const time = {
+      beginNs: clock.nowNs(),
+      endNs: clock.nowNs() + 8e9,
+      injectsFirstFault: false,
+      random: seededRandom(2),
+    };
     return scheduleNemesis(spec, createNemesis(parseNemesis(spec), context), { cluster, record }, time).run();
   };
   const run = async () => {

@@ -142,12 +142,12 @@ it.each<[string, ProtocolRule, RegExp]>([
   [
     'every node answers reads by itself',
     'fresh-read',
-    /^\w serves a read at position \d+, although message \d+ was committed before the read began$/,
+    /^\w serves a read at position \d+, although position \d+ was committed before the read began$/,
   ],
   [
     'a leader does not tell what a read must see',
     'fresh-read',
-    /^\w serves a read at position \d+, although message \d+ was committed before the read began$/,
+    /^\w serves a read at position \d+, although position \d+ was committed before the read began$/,
   ],
   [
     'a session forgets what it has delivered',
@@ -162,7 +162,7 @@ it.each<[string, ProtocolRule, RegExp]>([
   [
     'a deposed leader forgets who waits',
     'stuck-request',
-    /^a request to \w will never get a response: the node no longer tracks it$/,
+    /^a request to \w will never get a response: the node dropped it$/,
   ],
   [
     'a node never votes for others',

@@ -5,7 +5,7 @@ import type { DiskFile } from '../../src/base/ports/disk.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
 import type { RecoveredState } from '../../src/raft/storage/storage.ts';
-import type { DiskDecision } from '../../src/simulator/world/disk.ts';
+import type { DiskOutcome } from '../../src/simulator/world/disk.ts';
 import type { DiskOperation } from '../../src/simulator/world/file-calls.ts';
 import { type MemoryHost, type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { isLong } from '../support/long.ts';
@@ -53,7 +53,7 @@ const named = (host: MemoryHost, start: string): string[] =>
 /** Every call has the same latency, and fails if `failing` selects it. */
 function steady(failing: (operation: DiskOperation) => string | null = () => null) {
   const operations: DiskOperation[] = [];
-  const decide = (operation: DiskOperation): DiskDecision => {
+  const decide = (operation: DiskOperation): DiskOutcome => {
     operations.push(operation);
     return { delayNs: 1000, error: failing(operation) };
   };

@@ -202,7 +202,7 @@ describe('a log', () => {
     expect((await rejection(without(logs))).message).toContain('but no log');
     for (const name of logs.slice(0, -1)) expect((await rejection(without([name]))).code, name).toBe('corrupt-log');
     for (let retained = 1; retained < logs.length - 1; retained++) {
-      expect((await rejection(without(logs.slice(retained)))).message).toContain('a next segment, which is missing');
+      expect((await rejection(without(logs.slice(retained)))).message).toContain('the next log segment is missing');
     }
   });
 });

@@ -175,7 +175,7 @@ it('a message with the same stamp is delivered once, even if it is broadcast on 
 it.each([
   [{ session: 0, sequence: 1, acknowledged: 0 }, 'stamp.session is 0'],
   [{ session: 1, sequence: 0, acknowledged: 0 }, 'stamp.sequence is 0'],
-  [{ session: 1, sequence: 1, acknowledged: 1 }, 'stamp.acknowledged is 1 with the sequence 1'],
+  [{ session: 1, sequence: 1, acknowledged: 1 }, 'stamp.acknowledged is 1 while the sequence number is 1'],
 ])('the stamp %j is rejected', async (stamp, message) => {
   const refused = await aloneInMemory({}, (raft) => raft.broadcast(bytes('m'), 1000, stamp).catch((error) => error));
   expect(refused).toMatchObject({ code: 'bad-config', definite: true });

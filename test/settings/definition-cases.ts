@@ -189,6 +189,15 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     await expectVerdict(probe(fields, args), true);
     expect(kinds(await probe(`${fields}, failoverMs: 2000`, args))).toContain('no-progress');
   },
+  convergenceMs: async ({ probe }) => {
+    // The nodes do not replicate, so they never converge.
+    const fields = `nodes: 2, convergenceMs: 2000, guarantees: () => ({ set: 'eventual' }), clients: { set: (node) => ({
+      add: (key, value) => node.get('/add/' + key + '/' + value), read: (key) => node.get('/set/' + key) }) }`;
+    const { history } = await expectVerdict(probe(fields), false);
+    const lastS = (f: string) => (history().findLast((item) => item.f === f)?.time ?? Number.NaN) / 1e9;
+    const waitedS = lastS('read') - lastS('recovery');
+    expect([waitedS >= 1.5, waitedS < 15]).toEqual([true, true]);
+  },
   clients: async (runner) => {
     expect(invocations(await fullRun(runner)).map(({ f }) => f)).toContain('generate');
     const typo = `clients: { 'unique-ids': () => ({}), regster: () => ({}) }`;

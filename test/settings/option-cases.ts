@@ -118,15 +118,6 @@ export const optionCases: Readonly<Record<string, Case>> = {
     const waitedS = seconds(outcome, 'recovery', 'info') - seconds(outcome, 'recovery');
     expect([waitedS >= 1, waitedS < 15]).toEqual([true, true]);
   },
-  '--convergence-timeout': async ({ probe }) => {
-    // The nodes do not replicate, so they never converge.
-    const fields = `nodes: 2, guarantees: () => ({ set: 'eventual' }), clients: { set: (node) => ({
-      add: (key, value) => node.get('/add/' + key + '/' + value), read: (key) => node.get('/set/' + key) }) }`;
-    const outcome = await expectVerdict(probe(fields, '--convergence-timeout 2'), false);
-    const waitedS = seconds(outcome, 'read') - seconds(outcome, 'recovery', 'info');
-    expect([waitedS >= 1.5, waitedS < 15]).toEqual([true, true]);
-    await expectUsageError(probe('', '--convergence-timeout 2'), '--convergence-timeout');
-  },
   '--quiet-time': async (runner) => {
     const outcome = await loadedRun(runner);
     expect(seconds(outcome, 'read') - seconds(outcome, 'recovery', 'info')).toBeGreaterThan(1.9);
@@ -143,13 +134,6 @@ export const optionCases: Readonly<Record<string, Case>> = {
     sim: ({ raft }) => expectUsageError(raft('--engines unix:///a.sock'), '--engines'),
     docker: async ({ raft }) =>
       expect((await raft('--engines unix:///no/such.sock')).stderr).toContain('/no/such.sock'),
-  },
-  '--client-addresses': {
-    sim: ({ raft }) => expectUsageError(raft('--client-addresses loopback'), '--client-addresses'),
-    docker: async ({ probe }) => {
-      const fields = `clients: { 'unique-ids': (node) => ({ generate: async () => node.host + (await node.get('/id')) }) }`;
-      expect((await probe(fields, '--client-addresses loopback')).file('history.jsonl')).toContain('127.0.0.1n1-');
-    },
   },
   '--seed': async ({ raft }) => {
     const target = async (args: string) =>

@@ -14,7 +14,7 @@ async function broadcastTo(outcome: Outcome<ApiResponse>): Promise<unknown> {
     {
       clock,
       clientAddress: () => address,
-      reach: async () => address,
+      reachableAddress: async () => address,
       call: (_node, _request, _timeoutMs, done) => done(outcome),
     },
     1000,

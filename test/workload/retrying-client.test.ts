@@ -16,7 +16,7 @@ async function outcomes(...operations: readonly (readonly (number | string)[])[]
     {
       clock,
       clientAddress: () => address,
-      reach: async () => address,
+      reachableAddress: async () => address,
       call: (_node, _request, _timeoutMs, done) => {
         const response = responses.shift() ?? 200;
         if (typeof response === 'string') done({ ok: false, error: new ChaosError(response, response) });

@@ -4,7 +4,7 @@ import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { type Completion, type Invocation, Refused } from '../../src/system/tested-node.ts';
 import type { RegisterClient } from '../../src/system/typed-clients.ts';
 import { register } from '../../src/workload/catalog/register.ts';
-import { type TypedClientPorts, typedClient } from '../../src/workload/typed-client.ts';
+import { type TypedClientDeps, typedClient } from '../../src/workload/typed-client.ts';
 
 const read: Invocation = { f: 'read', key: 'k1' };
 const workingClient: RegisterClient = { read: async () => 7, write: async () => {}, cas: async () => true };
@@ -13,7 +13,7 @@ const workingClient: RegisterClient = { read: async () => 7, write: async () => 
 function createClient(
   open: () => RegisterClient | Promise<RegisterClient>,
   clock = virtualClock(),
-  ports: Partial<TypedClientPorts> = {},
+  ports: Partial<TypedClientDeps> = {},
 ) {
   const client = typedClient(register, { clock, node: 'n1', timeoutMs: 1000, open, ...ports });
   const invoke = (invocation: Invocation): Promise<Completion> =>

@@ -71,11 +71,11 @@ function checkFile(
     warn(warning);
   };
   if (basename(path) === 'history.jsonl' && existsSync(join(dirname(path), 'test.json')))
-    warn(`this file does not state the guarantees of its run. To use them, check the folder: ${dirname(path)}`);
+    warn(`the system's consistency model is not in this file. To apply it, pass the run folder: ${dirname(path)}`);
   const check = ({ operations, format, lineOf }: HistoryStream): CheckedHistory => {
     // Only a report needs the operations in memory. Otherwise each is checked as it is read, so the history can be arbitrarily long.
-    const retained: Operation[] = [];
-    const source = hasReport ? retainInto(operations, retained) : operations;
+    const retainedOps: Operation[] = [];
+    const source = hasReport ? copyOperationsInto(operations, retainedOps) : operations;
     const results = addLineNumbers(checkHistory(source, { ...request, format }), lineOf);
     const renderPage = async (): Promise<string> => {
       const { renderHistoryReport } = await import('../../report/history-page.ts');
@@ -86,7 +86,7 @@ function checkFile(
         command,
         warnings: fileWarnings,
         results,
-        operations: retained,
+        operations: retainedOps,
       });
     };
     return { results, fileWarnings, renderPage };
@@ -107,9 +107,9 @@ function addLineNumbers(results: Results, lineOf: (index: number) => number): Re
   return { ...results, anomalies };
 }
 
-function* retainInto(operations: Iterable<Operation>, retained: Operation[]): Generator<Operation> {
+function* copyOperationsInto(operations: Iterable<Operation>, retainedOps: Operation[]): Generator<Operation> {
   for (const operation of operations) {
-    retained.push(operation);
+    retainedOps.push(operation);
     yield operation;
   }
 }

@@ -60,19 +60,19 @@ export const checkerOptions = {
   nilRead: {
     name: 'nilRead',
     type: choiceType(['absent', 'unknown']),
-    description: 'the meaning of a read that returns nil',
+    description: 'whether a read of nil means that the key is absent or that the result is unknown',
   },
   failedCas: {
     name: 'failedCas',
     type: choiceType(['value-differed', 'never-happened']),
-    description: 'the meaning of a failed cas or acquire',
+    description: 'whether a failed cas or acquire saw a different value or never took place',
   },
   groupSize: { name: 'groupSize', type: integerType(2), description: 'long-fork: the number of keys in each read' },
   total: {
     name: 'totalAmount',
     type: integerType(0),
     description: 'bank: the total of all accounts',
-    defaultDescription: 'that of the first read',
+    defaultDescription: 'the total in the first read',
   },
   negativeBalances: { name: 'negativeBalances', type: booleanType, description: 'bank: balances may be negative' },
   atLeastOnce: { name: 'atLeastOnce', type: booleanType, description: 'queue, total-queue: duplicates are allowed' },
@@ -97,13 +97,13 @@ export const limitOptions = {
   memoryBytes: {
     name: 'memory',
     type: bytesType,
-    description: 'the memory limit of the search, such as 2G',
+    description: 'the memory limit of the check, such as 2G',
     defaultDescription: 'three quarters of the free memory',
   },
   timeMs: {
     name: 'time',
     type: durationType(0),
-    description: 'the time limit of the search',
+    description: 'the time limit of the check',
     defaultDescription: 'none',
   },
 } as const satisfies OptionTable;
@@ -113,7 +113,7 @@ export const fileOptions = {
   format: {
     name: 'format',
     type: choiceType(['auto', ...historyFormats]),
-    description: 'the format of the file',
+    description: 'the format of the history file',
     default: 'auto',
   },
   rename: {

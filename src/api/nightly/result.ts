@@ -40,11 +40,11 @@ export function finalizeNightly(
   { nightlyDir, knownFailures }: NightlyOutput,
   { emit }: Context,
 ): NightlyResult {
-  const past = readPastNightlies(nightlyDir).filter(({ id }) => id !== manifest.id);
+  const pastNightlies = readPastNightlies(nightlyDir).filter(({ id }) => id !== manifest.id);
   const endTimesMs = batches.map(({ startedAt, seconds }) => Date.parse(startedAt) + seconds * 1000);
   const endedAt = new Date(Math.max(Date.parse(manifest.startedAt), ...endTimesMs)).toISOString();
-  const record = triage({ ...manifest, endedAt, wasInterrupted }, manifest.tests, batches, past);
-  writeNightlyReport(folder, record, past);
+  const record = triage({ ...manifest, endedAt, wasInterrupted }, manifest.tests, batches, pastNightlies);
+  writeNightlyReport(folder, record, pastNightlies);
   saveToHistory(nightlyDir, record);
   const { failures, fixed } = updateKnownFailures(readKnownFailures(knownFailures), record, isComplete);
   writeKnownFailures(knownFailures, failures);

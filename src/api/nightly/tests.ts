@@ -14,7 +14,7 @@ import { supportedWorkloads } from '../../workload/workloads.ts';
 import type { Matrix } from '../options.ts';
 import { loadRequest, possibleBackends } from '../run.ts';
 
-/** The run options of a nightly run. A matrix takes precedence over `defaults`, and `overrides` over both. */
+/** The options shared by all tests of a nightly run. A test's own options take precedence over `defaults`, and `overrides` over both. */
 export interface SharedOptions {
   readonly defaults: RunOptions;
   readonly overrides: RunOptions;
@@ -33,7 +33,7 @@ export async function expandTests(matrices: readonly Matrix[] | undefined, share
   return [...tests.values()];
 }
 
-/** In Docker, every workload under the default faults, and each fault on its own. In the simulator, a swarm. The system may add further tests. */
+/** The default nightly tests: in Docker, each workload under the default faults and each fault alone; a simulated swarm; and any that the system adds. */
 async function defaultTests(shared: RunOptions, hasDocker: boolean): Promise<readonly Matrix[]> {
   const request = await loadRequest(parseOptions(runOptions, shared));
   const system = request.system.definition;

@@ -23,7 +23,7 @@ interface RunShrinkRequest {
   readonly operations: readonly Operation[];
   readonly budgetMs: number;
   readonly runsDirectory: string;
-  /** The remedy if a replay differs from the original run. */
+  /** The advice shown to the user if a replay differs from the original run. */
   readonly mismatchRemedy: string;
 }
 
@@ -32,7 +32,7 @@ export type RunShrinkResult = {
   readonly status: number;
   /** The number of runs that the search executed. */
   readonly attempts: number;
-  /** False if the search ended early. */
+  /** Whether the search for a smaller run ran to completion. */
   readonly isMinimal: boolean;
   readonly from: RunSize;
 } & (
@@ -74,14 +74,14 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     }),
   );
   if (smallest === null || !isSmaller(smallest.size, from)) {
-    const notSmaller = isMinimal
-      ? `the run is already minimal, as ${attempts} runs show`
+    const notShrunkReason = isMinimal
+      ? `the run is already minimal (${attempts} runs tried)`
       : `none of ${attempts} runs was smaller`;
-    const reason = smallest === null ? `the failure did not recur in ${attempts} runs` : notSmaller;
+    const reason = smallest === null ? `the failure did not recur in ${attempts} runs` : notShrunkReason;
     return { status: exitStatus.unknown, attempts, isMinimal, from, to: null, run: null, reason };
   }
   const { run, size } = smallest;
-  emit({ type: 'log', message: 'searching for the point of no return' });
+  emit({ type: 'log', message: 'searching for the time at which the failure became inevitable' });
   const noReturnMs = endMs + budgetMs * noReturnBudgetRatio - performance.now();
   const shouldStop = stopAt(performance.now() + noReturnMs);
   const noReturn = await raceForcedStop(
@@ -92,10 +92,10 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     ? describeNoReturn(noReturn)
     : describeSearchFailure(interrupt, shouldStop() ? noReturnMs : null);
   // The first interrupt stops only the search: the smallest run must still be stored.
-  const forceOnly = new Interrupt();
-  interrupt.onForce(() => forceOnly.force());
+  const forcedInterrupt = new Interrupt();
+  interrupt.onForce(() => forcedInterrupt.force());
   const smallRun = { options: run, ...definitions, runsDirectory, ...(noReturn && { noReturn }) };
-  const { result } = await runAndReport(smallRun, { interrupt: forceOnly, emit });
+  const { result } = await runAndReport(smallRun, { interrupt: forcedInterrupt, emit });
   return { status: result.status, attempts, isMinimal, from, to: size, noReturn, noReturnSentence, run: result };
 }
 
@@ -110,7 +110,7 @@ function raceForcedStop<T>(interrupt: Interrupt, work: Promise<T>): Promise<T> {
 function describeSearchFailure(interrupt: Interrupt, timeoutMs: number | null): string {
   const notFound = 'The point of no return was not found';
   if (interrupt.requested) return `${notFound}, because the search was interrupted.`;
-  if (timeoutMs === null) return `${notFound}, because too few continuations of the run could be simulated.`;
+  if (timeoutMs === null) return `${notFound}, because too few variations of the run could be simulated.`;
   return `${notFound} within ${Math.max(1, Math.round(timeoutMs / 1000))} s. Give the search more time.`;
 }
 

@@ -21,7 +21,7 @@ import {
   readOptionsOf,
   rejectOptions,
 } from '../check/options.ts';
-import { type ShrinkOptions, shrinkOptions } from '../options.ts';
+import { type ShrinkOptions, shrinkOptions, storedCodeOptions } from '../options.ts';
 import { type Context, loggerOf } from '../progress.ts';
 import { loadStoredCode, resolveSymlinks } from '../stored-code.ts';
 import { type HistoryShrinkResult, shrinkHistory } from './history.ts';
@@ -41,6 +41,7 @@ export async function shrinkPath(path: string, options: ShrinkOptions, context: 
 }
 
 async function shrinkFile(path: string, values: ShrinkValues, context: Context): Promise<HistoryShrinkResult> {
+  rejectOptions(storedCodeOptions, values, 'the folder of a run');
   const request = checkRequestOf(values);
   const { operations, warnings, format } = readHistory(path, values.format, readOptionsOf(values));
   warnings.forEach(loggerOf(context, 'warning'));
@@ -48,17 +49,17 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
   requireInvalid(path, check(operations));
   // The shrunk history is written as JSON lines, whose defaults may differ from those of the original format.
   const { nilRead, failedCas } = formatSemantics[format];
-  const plain = withDefaults({ ...checkerOptions, ...limitOptions }, values);
+  const checkSettings = withDefaults({ ...checkerOptions, ...limitOptions }, values);
   const inherited = {
     ...(nilRead !== formatSemantics.jsonl.nilRead && { nilRead }),
     ...(failedCas !== formatSemantics.jsonl.failedCas && { failedCas }),
-    ...plain,
+    ...checkSettings,
   };
   const commandOf = (output: string, shrunk: { operations: readonly Operation[]; results: Results }): string => {
     const semantics = semanticsOf({ ...request, format });
     const { summary } = checkHistory(shrunk.operations, { ...request, ...semantics, format: 'jsonl' });
-    // The carried options would also override a model's own conventions, which can change the verdict.
-    return checkCommandOf(output, summary === shrunk.results.summary ? inherited : plain);
+    // Pass on the original format's options only if the summary stays the same with them, because they also override the model's own defaults.
+    return checkCommandOf(output, summary === shrunk.results.summary ? inherited : checkSettings);
   };
   return shrinkHistory({ path, test: null, operations, check, commandOf, budgetMs: values.budgetMs }, context);
 }

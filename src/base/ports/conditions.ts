@@ -111,9 +111,9 @@ export type DiskFault =
 export interface DiskCounters {
   /** The number of calls that processes made to the disk. */
   readonly operations: number;
-  /** Calls that failed, by error code. */
+  /** The number of failed disk calls, by error code. */
   readonly refused: { readonly ENOSPC: number; readonly EIO: number };
-  /** The number of completed calls slowed by an impairment, and their total duration. */
+  /** The number of completed calls slowed by a disk fault, and their total duration. */
   readonly slowed: number;
   readonly slowedNs: number;
   /** The number of syncs that completed at normal speed, and their total duration. */

@@ -9,7 +9,7 @@ export type EventWrapper = (event: () => void) => () => void;
 
 /** Lets a simulation run code that is unaware of virtual time, such as ordinary Node.js programs. */
 export interface EventLoop {
-  /** Runs every subsequent event of the process through `wrapper`. */
+  /** Runs every subsequent event of the simulated process, such as a timer, through `wrapper`. */
   wrapEvents(wrapper: EventWrapper): void;
   /** Calls `listener` when the process terminates for any reason. */
   onEnd(listener: () => void): void;

@@ -31,10 +31,10 @@ export interface FileSyscalls {
 export interface OpenFlags {
   readonly read: boolean;
   readonly write: boolean;
-  /** Whether each write goes to the end of the file. */
+  /** Whether each write goes to the end of the file (`O_APPEND`). */
   readonly append: boolean;
   readonly create: boolean;
-  /** Whether the call fails if the file exists. */
+  /** Whether opening fails if the file already exists (`O_EXCL`). */
   readonly exclusive: boolean;
   readonly truncate: boolean;
   /** Whether each write is durable when it returns. */

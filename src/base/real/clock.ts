@@ -26,12 +26,12 @@ function nowNs(): number {
 function setRealTimer(delayMs: number, fire: () => void): Timer {
   assert(Number.isFinite(delayMs) && delayMs >= 0, () => `timer delay must be finite and non-negative: ${delayMs}`);
   const dueNs = nowNs() + delayMs * nsPerMs;
-  const arm = (waitMs: number): NodeJS.Timeout => setTimeout(fireIfDue, Math.min(Math.ceil(waitMs), maxTimeoutMs));
+  const armTimer = (waitMs: number): NodeJS.Timeout => setTimeout(fireIfDue, Math.min(Math.ceil(waitMs), maxTimeoutMs));
   const fireIfDue = (): void => {
     const remainingNs = dueNs - nowNs();
     if (remainingNs <= 0) fire();
-    else timeout = arm(remainingNs / nsPerMs);
+    else timeout = armTimer(remainingNs / nsPerMs);
   };
-  let timeout = arm(delayMs);
+  let timeout = armTimer(delayMs);
   return { cancel: () => clearTimeout(timeout) };
 }

@@ -169,7 +169,7 @@ class SocketConnection implements Connection {
     this.#events = events;
   }
 
-  /** Forwards socket events to the observer. */
+  /** Forwards the socket's events to the connection's event handlers. */
   listen(): void {
     this.#socket.on(this.#adapter.readyEvent, () => {
       if (this.#open || this.#closing) return;

@@ -2,7 +2,7 @@ import { builtFolder } from '../real/package-folder.ts';
 
 /** The locations on the call stack below `callee`, innermost first, such as `/srv/shop/server.js:12:3`. Built-in functions have none. */
 export function callStack(callee: (...args: never[]) => unknown, maxFrames: number): readonly string[] {
-  // Programs and test runners change both settings.
+  // Programs and test runners may have changed `Error.stackTraceLimit` and `Error.prepareStackTrace`, so override both temporarily.
   const { stackTraceLimit, prepareStackTrace } = Error;
   Object.assign(Error, { stackTraceLimit: maxFrames, prepareStackTrace: undefined });
   const holder = { stack: '' };
@@ -14,12 +14,12 @@ export function callStack(callee: (...args: never[]) => unknown, maxFrames: numb
 
 /** The locations in a stack trace, innermost first. */
 export function parseStack(stack: string): readonly string[] {
-  // The frame of evaluated code begins with the location of its `eval`.
+  // The stack frame of code run by `eval` begins with the location of the `eval` call.
   const frames = stack.matchAll(/^ +at (?:async )?(?:eval \(eval at )?(?:[^(\n]*\()?(?:file:\/\/)?(.+?:\d+:\d+)/gm);
   return [...frames].map(([, location = '']) => location);
 }
 
-/** Whether a location belongs neither to Node.js, nor to the harness or its compiler. */
+/** Whether a stack frame's location is in user code, rather than in Node.js, the harness or the TypeScript compiler. */
 export function isUserCode(location = 'node:'): boolean {
   if (location.startsWith(builtFolder)) return location.startsWith(`${builtFolder}/examples/`);
   return !/^node:|\/node_modules\/jiti\//.test(location);

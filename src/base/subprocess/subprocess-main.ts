@@ -23,7 +23,7 @@ process.on('uncaughtExceptionMonitor', (error) => {
 process.on('disconnect', () => process.exit());
 process.on('message', async (request: SubprocessRequest) => {
   if (request.kind !== 'call') return request.kind === 'stop' ? context.interrupt.request() : context.interrupt.force();
-  // The channel must not keep the process alive, or a task that waits for nothing would hang.
+  // The IPC channel must not keep the process alive. Otherwise a task that awaits a promise that can never settle would hang forever.
   process.channel?.unref();
   try {
     startWatchdog(4);

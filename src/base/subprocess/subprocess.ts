@@ -8,7 +8,7 @@ export type SubprocessRequest =
   | { readonly kind: 'call'; readonly module: string; readonly task: unknown }
   | { readonly kind: 'stop' | 'force' };
 
-/** Connects a task with its caller, who may be in another process. */
+/** Lets a task receive stop requests from its caller and send events to it. The caller may be in another process. */
 export interface TaskContext<Event> {
   readonly interrupt: Interrupt;
   readonly emit: (event: Event) => void;
@@ -51,7 +51,7 @@ export class Subprocess {
   }
 
   /**
-   * Calls the default export of `module` with `task` and a counterpart of `context`. Only one call may be pending. Rejects with the
+   * Calls the default export of `module` with `task` and a proxy for `context`. Only one call may be pending. Rejects with the
    * ChaosError that it throws, or with an AbortedError if the process ends.
    */
   call<Result, Event = never>(module: URL, task: unknown, context?: TaskContext<Event>): Promise<Result> {
@@ -71,16 +71,16 @@ export class Subprocess {
       });
       send({ kind: 'call', module: module.href, task });
     }).finally(() => {
-      for (const each of unsubscribe) each?.();
+      for (const removeListener of unsubscribe) removeListener?.();
     });
   }
 
-  /** Aborts the process if user code blocks it, now or later. After a second call, it is aborted whatever blocks it. */
+  /** Aborts the child process if user code blocks its event loop, now or later. After a second call, aborts it no matter what code blocks it. */
   abortIfBlocked(): void {
     this.#watchdog.write('.');
   }
 
-  /** Ends the process. It gets two seconds for its `exit` listeners. */
+  /** Terminates the child process, allowing two seconds for its `exit` listeners to run. */
   async end(): Promise<void> {
     if (this.child.connected) this.child.disconnect();
     this.#watchdog.end();

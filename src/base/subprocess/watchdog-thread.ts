@@ -9,13 +9,13 @@ import { type Activity, reportAbort, type WatchdogData, yieldRemedy } from './wa
 
 const { counters, timeoutMs, parentFd, canInspect } = workerData as WatchdogData;
 const tickMs = 100;
-/** The maximum factor by which the timeout is extended on an overloaded machine. */
+/** The maximum factor by which the watchdog's timeout is extended on an overloaded machine. */
 const maxSlowdown = 3;
-/** How long the thread may stay blocked once the user has asked to stop. */
+/** How long the watched thread may stay blocked after the user has asked to stop. */
 const graceMs = 2000;
-/** How much the process may grow while the thread is blocked. V8 aborts without a stack trace soon after that. */
+/** The maximum memory growth, in bytes, while the watched thread is blocked. Soon after that, V8 would abort without a stack trace. */
 const maxBurstBytes = 2 ** 30;
-/** How much the process may grow during a run. V8 limits only its heap, and not buffers. */
+/** The maximum memory growth during a run, in bytes. V8 limits only its heap, not buffers. */
 const maxGrowthBytes = getHeapStatistics().heap_size_limit;
 
 const kill = (): void => void process.kill(process.pid, 'SIGKILL');
@@ -52,14 +52,14 @@ async function abort(code: string, problem: string, remedy: string): Promise<voi
 }
 
 let heartbeats = -1;
-/** The last heartbeat. Time is counted in ticks, so that a suspended process or an overloaded machine is not taken for a loop. */
+/** The time since the watched thread's last heartbeat. Counted in timer ticks, so a suspended or starved process is not mistaken for an infinite loop. */
 let sinceHeartbeat = { ticks: 0, scaledMs: 0, rss: 0 };
 let idleRss = process.memoryUsage.rss();
 for (;;) {
   await sleep(tickMs);
   const rss = process.memoryUsage.rss();
   const currentHeartbeats = Atomics.load(counters, 0);
-  // A breakpoint blocks the thread too.
+  // Do not watch while the inspector is open, because a debugger's breakpoint also blocks the thread.
   const isWatching = Atomics.load(counters, 1) > 0 && debuggerUrl() === undefined;
   const isCompiling = isWatching && sinceHeartbeat.ticks % 5 === 4 && (await inspect()).isCompiling;
   sinceHeartbeat =

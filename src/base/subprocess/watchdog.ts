@@ -13,10 +13,10 @@ import { callStack, isUserCode } from './call-stack.ts';
  */
 
 export interface WatchdogData {
-  /** `[0]` counts heartbeats, and `[1]` the pending calls of `withWatchdog`. */
+  /** Counters shared with the watchdog thread: `[0]` counts heartbeats, and `[1]` the pending calls of `withWatchdog`. */
   readonly counters: Int32Array;
   readonly timeoutMs: number;
-  /** The socket to the parent process (subprocess.ts), or null if this is no subprocess. */
+  /** The socket to the parent process (subprocess.ts), or null if this is not a subprocess. */
   readonly parentFd: number | null;
   /** Whether the inspector can reach the watched thread. */
   readonly canInspect: boolean;
@@ -24,9 +24,9 @@ export interface WatchdogData {
 
 /** The code that the watched thread is executing. */
 export interface Activity {
-  /** Such as `n1`. */
+  /** The node or client whose code is running, such as `n1`. */
   readonly actor: string;
-  /** Such as ` at /srv/shop/server.js:12:3`. Empty if unknown. */
+  /** The source location of the running code, such as ` at /srv/shop/server.js:12:3`. Empty if unknown. */
   readonly location: string;
   readonly isCompiling: boolean;
 }
@@ -40,12 +40,12 @@ export function heartbeat(): void {
   Atomics.add(counters, 0, 1);
 }
 
-/** Registers a function that names the node or client whose code is running, if it knows. */
+/** Registers a function that returns the name of the node or client whose code is running, if known. */
 export function addNodeLocator(locate: () => string | undefined): void {
   nodeLocators.push(locate);
 }
 
-/** How long tested code may run without yielding, in milliseconds on an idle machine. Throws a UsageError if the variable is no duration. */
+/** How long tested code may run without yielding, in milliseconds on an idle machine. Throws a UsageError if the configured value is invalid. */
 export function yieldTimeoutMs(): number {
   return parseDurationMs(process.env['RAFT_CHAOS_YIELD_TIMEOUT'] || '10s', 'RAFT_CHAOS_YIELD_TIMEOUT') || Infinity;
 }
@@ -79,7 +79,7 @@ export async function withWatchdog<Value>(work: () => Promise<Value>): Promise<V
 
 let exitGuards = 0;
 
-/** Until the returned function is called, an exit of the process is reported, and has status 2. */
+/** Until the returned function is called, treats a process exit as unexpected: reports it and sets the exit status to 2. */
 export function guardExit(): () => void {
   if (exitGuards++ === 0) process.on('exit', onExit);
   return () => {
@@ -94,7 +94,7 @@ function onExit(): void {
       ? new AbortedError('exited', 'the process exited before there was a verdict', {
           remedy: 'Look for a promise that never settles, or an uncaught error, in the modules of the test.',
         })
-      : new AbortedError('exited', `${actor} called process.exit${location}`, { remedy: 'Throw an error instead.' });
+      : new AbortedError('exited', `${actor} called process.exit${location}`, { remedy: 'Throw instead of exiting.' });
   reportAbort(error, config?.parentFd ?? null);
   process.exitCode = 2;
 }
@@ -105,11 +105,11 @@ export function reportAbort({ code, message, remedy }: AbortedError, parentFd: n
     if (parentFd === null) writeSync(2, `raft-chaos: ${message}\n  ${remedy}\n`);
     else writeSync(parentFd, `${JSON.stringify({ code, message, remedy })}\n`);
   } catch {
-    // The reader is gone.
+    // Ignore the write error: nobody is reading the report any more.
   }
 }
 
-/** The inspector calls this on top of the interrupted code, so the stack is that of the interrupted code. */
+/** Describes what the watched thread is executing. The inspector calls it while that code is interrupted, so it sees that code's stack. */
 function activity(): Activity {
   const frames = callStack(activity, 200);
   const userFrames = frames.filter((frame) => isAbsolute(frame) && isUserCode(frame));

@@ -66,7 +66,7 @@ export function drawActions(
 function actionButton(action: ActionSummary, number: number, click: () => void): HTMLButtonElement {
   const { shortDescription, kind, withinBoundary, cycleIndex, equivalents } = action;
   const notes = [
-    withinBoundary ? [] : 'outside the boundary',
+    withinBoundary ? [] : 'out of bounds',
     cycleIndex === null ? [] : `back to step ${cycleIndex}`,
     equivalents.length === 0 ? [] : `same result as: ${equivalents.join('; ')}`,
   ].flat();

@@ -30,7 +30,7 @@ function drawCurrentStep({ path, withinBoundary, changes, actions }: StateRespon
   const titles = ['Choose an initial state.', 'Initial state.'];
   byId('now').replaceChildren(
     h('p', { class: 'step' }, titles[index + 1] ?? `Step ${index}: ${path[index]?.description}`),
-    ...(withinBoundary ? [] : [h('p', { class: 'outside' }, 'Outside the boundary: the search skips this state.')]),
+    ...(withinBoundary ? [] : [h('p', { class: 'outside' }, 'State out of bounds, so it is not explored.')]),
     ...(changes.length === 0 ? [] : [h('ul', { class: 'changes' }, listItems(changes))]),
     srOnly(plural(actions.length, 'next action')),
   );

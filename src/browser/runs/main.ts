@@ -37,7 +37,7 @@ function showMarked(): void {
   marked.hidden = chosen.length === 0;
   const isPair = chosen.length === 2;
   byId('marked-words').textContent = isPair
-    ? 'Two runs are marked.'
+    ? 'Two runs are marked for comparison.'
     : 'One run is marked. Mark another to compare them.';
   const link = byId('compare', HTMLAnchorElement);
   link.hidden = !isPair;

@@ -38,23 +38,23 @@ export interface Analysis {
    *
    * Returns null if several transactions may have written the same value to the key, because its reads then prove nothing.
    */
-  survivalTest(key: number, reads: readonly number[]): ((version: number) => boolean) | null;
+  survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null;
   /** Describes what a read returned, such as `x = [1 2]`. */
   describeRead(read: number): string;
   /** Adds the ww, wr and rw dependencies between transactions to the graph. */
   addDependencies(graph: GraphBuilder): void;
   /**
-   * Searches for a transaction order that satisfies the requested models. If `isQuick` is true, the search is kept short; otherwise it may use the
+   * Searches for a transaction order that satisfies the requested models. If `isQuickSearch` is true, the search is kept short; otherwise it may use the
    * whole budget. Null for lists, because list reads already reveal the write order.
    */
-  readonly searchOrder: ((request: ResolvedOptions, isQuick: boolean) => OrderVerdict) | null;
+  readonly searchOrder: ((request: ResolvedOptions, isQuickSearch: boolean) => OrderVerdict) | null;
   /**
    * Expands a strongly connected component of the dependency graph so that each read and append is a node of its own. Weak isolation levels need
    * this, because they depend on which operation saw or missed a write. `order` is the order to assume for appends that no read observed.
    *
    * Null for register histories, where these levels are decided by searching for a transaction order (`searchOrder`).
    */
-  readonly unfold: ((subgraph: Subgraph, order: UnreadOrder | null) => Subgraph) | null;
+  readonly toOperationGraph: ((subgraph: Subgraph, order: UnreadOrder | null) => Subgraph) | null;
   /**
    * Finds writes whose order is unknown because no read observed them. Returns one entry for each key that at least two transactions in the strongly
    * connected component wrote in this way.

@@ -30,13 +30,13 @@ export function checkDurability(analysis: Analysis): Durability {
   }
   let checked = 0;
   let unchecked = 0;
-  const survivalTests = new Map([...readsOf].map(([key, reads]) => [key, analysis.survivalTest(key, reads)]));
+  const survivesByKey = new Map([...readsOf].map(([key, reads]) => [key, analysis.survivalPredicate(key, reads)]));
   for (let mop = 0; mop < owners.length; mop++) {
     const writer = owners[mop] as number;
     if (writes[mop] === 0 || !isCommitted(transactions, writer)) continue;
     const key = keys[mop] as number;
     const version = operands[mop] as number;
-    const survives = survivalTests.get(key);
+    const survives = survivesByKey.get(key);
     if (!survives) {
       unchecked++;
       continue;
@@ -64,7 +64,7 @@ export function checkDurability(analysis: Analysis): Durability {
  * How long to wait after the last write before all replicas can be assumed to have caught up. The wait is this factor times the longer of two
  * durations: the slowest committed transaction, and the longest gap between operations before that write.
  */
-const settleFactor = 10;
+const settleTimeFactor = 10;
 
 /**
  * Returns the final reads: committed read-only transactions that began after all writes had finished.
@@ -74,15 +74,15 @@ const settleFactor = 10;
  */
 function findFinalReads(transactions: Transactions): number[] {
   const { count, invocations, completions, times, finalReadsFrom } = transactions;
-  const wrote = markWriters(transactions);
+  const isWriter = markWriters(transactions);
   let lastWrite = none;
   for (let writer = 0; writer < count; writer++) {
-    if (wrote[writer] === 1)
+    if (isWriter[writer] === 1)
       lastWrite = Math.max(lastWrite, invocations[writer] as number, completions[writer] as number);
   }
   const readers: number[] = [];
   for (let reader = 0; reader < count; reader++) {
-    if (wrote[reader] === 1 || (invocations[reader] as number) <= lastWrite) continue;
+    if (isWriter[reader] === 1 || (invocations[reader] as number) <= lastWrite) continue;
     if (isCommitted(transactions, reader)) readers.push(reader);
   }
   if (readers.length === 0) return readers;
@@ -98,6 +98,6 @@ function findFinalReads(transactions: Transactions): number[] {
     const gap = timeAt(position) - timeAt(position - 1);
     if (gap > maxDelay) maxDelay = gap;
   }
-  const settledAt = timeAt(lastWrite) + settleFactor * maxDelay;
+  const settledAt = timeAt(lastWrite) + settleTimeFactor * maxDelay;
   return readers.filter((reader) => timeAt(invocations[reader]) > settledAt);
 }

@@ -67,10 +67,10 @@ function classifyViolation(
   }
   // A cycle with exactly one rw edge, such as a stale read, should be called G-single whichever model was requested. Use that name if the history
   // also violates parallel snapshot isolation, the level that forbids G-single.
-  const single: IsolationLevel = { rule: 'parallel', scope: level.scope };
+  const singleRwLevel: IsolationLevel = { rule: 'parallel', scope: level.scope };
   const isSingle = cycle.filter(({ kind }) => kind === 'rw').length === 1;
-  const named = isSingle && levels.decide(single, budget).kind === 'violated' ? single : level;
-  return { kind: weakestAnomalyOf(named), cycle };
+  const reportedLevel = isSingle && levels.decide(singleRwLevel, budget).kind === 'violated' ? singleRwLevel : level;
+  return { kind: weakestAnomalyOf(reportedLevel), cycle };
 }
 
 function needsSearch({ rule }: IsolationLevel): boolean {

@@ -42,7 +42,7 @@ export class IsolationChecker {
   readonly #accesses: Accesses;
   readonly #versionEdges: readonly VersionEdge[];
   readonly #graphs = new Map<Scope, Graph>();
-  /** The transaction order searches, keyed by rule and scope. Each search resumes where it last stopped. */
+  /** The searches for a valid transaction order, keyed by isolation level and time order. Each search resumes where it last stopped. */
   readonly #searches = new Map<string, OrderSearch>();
   #isStrictCache: boolean | null = null;
 
@@ -208,7 +208,7 @@ export class IsolationChecker {
     const pending = new Set(this.#strictestFirst(rule, scope));
     let last: OrderSearch | null = null;
     const initialSteps = stepsPerEdge * (1 + this.#graphOf(scope).edges.length);
-    for (let steps = Math.min(budget.steps, initialSteps); ; steps = Math.min(budget.steps, turnGrowth * steps)) {
+    for (let steps = Math.min(budget.steps, initialSteps); ; steps = Math.min(budget.steps, stepLimitGrowth * steps)) {
       for (const level of pending) {
         if (budget.deadlineReached()) return { kind: 'undecided', reason: 'time' };
         const name = `${level.rule} ${level.scope}`;
@@ -348,7 +348,7 @@ function budgetExhausted(budget: SearchBudget): OrderDecision {
  * Order searches take turns. On its first turn, a search may take this many steps per edge in the graph. The limit grows fourfold with each round.
  */
 const stepsPerEdge = 20;
-const turnGrowth = 4;
+const stepLimitGrowth = 4;
 
 /** The maximum number of edges to try when looking for a short cycle. Each attempt finds the shortest cycle through one edge. */
 const maxCycleAttempts = 20;

@@ -21,9 +21,9 @@ export interface IndirectCheck {
 
 /** The options with all defaults and aliases resolved. */
 export interface ResolvedOptions {
-  /** The requested models and anomalies. */
+  /** The names of the consistency models and anomalies that the user asked to check. */
   readonly names: readonly string[];
-  /** A human-readable description of the request. */
+  /** A human-readable description of the consistency models and anomalies to check. */
   readonly description: string;
   /** Anomalies that make the history invalid. */
   readonly forbidden: ReadonlySet<string>;

@@ -59,7 +59,7 @@ export interface Revisions {
 }
 
 /** The format of a workload's micro-operations: the name used for writes, and a function that encodes read results. */
-export interface Grammar {
+export interface OperandParser {
   readonly write: 'append' | 'w';
   /** Encodes a read result. Throws an InvalidValueError if no read could return this result. */
   operandOf(key: number, read: unknown): number;
@@ -74,16 +74,16 @@ export class InvalidValueError extends Error {}
  */
 export function readTransactions(
   history: Iterable<Operation>,
-  createGrammar: (versions: Versions) => Grammar,
+  createOperandParser: (versions: Versions) => OperandParser,
 ): Transactions {
-  const reader = new TransactionReader(createGrammar, Array.isArray(history) ? history.length : 0);
+  const reader = new TransactionReader(createOperandParser, Array.isArray(history) ? history.length : 0);
   for (const operation of history) reader.add(operation);
   return reader.finish();
 }
 
 class TransactionReader {
   readonly #versions = new Versions();
-  readonly #grammar: Grammar;
+  readonly #parser: OperandParser;
   /** Each process's pending invocations. This project's clients have at most one at a time, but other histories may have several. */
   readonly #pending = new Map<Operation['process'], PendingInvocation[]>();
   readonly #processIds = new Map<Operation['process'], number>();
@@ -104,8 +104,8 @@ class TransactionReader {
   readonly #revisions = { byMop: new Map<number, Revision>(), byTransaction: new Map<number, Revision>() };
 
   /** `length` is the number of operations in the history, or 0 if unknown. It is used to preallocate the columns. */
-  constructor(createGrammar: (versions: Versions) => Grammar, length: number) {
-    this.#grammar = createGrammar(this.#versions);
+  constructor(createOperandParser: (versions: Versions) => OperandParser, length: number) {
+    this.#parser = createOperandParser(this.#versions);
     [this.#indices, this.#txnAt] = [new IntList(length), new IntList(length)];
     [this.#outcomes, this.#processes] = [new IntList(length / 2), new IntList(length / 2)];
     [this.#invocations, this.#completions] = [new IntList(length / 2), new IntList(length / 2)];
@@ -194,7 +194,7 @@ class TransactionReader {
   }
 
   #addMop(operation: Operation, mop: unknown, transaction: number, outcome: number): void {
-    const { write } = this.#grammar;
+    const { write } = this.#parser;
     if (!Array.isArray(mop) || (mop[0] !== write && mop[0] !== 'r') || mop.length < 2) {
       throw this.#invalid(operation, `expected ["${write}", key, value] or ["r", key, value], found ${stringify(mop)}`);
     }
@@ -221,7 +221,7 @@ class TransactionReader {
   #addRead(operation: Operation, mop: readonly unknown[], transaction: number): void {
     const key = this.#versions.keyOf(mop[1]);
     try {
-      this.#push(transaction, 0, key, this.#grammar.operandOf(key, mop[2]));
+      this.#push(transaction, 0, key, this.#parser.operandOf(key, mop[2]));
     } catch (error) {
       if (error instanceof InvalidValueError) throw this.#invalid(operation, `${stringify(mop)}: ${error.message}`);
       throw error;
@@ -242,7 +242,7 @@ class TransactionReader {
   }
 
   #invalid(operation: Operation, problem: string): RejectedOperationError {
-    const { write } = this.#grammar;
+    const { write } = this.#parser;
     const remedy = `Each operation must be a transaction such as [["${write}","x",1],["r","y",null]]. Fix it, or use another model.`;
     return new RejectedOperationError(operation, problem, remedy);
   }

@@ -63,7 +63,7 @@ export function checkCrashes(history: readonly Operation[]): CheckerResult {
   };
 }
 
-/** Warns about the crashes that a supervisor covered up. They are no anomaly, but may well be bugs. Returns no sentence if there were none. */
+/** Returns a warning if a supervisor restarted crashed nodes, or else an empty list. Such crashes do not invalidate a run, but may be bugs. */
 export function restartWarnings(history: readonly Operation[]): readonly string[] {
   const crashes = nemesisEvents(history, 'node-crash')
     .map(({ value }) => value as NodeCrashValue)
@@ -95,7 +95,7 @@ export const externalCauses: Readonly<Record<ExitCause, string | null>> = {
   'unknown-signal': 'it received a SIGKILL that came from neither the harness nor Docker',
 };
 
-/** The warning about restarts in a verdict on many runs. */
+/** The warning shown in a summary of several runs if crashed nodes were restarted in any of them. */
 export const restartsWarning = 'nodes crashed, and a supervisor restarted them';
 
 export function hasRestarts({ checkers }: Pick<Results, 'checkers'>): boolean {

@@ -77,10 +77,10 @@ export function coverageWarnings(
     // Some faults, such as a leadership transfer, do not target particular nodes, so there are no missed nodes to report.
     if (hit.size === 0) return [];
     const missed = nodes.filter((node) => !hit.has(node));
-    const spared = [...(isLeaderKnown && !effective.some(hitLeader) ? ['the leader'] : []), ...missed];
-    if (spared.length === 0) return [];
-    const verb = spared.length === 1 ? 'was' : 'were';
-    return [`${formatList(spared)} ${verb} never ${faultVerbs[nemesis] ?? `hit by ${nemesis}`}`];
+    const neverTargeted = [...(isLeaderKnown && !effective.some(hitLeader) ? ['the leader'] : []), ...missed];
+    if (neverTargeted.length === 0) return [];
+    const verb = neverTargeted.length === 1 ? 'was' : 'were';
+    return [`${formatList(neverTargeted)} ${verb} never ${faultVerbs[nemesis] ?? `hit by ${nemesis}`}`];
   });
   const leaderWarning =
     nodes.length > 1 && wasLeaderQueried && !isLeaderKnown

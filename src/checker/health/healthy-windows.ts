@@ -33,14 +33,14 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
     const isSettled = active.every(
       ({ injectedTime = endNs, stopTime = endNs }) => injectedTime <= fromNs && stopTime >= toNs,
     );
-    if (!isSettled || !leaveQuorumTogether(active)) return [];
+    if (!isSettled || !preserveQuorum(active)) return [];
     return [{ beginNs: fromNs, endNs: toNs, faults: active, hit: affectedNodes(active) }];
   });
 }
 
 /**
- * Extends a fault that killed a majority, or a dependency, until any node has served a client again, but by no more than `startNs`. The killed nodes
- * themselves may never serve one, because clients do not talk to dependencies.
+ * Moves the end of a fault that killed a majority of nodes, or a service they depend on, to the next successful client operation, but by at most
+ * `startNs`. Any node's success counts, because the killed nodes may be ones that clients never contact.
  */
 function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord {
   const { nemesis, leavesQuorum, endTime } = fault;
@@ -62,14 +62,14 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
   const first = history.some(isFirst)
     ? (history.find((operation) => isFirst(operation) && operation.type === 'info') ?? history.at(-1))
     : history.find(({ process }) => process !== 'nemesis');
-  const endsLoad = ({ f, process, index, type, value }: Operation): boolean => {
+  const isEndOfLoad = ({ f, process, index, type, value }: Operation): boolean => {
     if (process !== 'nemesis') return false;
     // Look for healthy windows only up to the first unexpected node crash, because the history does not show which nodes are healthy afterwards. A
     // crash during startup does not count if the node was restarted.
     const isUpAgain = recordOf(value)['restart'] !== undefined && index < (first?.index ?? 0);
     return f === 'recovery' || (f === 'node-crash' && type === 'info' && !isUpAgain);
   };
-  const last = history.find(endsLoad);
+  const last = history.find(isEndOfLoad);
   return { beginNs: first?.time ?? 0, endNs: (last ?? history.at(-1))?.time ?? 0 };
 }
 
@@ -78,7 +78,7 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
  * combination. Together they may affect too many nodes. Or a partition may leave a single node (the hub) connecting the others, and another fault may
  * hit that node.
  */
-function leaveQuorumTogether(faults: readonly FaultRecord[]): boolean {
+function preserveQuorum(faults: readonly FaultRecord[]): boolean {
   const hit = affectedNodes(faults);
   const hubs = new Set(faults.flatMap((fault) => fault.hub ?? []));
   const nodeCount = Math.max(0, ...faults.map((fault) => fault.nodeCount ?? 0));

@@ -52,7 +52,7 @@ export interface NodeLogsValue {
   readonly lines: number;
   /** The first few matching lines for each kind of anomaly, such as `crash`. */
   readonly failing: readonly LogMatch[];
-  /** The number of matching lines omitted from `failing`, by kind. */
+  /** For each kind of anomaly, the number of matching log lines that are counted but not listed. */
   readonly unlisted: Readonly<Record<string, number>>;
 }
 

@@ -17,7 +17,7 @@ export interface MachineLoadValue {
   readonly pressurePercent: Readonly<Record<'cpu' | 'io' | 'memory', number>> | null;
 }
 
-/** The delays that a run can tolerate, in milliseconds. */
+/** The longest delays from an overloaded machine that the nodes and the controller can tolerate, in milliseconds. */
 export interface DelayTolerance {
   readonly nodesMs: number;
   readonly controllerMs: number;
@@ -25,7 +25,7 @@ export interface DelayTolerance {
    * The delay in milliseconds above which an overloaded machine is assumed to slow the run proportionally. For example, at twice this delay, half of
    * the time counts as lost. Omitted if the nodes' timeouts are known, because the nodes then tolerate any delay up to `nodesMs`.
    */
-  readonly slowedFromMs?: number;
+  readonly slowThresholdMs?: number;
   /** Advice shown to users whose machine exceeded these limits, written as full sentences. */
   readonly remedy: string;
 }
@@ -58,13 +58,13 @@ export class MachineLoad {
     this.#busy = measured.flatMap(({ invocation, completion }) => {
       if (completion === null || !isDelays(completion.value)) return [];
       const load = completion.value as Delays;
-      const lost = lostFraction(load, tolerance);
+      const lost = stalledFraction(load, tolerance);
       return lost === 0 ? [] : [{ beginNs: invocation.time ?? 0, endNs: completion.time ?? 0, load, lost }];
     });
   }
 
   /** Returns the time that the run lost in this interval, in nanoseconds, or 0 if nothing was measured. */
-  lostNs(fromNs = 0, untilNs = Number.POSITIVE_INFINITY): number {
+  stalledNs(fromNs = 0, untilNs = Number.POSITIVE_INFINITY): number {
     return this.#busy
       .filter(({ beginNs, endNs }) => beginNs < untilNs && fromNs < endNs)
       .reduce(
@@ -77,8 +77,8 @@ export class MachineLoad {
   describe(): string | null {
     if (this.#busy.length === 0) return null;
     const loads = this.#busy.map(({ load }) => load);
-    const { nodesMs, controllerMs, slowedFromMs = Number.POSITIVE_INFINITY, remedy } = this.#tolerance;
-    const limitOf = (host: string): number => Math.min(host === 'controller' ? controllerMs : nodesMs, slowedFromMs);
+    const { nodesMs, controllerMs, slowThresholdMs = Number.POSITIVE_INFINITY, remedy } = this.#tolerance;
+    const limitOf = (host: string): number => Math.min(host === 'controller' ? controllerMs : nodesMs, slowThresholdMs);
     const worst = (template: string, select: (load: Delays) => DelaysByHost): string[] =>
       describeWorstDelay(template, loads.map(select), limitOf);
     const delays = [
@@ -86,7 +86,7 @@ export class MachineLoad {
       ...worst('nodes waited for a CPU for up to %s', (load) => load.processorWaitMs),
       ...worst('small writes to the disk took up to %s', (load) => load.diskWriteMs),
     ];
-    const seconds = Math.ceil(this.lostNs() / 1e9);
+    const seconds = Math.ceil(this.stalledNs() / 1e9);
     return `The machine was too busy for ${seconds} s of the run: ${formatList(delays)}. ${remedy}`;
   }
 }
@@ -94,7 +94,7 @@ export class MachineLoad {
 type DelaysByHost = Readonly<Record<string, number>>;
 
 const isDelaysByHost = isRecordOf(isNumber);
-/** Validates measured delays, because the history may come from any source. */
+/** Validates the timer, CPU and disk delays recorded in a history, which may come from an untrusted file. */
 const isDelays = isRecordWith({
   timersLateMs: isDelaysByHost,
   processorWaitMs: isDelaysByHost,
@@ -103,15 +103,15 @@ const isDelays = isRecordWith({
 
 /**
  * Returns the fraction of a measurement interval, from 0 to 1, that counts as lost because the machine was overloaded. It is 1 if any delay exceeds
- * its tolerance. Otherwise, it is the share of the longest delay that lies above `slowedFromMs`, or 0 if there is no such threshold.
+ * its tolerance. Otherwise, it is the share of the longest delay that lies above `slowThresholdMs`, or 0 if there is no such threshold.
  */
-export function lostFraction(load: Delays, tolerance: DelayTolerance): number {
-  const { nodesMs, controllerMs, slowedFromMs = Number.POSITIVE_INFINITY } = tolerance;
+export function stalledFraction(load: Delays, tolerance: DelayTolerance): number {
+  const { nodesMs, controllerMs, slowThresholdMs = Number.POSITIVE_INFINITY } = tolerance;
   const { controller = 0, ...nodeTimers } = load.timersLateMs;
   const nodeDelays = [nodeTimers, load.processorWaitMs, load.diskWriteMs].flatMap(Object.values<number>);
   const worstMs = Math.max(controller, ...nodeDelays);
   if (controller > controllerMs || nodeDelays.some((delayMs) => delayMs > nodesMs)) return 1;
-  return Math.max(0, 1 - slowedFromMs / worstMs);
+  return Math.max(0, 1 - slowThresholdMs / worstMs);
 }
 
 /** Describes the longest delay that exceeded its limit, and names the affected node. Returns an empty list if there is none. */

@@ -37,15 +37,15 @@ export function requireMinSuccesses(
   return { ...progress, valid: 'unknown', reason };
 }
 
-/** Applies a run's limits to the result of the guards for a history from any source: enough successes, and some of each frequent operation. */
-export function requireMinSuccessesInHistory(guards: CheckerResult, overview: Overview): CheckerResult {
+/** Downgrades a valid verdict to `unknown` if too few operations succeeded, or if a frequently attempted kind of operation never succeeded. */
+export function requireMinSuccessesInHistory(sanityResult: CheckerResult, overview: Overview): CheckerResult {
   const { attempted, succeeded, declined, byFunction, startTime = 0, endTime } = overview;
   const answered = [...declined.values()].reduce((sum, count) => sum + count, succeeded);
   const load = { seconds: ((endTime ?? 0) - startTime) / 1e9, rate: Number.MAX_VALUE, isMachineTooBusy: false };
-  const { valid, reason } = requireMinSuccesses({ ...guards, stats: { attempted, answered } }, load);
+  const { valid, reason } = requireMinSuccesses({ ...sanityResult, stats: { attempted, answered } }, load);
   const neverSucceeded = [...byFunction].find(
     ([f, n]) => n.ok === 0 && !declined.has(f) && n.fail + n.info >= minFailedAttempts,
   );
-  if (valid !== true || neverSucceeded === undefined) return { ...guards, valid, reason };
-  return { ...guards, valid: 'unknown', reason: `no ${neverSucceeded[0]} ever succeeded` };
+  if (valid !== true || neverSucceeded === undefined) return { ...sanityResult, valid, reason };
+  return { ...sanityResult, valid: 'unknown', reason: `no ${neverSucceeded[0]} ever succeeded` };
 }

@@ -59,8 +59,8 @@ export function checkProgress(
   // Look for outages again, first counting the time lost to machine overload, and then also the operations that were never sent. An outage that
   // appears only now may be the fault of the harness or its machine, so the verdict is unknown rather than false.
   for (const [requests, caveat] of [
-    [attempts, 'the machine was too busy to tell why'],
-    [all, 'some were never sent, since no client was connected'],
+    [attempts, 'an overloaded host may be the cause'],
+    [all, 'some operations were never sent, since no client was connected'],
   ] as const) {
     for (const window of windows) {
       const outage = longestOutage(window, requests, maxOutageMs * 1e6);
@@ -173,7 +173,7 @@ function toAttempt({ invocation, completion }: Pair): Attempt {
   return { invocation, beginNs, endNs, outcome, error: completion?.error };
 }
 
-/** Maps an operation's completion to an `Attempt` outcome. */
+/** Classifies a completed operation for the progress check: it succeeded, was never sent, was declined by a working system, or failed otherwise. */
 export function attemptOutcome(completion: Pick<Operation, 'f' | 'type' | 'error'>): Attempt['outcome'] {
   const { f, type, error } = completion;
   if (type === 'ok') return 'succeeded';
@@ -212,7 +212,7 @@ function longestOutage(
   const outages = kinds.flatMap((f) => {
     const ofKind = within.filter(({ invocation }) => invocation.f === f);
     return gapsBetweenResponses(window, ofKind)
-      .filter(({ beginNs, endNs }) => endNs - beginNs - (machine?.lostNs(beginNs, endNs) ?? 0) > maxOutageNs)
+      .filter(({ beginNs, endNs }) => endNs - beginNs - (machine?.stalledNs(beginNs, endNs) ?? 0) > maxOutageNs)
       .map(({ beginNs, endNs }): Outage => {
         const denied = ofKind.filter(
           (attempt) =>
@@ -258,11 +258,11 @@ function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: Healt
   const seconds = (ns: number): string => (ns / 1e9).toFixed(1);
   const nodes = [...new Set(denied.flatMap(({ invocation }) => invocation.node ?? []))].sort();
   const activeFaults = faults.map(({ nemesis, description }) => `${nemesis} (${description})`);
-  const circumstances =
+  const faultContext =
     faults.length === 0 ? 'without any fault' : `while ${formatList(activeFaults)} left a majority healthy`;
   return {
     sentence:
-      `No ${f} succeeded for ${seconds(endNs - beginNs)} s, from ${seconds(beginNs)} s to ${seconds(endNs)} s, ${circumstances}: ` +
+      `No ${f} succeeded for ${seconds(endNs - beginNs)} s, from ${seconds(beginNs)} s to ${seconds(endNs)} s, ${faultContext}: ` +
       `${pluralize(denied.length, 'operation')} at ${formatList(nodes)} failed or got no response.`,
     operations: denied.slice(0, 10).map(({ invocation }) => invocation.index),
     nodes,

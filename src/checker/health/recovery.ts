@@ -11,7 +11,7 @@ export interface RecoveryValue {
   readonly answeredAfterMs: Readonly<Record<string, number | null>>;
   /** The nodes that did not respond, keyed by name. Absent if all nodes responded. */
   readonly silent?: Readonly<Record<string, UnresponsiveNode>>;
-  /** The nodes that kept crashing under their supervisor, even after the timeout. Absent if there are none. */
+  /** The nodes that were still crashing and being restarted after the recovery timeout. Absent if there are none. */
   readonly crashLooping?: readonly string[];
   /** The nodes that responded, but declined every operation until the timeout, for example with "sold out". Absent if there are none. */
   readonly declining?: readonly string[];
@@ -36,7 +36,7 @@ export interface UnresponsiveNode {
   readonly error: string;
   /** The last lines that the node printed. */
   readonly output: string;
-  /** Present if the node has exited and is not restarted, so that the run did not wait for it until the timeout. */
+  /** Present if the node exited and will not be restarted, in which case the run stopped waiting for it to recover. */
   readonly exited?: true;
 }
 
@@ -68,7 +68,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     return { valid: false, reason: sentence, anomalies: [anomaly], stats };
   }
   if (silent.length === 0 && membersAfterMs !== null) {
-    // Declining may be correct, or the system may be stuck. The history cannot tell which.
+    // A node that declines every operation may be right to do so (as with "sold out"), or may be stuck. The history cannot tell which.
     if (declining.length > 0) {
       const reason = `${formatList(declining.toSorted())} declined every operation after the faults, so it is not known whether writes work again`;
       return { valid: 'unknown', reason, anomalies: [], stats };
@@ -98,7 +98,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
   const sentence = `${failure}${reason === undefined ? '' : `: ${reason}`}.`;
   const caveat = hadEnoughTime(history, operation, timeoutMs, machine)
     ? wereMostlyUnsent(history, silent) && 'clients were not connected, so most operations were never sent'
-    : 'the machine was too busy to tell why';
+    : 'an overloaded host may be the cause';
   if (caveat !== false) {
     return { valid: 'unknown', reason: `${sentence.slice(0, -1)}, but ${caveat}`, anomalies: [], stats };
   }
@@ -115,7 +115,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
   return { valid: false, reason: sentence, anomalies: [anomaly], stats };
 }
 
-/** Advice for clients that throw `Refused` without a code, which may stand for an outage or for a normal response. */
+/** Advice for a client that throws `Refused` without an error code, which leaves it unclear whether the system was down or declined normally. */
 const declinedAdvice = "If this is a normal response, have the client throw `new Refused(reason, 'declined')`.";
 
 /**
@@ -136,10 +136,10 @@ function hadEnoughTime(
   machine: MachineLoad | undefined,
 ): boolean {
   const fromNs = history.findLast(({ f, type }) => f === 'recovery' && type === 'invoke')?.time ?? 0;
-  const lostNs = machine?.lostNs(fromNs, untilNs) ?? 0;
+  const stalledNs = machine?.stalledNs(fromNs, untilNs) ?? 0;
   // The run extends its wait to make up for time lost to machine overload. Some overload is only measured after the wait ends, so the extension may
   // fall short. Getting 90% of the timeout therefore counts as enough.
-  return lostNs === 0 || untilNs - fromNs - lostNs >= 0.9 * timeoutMs * 1e6;
+  return stalledNs === 0 || untilNs - fromNs - stalledNs >= 0.9 * timeoutMs * 1e6;
 }
 
 /**
@@ -159,9 +159,11 @@ function wereMostlyUnsent(history: readonly Operation[], silent: readonly string
 }
 
 function describeFailure(silent: readonly string[], restored: boolean): string {
-  const silence = `${silent.join(', ')} did not complete an operation`;
-  if (restored) return silence;
-  return silent.length > 0 ? `${silence}, and not all nodes became voters again,` : 'Not all nodes became voters again';
+  const unresponsiveText = `${silent.join(', ')} did not complete an operation`;
+  if (restored) return unresponsiveText;
+  return silent.length > 0
+    ? `${unresponsiveText}, and not all nodes became voters again,`
+    : 'Not all nodes became voters again';
 }
 
 /**
@@ -217,7 +219,7 @@ function describeLastError([node, { error, output }]: [string, UnresponsiveNode]
 }
 
 /**
- * Describes the final states: `At the end n1 led term 3, with 20 entries, 18 committed, of the members n1, n2 and n3;
+ * Describes the final states: `At the end n1 led term 3, with 20 entries, 18 committed, in a cluster of n1, n2 and n3;
  * n2 did not respond.`
  */
 function describeStates(states: States): readonly string[] {
@@ -228,7 +230,7 @@ function describeStates(states: States): readonly string[] {
     const log =
       lastIndex === undefined ? '' : `, with ${lastIndex} entries, ${commitIndex ?? 'an unknown number'} committed`;
     const roles = members?.map(({ id, role }) => (role === 'voter' ? id : `${id} (${role})`)) ?? [];
-    const group = roles.length === 0 ? '' : `, of the members ${formatList(roles)}`;
+    const group = roles.length === 0 ? '' : `, in a cluster of ${formatList(roles)}`;
     return `${node} ${role}${term ? ` in term ${term}` : ''}${log}${group}`;
   });
   return parts.length === 0 ? [] : [`At the end ${parts.join('; ')}.`];

@@ -64,7 +64,7 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
   if (first === undefined) {
     return { valid: 'unknown', reason: 'no read of the balances succeeded', anomalies: [], stats: { reads: 0 } };
   }
-  // A transfer may open an account.
+  // Accounts named in transfers also count as known, because a transfer may create an account.
   const transferred = filterCalls(calls, 'transfer').flatMap(({ invocation }) => {
     const { from, to } = recordOf(invocation.value);
     return [from, to].filter((account) => account !== undefined).map(String);
@@ -98,7 +98,7 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
   };
   const isComplete = (read: Success): boolean => !problems.has(read);
   return convergence.verdict(stats, isComplete, () => {
-    const observed = reads.length === 1 ? 'the one read shows' : `all ${reads.length} reads show`;
+    const observed = reads.length === 1 ? 'the only read shows' : `all ${reads.length} reads show`;
     return [true, `${observed} the total ${expected.total} over ${pluralize(expected.accounts.size, 'account')}`];
   });
 }
@@ -195,7 +195,7 @@ function stateOf(read: Success): string {
   return JSON.stringify(entries.map((entry) => entry.join(': ')).sort());
 }
 
-/** Returns an anomaly for each read that does not fit the transfers. Only `finals` get the expensive search; other reads are compared with bounds. */
+/** Returns an anomaly for each read whose balances the transfers cannot explain. Reads in `finals` are checked exactly, others only against bounds. */
 function wrongBalances(
   reads: readonly Success[],
   calls: readonly Pair[],
@@ -249,16 +249,16 @@ function outOfBounds(read: Balances['balances'], transfers: Transfers): readonly
 
 /** Returns the accounts whose balances cannot be explained by any subset of the uncertain transfers. */
 function unexplainedAccounts(read: Balances['balances'], transfers: Transfers): readonly string[] {
-  const outside = outOfBounds(read, transfers);
+  const outOfRange = outOfBounds(read, transfers);
   const { possible, balances } = transfers;
-  if (outside.length > 0 || possible.length > maxUncertainTransfers) return outside;
+  if (outOfRange.length > 0 || possible.length > maxUncertainTransfers) return outOfRange;
   const accounts = [...new Set([...read.keys(), ...possible.flat().map(([account]) => account)])];
   // Meet in the middle. Apply every subset of the first half of the transfers to the known balances, and undo every subset of the second half from
   // the read's balances. The read is explained if the two sets of results overlap.
   const half = Math.ceil(possible.length / 2);
-  const forwards = new Set(subsetSums(accounts, balances, possible.slice(0, half)));
+  const firstHalfSums = new Set(subsetSums(accounts, balances, possible.slice(0, half)));
   const others = possible.slice(half).map((changes) => changes.map(([account, change]) => [account, -change] as const));
-  return subsetSums(accounts, read, others).some((sums) => forwards.has(sums)) ? [] : accounts;
+  return subsetSums(accounts, read, others).some((sums) => firstHalfSums.has(sums)) ? [] : accounts;
 }
 
 /** Returns the balances that result from each subset of the transfers, encoded as strings. */

@@ -8,17 +8,17 @@ import { isMarkedFinal, isOk, recoveryIndex, type Success } from './values.ts';
 export const convergenceOpName = 'convergence';
 export type ConvergenceOutcome = 'converged' | 'timeout' | 'interrupted' | 'unresponsive' | 'progressing';
 
-/** The outcomes after which missing data may just be late. */
+/** The ways in which the wait for replicas to converge can end too early to prove data loss, each with its explanation. */
 const inconclusive: Readonly<Record<string, string>> = {
   interrupted: 'the run was stopped before the convergence timeout',
   unresponsive: 'a node did not respond to the final reads',
-  progressing: 'the system was still catching up; raise --convergence-timeout or lower --rate',
+  progressing: 'the system was still catching up; raise its convergenceMs or lower --rate',
 };
 
 export interface ConvergenceOptions {
-  /** Whether every read must contain all that was acknowledged, or returned by a read, before it began. */
+  /** Whether every read must reflect all writes that were acknowledged, or seen by another read, before it began. */
   readonly linearizable?: boolean;
-  /** Whether only final reads can prove that data is missing. */
+  /** Whether the system is only eventually consistent, so that only the reads at the end of the test can prove data loss. */
   readonly eventual?: boolean;
 }
 
@@ -30,14 +30,14 @@ export class Convergence {
   /** The successful final reads in invocation order, and the last one of each node. */
   readonly reads: readonly Success[];
   readonly last: readonly Success[];
-  /** Whether the nodes must agree. In other histories than a run's, an update with an unknown outcome may take effect between two last reads. */
+  /** Whether the nodes' last reads must be equal. True only if the run waited for convergence; otherwise a pending update may land between them. */
   readonly mustAgree: boolean;
   /** How far the nodes are from convergence, such as the number of elements that they lack. A run repeats its final reads until this is 0. */
   missing = 0;
   readonly #byNode = new Map<string, Success[]>();
   readonly #unreadNodes: readonly string[];
   readonly #startNs: number;
-  /** Why missing data proves nothing, if that is so. */
+  /** The reason why data missing from the final reads may be late rather than lost, or undefined if there is no such reason. */
   readonly #inconclusiveReason: string | undefined;
   readonly #isLinearizable: boolean;
   readonly #findings: AnomalyCollector;
@@ -65,7 +65,7 @@ export class Convergence {
     this.#findings = findings;
   }
 
-  /** Reports missing data as an anomaly. If the system did not get its time to converge, the verdict becomes `unknown` instead. */
+  /** Reports missing data as an anomaly. If the replicas had too little time to converge, the verdict becomes `unknown` instead. */
   report(kind: string, describe: () => Omit<Anomaly, 'kind'>, missing = 1): void {
     this.missing += missing;
     const isProven = this.#inconclusiveReason === undefined || (this.#isLinearizable && kind !== 'not-converged');
@@ -73,7 +73,7 @@ export class Convergence {
     else this.#isInconclusive = true;
   }
 
-  /** Reports that the node of a final read has not converged, for the reason given. `details.missing` may say how much it lacks. */
+  /** Reports a `not-converged` anomaly for the node that served a final read. `problem` describes what is wrong with the read. */
   reportNode(read: Success, problem: Omit<Anomaly, 'kind'>): void {
     const { node, time = 0 } = read.invocation;
     const when = time - this.#startNs < 1e6 ? '' : ` ${formatDuration(time - this.#startNs)} into the final reads`;
@@ -82,7 +82,7 @@ export class Convergence {
     this.report(anomaly.kind, () => anomaly, Number(problem.details?.['missing']) || 1);
   }
 
-  /** Checks the last reads of an object with one state, such as a counter. A problem is `not-converged` unless all nodes have one. */
+  /** Checks each node's last read of a single value, such as a counter. If only some nodes return a wrong value, they are `not-converged`. */
   checkStates(problemOf: (read: Success) => Anomaly | undefined, stateOf: (read: Success) => string): void {
     const problems = this.last.map((read) => problemOf(read));
     const correct = this.last[problems.indexOf(undefined)];
@@ -98,22 +98,23 @@ export class Convergence {
     }
   }
 
-  /** Like `AnomalyCollector.verdict`. Adds the statistic `missing`, or else `convergedAfterNs`: the time from the first final read to complete ones. */
+  /** Builds the checker's result. Its statistics include how long the replicas took to converge or, if they did not, how much data is missing. */
   verdict(
     stats: object,
     isComplete: (read: Success) => boolean,
-    otherwise: Parameters<AnomalyCollector['verdict']>[1],
+    defaultVerdict: Parameters<AnomalyCollector['verdict']>[1],
   ) {
     const result: CheckerResult = this.#findings.verdict({ ...stats, missing: this.missing }, () => {
       if (this.#isInconclusive)
         return ['unknown', `data is missing, but may only be late: ${this.#inconclusiveReason}`];
       return this.#unreadNodes.length > 0
         ? ['unknown', `no final read succeeded on ${formatList(this.#unreadNodes)}`]
-        : otherwise();
+        : defaultVerdict();
     });
     if (result.valid !== true || this.reads.length === 0) return result;
-    const afterStale = (all: readonly Success[]) => all[all.findLastIndex((read) => !isComplete(read)) + 1 || Infinity];
-    const timesNs = [...this.#byNode.values()].map((reads) => afterStale(reads)?.invocation.time ?? 0);
+    const firstAfterStaleRead = (all: readonly Success[]) =>
+      all[all.findLastIndex((read) => !isComplete(read)) + 1 || Infinity];
+    const timesNs = [...this.#byNode.values()].map((reads) => firstAfterStaleRead(reads)?.invocation.time ?? 0);
     const convergedAfterNs = Math.max(this.#startNs, ...timesNs) - this.#startNs;
     const when = convergedAfterNs === 0 ? 'by the first final reads' : `after ${formatDuration(convergedAfterNs)}`;
     return { ...result, reason: `${result.reason}; converged ${when}`, stats: { ...stats, convergedAfterNs } };

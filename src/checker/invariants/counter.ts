@@ -56,15 +56,15 @@ export function checkCounter(history: readonly Operation[], { initial, eventual 
     return outOfBounds(read, found, bounds, additions, additions.explainByFailedAdds(read, found, bounds));
   };
   const isComplete = (read: Success): boolean => problemOf(read) === undefined;
-  const widths: Numeric[] = [];
+  const boundWidths: Numeric[] = [];
   for (const read of reads) {
     const { lower, upper } = additions.boundsOf(read, isEventual && !last.includes(read));
-    widths.push(addExact(upper, -lower));
+    boundWidths.push(addExact(upper, -lower));
     const problem = problemOf(read, isEventual);
     if (problem === undefined) continue;
     if (last.includes(read) && countOf(read) < lower) convergence.missing++;
     const isLate = last.length > 0 && countOf(read) < lower && last.every(isComplete);
-    const late = isLate ? ' The final reads are complete, so it may have been late, not lost.' : '';
+    const late = isLate ? ' The final reads include all additions, so this read may only be stale.' : '';
     findings.add(problem.kind, () => ({ ...problem, sentence: `${problem.sentence}${late}` }));
   }
   if (findings.total === 0) convergence.checkStates(problemOf, (read) => `${countOf(read)}`);
@@ -72,7 +72,7 @@ export function checkCounter(history: readonly Operation[], { initial, eventual 
     additions: additions.count,
     acknowledged: additions.acknowledged,
     reads: reads.length,
-    widest: maxOf(widths),
+    widest: maxOf(boundWidths),
     ...findings.counts(),
   };
   return convergence.verdict(stats, isComplete, () => {
@@ -82,7 +82,7 @@ export function checkCounter(history: readonly Operation[], { initial, eventual 
       return [true, `${subject} all additions; ${reads.length - last.length} earlier reads may have been stale`];
     }
     if (reads.length > 0) {
-      const subject = reads.length === 1 ? 'the one read lies' : `all ${reads.length} reads lie`;
+      const subject = reads.length === 1 ? 'the only read lies' : `all ${reads.length} reads lie`;
       return [true, `${subject} within the expected bounds`];
     }
     if (additions.acknowledged === 0) return ['unknown', 'no operation on the counter succeeded'];
@@ -118,7 +118,7 @@ function impossibleSums(reads: readonly Success[], calls: readonly Pair[], initi
     // The order of floating-point additions changes their sum slightly, so only integers are compared exactly.
     if (sums.has(found) || sums.size > max || ![...sums].every(isInteger)) continue;
     const { index } = read.completion;
-    const sentence = `A read returned ${found} (operation ${index}), but ${certain} was certain, and no subset of ${pluralize(possible.length, 'other addition')} makes up the difference.`;
+    const sentence = `A read returned ${found} (operation ${index}), but ${certain} had definitely been added, and no subset of ${pluralize(possible.length, 'other addition')} makes up the difference.`;
     anomalies.set(read, { kind: 'impossible-sum', sentence, operations: [index] });
   }
   return anomalies;
@@ -170,12 +170,12 @@ function indexAdditions(calls: readonly Pair[], initial: Numeric): Additions {
     acknowledged: certain.length,
     subtracts: invoked.down(Number.POSITIVE_INFINITY) !== 0,
     boundsOf({ invocation, completion }, mayBeStale) {
-      const certainUp = mayBeStale ? 0 : acknowledged.up(invocation.index);
-      const certainDown = mayBeStale ? 0 : acknowledged.down(invocation.index);
+      const ackedIncrements = mayBeStale ? 0 : acknowledged.up(invocation.index);
+      const ackedDecrements = mayBeStale ? 0 : acknowledged.down(invocation.index);
       return {
-        lower: addExact(initial, addExact(certainUp, invoked.down(completion.index))),
-        upper: addExact(initial, addExact(invoked.up(completion.index), certainDown)),
-        certain: addExact(certainUp, certainDown),
+        lower: addExact(initial, addExact(ackedIncrements, invoked.down(completion.index))),
+        upper: addExact(initial, addExact(invoked.up(completion.index), ackedDecrements)),
+        certain: addExact(ackedIncrements, ackedDecrements),
       };
     },
     explainByFailedAdds({ completion }, found, { lower, upper }) {
@@ -221,12 +221,12 @@ function outOfBounds(
     : `at least ${lower} was expected, because ${certain} had definitely been added before it began (operation ${invocation.index})`;
   const explanation =
     failed.length > 0
-      ? 'It counts an addition that had failed.'
+      ? 'The read includes an addition that had failed.'
       : subtracts
-        ? 'Something is missing, or was counted twice.'
+        ? 'An addition is missing, or was counted twice.'
         : isTooHigh
-          ? 'Something was counted twice, or was never added.'
-          : 'Something that was added is missing.';
+          ? 'An addition was counted twice, or was never requested.'
+          : 'An acknowledged addition is missing.';
   return {
     kind: 'out-of-bounds',
     sentence: `A read returned ${found} (operation ${completion.index}), but ${limit}. ${explanation}`,

@@ -52,7 +52,7 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
     reads++;
     if (groupSize !== undefined && read.keys.length !== groupSize) {
       problems.push(
-        `operation ${pair.completion.index} reads ${pluralize(read.keys.length, 'key')}, and a group has ${groupSize}`,
+        `operation ${pair.completion.index} reads ${pluralize(read.keys.length, 'key')}, but the group size is ${groupSize}`,
       );
     }
     checkValues(read, writes, firstValues, findings, problems);

@@ -61,11 +61,11 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
   const convergence = new Convergence(history, queue.dequeues, findings, options);
   if (count > queue.uncertain)
     for (const element of missing) convergence.report('lost', () => lost(element, count, queue.uncertain));
-  // A run also waits for elements that a dequeue with an unknown outcome may have taken, because they may be delivered again.
+  // Keep the run waiting for all missing elements, even those that a dequeue with an unknown outcome may have taken: they may be redelivered.
   convergence.missing = count;
   let lastArrival = initialIndex;
   for (const { dequeued } of queue.elements.values()) lastArrival = Math.max(lastArrival, dequeued[0] ?? initialIndex);
-  // An element was late if it came out after the queue had appeared empty.
+  // A dequeue that found the queue empty shows convergence only if no new element was dequeued after it.
   const isComplete = ({ completion }: Success) => completion.index > lastArrival || dequeuedBy(completion).length > 0;
   const stats = { ...computeStats(queue), ...findings.counts() };
   return convergence.verdict(stats, isComplete, () => {

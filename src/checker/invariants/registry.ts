@@ -44,13 +44,13 @@ export const invariants: readonly Invariant[] = [
     name: 'set',
     summary: 'the last read of a set has every element whose add was acknowledged, and no other',
     functions: setVocabulary.functions,
-    checker: (options) => fromInitial(options, checkSet),
+    checker: (options) => perKeyChecker(options, checkSet),
   },
   {
     name: 'set-full',
     summary: 'every element of a set eventually becomes and stays visible; measures visibility latency',
     functions: setVocabulary.functions,
-    checker: (options) => fromInitial(options, checkSetFull),
+    checker: (options) => perKeyChecker(options, checkSetFull),
     recognizes: (history, functions) =>
       isSubset(functions, setVocabulary.functions) &&
       (functions.has('add') || functions.has('broadcast') || functions.has('request')) &&
@@ -70,7 +70,7 @@ export const invariants: readonly Invariant[] = [
     name: 'counter',
     summary: 'every read of a counter lies between the acknowledged and the attempted additions',
     functions: counterVocabulary.functions,
-    checker: (options) => fromInitial(options, checkCounter),
+    checker: (options) => perKeyChecker(options, checkCounter),
     recognizes: (history, functions) =>
       isSubset(functions, ['add', 'read']) &&
       functions.has('add') &&
@@ -112,13 +112,13 @@ export const invariants: readonly Invariant[] = [
     name: 'queue',
     summary: 'no element is dequeued more often than it was enqueued',
     functions: queueVocabulary.functions,
-    checker: (options) => fromInitial(options, checkQueue),
+    checker: (options) => perKeyChecker(options, checkQueue),
   },
   {
     name: 'total-queue',
     summary: 'every enqueued element is dequeued exactly once',
     functions: queueVocabulary.functions,
-    checker: (options) => fromInitial(options, checkTotalQueue),
+    checker: (options) => perKeyChecker(options, checkTotalQueue),
     recognizes: (_, functions) => isSubset(functions, ['enqueue', 'dequeue', 'drain']) && functions.has('drain'),
   },
   {
@@ -130,7 +130,7 @@ export const invariants: readonly Invariant[] = [
 ];
 
 /** Returns a checker that checks each key independently, starting from that key's initial value. */
-function fromInitial(
+function perKeyChecker(
   options: InvariantOptions,
   check: (history: readonly Operation[], options: InvariantOptions) => CheckerResult,
 ): Checker {

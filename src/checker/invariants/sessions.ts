@@ -208,10 +208,10 @@ function reportCycle(register: Register, cycle: readonly VersionEdge[], findings
     const steps = cycle.map(
       ({ accesses: [from, to] }) => `process ${from.process} ${describeAccess(from)} and then ${describeAccess(to)}`,
     );
-    const nil = cycle.some(({ to }) => to === null) ? ', and nothing is older than the initial nil' : '';
-    const also = violated.length > 1 ? ` (${formatList(violated)} cannot all hold)` : '';
+    const nil = cycle.some(({ to }) => to === null) ? ', and no version precedes the initial nil' : '';
+    const conflictNote = violated.length > 1 ? ` (${formatList(violated)} cannot all hold)` : '';
     return {
-      sentence: `On ${registerName(register)} ${steps.join('; ')}${nil}: no version order allows that${also}.`,
+      sentence: `On ${registerName(register)} ${steps.join('; ')}${nil}: no version order allows that${conflictNote}.`,
       operations: sortedIndices(...cycle.flatMap(({ accesses }) => accesses.map(({ index }) => index))),
       details: { key: register.key, guarantees: violated },
     };

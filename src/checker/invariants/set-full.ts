@@ -58,7 +58,7 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
   let vanished = 0;
   const convergence = new Convergence(history, filterCalls(calls, 'read'), findings, options);
   const finalElements = new Set(convergence.last.flatMap(({ completion }) => readElements(completion).map(identityOf)));
-  /** The elements that every node must have in the end. */
+  /** The set elements that every node's last read must contain. */
   const required: TrackedElement[] = [];
   for (const element of elements) {
     const outcome = classifyElement(element, finalElements.has(identityOf(element.attempt.element)));
@@ -108,9 +108,9 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
       return ['unknown', `${reason}, so no ${labels.noun} could be checked`];
     }
     const late = neverRead === 0 ? '' : `; ${neverRead} were acknowledged too late to be read`;
-    const gone = vanished === 0 ? '' : `; ${vanished} that were read, but never acknowledged, are gone`;
+    const vanishedNote = vanished === 0 ? '' : `; ${vanished} that were read, but never acknowledged, are gone`;
     const subject = stable === 1 ? `the one ${labels.noun}` : `all ${pluralize(stable, labels.noun)}`;
-    return [true, `${subject} observable by a read ${labels.stayed}${late}${gone}`];
+    return [true, `${subject} observable by a read ${labels.stayed}${late}${vanishedNote}`];
   });
 }
 
@@ -163,7 +163,7 @@ function trackElements(
       reported.add(id);
       findings.add('unexpected', () => unexpected(value, attempts.get(id), read, labels));
     }
-    unresolved.miss(read, readNumber);
+    unresolved.markAbsent(read, readNumber);
   });
   for (const [id, { value, read }] of [...repeated].reverse())
     findings.add('duplicated', () => duplicated(value, read, labels, attempts.get(id)));
@@ -208,7 +208,7 @@ class UnresolvedElements {
    * Finds the listed elements that are missing from this read although their add began before the read ended. Records the read as the latest one that
    * misses each of them, and removes them from the list.
    */
-  miss(read: Success, readNumber: number): void {
+  markAbsent(read: Success, readNumber: number): void {
     const count = this.#elements.length;
     let before = count;
     for (let index = this.#next[before] as number; index < count; index = this.#next[index] as number) {
@@ -237,11 +237,13 @@ function classifyElement({ attempt, known, present, absent }: TrackedElement, is
   return present === null ? 'never-read' : 'stable';
 }
 
-/** Returns the elements that a read lacks. Unless `isLatest` is set, only those count that were known before it began. */
+/** Returns the elements missing from a read. Unless `isLatest` is set, counts only elements known to be in the set before the read began. */
 function missingFrom({ invocation, completion }: Success, elements: readonly TrackedElement[], isLatest = false) {
   const found = new Set(readElements(completion).map(identityOf));
-  const due = elements.filter(({ known }) => isLatest || (known !== null && known.index < invocation.index));
-  return due.filter(({ attempt }) => !found.has(identityOf(attempt.element)));
+  const expectedElements = elements.filter(
+    ({ known }) => isLatest || (known !== null && known.index < invocation.index),
+  );
+  return expectedElements.filter(({ attempt }) => !found.has(identityOf(attempt.element)));
 }
 
 function describeMissing({ completion }: Success, missing: readonly TrackedElement[], { noun }: SetLabels) {
@@ -293,12 +295,14 @@ function lost({ attempt, known, present, absent }: TrackedElement, labels: SetLa
 function staleRead({ attempt, known, absent, present }: TrackedElement, labels: SetLabels) {
   const index = known?.index ?? attempt.invoked;
   const missing = absent?.completion.index ?? attempt.invoked;
-  const again = present?.completion.index ?? attempt.invoked;
+  const presentAtIndex = present?.completion.index ?? attempt.invoked;
   const other =
-    again < missing ? `Another final read has it (operation ${again}).` : `It was there again in operation ${again}.`;
+    presentAtIndex < missing
+      ? `Another final read has it (operation ${presentAtIndex}).`
+      : `It reappeared in operation ${presentAtIndex}.`;
   return {
     sentence: `${elementName(attempt, labels)} was known to ${labels.present} (operation ${index}), but a read that began later does not have it (operation ${missing}). ${other}`,
-    operations: sortedIndices(attempt.invoked, index, missing, again),
+    operations: sortedIndices(attempt.invoked, index, missing, presentAtIndex),
     details: { element: attempt.element },
   };
 }

@@ -108,7 +108,7 @@ export function unexpected(
   const reason =
     invoked > completion.index
       ? `before it was ${verb} (operation ${invoked})`
-      : `although it had definitely failed (operation ${failed})`;
+      : `although its operation had definitely failed (operation ${failed})`;
   return {
     sentence: `${read}, ${reason}.`,
     operations: sortedIndices(invoked, failed ?? invoked, completion.index),

@@ -37,7 +37,7 @@ export function isMarkedFinal({ invocation, completion }: Pair): boolean {
   return invocation.final === true || completion?.final === true;
 }
 
-/** Yields each read with the updates acknowledged since the previous one began, and those it may reflect. Both lists are in invocation order. */
+/** For each read, yields the updates acknowledged between the previous read's start and its own, and the uncertain ones that it may also reflect. */
 export function* updatesByRead(reads: readonly Success[], updates: readonly Pair[]) {
   let [open, next] = [[] as Pair[], 0];
   for (const read of reads) {

@@ -164,13 +164,13 @@ function buildWitness(part: ObjectCalls, refutation: Refutation, budget: Budget)
   return findWitness(part.problem, contradiction ? { ...refutation, contradiction } : refutation, budget);
 }
 
-/** Converts the result of a separately checked part into a verdict. */
+/** Converts the checker result for one independently checked part of a history, usually one key, into a linearizability verdict. */
 function toVerdict({ valid, reason, anomalies: [anomaly] }: CheckerResult): PartVerdict {
   if (anomaly !== undefined) return { kind: 'invalid', anomaly };
   return valid === true ? { kind: 'linearizable' } : { kind: 'undecided', reason: () => reason };
 }
 
-/** Returns a part's operations in history order. */
+/** Returns the invocations and completions of all calls on one object, in history order. */
 function historyOf({ pairs, failed }: ObjectCalls): readonly Operation[] {
   const operations = [...pairs, ...failed].flatMap(({ invocation, completion }) =>
     completion === null ? [invocation] : [invocation, completion],

@@ -28,8 +28,8 @@ export function decide(problem: Problem, budget: Budget): LinearizationResult {
 }
 
 /**
- * Decides a problem with the model's fast path. Returns null if the model has none or if the result could not be confirmed. May throw
- * BudgetExceeded.
+ * Decides linearizability with the model's specialized algorithm instead of the general search. Returns null if the model has none or if its result
+ * could not be confirmed. May throw BudgetExceeded.
  */
 function tryFastPath(problem: Problem, budget: Budget): LinearizationResult | null {
   const checkBudget = withDeadline(budget, () => {});

@@ -37,12 +37,12 @@ export interface ModelDefinition<State> {
 export function defineModel<State>(definition: ModelDefinition<State>): SequentialModel<State, ModelOperation> {
   const { name, summary = 'a user-defined model', functions, reads = [], initial, partition } = definition;
   if (!Array.isArray(functions) || typeof definition.step !== 'function') {
-    throw modelError(name, 'functions or step is missing', 'Define both functions and step.');
+    throw modelError(name, '"functions" or "step" is missing', 'Add both fields to the model.');
   }
   const stateKey = definition.stateKey ?? stringify;
   const unknownRead = reads.find((f) => !functions.includes(f));
   if (unknownRead !== undefined) {
-    throw modelError(name, `${JSON.stringify(unknownRead)} is in reads but not in functions`, 'Add it to functions.');
+    throw modelError(name, `${JSON.stringify(unknownRead)} is in "reads" but not in "functions"`, 'Add it there.');
   }
   const step = checkedStep(definition, stateKey, new Set(reads));
   return {
@@ -109,7 +109,7 @@ function checkedStep<State>(
       throw stepError('is not deterministic', 'Make it depend only on its arguments.');
     }
     if (after !== undefined && after !== before && reads.has(operation.f)) {
-      throw stepError('changed the state in a read', 'List only read-only operations in reads.');
+      throw stepError('changed the state in a read', 'List only read-only operations in "reads".');
     }
     return next;
   };

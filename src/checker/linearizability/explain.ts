@@ -114,7 +114,7 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
 interface Provenance {
   readonly isKnown: boolean;
   readonly pair: Pair | null;
-  /** Whether `pair` is the only possible source of the value. */
+  /** Whether only one operation could have written the value that was read. */
   readonly isUnique: boolean;
 }
 

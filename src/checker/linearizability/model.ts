@@ -15,7 +15,7 @@ export interface SequentialModel<State = unknown, Action = unknown> {
   readonly summary: string;
   /** The names of the operations that the model supports. */
   readonly functions: readonly string[];
-  /** The default semantics for this model's histories, regardless of file format. Users can override them. */
+  /** This model's defaults for interpreting a history, such as what a read of nil means. They apply to all file formats; users can override them. */
   readonly semantics?: Partial<Semantics>;
   /**
    * Preprocesses operations that can only be interpreted in the context of the whole history. For example, a refused lock acquire proves nothing if
@@ -92,7 +92,7 @@ export type ActionEffect = 'observe' | 'update' | 'blind' | 'overwrite';
 
 export type BudgetCheck = () => void;
 
-/** Conventions that vary depending on where a history came from. */
+/** Rules for interpreting a history that differ between tools: the initial value, and the meaning of a nil read or a failed cas. */
 export interface Semantics {
   /** A single initial value for all objects, or a record that maps each key to its initial value. If undefined, the model's default is used. */
   readonly initial?: unknown;
@@ -136,7 +136,7 @@ export interface Problem<State = unknown, Action = unknown> {
 
 export interface Reduction<State = unknown, Action = unknown> {
   readonly initial: State;
-  /** Each call's simplified action, or null if the call is irrelevant. */
+  /** For each call, a simpler operation that gives the same linearizability verdict, or null if the call cannot affect the verdict. */
   readonly actions: readonly (Action | null)[];
 }
 
@@ -145,7 +145,7 @@ export interface Reduction<State = unknown, Action = unknown> {
  * have no legal order, neither do the originals.
  */
 export interface CallRef<Action = unknown> {
-  /** The number of the original call in its problem. */
+  /** The index of the original call among all calls being checked for linearizability. */
   readonly id: number;
   readonly call: Call<Action>;
 }
@@ -229,9 +229,9 @@ export type LogAction =
    */
   | { readonly f: 'read'; readonly values: readonly string[]; readonly text: string; readonly total: number };
 
-/** Creates the action for a log read. `values` may be a subset of the `total` values that the read returned. */
+/** Represents a read of an append-only log for the linearizability check. `values` may be a subset of the `total` values that the read returned. */
 export function createLogRead(values: readonly string[], total: number): LogAction & { readonly f: 'read' } {
-  // The text is unambiguous because string values are quoted.
+  // Joining the values with commas is unambiguous, because string values are quoted.
   return { f: 'read', values, text: ['', ...values].join(','), total };
 }
 

@@ -24,7 +24,7 @@ interface Configuration {
   readonly remaining: readonly number[];
   readonly state: unknown;
   readonly path: Path | null;
-  /** `length` is the number of calls that have taken effect. `required` is how many of those were required. */
+  /** `length` is the number of calls linearized so far. `required` counts those among them that are known to have taken effect. */
   readonly length: number;
   readonly required: number;
 }

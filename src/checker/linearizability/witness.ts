@@ -14,7 +14,7 @@ export interface Witness {
    * state is `model.anyState`, a wildcard that matches any state.
    */
   readonly problem: Problem;
-  /** Maps each call in `problem` to its number in the original problem. */
+  /** For each call in the counterexample, its index among all the calls that were checked. */
   readonly ids: readonly number[];
   /**
    * The index in `problem` of the call that cannot be explained. The calls that completed earlier have a valid order, but adding this call makes that
@@ -197,7 +197,7 @@ class BoundedSearch {
     this.budget = budget;
   }
 
-  /** Whether the shared search budget is exhausted. */
+  /** Whether the time or work budget for minimizing the counterexample is exhausted. */
   get isExhausted(): boolean {
     return this.#costLeft < 0 || this.#workLeft < 0 || this.budget.deadlineReached();
   }

@@ -21,7 +21,7 @@ interface Loss {
   readonly node: string;
   readonly read: Read;
   /** The message that the node delivered at the lost message's acknowledged position. Null if the node's final read stops short of that position. */
-  readonly instead: string | null;
+  readonly replacedBy: string | null;
 }
 
 /** Checks durability: every node delivers every acknowledged message (`lost`), at the acknowledged position (`wrong-ack`). */
@@ -113,12 +113,12 @@ class FinalState {
     const coveringRead = reads[this.#readByPosition.get(position)];
     if (position > this.#restored) {
       const last = this.#finals.endingBefore(position, Math.max(completed, coveringRead?.completed ?? 0));
-      if (last !== null) return { node: this.#node, read: last, instead: null };
+      if (last !== null) return { node: this.#node, read: last, replacedBy: null };
     }
     if (coveringRead === undefined) return position <= this.#restored ? 'restored' : 'unknown';
     const deliveredId = coveringRead.ids[position - coveringRead.from] as number;
     if (deliveredId === id || this.#hasAnywhere(id)) return 'delivered';
-    return { node: this.#node, read: coveringRead, instead: messages[deliveredId] as string };
+    return { node: this.#node, read: coveringRead, replacedBy: messages[deliveredId] as string };
   }
 
   /** Whether the node delivered the message at any position. */
@@ -196,11 +196,11 @@ function lost({ reads }: Observations, log: Log, ack: Ack, losses: readonly Loss
 /** Describes which nodes lost a message. Nodes that delivered the same message in its place are grouped together. */
 function describeLosses(losses: readonly Loss[], position: number): string {
   const nodesByOutcome = new Map<string, string[]>();
-  for (const { node, read, instead } of losses) {
+  for (const { node, read, replacedBy } of losses) {
     const outcome =
-      instead === null
+      replacedBy === null
         ? `had nothing in its final read beyond position ${read.end}`
-        : `delivered ${JSON.stringify(instead)} at position ${position}`;
+        : `delivered ${JSON.stringify(replacedBy)} at position ${position}`;
     addToList(nodesByOutcome, outcome, node);
   }
   return [...nodesByOutcome].map(([outcome, nodes]) => `${formatList(nodes)} ${outcome}`).join('; ');
@@ -216,7 +216,7 @@ function checkAckPositions(observations: Observations, log: Log, findings: Anoma
   for (const { broadcast, acknowledged } of mismatchedAcks) {
     const { message, invoked, completed } = broadcast;
     findings.add('wrong-ack', () => ({
-      sentence: `The broadcast of ${JSON.stringify(message)} was acknowledged as that of ${JSON.stringify(acknowledged)} (operation ${completed}).`,
+      sentence: `The broadcast of ${JSON.stringify(message)} was acknowledged with a different message, ${JSON.stringify(acknowledged)} (operation ${completed}).`,
       operations: sortedIndices(invoked, completed ?? invoked),
       details: { message, acknowledged },
     }));

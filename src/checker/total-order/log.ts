@@ -54,7 +54,7 @@ export class Log {
     this.#conflictingReads.push(-1);
   }
 
-  /** Returns the entry at a position, or -1 if no read covered that position. */
+  /** Returns the index of the entry stored for a log position, or -1 if no read covered that position. */
   entryAt(position: number): number {
     return this.#entries.get(position);
   }

@@ -55,7 +55,7 @@ export interface Ack extends Broadcast {
 
 interface MismatchedAck {
   readonly broadcast: Broadcast;
-  /** The message that was acknowledged instead. */
+  /** The message named in the acknowledgement, which differs from the message that the client broadcast. */
   readonly acknowledged: string;
 }
 
@@ -98,7 +98,7 @@ const newClient = (): Client => ({ call: null, broadcast: null });
 
 type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 
-/** Builds `Observations` from a history, one operation at a time. Allocates only one object per broadcast, because there may be millions of them. */
+/** Collects a history's broadcasts and reads, one operation at a time. Allocates only one object per broadcast, because there may be millions. */
 class Observer {
   readonly #clients = new Map<Operation['process'], Client>();
   readonly #ids = new MessageIds();

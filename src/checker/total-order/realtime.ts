@@ -3,7 +3,7 @@ import { isPremature, type Log } from './log.ts';
 import type { Observations, Read } from './observations.ts';
 
 /** Evidence that a message is at a given log position: either an acknowledgement or a delivery. */
-export interface Claim {
+export interface PositionClaim {
   /** The index of the completion that proves the position. */
   readonly completed: number;
   readonly position: number;
@@ -17,13 +17,13 @@ export interface Claim {
  * position. A read also yields one, for the highest position that it returned. Positions at which nodes delivered different messages prove nothing
  * and are skipped.
  */
-export class Claims {
+export class PositionClaims {
   length = 0;
   readonly #observations: Observations;
-  /** The time of each claim, in ascending order. */
+  /** The completion index of each acknowledgement or read that reveals a message's log position, in ascending order. */
   readonly #completions: Float64Array;
   readonly #positions: Float64Array;
-  /** The source of each claim. With n acknowledgements, a value `i` below n means acknowledgement `i`, and any other value means read `i - n`. */
+  /** The operation that revealed each log position. With n acknowledgements, `i` < n means acknowledgement `i`, and any other `i` means read `i - n`. */
   readonly #sources: Int32Array;
 
   constructor(observations: Observations, log: Log) {
@@ -37,13 +37,13 @@ export class Claims {
     for (let ack = 0; ack <= acks.length; ack++) {
       const { completed, position } = acks[ack] ?? { completed: Number.POSITIVE_INFINITY, position: 0 };
       for (let read = reads[next]; read !== undefined && read.completed < completed; read = reads[++next]) {
-        this.#add(acks.length + next, read.completed, lastAgreed(read, log));
+        this.#add(acks.length + next, read.completed, lastAgreedPosition(read, log));
       }
       this.#add(ack, completed, position);
     }
   }
 
-  /** Adds a claim, unless its position is 0, which means "no position". */
+  /** Records that an acknowledgement or read revealed a log position. Ignores position 0, which means "no position". */
   #add(source: number, completed: number, position: number): void {
     if (position === 0) return;
     this.#sources[this.length] = source;
@@ -60,7 +60,7 @@ export class Claims {
     return this.#positions[index] as number;
   }
 
-  claim(index: number): Claim {
+  claim(index: number): PositionClaim {
     const { completedAcks: acks, reads, messages } = this.#observations;
     const [source, position] = [this.#sources[index] as number, this.position(index)];
     const ack = acks[source];
@@ -71,7 +71,7 @@ export class Claims {
 }
 
 /** Returns the highest position in a read on which all nodes agree, or 0 if there is none. */
-function lastAgreed({ from, end }: Read, log: Log): number {
+function lastAgreedPosition({ from, end }: Read, log: Log): number {
   for (let position = end; position >= from; position--) if (!log.hasConflict(position)) return position;
   return 0;
 }
@@ -84,7 +84,7 @@ function lastAgreed({ from, end }: Read, log: Log): number {
 export function checkRealtimeOrder(
   observations: Observations,
   log: Log,
-  claims: Claims,
+  claims: PositionClaims,
   findings: AnomalyCollector,
 ): void {
   const { acks, reads, messages } = observations;
@@ -102,10 +102,10 @@ export function checkRealtimeOrder(
     proofs[id] = (reads[log.reads[entry] as number] as Read).completed;
   });
   let highest = -1;
-  let passed = 0;
+  let scannedCount = 0;
   for (const { id, message, invoked } of observations.broadcasts) {
-    for (; claims.completed(passed) < invoked; passed++) {
-      if (highest < 0 || claims.position(passed) > claims.position(highest)) highest = passed;
+    for (; claims.completed(scannedCount) < invoked; scannedCount++) {
+      if (highest < 0 || claims.position(scannedCount) > claims.position(highest)) highest = scannedCount;
     }
     const position = lowest[id] as number;
     if (highest < 0 || position > claims.position(highest)) continue;
@@ -130,7 +130,11 @@ export function checkRealtimeOrder(
  * position 10 after only 8 broadcasts, some earlier position must be empty or hold an unknown message, even if no read shows it. Skipped if another
  * check has found an anomaly, because that anomaly may be the cause.
  */
-export function checkDensity(observations: Observations, claims: Claims, findings: AnomalyCollector): void {
+export function checkPositionGaps(
+  observations: Observations,
+  claims: PositionClaims,
+  findings: AnomalyCollector,
+): void {
   if (findings.total > 0) return;
   const { broadcasts } = observations;
   let invokedCount = 0;
@@ -140,7 +144,7 @@ export function checkDensity(observations: Observations, claims: Claims, finding
     const claim = claims.claim(index);
     const count = invokedCount;
     findings.add('gap', () => ({
-      sentence: `${describeClaim(claim)}, when only ${count} messages had been broadcast: some position before it holds none of them.`,
+      sentence: `${describeClaim(claim)}, when only ${count} messages had been broadcast, so the log has a gap before that position.`,
       operations: sortedIndices(claim.completed),
       ...(claim.deliveredBy === null ? {} : { nodes: [claim.deliveredBy] }),
       details: { message: claim.message, position: claim.position, broadcast: count },
@@ -148,7 +152,7 @@ export function checkDensity(observations: Observations, claims: Claims, finding
   }
 }
 
-function describeClaim({ message, position, completed, deliveredBy }: Claim): string {
+function describeClaim({ message, position, completed, deliveredBy }: PositionClaim): string {
   const location = `at position ${position} (operation ${completed})`;
   return deliveredBy === null
     ? `Message ${JSON.stringify(message)} was acknowledged ${location}`

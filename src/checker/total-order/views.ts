@@ -20,12 +20,12 @@ export function checkViews(observations: Observations, log: Log, findings: Anoma
   checkDuplicates(observations, log, new Set(views.values()), findings);
   // If the reads agree on the message at every position, all nodes delivered in the same order, so there is nothing to compare.
   if (log.conflictCount === 0) return;
-  const [here, there] = [new FirstDeliveries(observations), new FirstDeliveries(observations)];
+  const [inThisView, inOtherView] = [new FirstDeliveries(observations), new FirstDeliveries(observations)];
   for (const [conflictingView, others] of pairConflictingViews(observations, log, views)) {
-    there.load(conflictingView);
+    inOtherView.load(conflictingView);
     for (const view of others) {
-      here.load(view);
-      checkOrder(observations, view, conflictingView, here, there, findings);
+      inThisView.load(view);
+      checkOrder(observations, view, conflictingView, inThisView, inOtherView, findings);
     }
   }
 }
@@ -175,7 +175,7 @@ function firstDifference(view: View, log: Log): number | null {
 class FirstDeliveries {
   readonly #positions: Float64Array;
   readonly #reads: (Read | undefined)[];
-  /** The IDs of the messages in the view, in the order in which they were read. */
+  /** The IDs of the messages that the node delivered during this boot, in the order in which they were read. */
   ids: number[] = [];
 
   constructor({ messages }: Observations) {
@@ -196,7 +196,7 @@ class FirstDeliveries {
     }
   }
 
-  /** Returns a message's position, or 0 if the message is not in the view. */
+  /** Returns the position at which the node first delivered a message during this boot, or 0 if it did not deliver it. */
   position(id: number): number {
     return this.#positions[id] as number;
   }
@@ -209,48 +209,48 @@ class FirstDeliveries {
 /** A message that appears in both delivery sequences being compared, with its position in each. */
 interface SharedMessage {
   readonly message: string;
-  readonly here: Delivery;
-  readonly there: Delivery;
+  readonly inThisView: Delivery;
+  readonly inOtherView: Delivery;
 }
 
-/** Finds pairs of messages that two views delivered in different orders. */
+/** Finds pairs of messages that two nodes, or two boots of one node, delivered in different orders. */
 function checkOrder(
   { messages }: Observations,
   view: View,
   conflictingView: View,
-  here: FirstDeliveries,
-  there: FirstDeliveries,
+  inThisView: FirstDeliveries,
+  inOtherView: FirstDeliveries,
   findings: AnomalyCollector,
 ): void {
-  const shared = here.ids.filter((id) => there.position(id) !== 0);
-  shared.sort((a, b) => here.position(a) - here.position(b));
+  const shared = inThisView.ids.filter((id) => inOtherView.position(id) !== 0);
+  shared.sort((a, b) => inThisView.position(a) - inThisView.position(b));
   const sharedOf = (id: number): SharedMessage => ({
     message: messages[id] as string,
-    here: here.delivery(id),
-    there: there.delivery(id),
+    inThisView: inThisView.delivery(id),
+    inOtherView: inOtherView.delivery(id),
   });
   let last = shared[0];
   for (const next of shared) {
-    if (last === undefined || there.position(next) >= there.position(last)) {
+    if (last === undefined || inOtherView.position(next) >= inOtherView.position(last)) {
       last = next;
-    } else if (here.position(last) < here.position(next)) {
-      const former = last;
-      findings.add('reordered', () => reordered(view, conflictingView, sharedOf(former), sharedOf(next)));
+    } else if (inThisView.position(last) < inThisView.position(next)) {
+      const previous = last;
+      findings.add('reordered', () => reordered(view, conflictingView, sharedOf(previous), sharedOf(next)));
     }
   }
 }
 
-function reordered(view: View, conflictingView: View, former: SharedMessage, next: SharedMessage) {
-  const [x, y] = [JSON.stringify(former.message), JSON.stringify(next.message)];
-  const here = `${viewName(view, conflictingView)} delivered ${x} at position ${former.here.position} and then ${y} at ${next.here.position}`;
-  const there = `${viewName(conflictingView, view)} delivered ${y} at ${next.there.position} and then ${x} at ${former.there.position}`;
+function reordered(view: View, conflictingView: View, previous: SharedMessage, next: SharedMessage) {
+  const [x, y] = [JSON.stringify(previous.message), JSON.stringify(next.message)];
+  const inThisView = `${viewName(view, conflictingView)} delivered ${x} at position ${previous.inThisView.position} and then ${y} at ${next.inThisView.position}`;
+  const inOtherView = `${viewName(conflictingView, view)} delivered ${y} at ${next.inOtherView.position} and then ${x} at ${previous.inOtherView.position}`;
   return {
-    sentence: `${here}, but ${there}.`,
+    sentence: `${inThisView}, but ${inOtherView}.`,
     operations: sortedIndices(
-      ...[former, next].flatMap((shared) => [shared.here.read.completed, shared.there.read.completed]),
+      ...[previous, next].flatMap((shared) => [shared.inThisView.read.completed, shared.inOtherView.read.completed]),
     ),
     nodes: [...new Set([view.node, conflictingView.node])],
-    details: { message: next.message, overtaken: former.message },
+    details: { message: next.message, overtaken: previous.message },
   };
 }
 

@@ -5,7 +5,7 @@ import type { ProgressEvent } from '../../api/progress.ts';
 import { exitStatus } from '../../api/status.ts';
 import { Interrupt } from '../../base/interrupt.ts';
 import { formatList } from '../../checker/verdict.ts';
-import { addOptions, type Exit, type WithJson } from '../options.ts';
+import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { Terminal } from '../terminal.ts';
 
 const help = `
@@ -19,7 +19,7 @@ as in Knossos.`;
 export function configure(command: Command, exit: Exit): void {
   addOptions(command.argument('<path>', 'a run folder or a history file'), checkOptions)
     .addHelpText('after', help)
-    .action(async (path: string, { json, ...options }: WithJson<CheckOptions>) => {
+    .action(async (path: string, { json, ...options }: WithJsonFlag<CheckOptions>) => {
       const terminal = new Terminal();
       // A check cannot stop gracefully, so Ctrl-C keeps its default action.
       const emit = (event: ProgressEvent): void => {

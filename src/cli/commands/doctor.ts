@@ -8,7 +8,7 @@ import { simulateRun } from '../../controller/simulation.ts';
 import { resolveSpec } from '../../controller/spec/resolve.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
 import { nemesisKinds, nemesisSpec } from '../../nemesis/spec.ts';
-import { addOptions, type Exit, type WithJson } from '../options.ts';
+import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { Terminal } from '../terminal.ts';
 
 export function configure(command: Command, exit: Exit): void {
@@ -31,7 +31,7 @@ export function configure(command: Command, exit: Exit): void {
     .description('remove containers and networks left behind by earlier runs')
     .option('--engines <list>', 'the Docker engines to clean, as in `run --engines` (default: DOCKER_HOST)')
     .option('--all', 'also clean up runs that are still in progress')
-    .action(async ({ engines = '', all = false, json }: WithJson<{ engines?: string; all?: boolean }>) => {
+    .action(async ({ engines = '', all = false, json }: WithJsonFlag<{ engines?: string; all?: boolean }>) => {
       const terminal = new Terminal();
       const hosts = parseOption('--engines', listType, engines);
       const { removed, kept, engineErrors } = await cleanDocker({ all, engines: hosts });

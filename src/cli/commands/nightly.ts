@@ -15,7 +15,7 @@ import { readOriginal } from '../../controller/store/replay.ts';
 import { reportFailures } from '../../report/nightly/issues.ts';
 import { callAndPrint } from '../call-api.ts';
 import { parseIntegerOption } from '../option-values.ts';
-import { addOptions, type Exit, type WithJson } from '../options.ts';
+import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printNightly } from '../print-results.ts';
 import { Terminal } from '../terminal.ts';
 
@@ -31,7 +31,7 @@ const recordOf = ({ record }: NightlyResult) => record;
 export function configure(command: Command, exit: Exit): void {
   addOptions(command, nightlyOptions)
     .addHelpText('after', help)
-    .action(async ({ json, ...options }: WithJson<NightlyOptions>) => {
+    .action(async ({ json, ...options }: WithJsonFlag<NightlyOptions>) => {
       const entries = Object.entries(options);
       const optionsFrom = (isConfig: boolean): NightlyOptions =>
         Object.fromEntries(entries.filter(([name]) => (command.getOptionValueSource(name) === 'config') === isConfig));
@@ -47,7 +47,7 @@ export function configure(command: Command, exit: Exit): void {
   addOptions(command.command('merge'), nightlyOutputOptions)
     .description('merge the shards of a nightly run from several machines')
     .argument('<folders...>', 'the shard folders')
-    .action(async (folders: readonly string[], { json, ...options }: WithJson<NightlyOptions>) => {
+    .action(async (folders: readonly string[], { json, ...options }: WithJsonFlag<NightlyOptions>) => {
       const output = withDefaults(nightlyOutputOptions, parseOptions(nightlyOutputOptions, options));
       exit(await callAndPrint(json, async (context) => mergeShards(folders, output, context), printNightly, recordOf));
     });
@@ -72,12 +72,12 @@ export function configure(command: Command, exit: Exit): void {
       '--times <count>',
       'number of valid runs required to mark a commit good (default: enough to rule out chance)',
     )
-    .action(async (folder: string, options: WithJson<BisectOptions>) =>
+    .action(async (folder: string, options: WithJsonFlag<BisectOptions>) =>
       exit(await callAndPrint(options.json, (context: Context) => bisectRun(folder, options, context), printCommits)),
     );
 }
 
-async function openIssues(folder: string, { json }: WithJson<object>): Promise<void> {
+async function openIssues(folder: string, { json }: WithJsonFlag<object>): Promise<void> {
   const terminal = new Terminal();
   const findings = readNightlyRecord(folder);
   const name = requireEnv('GITHUB_REPOSITORY');
@@ -115,7 +115,7 @@ async function bisectRun(folder: string, { good, bad, build, times }: BisectOpti
   }
   const { interrupt } = context;
   const result = await bisect({
-    // A swarm would draw the system's options that are not given.
+    // Pass all of the system's options explicitly, because a swarm would randomize any that are omitted.
     options: { ...optionsOfSpec(test.options), option: test.options.system.options },
     kinds: [...new Set(results.anomalies.map(({ kind }) => kind))],
     good,

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { backUp, describeRecovery, recoverCluster } from '../../raft/recovery.ts';
-import { addOptions, type WithJson } from '../options.ts';
+import { addOptions, type WithJsonFlag } from '../options.ts';
 import { Terminal } from '../terminal.ts';
 
 interface RecoverOptions {
@@ -14,7 +14,7 @@ export function configure(command: Command): void {
     .description('copy the state of a node that uses the Raft library, even while it runs')
     .argument('<directory>', "the node's data directory")
     .argument('<backup>', 'the directory for the backup, which must be empty or missing')
-    .action(async (from: string, path: string, { json }: WithJson<object>) => {
+    .action(async (from: string, path: string, { json }: WithJsonFlag<object>) => {
       const content = await backUp({ from, path });
       const terminal = new Terminal();
       if (json) terminal.printJson(content);
@@ -27,7 +27,7 @@ export function configure(command: Command): void {
     .requiredOption('--self <name>', 'the name of the first node')
     .requiredOption('--address <host:port>', 'the address at which other nodes will reach it')
     .option('--cluster-id <name>', 'the ID of the new cluster (default: the old cluster ID)')
-    .action(async (from: string, path: string, { json, ...firstNode }: WithJson<RecoverOptions>) => {
+    .action(async (from: string, path: string, { json, ...firstNode }: WithJsonFlag<RecoverOptions>) => {
       const content = await recoverCluster({ from, path, ...firstNode });
       const terminal = new Terminal();
       if (json) return terminal.printJson(content);

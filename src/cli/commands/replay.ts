@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { type ReplayOptions, replayOptions } from '../../api/options.ts';
 import { type ReplayResult, replayRun } from '../../api/replay.ts';
 import { callAndPrint } from '../call-api.ts';
-import { addOptions, type Exit, type WithJson } from '../options.ts';
+import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import type { Terminal } from '../terminal.ts';
 
 const help = `
@@ -15,7 +15,7 @@ export function configure(command: Command, exit: Exit): void {
   const print = (terminal: Terminal, { summary }: ReplayResult): void => terminal.print(`  ${summary}`);
   addOptions(command.argument('<folder>', 'a run folder'), replayOptions)
     .addHelpText('after', help)
-    .action(async (folder: string, { json, ...options }: WithJson<ReplayOptions>) =>
+    .action(async (folder: string, { json, ...options }: WithJsonFlag<ReplayOptions>) =>
       exit(await callAndPrint(json, (context) => replayRun(folder, options, context), print)),
     );
 }

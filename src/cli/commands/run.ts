@@ -4,7 +4,7 @@ import { executeRuns } from '../../api/run.ts';
 import { runOptions } from '../../controller/spec/run-options.ts';
 import { callAndPrint } from '../call-api.ts';
 import { parseIntegerOption } from '../option-values.ts';
-import { addOptions, type Exit, type WithJson } from '../options.ts';
+import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printRuns } from '../print-results.ts';
 
 const help = `
@@ -16,15 +16,15 @@ When all nodes have acknowledged a write, they lose power just before the first 
 a file. They restart, and next time it is the second call, then the third, and so on. No acknowledged write may be lost. The
 workloads set, append and broadcast detect that best, and --nodes 1 keeps replicas from masking a loss.`;
 
-/** The default time limit for each crash point. It is generous, because the run ends after the last one. */
+/** The default time limit per crash point, in seconds. It can be generous, because the run ends as soon as the last crash point is tested. */
 const secondsPerPoint = 30;
 
 export function configure(command: Command, exit: Exit): void {
-  const run = async ({ json, backend = 'auto', ...options }: WithJson<ChaosOptions>): Promise<void> =>
+  const run = async ({ json, backend = 'auto', ...options }: WithJsonFlag<ChaosOptions>): Promise<void> =>
     exit(await callAndPrint(json, (context) => executeRuns({ backend, ...options }, context), printRuns));
   addOptions(command, runCommandOptions)
     .addHelpText('after', help)
-    .action((options: WithJson<ChaosOptions>) => {
+    .action((options: WithJsonFlag<ChaosOptions>) => {
       // `shrink` from the configuration or the environment applies only to swarms.
       const isFromConfig = command.getOptionValueSource('shrink') !== 'cli';
       const isSwarm = Number(options.seeds ?? 1) > 1 && options.backend !== 'docker';
@@ -35,10 +35,10 @@ export function configure(command: Command, exit: Exit): void {
   const crashPoints = command.command('crash-points');
   addOptions(crashPoints, { ...commonOptions, timeLimit, ...runsDirOption })
     .description('cut the power before each write and sync in turn, and check that no acknowledged write is lost')
-    .option('--points <count>', 'number of disk calls to crash at', '30')
+    .option('--points <count>', 'number of crash points to test, one per disk call', '30')
     .option('--cut <nodes>', 'the nodes that lose power, such as db or n2+n3 (default: all)')
     .addHelpText('after', crashPointsHelp)
-    .action(({ points, cut, ...options }: WithJson<ChaosOptions> & { points: string; cut?: string }) => {
+    .action(({ points, cut, ...options }: WithJsonFlag<ChaosOptions> & { points: string; cut?: string }) => {
       const times = parseIntegerOption('--points', points, 1, 10_000);
       const target = cut === undefined ? { target: 'all' } : { nodes: cut };
       const nemesis = { nemesis: 'power', ...target, call: 1, every: 'write', for: '10ms', times };

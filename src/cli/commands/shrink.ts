@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { type ShrinkOptions, shrinkOptions } from '../../api/options.ts';
 import { shrinkPath } from '../../api/shrink/shrink.ts';
 import { callAndPrint } from '../call-api.ts';
-import { addOptions, type Exit, type WithJson } from '../options.ts';
+import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printShrinkResult } from '../print-results.ts';
 
 const help = `
@@ -15,7 +15,7 @@ Exit status: 1 if a smaller failing run or history was found, otherwise 2.`;
 export function configure(command: Command, exit: Exit): void {
   addOptions(command.argument('<path>', 'a run folder or a history file'), shrinkOptions)
     .addHelpText('after', help)
-    .action(async (path: string, { json, ...options }: WithJson<ShrinkOptions>) =>
+    .action(async (path: string, { json, ...options }: WithJsonFlag<ShrinkOptions>) =>
       exit(await callAndPrint(json, (context) => shrinkPath(path, options, context), printShrinkResult)),
     );
 }

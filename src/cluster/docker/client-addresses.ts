@@ -4,13 +4,13 @@ import { once } from 'node:events';
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { present } from '../../base/assert.ts';
-import { ChaosError } from '../../base/errors.ts';
+import { ChaosError, unknownNameError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
 import type { Address } from '../../base/ports/network.ts';
 import { realClock } from '../../base/real/clock.ts';
 import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
-import type { ClientAddressKind } from '../cluster.ts';
+import { type ClientAddressKind, clientAddressKinds } from '../cluster.ts';
 import { pipeBothWays } from './agent/pipe.ts';
 import { probePayload, probePort } from './agent/protocol.ts';
 import type { Pod } from './create-pods.ts';
@@ -21,7 +21,7 @@ export type ClientTarget = Pick<Pod, 'node' | 'address' | 'link'>;
 export interface ClientAddresses {
   readonly kind: Exclude<ClientAddressKind, 'auto'>;
   addressOf(node: string): Address;
-  reach(node: string, port: number): Promise<Address>;
+  reachableAddress(node: string, port: number): Promise<Address>;
   close(): void;
 }
 
@@ -37,21 +37,26 @@ export async function clientAddresses(
   const nodeByName = (name: string) =>
     present(
       nodes.find(({ node }) => node === name),
-      `${name} is a node of this cluster`,
+      `${name} must be a node of this cluster`,
     );
   if (isDirect) {
     const addressOf = (node: string, port = portOf(node)): Address => ({ host: nodeByName(node).address, port });
-    return { kind: 'container', addressOf, reach: async (node, port) => addressOf(node, port), close: () => undefined };
+    return {
+      kind: 'container',
+      addressOf,
+      reachableAddress: async (node, port) => addressOf(node, port),
+      close: () => undefined,
+    };
   }
   const forwarders = new Map(nodes.map((node) => [node.node, new PortForwarder(node)]));
-  const forwarder = (node: string) => present(forwarders.get(nodeByName(node).node), 'every node has a port forwarder');
+  const forwarder = (node: string) => present(forwarders.get(nodeByName(node).node), 'the node has no port forwarder');
   const clientPortAddresses = new Map(
     await Promise.all(nodes.map(async ({ node }) => [node, await forwarder(node).listenFor(portOf(node))] as const)),
   );
   return {
     kind: 'loopback',
-    addressOf: (node) => present(clientPortAddresses.get(node), `${node} is a node of this cluster`),
-    reach: (node, port) => forwarder(node).listenFor(port),
+    addressOf: (node) => present(clientPortAddresses.get(node), `${node} must be a node of this cluster`),
+    reachableAddress: (node, port) => forwarder(node).listenFor(port),
     close: () => {
       for (const portForwarder of forwarders.values()) portForwarder.close();
     },
@@ -151,4 +156,12 @@ class PortForwarder {
       throw thrown;
     }
   }
+}
+
+/** Reads RAFT_CHAOS_CLIENT_ADDRESSES. Throws a UsageError if its value is invalid. */
+export function clientAddressKindOf(environment: NodeJS.ProcessEnv): ClientAddressKind {
+  const value = environment['RAFT_CHAOS_CLIENT_ADDRESSES'] || 'auto';
+  const kind = clientAddressKinds.find((name) => name === value);
+  if (kind !== undefined) return kind;
+  throw unknownNameError('bad-option', 'RAFT_CHAOS_CLIENT_ADDRESSES', value, clientAddressKinds);
 }

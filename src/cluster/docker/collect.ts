@@ -37,7 +37,7 @@ export async function collectNode(
     }
     if (keep === null) return;
     // After an upgrade, the last container has the current data.
-    const container = present(containers.at(-1), 'a node has a container');
+    const container = present(containers.at(-1), 'every node must have a container');
     // Copy the trace first and on its own. The archive of the whole data directory is cut short if any file shrinks while it is being read, which
     // could lose the trace.
     await extract(container, `${dataDirectory}/${traceName}`, (path) =>
@@ -56,7 +56,7 @@ export async function collectNode(
   } catch (thrown) {
     throw asChaosError(
       thrown,
-      `collecting from container ${containers.at(-1)?.id.slice(0, 12)}: ${engineMessage(thrown)}`,
+      `cannot collect logs and files from container ${containers.at(-1)?.id.slice(0, 12)}: ${engineMessage(thrown)}`,
     );
   }
 }

@@ -87,7 +87,7 @@ export async function createPods(engines: Engines, request: PodsRequest): Promis
   const plan = request.buildPlan(
     nodes.map((name, index) => ({
       name,
-      host: present(network.addresses[index], 'every node has an address'),
+      host: present(network.addresses[index], 'every node must have an address'),
     })),
   );
 
@@ -98,7 +98,7 @@ export async function createPods(engines: Engines, request: PodsRequest): Promis
     builtImage: BaseImage | null,
   ): Promise<ContainerSettings> => {
     if (typeof image === 'object' && 'container' in image) return settingsOf(image.container(node, plan));
-    const { reference } = present(builtImage, 'every node has an image');
+    const { reference } = present(builtImage, 'every node must have an image');
     return { create: { Image: reference }, host: {}, archives: [] };
   };
 

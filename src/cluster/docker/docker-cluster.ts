@@ -36,7 +36,7 @@ import { settleAll } from './agent/promises.ts';
 import type { AgentLink } from './agent-link.ts';
 import { removeFromEngines } from './cleanup/removal.ts';
 import { armWatchdog, type Watchdog } from './cleanup/watchdog-link.ts';
-import { type ClientAddresses, clientAddresses } from './client-addresses.ts';
+import { type ClientAddresses, clientAddresses, clientAddressKindOf } from './client-addresses.ts';
 import { collectNode } from './collect.ts';
 import { describeReplicaLimit, requireLauncher } from './compose/compose-override.ts';
 import { findServices, restoreServices, type ServiceContainer } from './compose/compose-project.ts';
@@ -60,15 +60,13 @@ export interface DockerOptions {
   readonly system: SystemDefinition;
   /** The values of the system's own options, including defaults. */
   readonly systemOptions?: ClusterInfo['options'];
-  /** The environment from which RAFT_CHAOS_BASE_IMAGE and RAFT_CHAOS_SUBNET are read. Defaults to `process.env`. */
+  /** The environment from which RAFT_CHAOS_BASE_IMAGE, RAFT_CHAOS_SUBNET and RAFT_CHAOS_CLIENT_ADDRESSES are read. Defaults to `process.env`. */
   readonly environment?: NodeJS.ProcessEnv;
   /** The Docker Swarm engines to spread the nodes across. By default, all nodes run on the engine at DOCKER_HOST. */
   readonly engines?: readonly string[];
-  /** How clients reach the nodes. Defaults to `auto`. */
-  readonly clientAddresses?: ClientAddressKind;
   /** Whether to enable disk and power faults. Off by default, because supporting them slows the nodes down. */
   readonly diskFaultsEnabled?: boolean;
-  /** Whether to enable clock faults. Off by default, for the same reason. */
+  /** Whether to enable clock faults. Off by default, because intercepting system calls slows the nodes down. */
   readonly clockFaultsEnabled?: boolean;
 }
 
@@ -104,6 +102,7 @@ export class DockerCluster implements Cluster {
   #engines: Engines | null = null;
   #restorePriority = (): void => undefined;
   #watchdog: Promise<Watchdog> | null = null;
+  readonly #addressKind: ClientAddressKind;
   #clientAddresses: ClientAddresses | null = null;
   /** The docker-compose containers used as nodes, or null if the cluster creates its own. */
   #services: readonly ServiceContainer[] | null = null;
@@ -113,6 +112,7 @@ export class DockerCluster implements Cluster {
     this.#options = options;
     this.#dockerOptions = dockerOptions;
     this.#environment = environment;
+    this.#addressKind = clientAddressKindOf(environment);
     this.system = system;
     this.nodes = [...options.nodes, ...dependenciesOf(system).keys()];
     this.hosts = nodesByEngine(this.nodes, engines);
@@ -156,7 +156,7 @@ export class DockerCluster implements Cluster {
     const cut = (node: string) => this.#getProcess(node).cutPower();
     return {
       cut,
-      cutBefore: async (node, call, timeoutMs, others = []) => {
+      cutBeforeCall: async (node, call, timeoutMs, others = []) => {
         const blockedCall = await disks.blockBeforeCall(node, call, timeoutMs);
         await Promise.all([node, ...others].map(cut));
         return blockedCall;
@@ -180,7 +180,7 @@ export class DockerCluster implements Cluster {
   }
 
   async start(): Promise<ClusterMetadata> {
-    assert(this.#engines === null, 'a cluster is started once');
+    assert(this.#engines === null, 'a cluster must be started only once');
     const { system } = this;
     const engines = await connectEngines(this.#dockerOptions.engines ?? []);
     const [first] = engines;
@@ -222,12 +222,12 @@ export class DockerCluster implements Cluster {
     return this.#requireAddresses().addressOf(node);
   }
 
-  async reach(node: string, port: number): Promise<Address> {
-    return this.#requireAddresses().reach(node, port);
+  async reachableAddress(node: string, port: number): Promise<Address> {
+    return this.#requireAddresses().reachableAddress(node, port);
   }
 
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
-    assert(this.nodes.includes(node), () => `${node} is a node of this cluster`);
+    assert(this.nodes.includes(node), () => `${node} must be a node of this cluster`);
     // If the node is dead, fail with `connection-refused` without connecting, so the client knows that its request was not delivered. A forwarded
     // port would accept the connection and then reset it, which leaves the outcome unknown.
     const pod = this.#nodeSet.pod(node);
@@ -283,7 +283,7 @@ export class DockerCluster implements Cluster {
 
   connections(): Promise<readonly NodeConnection[]> {
     const { pods } = this.#nodeSet;
-    return findConnections(present(pods[0], 'a cluster has nodes').engine.docker, pods);
+    return findConnections(present(pods[0], 'a cluster must have at least one node').engine.docker, pods);
   }
 
   onCrash(listener: (crash: NodeCrash) => void): void {
@@ -350,7 +350,7 @@ export class DockerCluster implements Cluster {
     const { system, clock } = this;
     const { plan } = this.#nodeSet;
     const serving = pods.filter(({ node }) => servingNodes(this).includes(node));
-    const { pod, tested } = present((await this.#waitForPods(system, serving))[0], 'at least one node serves clients');
+    const { pod, tested } = present((await this.#waitForPods(system, serving))[0], 'no node serves clients');
     if (system.version === undefined) return system.image === undefined ? `on Node.js ${pod.state.nodeVersion}` : null;
     const response = Promise.resolve(plan).then((clusterPlan) => system.version?.(tested, clusterPlan) ?? null);
     const version = await withTimeout(clock, startupRequestTimeoutMs, response).catch(
@@ -376,7 +376,7 @@ export class DockerCluster implements Cluster {
   /** Makes the pods created so far reachable by clients. */
   async #exposePods(): Promise<ClientAddresses> {
     const portOf = (node: string): number => programOf(this.system, node).port;
-    const addresses = await clientAddresses(this.#dockerOptions.clientAddresses ?? 'auto', this.#nodeSet.pods, portOf);
+    const addresses = await clientAddresses(this.#addressKind, this.#nodeSet.pods, portOf);
     this.#clientAddresses?.close();
     this.#clientAddresses = addresses;
     if (this.#nodeSet.isStopped) addresses.close();
@@ -385,7 +385,7 @@ export class DockerCluster implements Cluster {
   }
 
   #requireAddresses(): ClientAddresses {
-    return present(this.#clientAddresses, 'the nodes are created before clients connect');
+    return present(this.#clientAddresses, 'the nodes must be created before clients connect');
   }
 
   #requireStarted(): AgentLinkFaults {
@@ -397,11 +397,11 @@ export class DockerCluster implements Cluster {
 
   #getPod(node: string): Pod {
     this.#requireStarted();
-    return present(this.#nodeSet.pod(node), `${node} is a node of this cluster`);
+    return present(this.#nodeSet.pod(node), `${node} must be a node of this cluster`);
   }
 
   #getLink(node: string): AgentLink {
-    return present(this.#nodeSet.links.get(node), `${node} is a node of this cluster`);
+    return present(this.#nodeSet.links.get(node), `${node} must be a node of this cluster`);
   }
 
   #getProcess(node: string): NodeProcess {

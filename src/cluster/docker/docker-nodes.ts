@@ -129,8 +129,8 @@ export class DockerNodes {
   async #create(engines: Engines, images: PodImages, waitForDependencies: () => Promise<void>): Promise<string> {
     const { clusterId, cluster, nodes, system, subnet: requestedSubnet, log } = this.#options;
     const listeners = this.#listeners();
-    const dockers = engines.map(({ docker }) => docker);
-    const watch = await watchNodes(dockers, {
+    const dockerClients = engines.map(({ docker }) => docker);
+    const watch = await watchNodes(dockerClients, {
       nodes,
       filters: { label: [`${labelNames.cluster}=${clusterId}`, `${labelNames.role}=node`] },
       nodeOf: ({ Attributes }) => Attributes[labelNames.node],
@@ -214,7 +214,7 @@ export class DockerNodes {
     await Promise.allSettled([classified]);
   }
 
-  /** Reports the exit if it is a crash. Resolves to the number of the consecutive restart that is due, or to null if none is. */
+  /** Reports a node's exit if it is a crash. If the node is to be restarted, resolves to its count of consecutive restarts, and otherwise to null. */
   async #report({ node, exitCode, exitRequested, kill, signalled }: NodeExit): Promise<number | null> {
     if (exitRequested) return null;
     // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the process exited on its own before the signal arrived,
@@ -223,7 +223,7 @@ export class DockerNodes {
     const { system, disks } = this.#options;
     // An agent's exit kills its node, which is then no crash. In containers that the harness did not create, the agent always exits with the node, so
     // a missing agent does not rule out a crash there.
-    const pingAgent = async () => present(this.links.get(node), 'an agent starts before its node').request('state', {});
+    const pingAgent = async () => present(this.links.get(node), 'the node has no running agent').request('state', {});
     if (!isComposeProject(system.image) && !(await succeeds(pingAgent()))) return null;
     const diskFaultState = (await disks?.faultStateAtExit(node).catch(() => null)) ?? null;
     if (diskFaultState !== null) return diskFaultState === 'healed' ? 1 : null;

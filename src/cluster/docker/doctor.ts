@@ -147,7 +147,7 @@ async function checkDelay(link: AgentLink, address: string): Promise<string> {
   if (medianMs === null || medianMs < testDelayMs) {
     throw new ChaosError('no-slow-links', `expected a packet delay of ${testDelayMs} ms, but measured ${medianMs} ms`);
   }
-  return `a delay of ${testDelayMs} ms was measured`;
+  return `an injected packet delay of ${testDelayMs} ms was measured`;
 }
 
 const testJumpMs = 3_600_000;

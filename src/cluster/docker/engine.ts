@@ -225,7 +225,7 @@ export const labelNames = {
   owner: 'raft-chaos.owner',
   /** The ID of the container that an agent is attached to. Set only if the harness did not create that container. */
   attachedTo: 'raft-chaos.attached-to',
-  /** Marks a docker-compose service that runs under the launcher. The value identifies the versions of the launcher and of its sidecar. */
+  /** Marks a docker-compose service whose system calls are intercepted. The value identifies the versions of the entrypoint wrapper and the sidecar. */
   launcher: 'raft-chaos.launcher',
 } as const;
 

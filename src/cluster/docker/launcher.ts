@@ -17,7 +17,7 @@ import { nodeImageFolder } from './images/images.ts';
  */
 export const launcherPath = '/raft-chaos-launch';
 
-/** The faults that a run needs to intercept system calls for. Each slows those calls down. With neither, nodes start without the launcher. */
+/** Which kinds of system calls are intercepted in a node. Interception slows them down. If neither is set, the node's program is started directly. */
 export interface InterceptedSyscalls {
   /** Disk calls, so that the agent can make the disk slow, full or faulty, and undo unsynced writes. */
   readonly disks: boolean;
@@ -46,7 +46,7 @@ export async function withLauncher(
   const processor = processors.find((candidate) => architectureIds[candidate].docker === Architecture);
   // An image for another architecture runs in an emulator, whose system calls are not those of the program.
   if (processor === undefined || Architecture !== Arch)
-    throw cannotLaunchError(`${create.Image} is an image for ${Architecture}, on an engine for ${Arch}`);
+    throw cannotLaunchError(`${create.Image} is built for ${Architecture}, and the Docker engine runs on ${Arch}`);
   const entrypoint = toArgv(create.Entrypoint ?? Config.Entrypoint);
   // As in Docker, overriding the entrypoint also discards the image's default command.
   const args = command ?? create.Cmd ?? (create.Entrypoint === undefined ? Config.Cmd : []);
@@ -58,12 +58,12 @@ export async function withLauncher(
   };
 }
 
-/** Translates the exit code of a failed launcher into a message, because the launcher prints nothing. Returns null for other exits. */
+/** Describes an exit code of the wrapper that intercepts system calls, which prints no errors itself. Returns null for other exits. */
 export async function launcherFailure(container: Docker.Container): Promise<string | null> {
   const { Path, Args, State } = await container.inspect();
   if (Path !== launcherPath || State.Running) return null;
-  if (State.ExitCode === 127) return `the launcher cannot execute ${Args[0]}: not found or not executable`;
-  return State.ExitCode === 125 ? "the container's own seccomp profile forbids the launcher's filter" : null;
+  if (State.ExitCode === 127) return `cannot execute the entrypoint ${Args[0]}: not found or not executable`;
+  return State.ExitCode === 125 ? "the container's seccomp profile forbids intercepting system calls" : null;
 }
 
 function toArgv(args: readonly string[] | string | null | undefined): readonly string[] {
@@ -97,7 +97,7 @@ const pageBytes = 4096;
 
 /** Names of system calls, as in `node-image/system-calls.txt`. */
 const syscalls = {
-  /** The agent delays the start of the node's program until it is ready, and gives each new program the node's skewed clocks. */
+  /** Intercepted so that the agent can hold back the node's program until fault injection is ready, and skew the clocks of each new program. */
   exec: ['execve', 'execveat'],
   /** Calls that write to a file descriptor. */
   writes: ['write', 'pwrite64', 'writev', 'pwritev', 'pwritev2'],
@@ -111,7 +111,7 @@ const syscalls = {
   timers: ['clock_nanosleep', 'timerfd_settime', 'timer_settime'],
 };
 
-/** The upper half of the sixth argument of a wait that `node-image/lib/Agent/Clock.pm` has corrected. */
+/** Marks a wait system call whose timeout `node-image/lib/Agent/Clock.pm` has already corrected. Stored in the upper half of the sixth argument. */
 const correctedMarker = 0x72616674;
 
 /** Builds the seccomp filter as classic BPF. */
@@ -125,27 +125,40 @@ function buildSeccompFilter(processor: Processor, { disks, clocks }: Intercepted
     ...then,
   ];
   const syscallNumbers = readSyscallNumbers(nodeImageFolder, processor);
-  const forCalls = (names: readonly string[], ...then: readonly Buffer[]): Buffer[] =>
+  const matchSyscalls = (names: readonly string[], ...then: readonly Buffer[]): Buffer[] =>
     names.flatMap((name) => syscallNumbers.get(name) ?? []).flatMap((number) => when(isEqual, number, ...then));
   // The filter's input, `struct seccomp_data`, holds the system call number, the architecture, the instruction pointer and the arguments.
   const lowerHalf = (argument: number): Buffer => instruction(load, 16 + 8 * argument);
   const upperHalf = (argument: number): Buffer => instruction(load, 20 + 8 * argument);
-  const unlessCorrected = [upperHalf(5), ...when(isEqual, correctedMarker, allow)];
+  const allowIfCorrected = [upperHalf(5), ...when(isEqual, correctedMarker, allow)];
   const diskCalls = [
     // Intercept a write only if its file descriptor is greater than 2, so that disk faults never affect stdin, stdout or stderr.
-    ...forCalls(syscalls.writes, lowerHalf(0), ...when(isGreater, 2, notify), allow),
-    ...forCalls(syscalls.otherDiskCalls, notify),
-    ...forCalls(syscalls.asyncIo, failWithEnosys),
+    ...matchSyscalls(syscalls.writes, lowerHalf(0), ...when(isGreater, 2, notify), allow),
+    ...matchSyscalls(syscalls.otherDiskCalls, notify),
+    ...matchSyscalls(syscalls.asyncIo, failWithEnosys),
   ];
-  const ifTimed = [lowerHalf(3), ...when(isGreater, 0, notify), upperHalf(3), ...when(isGreater, 0, notify), allow];
-  const futexWaits = absoluteFutexCommands.flatMap((command) => when(isEqual, command, ...ifTimed));
+  const notifyIfTimeout = [
+    lowerHalf(3),
+    ...when(isGreater, 0, notify),
+    upperHalf(3),
+    ...when(isGreater, 0, notify),
+    allow,
+  ];
+  const futexWaits = absoluteFutexCommands.flatMap((command) => when(isEqual, command, ...notifyIfTimeout));
   const waits = [
-    ...forCalls(['futex'], ...unlessCorrected, lowerHalf(1), instruction(and, futexCommandBits), ...futexWaits, allow),
-    ...forCalls(syscalls.timers, ...unlessCorrected, lowerHalf(1), ...when(hasBit, 1, notify), allow),
+    ...matchSyscalls(
+      ['futex'],
+      ...allowIfCorrected,
+      lowerHalf(1),
+      instruction(and, futexCommandBits),
+      ...futexWaits,
+      allow,
+    ),
+    ...matchSyscalls(syscalls.timers, ...allowIfCorrected, lowerHalf(1), ...when(hasBit, 1, notify), allow),
   ];
   const nativeCalls = [
     instruction(load, 0),
-    ...forCalls(syscalls.exec, notify),
+    ...matchSyscalls(syscalls.exec, notify),
     ...(clocks ? waits : []),
     ...(disks ? diskCalls : []),
   ];

@@ -9,7 +9,7 @@ type Pressure = NonNullable<MachineLoadValue['pressurePercent']>;
 /** Measures machine load using data from this process, the agents and the kernel. The measurements are independent of the program under test. */
 export class AgentMeter implements MachineMeter {
   readonly #links: ReadonlyMap<string, AgentLink>;
-  readonly #lateness = startLagMonitor();
+  readonly #lagMonitor = startLagMonitor();
   #previousPressure = readPressure();
 
   constructor(links: ReadonlyMap<string, AgentLink>) {
@@ -37,7 +37,7 @@ export class AgentMeter implements MachineMeter {
       );
     return {
       timersLateMs: {
-        controller: Math.round(this.#lateness.takeMaxLagMs()),
+        controller: Math.round(this.#lagMonitor.takeMaxLagMs()),
         ...valuesByNode((load) => load.timersLateMs),
       },
       processorWaitMs: valuesByNode((load) => load.processorWaitMs),
@@ -47,7 +47,7 @@ export class AgentMeter implements MachineMeter {
   }
 
   stop(): void {
-    this.#lateness.stop();
+    this.#lagMonitor.stop();
   }
 }
 

@@ -7,7 +7,7 @@ import { labelNames } from './engine.ts';
 import type { PodImages } from './images/images.ts';
 
 export async function collectMetadata(pods: readonly Pod[], images: PodImages): Promise<ClusterMetadata> {
-  const { engine, state: agent, process } = present(pods[0], 'a cluster has nodes');
+  const { engine, state: agent, process } = present(pods[0], 'a cluster must have at least one node');
   const container = await process.container.inspect();
   const engines = new Map<string, string[]>();
   for (const pod of pods) addToList(engines, pod.engine.address, pod.node);

@@ -124,7 +124,7 @@ export class NodeProcess {
   }
 
   get container(): Docker.Container {
-    return present(this.#containers.at(-1), 'a node has a container');
+    return present(this.#containers.at(-1), 'every node must have a container');
   }
 
   /** Resumes or restarts the node if necessary. */
@@ -211,7 +211,7 @@ export interface ProcessControl {
    * effect.
    */
   signal(signal: NodeSignal): Promise<number>;
-  /** Sends the agent's `power` request. */
+  /** Asks the node's agent to perform one step of a simulated power cut. */
   power(state: 'silent' | 'off' | 'on'): Promise<unknown>;
   /** Returns the state of the node's main process, and the result of a test connection to its client port. */
   inspect(): Promise<NodeInspection>;

@@ -56,7 +56,7 @@ export class Lifecycle {
     return withLoadScaledTimeout(eventTimeoutMs, reached, () => new ChaosError('engine-timeout', message));
   }
 
-  /** Must be called after each event. `closeError` means that no more events will come. */
+  /** Rechecks the pending waits. Must be called after each Docker event. Pass `closeError` if the event stream has ended. */
   notifyWaiters(closeError: ChaosError | null = null): void {
     this.#closeError ??= closeError;
     for (const check of this.#waiters) check();
@@ -143,7 +143,7 @@ export async function watchNodes(engines: readonly Docker[], watched: WatchedNod
     createInterface({ input: stream }).on('line', handleEvent);
   }
   return {
-    lifecycle: (node) => present(lifecycles.get(node), `${node} is a node of this cluster`),
+    lifecycle: (node) => present(lifecycles.get(node), `${node} must be a node of this cluster`),
     close: () => {
       endWaits(new ChaosError('stopped', 'the cluster has been stopped'));
       for (const stream of streams) stream.destroy();

@@ -121,7 +121,7 @@ async function retryUntilReady({
   }
 }
 
-/** States a wait's time limit, and by how much it has been exceeded if that is more than a second. */
+/** Formats a timeout for an error message, adding the extra time waited if that is at least a second. */
 function describeWait(timeoutMs: number, waitedMs: number): string {
   const extraS = Math.floor((waitedMs - timeoutMs) / 1000);
   return `${timeoutMs / 1000} s${extraS > 0 ? ` and ${extraS} s more on this busy machine` : ''}`;

@@ -21,19 +21,19 @@ export interface ContainerSettings {
  */
 export async function settingsOf(container: GenericContainer): Promise<ContainerSettings> {
   if (typeof container['createArchiveToCopyToContainer'] !== 'function') {
-    throw new ChaosError('unknown-container', 'the system returned no container of testcontainers, version 10 to 12', {
+    throw new ChaosError('unknown-container', 'the system did not return a Testcontainers (v10 to v12) container', {
       remedy: 'Return a GenericContainer that is not started, such as `new RedisContainer("redis:7")`.',
     });
   }
   prepareTestcontainers();
-  const complete = new Error('the settings are complete');
+  const complete = new Error('container start aborted on purpose, after its settings were captured');
   const moduleCallback: (() => Promise<void>) | undefined = Object.getPrototypeOf(container).beforeContainerCreated;
   container['beforeContainerCreated'] = async () => {
     await moduleCallback?.call(container);
     throw complete;
   };
   await container.start().catch((thrown: unknown) => {
-    if (thrown !== complete) throw asChaosError(thrown, 'the container of testcontainers cannot be made');
+    if (thrown !== complete) throw asChaosError(thrown, 'cannot configure the Testcontainers container');
   });
   const files: NodeJS.ReadableStream & { finalize(): unknown } = await container['createArchiveToCopyToContainer']();
   files.finalize();

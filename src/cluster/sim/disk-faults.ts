@@ -11,9 +11,9 @@ export function createDiskFaults(getNode: (name: string) => SimNode): DiskFaults
     undoByFault.delete(fault);
   };
   return {
-    impair: async (fault, name, impairment) => {
+    impair: async (fault, name, diskFault) => {
       const { impairments, host, onFaultsChanged } = getNode(name);
-      host.disk.impair(fault, impairment);
+      host.disk.impair(fault, diskFault);
       impairments.add(fault);
       onFaultsChanged();
       undoByFault.set(fault, () => {

@@ -153,8 +153,8 @@ export class SimCluster implements Cluster {
     };
     this.power = {
       cut: async (name) => this.#node(name).cutPower(),
-      cutBefore: async (name, call, timeoutMs, others = []) => {
-        const stoppedAt = await this.#cutBefore(this.#node(name), call, timeoutMs);
+      cutBeforeCall: async (name, call, timeoutMs, others = []) => {
+        const stoppedAt = await this.#cutPowerBeforeCall(this.#node(name), call, timeoutMs);
         for (const other of others) this.#node(other).cutPower();
         return stoppedAt;
       },
@@ -235,7 +235,7 @@ export class SimCluster implements Cluster {
     return { host: this.#hostOf(node), port: programOf(this.system, node).port };
   }
 
-  async reach(node: string, port: number): Promise<Address> {
+  async reachableAddress(node: string, port: number): Promise<Address> {
     return { host: this.#hostOf(node), port };
   }
 
@@ -305,7 +305,7 @@ export class SimCluster implements Cluster {
     const observer = this.#world.network.host(observerHost);
     const { port } = this.clientAddress(name);
     const probeResult = await tryConnect(this.clock, observer, this.#addressOf(name), port);
-    // An ordinary Node.js program listens through `Sockets`, whose ports a connection of `Network` does not reach.
+    // The test connection uses the `Network` interface and cannot reach ports opened through `Sockets`, as by Node.js programs. Check those directly.
     const connection =
       probeResult === 'refused' && this.#world.network.isListening(name, port) ? 'accepted' : probeResult;
     return {
@@ -413,13 +413,13 @@ export class SimCluster implements Cluster {
    */
   async #startNodes(names: readonly string[]): Promise<void> {
     const timeoutMsOf = (name: string) => programOf(this.system, name).ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
-    // A `program` has a timeout of its own, whose error also names the ports that it listens on.
+    // Wait slightly longer than a Node.js program's own startup timeout, whose error is more useful: it names the ports that the program listens on.
     const starts = names.map((name) => startNode(this.#node(name), this.clock, timeoutMsOf(name) + readyPollMs));
     await (names.some((name) => this.#options.nodes.includes(name)) ? awaitStarts(starts) : Promise.all(starts));
     await Promise.all(
       names.map(async (name) => {
         const isReady = programOf(this.system, name).ready?.node;
-        // Only a user's definition has clients to simulate. The built-in node's check would repeat what `simulate` has shown.
+        // Skip the readiness check for the built-in Raft node (it has no `simulateClients`), because it is ready once its `simulate` function resolves.
         if (isReady === undefined || this.#options.system.simulateClients === undefined) return;
         const testedNode = new TestedNode(name, this, timeoutMsOf(name));
         await this.#poll(name, timeoutMsOf(name), () => isReady(testedNode, this.plan));
@@ -458,7 +458,7 @@ export class SimCluster implements Cluster {
     return links.filter((_, index) => open[index]);
   }
 
-  #cutBefore(node: SimNode, call: number, timeoutMs: number): Promise<string | null> {
+  #cutPowerBeforeCall(node: SimNode, call: number, timeoutMs: number): Promise<string | null> {
     return this.clock.promise((resolve) => {
       const end = (stoppedAt: string | null): void => {
         timer.cancel();
@@ -478,7 +478,7 @@ export class SimCluster implements Cluster {
     await this.kill(name);
     if (isNew) return await this.restart(name);
     this.#freeAddresses.push(this.#addressOf(name));
-    const address = present(this.#freeAddresses.shift(), 'no spare address is left');
+    const address = present(this.#freeAddresses.shift(), 'no spare IP address is left');
     this.#addresses.set(name, address);
     this.#world.network.setAddress(name, address);
     await this.restart(name);
@@ -514,7 +514,7 @@ export class SimCluster implements Cluster {
   }
 
   #onFaultsChanged(): void {
-    // Nodes that have yet to start for the first time have no fault.
+    // During cluster startup, a node that has not been started yet is down, but does not count as faulty.
     const nodes = [...this.#nodes.values()].filter((node) => node.isFaulty && (node.startCount > 0 || this.#isStarted));
     this.#monitor?.onFaultsChanged?.({ nodes: nodes.map(({ name }) => name), links: this.#links.faultyLinks() });
   }
@@ -538,7 +538,7 @@ export class SimCluster implements Cluster {
     if (this.#nodes.size === 0) throw new ChaosError('not-started', 'the cluster has not been started');
   }
 
-  /** Programs and their clients resolve names by DNS, so they get the node's name. A `simulate` function uses the network's addresses directly. */
+  /** Returns the node's name if it runs a Node.js program, which resolves names by DNS. Otherwise returns its address on the simulated network. */
   #hostOf(name: string): string {
     return this.system.program === undefined ? this.#addressOf(name) : name;
   }
@@ -571,7 +571,7 @@ function toClientError(cause: Error, log: string): ChaosError {
   const locationSuffix = location === undefined ? '' : ` at ${location}`;
   if (cause.message.endsWith('process.exit was called'))
     return new AbortedError('exited', `a client called process.exit${locationSuffix}`, {
-      remedy: 'Throw an error instead.',
+      remedy: 'Throw an error instead of calling process.exit.',
     });
   return new UsageError('client-failed', `a client failed${locationSuffix}: ${lastLines(log) || cause.message}`, {
     remedy: "Await each promise in the system's module, and listen for the `error` events of its drivers.",

@@ -58,9 +58,9 @@ export class SimNode {
   #shutdownHandler: (() => Promise<unknown>) | null = null;
   /** Callbacks to run when the process exits. Empty unless the program has been asked to terminate. */
   #exitListeners: (() => void)[] = [];
-  /** The resource that the program keeps for the whole run, or null if it has none. */
+  /** A value that survives the node's restarts and is disposed of when the run ends. Null if the program has not created one. */
   #runResource: { readonly value: unknown; discard(): void } | null = null;
-  /** The supervisor's restart of the last process, if that has failed. Resolves once the program is responding again. */
+  /** The pending automatic restart after the node's process has failed, or null. Resolves once the program is responding again. */
   #pendingRestart: Promise<void> | null = null;
   readonly #supervisor = new Supervisor();
   readonly #program: SimulatedProgram;
@@ -246,7 +246,7 @@ export class SimNode {
     if (clock === undefined || exitCode === 0) return null;
     const restart = this.#supervisor.nextRestart(this.name, clock.nowNs() / 1e6);
     const pendingRestart: Promise<void> = sleep(clock, restartDelayMs(restart)).then(() =>
-      // Meanwhile the node may have been started or discarded, or have lost its power.
+      // During the restart delay, the node may have been started, discarded or powered off.
       this.#pendingRestart === pendingRestart && this.exitReason !== 'power off' ? this.start() : undefined,
     );
     pendingRestart.catch(() => undefined);

@@ -3,7 +3,7 @@ import type { SystemDefinition } from '../../system/definition.ts';
 
 /** The kinds of log lines that are a legitimate reaction to a disk fault, such as PostgreSQL's `PANIC: could not write to log file`. */
 const diskFaultReactions = ['crash', 'assertion', 'corruption'];
-/** An invalid memory access is a bug, whatever the disk did. */
+/** An invalid memory access is always a bug, even during a disk fault. */
 const invalidAccess = /SIGSEGV|segmentation fault|signal:? 11\b/i;
 
 /** Searches the nodes' output for signs of crashes, and for the system's failure patterns. `damagedNodes` are the nodes that had a disk fault. */

@@ -61,7 +61,7 @@ export function checkRun(
     ...results.faults.map(({ nemesis }) => nemesis),
   ];
   // List the nodes that no fault affected. Skip this for a scripted run, which has few faults by design.
-  const uncovered =
+  const coverageNotes =
     options.script === null ? coverageWarnings(nemeses, machinesOf(options), results.faults, history) : [];
   // If no fault of some kind took effect, a valid verdict says nothing about that kind. Warn about this in the summary, because it is easy to
   // overlook in the details.
@@ -77,7 +77,7 @@ export function checkRun(
   return {
     ...results,
     summary: `${results.summary}${warning}`,
-    warnings: [...restartWarnings(history), ...uncovered, ...skippedFeatures(history)],
+    warnings: [...restartWarnings(history), ...coverageNotes, ...skippedFeatures(history)],
   };
 }
 
@@ -104,7 +104,7 @@ function requestedLoad(
   return {
     seconds: Math.min(timeLimitMs / 1e3, endNs / 1e9),
     rate,
-    isMachineTooBusy: machine.lostNs(0, endNs) > endNs / 4,
+    isMachineTooBusy: machine.stalledNs(0, endNs) > endNs / 4,
   };
 }
 

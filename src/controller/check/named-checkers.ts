@@ -185,11 +185,15 @@ function candidatesNamed(name: string, history: readonly Operation[], request: C
     .filter((entry) => entry.name === name || entry.aliases?.includes(name))
     .map(modelCandidate);
   if (checker === linearizability) return modelCandidates;
-  const dedicated = [...transactionCandidates, totalOrder, ...invariants].filter((entry) => entry.name === name);
+  const dedicatedCheckers = [...transactionCandidates, totalOrder, ...invariants].filter(
+    (entry) => entry.name === name,
+  );
   // A name such as `queue` is both a dedicated checker and an alias for a linearizability model. Prefer the model if the name was given with
   // `--model`, and the checker otherwise.
   const isAlias = models.some(({ aliases }) => aliases?.includes(name));
-  return model !== undefined && isAlias ? [...modelCandidates, ...dedicated] : [...dedicated, ...modelCandidates];
+  return model !== undefined && isAlias
+    ? [...modelCandidates, ...dedicatedCheckers]
+    : [...dedicatedCheckers, ...modelCandidates];
 }
 
 function modelCandidate(model: SequentialModel): Candidate {

@@ -12,7 +12,7 @@ import type { Shard, TestCase } from './scheduler.ts';
 import type { NightlyMetadata } from './triage.ts';
 
 export const nightlyFiles = {
-  /** The options. Together with the batch results, they are enough to resume the nightly run or summarize it again. */
+  /** The file that holds the nightly run's options. Together with the batch results, it is enough to resume the run or summarize it again. */
   manifest: 'manifest.json',
   /** The file that holds the batch results, one per line. */
   batches: 'batches.jsonl',

@@ -131,7 +131,7 @@ function summarizeSwarm(
 ): Outcome {
   const invalid = notValid.filter(({ valid }) => valid === false);
   const inconclusive = notValid.filter(({ valid }) => valid !== false);
-  // A kind of fault that had no effect in one batch usually has one in the next.
+  // Omit warnings about ineffective faults, because a fault that had no effect in one batch usually has one in the next.
   const persistent = warnings
     .filter(({ ineffectiveFault }) => ineffectiveFault === undefined)
     .map(({ sentence }) => sentence);

@@ -85,14 +85,14 @@ export class BatchScheduler {
     const candidates = failing.length > 0 && this.#picks++ % 2 === 1 ? failing : eligible;
     const [test] = candidates.toSorted((a, b) => this.#progressOf(a).started.size - this.#progressOf(b).started.size);
     if (test === undefined) return null;
-    const batch = this.#batchAt(test, present(this.#nextBatchIndex(test), 'an eligible test has a next batch'));
+    const batch = this.#batchAt(test, present(this.#nextBatchIndex(test), 'the test has no runs left'));
     this.#progressOf(test).started.add(batch.index);
     return batch;
   }
 
   /** Records a batch's results. The batch may have been executed by this process or by an earlier one. */
   recordResult({ test, index, valid, invalid }: BatchRecord): void {
-    const progress = present(this.#progress.get(test), 'the batch belongs to a known test');
+    const progress = present(this.#progress.get(test), 'the batch belongs to an unknown test');
     progress.started.add(index);
     progress.checked += valid + invalid;
     progress.invalid += invalid;
@@ -100,7 +100,7 @@ export class BatchScheduler {
   }
 
   #progressOf({ name }: TestCase): TestProgress {
-    return present(this.#progress.get(name), 'every test has a progress entry');
+    return present(this.#progress.get(name), 'a nightly test has no progress record');
   }
 
   #needsMoreSamples(test: TestCase): boolean {

@@ -32,13 +32,13 @@ const maxExamples = 10;
 
 /**
  * Summarizes a nightly run's results and groups its failures. The result depends only on the arguments, so merging the shards from several machines
- * gives the same result as running on one. `past` lists earlier nightly runs, oldest first.
+ * gives the same result as running on one. `pastRuns` lists earlier nightly runs, oldest first.
  */
 export function triage(
   metadata: NightlyMetadata,
   testCases: readonly TestCase[],
   batches: readonly BatchRecord[],
-  past: readonly PastNightly[],
+  pastRuns: readonly PastNightly[],
 ): NightlyRecord {
   const tests = testCases
     .map((test) => summarizeTest(test, batches))
@@ -47,7 +47,7 @@ export function triage(
   // The names of the tests that rerun known failures. These tests reuse the failing seed, so they say nothing about the failure rate.
   const regressionTests = new Set(testCases.filter(({ seed }) => seed !== undefined).map(({ name }) => name));
   const groups = groupByCause(failures, testCases)
-    .map((runs) => toFailureGroup(runs, tests, regressionTests, metadata, past))
+    .map((runs) => toFailureGroup(runs, tests, regressionTests, metadata, pastRuns))
     .sort((a, b) => b.rate.interval[0] - a.rate.interval[0]);
   const names = new Set(tests.map(({ name }) => name));
   const skippedTests = testCases.map(({ name }) => name).filter((name) => !names.has(name));
@@ -157,7 +157,7 @@ function toFailureGroup(
   tests: readonly NightlyTest[],
   regressionTests: ReadonlySet<string>,
   current: NightlyRef,
-  past: readonly PastNightly[],
+  pastRuns: readonly PastNightly[],
 ): FailureGroup {
   const names = [...new Set(runs.map(({ test }) => test))];
   const affected = tests.filter(({ name }) => names.includes(name));
@@ -169,9 +169,11 @@ function toFailureGroup(
   // One bug may show different anomaly kinds from run to run. So build a candidate fingerprint from each kind that may be the cause, and prefer
   // one that an earlier nightly run has used. This keeps the failure from being reported as new.
   const candidates = (bug === null ? kinds.filter((kind) => causes.has(kind)) : [bug]).map((name) => prefix + name);
-  const known = past.flatMap(({ groups }) => groups).findLast(({ fingerprint }) => candidates.includes(fingerprint));
+  const known = pastRuns
+    .flatMap(({ groups }) => groups)
+    .findLast(({ fingerprint }) => candidates.includes(fingerprint));
   const fingerprint = known?.fingerprint ?? candidates[0] ?? prefix;
-  const earlier = past.filter(({ id }) => id !== current.id);
+  const earlier = pastRuns.filter(({ id }) => id !== current.id);
   const firstIndex = earlier.findIndex(({ groups }) => groups.some((group) => group.fingerprint === fingerprint));
   const lastGood = firstIndex < 0 ? earlier.at(-1) : earlier[firstIndex - 1];
   const randomized = affected.filter(({ name }) => !regressionTests.has(name));
@@ -212,7 +214,7 @@ function highestRate(runs: readonly RunSummary[], tests: readonly NightlyTest[])
     return { test: name, failed, runs: checked, interval, cleanRunsNeeded: cleanRunsNeeded(interval) };
   });
   const [highest] = rates.sort((a, b) => b.interval[0] - a.interval[0]);
-  return present(highest, 'a failure was seen in some test');
+  return present(highest, 'a failure belongs to no test');
 }
 
 /**

@@ -40,12 +40,13 @@ export function truncateRun(run: ScriptedRun, detectedMs: number): ScriptedRun {
   if (ending.kind !== 'cut-off') return run;
   const timeLimitMs = Math.min(run.timeLimitMs, Math.ceil(detectedMs) + 1);
   const isBefore = (atNs: number): boolean => atNs <= timeLimitMs * 1e6;
-  const early = {
+  const truncatedRun = {
     faults: faults.filter(({ startNs }) => isBefore(startNs)),
     operations: operations.filter(({ atNs }) => isBefore(atNs)),
   };
-  const isUnchanged = early.faults.length === faults.length && early.operations.length === operations.length;
-  return isUnchanged && timeLimitMs === run.timeLimitMs ? run : { ...withScript(run, early), timeLimitMs };
+  const isUnchanged =
+    truncatedRun.faults.length === faults.length && truncatedRun.operations.length === operations.length;
+  return isUnchanged && timeLimitMs === run.timeLimitMs ? run : { ...withScript(run, truncatedRun), timeLimitMs };
 }
 
 /** Keeps only the last `durationMs` of a run. Earlier faults are kept if they are still active in that window. */

@@ -90,7 +90,7 @@ const initialBudgets = [40, 120, 360, 1080];
  * The first phase of shrinking looks for a short run that still fails. It stops once it finds one whose `simulationCost` is at most this value.
  * Step-by-step removal then starts from that run.
  */
-const smallCost = 10;
+const targetSimulationCost = 10;
 /** The cost of simulating ordinary Node.js programs, relative to nodes written for the simulator. */
 const programCostFactor = 10;
 const minSeeds = 3;
@@ -131,7 +131,7 @@ class Shrinker {
     await this.#findStartingRun();
     this.#skipConfirmation = true;
     for (let index = 0; index < stepBudgets.length && !this.#shouldStop(); ) {
-      this.#budget = present(stepBudgets[index], 'the index is in range');
+      this.#budget = present(stepBudgets[index], 'index out of range');
       const before = this.#smallest;
       for (const reduce of this.#reductions) await this.#reduceAndConfirm(reduce);
       index = this.#smallest === before ? index + 1 : 0;
@@ -194,14 +194,14 @@ class Shrinker {
     const runs = hasEmptyCalls ? [withoutEmptyCalls, run] : [run];
     const endingWith = (ending: ScriptEnding): readonly ScriptedRun[] =>
       runs.map((candidate) => withScript(candidate, { ending }));
-    const cutOff = isDetectedEarly ? endingWith({ kind: 'cut-off' }) : [];
-    const truncated = cutOff.map((candidate) => truncateRun(candidate, detectedMs));
+    const cutOffRuns = isDetectedEarly ? endingWith({ kind: 'cut-off' }) : [];
+    const truncated = cutOffRuns.map((candidate) => truncateRun(candidate, detectedMs));
     const healed = [...endingWith({ kind: 'recovery' }), ...endingWith({ kind: 'reads', readIndexes: null }), ...runs];
     // Try the shortest ending first, then those that include recovery or the final reads. Some anomalies appear only with a longer ending. For
     // example, a write counts as lost only if no later read returns it.
     const isReproduced =
       (await this.#tryCandidates(truncated, 0)) ||
-      (await this.#tryCandidates(cutOff, 0)) ||
+      (await this.#tryCandidates(cutOffRuns, 0)) ||
       (await this.#tryCandidates(healed, 0));
     const baseRuns = isReproduced ? this.#candidates((found) => [found]) : isDetectedEarly ? truncated : healed;
     const maxCost = (): number =>
@@ -212,11 +212,14 @@ class Shrinker {
           const candidates = baseRuns.map((candidate) => sampleOperations(tailOf(candidate, durationMs), fraction));
           // Skip candidates that cost more than a quarter of the best run so far. Also skip those that have lost all their faults, because almost
           // every failure requires a fault. Removing faults is tried later.
-          const affordable = candidates.filter(
+          const cheapCandidates = candidates.filter(
             (candidate) => simulationCost(candidate) <= maxCost() && (hasFaults(candidate) || !hasFaults(run)),
           );
-          if (affordable.length > 0) await this.#tryCandidates(affordable, budget, round);
-          if (this.#shouldStop() || (this.#smallest !== null && simulationCost(this.#smallest.run) <= smallCost))
+          if (cheapCandidates.length > 0) await this.#tryCandidates(cheapCandidates, budget, round);
+          if (
+            this.#shouldStop() ||
+            (this.#smallest !== null && simulationCost(this.#smallest.run) <= targetSimulationCost)
+          )
             return;
         }
       }
@@ -301,8 +304,8 @@ class Shrinker {
         const { ending } = run.script;
         if (ending.kind === 'cut-off') return [];
         const choices = [[], ...Array.from({ length: 20 }, (_, index) => [index])];
-        const fewer = ending.kind === 'reads' && (ending.readIndexes?.length ?? 2) > 1 ? choices : [];
-        return fewer.map((readIndexes) => withScript(run, { ending: { kind: 'reads', readIndexes } }));
+        const fewerReads = ending.kind === 'reads' && (ending.readIndexes?.length ?? 2) > 1 ? choices : [];
+        return fewerReads.map((readIndexes) => withScript(run, { ending: { kind: 'reads', readIndexes } }));
       }),
     );
   }
@@ -340,8 +343,8 @@ class Shrinker {
   }
 
   /**
-   * Tries each of `runs` with as many seeds as the `budget` budget allows. The first that reproduces the failure becomes the smallest run found so
-   * far. Resolves to false if none does.
+   * Tries each of `runs` with as many seeds as the CPU `budget` allows. The first that reproduces the failure becomes the smallest run found so far.
+   * Resolves to false if none does.
    */
   async #tryCandidates(runs: readonly ScriptedRun[], budget = this.#budget, round = 0): Promise<boolean> {
     const unit = this.#request.code.system.definition.program === undefined ? 1 : programCostFactor;
@@ -369,7 +372,7 @@ class Shrinker {
     const runWorker = async (): Promise<void> => {
       while (failing.length === 0 && next < candidates.length && !this.#shouldStop()) {
         const index = next++;
-        const { run: unseeded, seed } = present(candidates[index], 'the index is in range');
+        const { run: unseeded, seed } = present(candidates[index], 'index out of range');
         const name = `${getOrCreate(hashes, unseeded, () => hashOf(unseeded))} ${seed}`;
         if (this.#passedRuns.has(name)) continue;
         const run = { ...unseeded, seed };

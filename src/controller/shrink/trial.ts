@@ -51,23 +51,23 @@ const shortTimeoutMs = 5000;
 /** Executes one run and reports whether it reproduced the failure. */
 export default async function runTrial(task: TrialTask, definitions: Definitions): Promise<Trial> {
   const { options, failure, skipConfirmation = false, reseed } = task;
-  const extras = { ...definitions, reseed };
+  const simulationOptions = { ...definitions, reseed };
   const hasShortRecovery = failure === 'no-recovery' && options.recoveryTimeoutMs > shortTimeoutMs;
-  const convergenceTimeoutMs = Math.min(shortTimeoutMs, convergenceTimeoutMsOf(options));
+  const system = { ...options.system, convergenceMs: Math.min(shortTimeoutMs, convergenceTimeoutMsOf(options)) };
   let { results, operations } = await simulateRun(
-    { ...options, convergenceTimeoutMs, ...(hasShortRecovery ? { recoveryTimeoutMs: shortTimeoutMs } : {}) },
-    extras,
+    { ...options, system, ...(hasShortRecovery ? { recoveryTimeoutMs: shortTimeoutMs } : {}) },
+    simulationOptions,
   );
   const wait = operations.findLast(({ f }) => f === convergenceOpName);
   const timedOutEarly =
     wait !== undefined && wait.value !== 'converged' && convergenceTimeoutMsOf(options) > shortTimeoutMs;
   const isFailing = results.anomalies.some((anomaly) => failureName(anomaly) === failure);
-  // A system that was still catching up has no verdict yet.
+  // Rerun with the full timeouts if the shortened ones may have decided the result, for example because replicas were still catching up.
   if (
     (timedOutEarly && wait.value === 'progressing') ||
     ((hasShortRecovery || timedOutEarly) && !skipConfirmation && isFailing)
   ) {
-    ({ results, operations } = await simulateRun(options, extras));
+    ({ results, operations } = await simulateRun(options, simulationOptions));
   }
   return {
     detectedMs: detectionTimeMs(failure, results, operations),
@@ -126,7 +126,7 @@ export function sizeOf(
 }
 
 interface FailedScript {
-  /** The run with all its faults and operations. */
+  /** The failed run as a script that lists all of its faults and operations. */
   readonly run: ScriptedRun;
   /**
    * The same run, without the script entries where a client polled the workload for an operation and got none. Polling can change the workload's

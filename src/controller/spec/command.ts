@@ -5,7 +5,7 @@ import { argsOf, flagOf, formatOptions, optionNames, type ValuesOf } from '../..
 import { type RunOptions, runOptions } from './run-options.ts';
 import type { RunSpec } from './run-spec.ts';
 
-/** Converts a spec to the parsed options that resolve to it. */
+/** Converts a run spec back to parsed option values that would produce the same spec. */
 function valuesOfSpec({ system, workload, latencyUs, bug, ...others }: RunSpec): ValuesOf<typeof runOptions> {
   const isSet = (name: string): boolean => system.overridden.includes(name) && (name !== 'bug' || bug === null);
   return {
@@ -21,7 +21,7 @@ function valuesOfSpec({ system, workload, latencyUs, bug, ...others }: RunSpec):
   };
 }
 
-/** Converts a spec to the options that resolve to it. */
+/** Converts a run spec back to API options that would produce the same spec. */
 export function optionsOfSpec(spec: RunSpec): RunOptions {
   const { systemOptions: option, ...others } = valuesOfSpec(spec);
   return { ...formatOptions(runOptions, others), option };
@@ -52,7 +52,7 @@ export function optionsOfCommand(command: string): RunOptions {
   return options;
 }
 
-/** The stand-in for the module of a definition that was passed as an object. */
+/** Returns a placeholder module path, `<name>`, for a system, workload or nemesis that was passed as an object rather than a file. */
 export function inlineModule({ name }: { readonly name: string }): string {
   return `<${name}>`;
 }

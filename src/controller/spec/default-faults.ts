@@ -13,7 +13,7 @@ export interface SystemConfig {
   readonly nodeCount: number;
 }
 
-/** The faults of a single run. Pauses are left to the profiles, except where there is nothing to partition. */
+/** The default nemeses for a run outside a swarm. `pause` is a default only on a single machine, where there is nothing to partition. */
 export function singleRunFaults(config: SystemConfig, backend: 'docker' | 'sim'): readonly NemesisSpec[] {
   const { system, options, nodeCount } = config;
   const machineCount = nodeCount + dependenciesOf(system).size;
@@ -46,7 +46,7 @@ export function nightlyFaults({ system, options, nodeCount }: SystemConfig): rea
 }
 
 /**
- * The faults that a swarm draws from: those that the system lists, or else all that it supports. `disk` then requires `observer.damage`, because many
+ * The faults that a swarm draws from: those that the system lists, or else all that it supports. `disk` then requires `observer.corruption`, because many
  * programs store nothing on disk.
  */
 export function swarmFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
@@ -67,8 +67,8 @@ export function swarmFaults({ system, options }: SystemConfig): readonly Nemesis
 }
 
 /**
- * The faults of a system's dependencies, such as a database. Null if it has none, or lists what it survives. Lost responses force the nodes to retry,
- * which exposes most bugs in such systems. Slow links make more requests overlap. `kill` is null unless some dependency is durable.
+ * The default faults for a system's dependencies, such as a database. Null if there are none, or if the system sets `survives`. Lost responses force
+ * retries, which expose most bugs in such systems. Slow links make more requests overlap. `kill` is null unless a dependency is durable.
  */
 export function dependencyFaults(system: SystemDefinition) {
   const dependencies = [...dependenciesOf(system)];
@@ -82,7 +82,7 @@ export function dependencyFaults(system: SystemDefinition) {
   };
 }
 
-/** Adds options to a spec. */
+/** Returns a copy of a nemesis spec with these options added or overridden. */
 export function withNemesisOptions(spec: NemesisSpec, options: Readonly<Record<string, string | number>>): NemesisSpec {
   return nemesisSpec(spec.name, { ...spec.options, ...options });
 }

@@ -6,7 +6,7 @@ import { trafficObserver } from '../../simulator/tracing/traffic-explainer.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemObserver, TraceObserver } from '../../system/observer.ts';
 import type { Workload } from '../../workload/workload.ts';
-import { getWorkload } from '../../workload/workloads.ts';
+import { getWorkload, workloads } from '../../workload/workloads.ts';
 import type { RunSpec } from './run-spec.ts';
 
 /** The systems that `--system` knows by name. The first is the default. */
@@ -39,6 +39,10 @@ export function systemOf(spec: RunSpec, { system: loaded }: Definitions): System
 /** Returns the definition of a run's workload. Throws a UsageError if it has not been loaded. */
 export function workloadOf({ workload: { name, module } }: RunSpec, { workload }: Definitions): Workload {
   if (workload?.name === name) return workload;
+  if (workload !== undefined && workloads.includes(workload))
+    throw new UsageError('bad-option', `the run had the workload ${name}, not ${workload.name}`, {
+      remedy: 'Omit --workload.',
+    });
   if (module === null) return getWorkload(name);
   throw new UsageError('bad-option', `the run had a user-defined workload, ${name}`, {
     remedy: `If you trust its module, pass it with --workload. The run used --workload ${shellQuote(module)}.`,

@@ -13,7 +13,7 @@ import {
 } from './default-faults.ts';
 import type { derivedOptions, plainOptions } from './run-options.ts';
 
-/** The options of a run that a profile sets. */
+/** The run options that a profile (a preset of faults and load) sets. */
 type ProfileSettings = ValuesOf<
   typeof plainOptions & Pick<typeof derivedOptions, 'concurrency' | 'readers' | 'opTimeoutMs'>
 >;
@@ -63,9 +63,9 @@ const profiles: readonly RunProfile[] = [
     nemeses: (seconds) => [nemesisSpec('pause', { target: 'leader', ...repeatSchedule(seconds, 8, 6) })],
   },
   {
-    // A young cluster may not have stored its first state yet. Some systems clean up half a minute after an election, and only then lose data.
+    // Kill early, when a new cluster may not have persisted any state. Read late, because some systems lose data in a cleanup 30 s after an election.
     name: 'crashes',
-    summary: 'all nodes are killed at once, first soon after the start; a quiet time precedes the final reads',
+    summary: 'kills all nodes at once, starting early in the run; the cluster idles before the final reads',
     settings: { timeLimitMs: 40_000, rate: 300, quietTimeMs: 35_000 },
     nemeses: (seconds) => [
       ...[3, 20, 36].map((at) => nemesisSpec('kill', { target: 'all', ...oneShotSchedule(seconds / 40, at, 1) })),
@@ -73,7 +73,7 @@ const profiles: readonly RunProfile[] = [
     ],
   },
   {
-    // Six faults are enough for every shape. Long lists stay in use from before a partition until after it.
+    // Six partitions cover every partition shape. Each key gets many writes, so that it stays in use from before a partition until after it.
     name: 'partitions',
     summary: 'partitions of every shape, and long-lived keys',
     settings: { timeLimitMs: 60_000, rate: 200 },
@@ -82,7 +82,7 @@ const profiles: readonly RunProfile[] = [
   },
 ];
 
-/** The number of consecutive seeds that cover all profiles. Seed 1 has the first. */
+/** The number of profiles (presets of faults and load). Consecutive seeds cycle through them, and seed 1 selects the first. */
 export const profileCount = profiles.length;
 
 /** Describes the profile of a run, such as `pauses (3 of 5): nodes pause ...`. An unknown profile has only its name. */
@@ -123,7 +123,7 @@ export function profileOptions(
   };
 }
 
-/** The nemeses of a run that names none, unless its profile has others. */
+/** Returns the nemeses to use if neither the user nor the run's profile (a preset of faults and load) specifies any. */
 export function defaultNemeses(config: SystemConfig, backend: 'docker' | 'sim', timeLimitMs: number) {
   const specs = singleRunFaults(config, backend);
   const hasOthers = specs.some(({ name }) => briefFaultStartS[name] === undefined);
@@ -155,7 +155,7 @@ function withDependencyFaults(
   const faults = dependencyFaults(system);
   if (faults === null) return specs;
   const { lostResponses, delay, kill } = faults;
-  // The first fault ends after three quarters of a period, and the others begin after a whole one.
+  // Times are percentages of the fault interval (`every`). The first fault ends at 75%, and the other nemeses start at 100%.
   const percentOfPeriod = (percent: number): string =>
     `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
   return [

@@ -30,7 +30,7 @@ import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, 
 import { machinesOf, type RunSpec, type SystemSpec } from './run-spec.ts';
 import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
 
-/** Parsed options whose code is loaded. Omitted options get their defaults, except in a swarm, which randomizes them. */
+/** A run's parsed options, with its system, workload and nemeses loaded. Omitted options get their defaults, or random values in a swarm. */
 export interface RunRequest extends LoadedCode, ValuesOf<typeof plainOptions & typeof derivedOptions> {
   readonly backend: RunSpec['backend'];
 }
@@ -45,7 +45,7 @@ const defaultFailoverMs = 15_000;
 /** With fewer clients, operations would rarely conflict, so transaction isolation would go untested. */
 const minDefaultClients = 10;
 
-/** Returns a random seed that has the first profile. */
+/** Returns a random seed among those that select the first profile (preset of faults and load). */
 export function randomSeed(): number {
   return 1 + profileCount * Math.floor((Math.random() * 2 ** 31) / profileCount);
 }
@@ -101,13 +101,13 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
   return spec;
 }
 
-/** Whether a run gets a profile. That requires Docker, and neither the user nor the system may have chosen the faults. */
+/** Whether the seed selects a profile (a preset of faults and load). True only in Docker, if neither the user nor the system has chosen the faults. */
 export function usesProfile(request: RunRequest): boolean {
   const isChosen = request.nemeses ?? request.system.definition.tuning?.defaults ?? systemOverrides(request).bug;
   return request.backend === 'docker' && isChosen === undefined;
 }
 
-/** Returns the system's options that the request sets, directly or through a planted bug, and that bug. */
+/** Returns the planted bug selected with `--bug`, if any, and the system options that are set either explicitly or by that bug's preset. */
 export function systemOverrides(request: RunRequest): { bug: BugPreset | undefined; overrides: SystemOptions } {
   const { system, systemOptions = {}, bug: name = systemOptions['bug'] } = request;
   const bugs = system.definition.tuning?.bugs ?? [];
@@ -195,9 +195,10 @@ function systemSpec(
     name: definition.name,
     module,
     options,
-    // A workload inherits the guarantee of the workload whose client it uses, if it can check that model.
+    // Without a consistency model of its own, a workload uses the one declared for the workload whose client it shares, if it supports that model.
     guarantee: guarantees[name] ?? models.find((model) => model === guarantees[client]) ?? models[0] ?? null,
     failoverMs,
+    ...(definition.convergenceMs !== undefined && { convergenceMs: definition.convergenceMs }),
     timing,
     dependencies: [...dependenciesOf(definition).keys()],
   };
@@ -214,7 +215,7 @@ function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequ
     });
   }
   if (nodeCount === undefined || nodeCount === serving.length) return serving;
-  const message = `--nodes ${nodeCount}: the system names ${serving.length} services of ${compose} that have clients`;
+  const message = `--nodes ${nodeCount}: the system's nodes are ${serving.length} services of ${compose}`;
   throw new UsageError('bad-option', message, { remedy: 'Omit --nodes.' });
 }
 
@@ -232,12 +233,6 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
       `It has one for ${names.join(' and ')}.`,
     );
   }
-  if (spec.convergenceTimeoutMs !== undefined && workload.converges !== true) {
-    throw usageError(
-      `--convergence-timeout does not apply to the workload ${workload.name}`,
-      'Omit it, or choose the workload set, requests, counter, bank or queue.',
-    );
-  }
   if (concurrency > 10_000)
     throw usageError(`--concurrency: ${concurrency} clients are too many`, 'Use at most 10000.');
   if (engines.length > 0 && isComposeProject(system.image)) {
@@ -252,7 +247,7 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   const { userNemeses } = definitions;
   const context = { random: seededRandom(spec.seed), nodes, hosts: nodesByEngine(nodes, engines), userNemeses };
   for (const nemesis of spec.nemeses) {
-    // Creation validates the options. The faults of a script have fixed targets and times instead.
+    // Create the nemesis only to validate its options. Skip this for a scripted run, whose faults have fixed targets and times.
     if (spec.script === null) createNemesis(nemesis, context, spec.timeLimitMs);
     const { name, requiredAdminAction } = getNemesisKind(nemesis.name, userNemeses);
     // An upgrade to the same image is a rolling restart, which can be simulated.

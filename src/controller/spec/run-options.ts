@@ -17,8 +17,7 @@ import {
   rangeSchema,
   stringType,
 } from '../../base/options.ts';
-import { isRecord } from '../../base/value-checks.ts';
-import { clientAddressKinds } from '../../cluster/cluster.ts';
+import { type Fields, isRecord } from '../../base/value-checks.ts';
 import type { NemesisDefinition } from '../../nemesis/define-nemesis.ts';
 import { parseFault, type ScheduledFault } from '../../nemesis/schedule-file.ts';
 import { formatNemeses, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
@@ -65,8 +64,22 @@ const workloadType: OptionType<string | Workload, WorkloadChoice> = {
 };
 
 /** A nemesis: a string such as `kill:target=leader`, a fault such as `{ nemesis: 'kill', target: 'leader' }`, or the result of `defineNemesis`. */
-export type NemesisInput = string | Partial<ScheduledFault> | NemesisDefinition;
-export type NemesisChoice = NemesisSpec | NemesisDefinition;
+export type NemesisInput = string | Partial<ScheduledFault> | NemesisDefinition | InlineFault;
+
+/** A fault of a user-defined nemesis, such as `{ nemesis: fillMemory, at: 5, for: 2 }`. */
+interface InlineFault {
+  readonly nemesis: NemesisDefinition;
+  readonly [option: string]: unknown;
+}
+
+export type NemesisChoice = NemesisSpec & { readonly definition?: NemesisDefinition };
+
+function parseNemesisObject(item: Exclude<NemesisInput, string>, label: string): NemesisChoice {
+  const fault: Fields = 'inject' in item ? { nemesis: item } : item;
+  if (!isRecord(fault['nemesis'])) return parseFault(fault, label);
+  const definition = fault['nemesis'] as unknown as NemesisDefinition;
+  return { ...parseFault({ ...fault, nemesis: String(definition.name) }, label), definition };
+}
 
 const nemesisType: OptionType<NemesisInput | readonly NemesisInput[], readonly NemesisChoice[]> = {
   placeholder: 'list',
@@ -76,19 +89,23 @@ const nemesisType: OptionType<NemesisInput | readonly NemesisInput[], readonly N
   isRepeatable: true,
   parse: (input, flag) =>
     [input].flat().flatMap((item, index): readonly object[] => {
-      if (typeof item !== 'string') return ['inject' in item ? item : parseFault(item, `${flag}: fault ${index + 1}`)];
+      if (typeof item !== 'string') return [parseNemesisObject(item, `${flag}: fault ${index + 1}`)];
       const specs = item.split(',').filter((spec) => spec !== '' && spec !== 'none');
       return specs.map(parseNemesis);
     }),
-  format: (choices) => formatNemeses(choices as readonly NemesisSpec[]),
+  format: (choices) => formatNemeses(choices),
 };
 
-type SystemOptionsInput = Readonly<Record<string, string | number | boolean>> | string | readonly string[];
+type SystemOptionsInput = Readonly<Record<string, string | number | boolean | undefined>> | string | readonly string[];
 
 export const systemOptionsType: OptionType<SystemOptionsInput, SystemOptions> = {
   placeholder: 'name=value',
   expected: 'values by name',
-  input: v.union([v.string(), v.array(v.string()), v.record(v.string(), v.union([numberOrString, v.boolean()]))]),
+  input: v.union([
+    v.string(),
+    v.array(v.string()),
+    v.record(v.string(), v.optional(v.union([numberOrString, v.boolean()]))),
+  ]),
   value: v.record(v.string(), v.string()),
   isRepeatable: true,
   parse: (input, flag) =>
@@ -120,13 +137,16 @@ export type Latencies = Readonly<Record<'link' | 'sync' | 'read', Range>>;
 /** Typical latencies of a LAN and an SSD. */
 export const defaultLatencyUs: Latencies = { link: [50, 500], sync: [200, 2000], read: [5, 50] };
 
-const latencyType: OptionType<string | Readonly<Partial<Record<keyof Latencies, string>>>, Partial<Latencies>> = {
+const latencyType: OptionType<
+  string | Readonly<Partial<Record<keyof Latencies, string | undefined>>>,
+  Partial<Latencies>
+> = {
   placeholder: 'list',
   expected: 'ranges of durations longer than 0, such as link=1ms..5ms,sync=2ms',
-  input: v.union([v.string(), v.record(v.string(), v.string())]),
+  input: v.union([v.string(), v.record(v.string(), v.optional(v.string()))]),
   value: v.record(v.picklist(['link', 'sync', 'read']), rangeSchema(1)),
   parse: (input, flag) => {
-    const ranges = typeof input === 'string' ? parsePairs(flag, input.split(',')) : input;
+    const ranges = parsePairs(flag, typeof input === 'string' ? input.split(',') : formatPairs(input));
     const entries = Object.entries(ranges).map(([name, range]) => {
       if (!Object.hasOwn(defaultLatencyUs, name))
         throw unknownNameError('bad-option', flag, name, Object.keys(defaultLatencyUs));
@@ -140,7 +160,7 @@ const latencyType: OptionType<string | Readonly<Partial<Record<keyof Latencies, 
       .join(','),
 };
 
-/** The options that name code, which may have to be loaded. */
+/** The options that select the system, workload and nemeses. Each may refer to a module that has to be loaded. */
 export const codeOptions = {
   system: {
     name: 'system',
@@ -160,11 +180,11 @@ export const codeOptions = {
     description:
       'the faults, separated by commas, with options after colons; or the file of a schedule or a nemesis; or none',
     defaultDescription:
-      'partition,kill; in Docker also power,disk,clock for raft, and one of five profiles for other systems',
+      'partition,kill; in Docker, raft adds power,disk,clock and other systems use one of five fault profiles',
   },
 } as const satisfies OptionTable;
 
-/** The options that `resolveSpec` gives another form, or a default that depends on other options. */
+/** The options that `resolveSpec` converts, or whose defaults depend on other options. */
 export const derivedOptions = {
   backend: {
     name: 'backend',
@@ -184,13 +204,13 @@ export const derivedOptions = {
     name: 'concurrency',
     type: clientCountType(1),
     description: 'the number of clients; 2n is two per node',
-    defaultDescription: '2n; at least 10 for other systems than raft',
+    defaultDescription: 'two per node; at least 10 for a user-defined system',
   },
   readers: {
     name: 'readers',
     type: clientCountType(0),
     description: 'the number of additional clients that only read',
-    defaultDescription: '1n; 0 if there are fewer clients than nodes',
+    defaultDescription: 'one per node; 0 if there are fewer clients than nodes',
   },
   opTimeoutMs: {
     name: 'opTimeout',
@@ -202,7 +222,7 @@ export const derivedOptions = {
     name: 'recoveryTimeout',
     type: durationType(1),
     description: 'how long the cluster may take to recover after the last fault',
-    defaultDescription: '30; in Docker, 60 for other systems than raft',
+    defaultDescription: '30 s; 60 s for a user-defined system in Docker',
   },
   latencyUs: {
     name: 'latency',
@@ -239,12 +259,6 @@ export const plainOptions = {
     description: 'how long the recovered cluster is idle before the final reads',
     defaultDescription: '0',
   },
-  convergenceTimeoutMs: {
-    name: 'convergenceTimeout',
-    type: durationType(1),
-    description: 'how long incomplete final reads are repeated while the system does not catch up',
-    defaultDescription: '120; 30 if it is linearizable',
-  },
   checkTimeoutMs: {
     name: 'checkTimeout',
     type: durationType(0),
@@ -256,13 +270,6 @@ export const plainOptions = {
     type: listType,
     description: 'the engines of a Docker Swarm to spread the nodes over, a manager first: unix:///a.sock,ssh://user@b',
     defaultDescription: 'DOCKER_HOST',
-    backend: 'docker',
-  },
-  clientAddresses: {
-    name: 'clientAddresses',
-    type: choiceType(clientAddressKinds),
-    description: "how clients reach containers: at the containers' addresses, or through ports forwarded from loopback",
-    defaultDescription: 'auto: loopback if the containers cannot be reached',
     backend: 'docker',
   },
 } as const satisfies OptionTable;

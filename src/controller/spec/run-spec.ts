@@ -15,7 +15,7 @@ export interface RunSpec extends WithDefaults<typeof plainOptions> {
   readonly nodes: readonly string[];
   readonly workload: WorkloadSpec;
   readonly nemeses: readonly NemesisSpec[];
-  /** The name of the profile that filled in omitted options. Absent if the run had none. */
+  /** The name of the profile (a preset of faults and load) that filled in omitted options. Absent if the run had none. */
   readonly profile?: string;
   readonly concurrency: number;
   readonly readers: number;
@@ -33,7 +33,7 @@ export interface RunSpec extends WithDefaults<typeof plainOptions> {
   readonly script: Script | null;
 }
 
-/** Enough about a system to check a run without loading the system's module. */
+/** The facts about the system under test that are needed to check a stored run without loading the system's module. */
 export interface SystemSpec {
   readonly name: string;
   /** The path of the module, as the user gave it. Null if the system is known by its name. */
@@ -46,6 +46,8 @@ export interface SystemSpec {
   readonly guarantee: string | null;
   /** The maximum time for a healthy majority to resume serving clients after a fault. Null if the system states none. */
   readonly failoverMs: number | null;
+  /** How long the replicas may make no progress towards convergence. Absent if the system states no limit. */
+  readonly convergenceMs?: number;
   readonly timing: ElectionTiming | null;
   /** The names of the programs that the nodes depend on. */
   readonly dependencies: readonly string[];
@@ -55,7 +57,7 @@ export interface WorkloadSpec {
   readonly name: string;
   /** The path of the module, as the user gave it. Null if the workload is known by its name. */
   readonly module: string | null;
-  /** The options that were set. */
+  /** The workload options that the user set explicitly. */
   readonly options: WorkloadOptions;
 }
 
@@ -67,7 +69,7 @@ export function machinesOf({ nodes, system }: Pick<RunSpec, 'nodes' | 'system'>)
 const positive = v.pipe(v.number(), v.finite(), v.gtValue(0));
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const strings = v.record(v.string(), v.string());
-/** Names of nodes become parts of paths. */
+/** Node names are restricted to safe characters, because they are used in file paths. */
 const nodeName = v.pipe(v.string(), v.regex(/^\w[\w.-]*$/));
 
 const plainEntries = Object.entries<OptionDefinition>(plainOptions).map(([key, option]) => [
@@ -87,6 +89,7 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
       overridden: v.array(v.string()),
       guarantee: v.nullable(v.string()),
       failoverMs: v.nullable(positive),
+      convergenceMs: v.exactOptional(positive),
       timing: v.nullable(v.object({ electionTimeoutMs: rangeSchema(1), heartbeatIntervalMs: positive })),
       dependencies: v.array(nodeName),
     }),

@@ -5,7 +5,7 @@ import { badOption, type ValuesOf } from '../../base/options.ts';
 import { defineNemesis, type NemesisDefinition, toNemesisKind } from '../../nemesis/define-nemesis.ts';
 import type { NemesisKind, UserNemeses } from '../../nemesis/nemesis.ts';
 import { parseScheduleFile } from '../../nemesis/schedule-file.ts';
-import { formatNemesis, isModule, type NemesisSpec, nemesisKinds, nemesisSpec } from '../../nemesis/spec.ts';
+import { formatNemesis, isModule, type NemesisSpec, nemesisKinds } from '../../nemesis/spec.ts';
 import { defineSystem, requireImage } from '../../system/define-system.ts';
 import { canBeSimulated, type Dependency, dependenciesOf, type SystemDefinition } from '../../system/definition.ts';
 import { recordEnvironment } from '../../system/module-environment.ts';
@@ -29,7 +29,7 @@ export interface LoadedWorkload {
   readonly options: WorkloadOptions;
 }
 
-/** The options that name code, with that code. */
+/** The loaded system, workload and nemeses that a run's options refer to. */
 export interface LoadedCode {
   readonly system: LoadedSystem;
   readonly workload?: LoadedWorkload;
@@ -37,7 +37,7 @@ export interface LoadedCode {
   readonly userNemeses?: UserNemeses;
 }
 
-/** Loads the code that options name. Throws a UsageError if a module is missing or its definition is invalid. */
+/** Loads the system, workload and nemeses that the options refer to. Throws a UsageError if a module is missing or its definition is invalid. */
 export async function loadCode({ system, workload, nemeses }: ValuesOf<typeof codeOptions>): Promise<LoadedCode> {
   return {
     system: await loadSystem(system),
@@ -47,7 +47,7 @@ export async function loadCode({ system, workload, nemeses }: ValuesOf<typeof co
 }
 
 export function definitionsOf({ system, workload, userNemeses }: LoadedCode): Definitions {
-  // A stored run finds a named system by itself, and must not be given the default in its place.
+  // Omit a built-in system. A stored run looks it up by name, and passing the default system here could override the right one.
   return {
     system: system.module === null ? undefined : system.definition,
     workload: workload?.definition,
@@ -61,8 +61,8 @@ export async function loadSystem(system: string | SystemDefinition = builtInSyst
   const definition = builtInSystems.find(({ name }) => name === system);
   if (definition !== undefined) return { module: null, definition };
   if (!isModule(system)) throw badOption('--system', system, 'raft, or the path of a module, such as ./etcd.ts');
-  recordEnvironment();
-  return prepareSystem((await loadModule('--system', system)) as SystemDefinition, system, resolve(system));
+  const loaded = await recordEnvironment(resolve(system), () => loadModule('--system', system));
+  return prepareSystem(loaded as SystemDefinition, system, resolve(system));
 }
 
 /**
@@ -117,13 +117,14 @@ function requireProgram(file: string, module: string): string {
 async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<LoadedCode, 'nemeses' | 'userNemeses'>> {
   const nemeses: NemesisSpec[] = [];
   const userNemeses = new Map<string, NemesisKind>();
-  for (const choice of choices) {
-    const spec = 'inject' in choice ? nemesisSpec(inlineModule(choice)) : choice;
+  const inline = new Set<NemesisDefinition>();
+  for (const { definition, ...choice } of choices) {
+    const spec = definition === undefined ? choice : { ...choice, name: inlineModule(definition) };
     if (!isModule(spec.name)) {
       nemeses.push(spec);
       continue;
     }
-    const loaded = 'inject' in choice ? choice : await loadModule('--nemesis', spec.name);
+    const loaded = definition ?? (await loadModule('--nemesis', spec.name));
     if (Array.isArray(loaded)) {
       if (Object.keys(spec.options).length > 0) {
         const message = `--nemesis ${formatNemesis(spec)}: a schedule takes no options`;
@@ -133,7 +134,9 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
       continue;
     }
     const kind = toNemesisKind(defineNemesis(loaded as NemesisDefinition));
-    if (!('inject' in choice)) userNemeses.delete(spec.name);
+    // One nemesis may be listed several times, with different options.
+    if (definition === undefined || inline.has(definition)) userNemeses.delete(spec.name);
+    else inline.add(definition);
     if ([...nemesisKinds, ...userNemeses.values()].some(({ name }) => name === kind.name)) {
       const remedy = 'Rename the nemesis.';
       throw new UsageError('bad-nemesis', `${spec.name}: a nemesis named ${kind.name} already exists`, { remedy });

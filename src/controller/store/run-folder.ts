@@ -164,10 +164,10 @@ export function writeRunJson(folder: string, name: string, document: TestRecord 
 export function readTestRecord(folder: string): TestRecord {
   const remedy = 'Restore it, or check the history alone with `raft-chaos check`.';
   const test = readRunJson(folder, runFiles.test, testRecordSchema, remedy) as TestRecord;
-  // The faults of a replay or a script cannot be given as options.
+  // Repeat a replayed or scripted run with `raft-chaos replay`, because its faults cannot be expressed as options.
   const isReplay = test.options.script !== null || test.command.startsWith('raft-chaos replay ');
   const command = isReplay ? replayCommandOf(folder, test.options) : commandOf(test.options);
-  // An API call is not quoted for a shell.
+  // If the command is a JavaScript API call, comment it out, because it is not safe to paste into a shell.
   return { ...test, command: command.startsWith('raft-chaos ') ? command : `# ${command}` };
 }
 

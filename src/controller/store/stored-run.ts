@@ -41,7 +41,7 @@ import { readNodeLogs } from './stored-logs.ts';
 export interface StoredRunRequest extends Definitions {
   readonly options: RunSpec;
   /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
-  readonly fixedFaults?: readonly PlannedFault[];
+  readonly scriptedFaults?: readonly PlannedFault[];
   /** The time in the run after which its failure is all but inevitable, if an earlier analysis of the same run has determined it. */
   readonly noReturn?: PointOfNoReturn;
   readonly command: string;
@@ -96,7 +96,7 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
     options.backend === 'sim' ? system : withDriverErrors(system, (error) => recorder.recordDriverError(error));
   const cluster = await createCluster(options, { ...request, system: instrumented }, runId, request.log);
   const recorder = new Recorder(cluster, folder, request, runId);
-  // The stop is part of the history, so that checking the folder again gives the same verdict.
+  // Record an interrupt, such as Ctrl-C, in the history, so that checking the stored run again gives the same verdict.
   const unsubscribe = interrupt.onRequest(() => {
     for (const type of ['invoke', 'info'] as const) recorder.record({ type, process: 'nemesis', f: stoppedOpName });
   });
@@ -108,7 +108,7 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
         executeRun({
           options,
           definitions: request,
-          fixedFaults: request.fixedFaults,
+          scriptedFaults: request.scriptedFaults,
           cluster,
           interrupt,
           record: (operation) => recorder.record(operation),
@@ -227,7 +227,7 @@ function withFolder(error: ChaosError, folder: string): ChaosError {
   if (removeIfEmpty(folder)) return error;
   const hint = `The partial run is in ${folder}.`;
   const remedy = error.remedy === undefined ? hint : `${error.remedy} ${hint}`;
-  // The class decides the exit status.
+  // Preserve the error's class, because it determines the process's exit status.
   const errorClass = [UsageError, AbortedError].find((candidate) => error instanceof candidate) ?? ChaosError;
   return new errorClass(error.code, error.message, { remedy, cause: error });
 }
@@ -238,7 +238,7 @@ function testName({ options: { system, workload, nemeses, bug }, userNemeses }: 
   return [system.name, workload.name, ...kinds, ...(bug === null ? [] : [bug])].join('-');
 }
 
-/** The variables that the system's module has read, which a replay needs. */
+/** The environment variables that the system's module has read, which a replay needs. */
 function environmentOf({ backend, system }: RunSpec): Pick<TestRecord, 'environment'> {
   return backend === 'sim' && system.module !== null ? { environment: recordedEnvironment() } : {};
 }

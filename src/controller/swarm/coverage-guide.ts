@@ -39,7 +39,7 @@ export class CoverageGuide {
       remaining -= weight;
       return remaining < 0;
     });
-    const seeds = random.pick(present(chosen ?? states[0], 'a state was reached').candidates);
+    const seeds = random.pick(present(chosen ?? states[0], 'no state is covered yet').candidates);
     return random.integer(1, 2) === 1 ? seeds : { faults: seeds.faults, others: seed };
   }
 

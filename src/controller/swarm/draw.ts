@@ -91,7 +91,7 @@ export function drawSpec(
     (fault) => getNemesisKind(parseNemesis(fault).name).randomOptions === undefined,
   );
   if (userRequest.nemeses !== undefined || !unsupported?.length) return spec;
-  throw new UsageError('bad-option', `survives: a swarm cannot generate ${unsupported.join(', ')}`, {
+  throw new UsageError('bad-option', `survives: cannot generate random faults for ${unsupported.join(', ')}`, {
     remedy: 'Specify the faults with --nemesis, or use --backend docker.',
   });
 }
@@ -210,9 +210,9 @@ function drawNemeses(
   const machineCount = nodeCount + dependenciesOf(system).size;
   const hasElections = system.tuning?.timing !== undefined;
   // A lone node, or two that need a majority, stop serving under any fault. They get few and short faults, or too little would succeed to check it.
-  const isFragile = nodeCount <= (hasElections ? 2 : 1);
+  const toleratesNoFailure = nodeCount <= (hasElections ? 2 : 1);
   // A system that does not state its timeouts may take a second or more to elect a leader. Under frequent faults it would never serve clients.
-  const periodsMs = hasElections && !isFragile ? [600, 1200, 2000, 5000] : [2000, 5000];
+  const periodsMs = hasElections && !toleratesNoFailure ? [600, 1200, 2000, 5000] : [2000, 5000];
   const allowed = swarmFaults(config);
   const feasible = nemesisKinds.flatMap((kind) => {
     const tolerated = allowed.filter(({ name }) => name === kind.name);
@@ -227,30 +227,30 @@ function drawNemeses(
   });
   const chosen = feasible.filter(() => !isSingleFault && random.integer(1, 3) === 1);
   if (chosen.length === 0 && feasible.length > 0) chosen.push(random.pick(feasible));
-  const specs = (isFragile ? random.shuffle(chosen).slice(0, 2) : chosen).map((spec) => {
+  const specs = (toleratesNoFailure ? random.shuffle(chosen).slice(0, 2) : chosen).map((spec) => {
     if (hasSchedule(spec)) return spec;
     // Cap the interval between faults at half the run's duration, so that at least one fault occurs.
     const drawnMs = random.pick(isSingleFault ? [6000, 10_000, 14_000] : periodsMs);
     const everyMs = Math.min(drawnMs, Math.ceil(timeLimitMs / 2));
-    const forMs = (everyMs * random.pick(isFragile ? [5, 10, 30] : [30, 60, 80])) / 100;
+    const forMs = (everyMs * random.pick(toleratesNoFailure ? [5, 10, 30] : [30, 60, 80])) / 100;
     return withNemesisOptions(spec, { every: everyMs / 1000, for: forMs / 1000 });
   });
   // Whether faults may deliberately target the leader. This needs at least three nodes and a `status` function to find the leader. The system must
   // also have no `survives` list, which would restrict the faults.
   const canTargetLeader = system.status !== undefined && system.survives === undefined && nodeCount > 2;
-  const roll = random.integer(1, 12);
-  // Faults at a node's steps need an observer that reports them, and the commands that cause them.
+  const diceRoll = random.integer(1, 12);
+  // Faults triggered by events such as elections need an observer that reports those events, and admin commands that provoke them.
   const { changeMembers, transferLeadership } = system.administration ?? {};
-  const hasSteps = [system.observer?.createMonitor, changeMembers, transferLeadership].every(
+  const supportsStepTriggers = [system.observer?.createMonitor, changeMembers, transferLeadership].every(
     (part) => part !== undefined,
   );
-  if (isSingleFault || !canTargetLeader || roll > (hasSteps ? 9 : 4)) return specs;
-  if (roll === 9) return drawPlannedChanges(random, timeLimitMs);
-  if (roll === 8) {
+  if (isSingleFault || !canTargetLeader || diceRoll > (supportsStepTriggers ? 9 : 4)) return specs;
+  if (diceRoll === 9) return drawPlannedChanges(random, timeLimitMs);
+  if (diceRoll === 8) {
     const target = random.pick(['leader', 'one', 'all']);
     return [nemesisSpec(power.name, { target, call: random.integer(1, 4), every: 0.6, for: 0.1 })];
   }
-  if (roll > 4) return drawStepNemeses(random, specs);
+  if (diceRoll > 4) return drawStepNemeses(random, specs);
   const leaderNemeses = nemesisKinds.filter(({ leaderOptions }) => leaderOptions !== undefined);
   const { name, leaderOptions } = random.integer(1, 2) === 1 ? partition : random.pick(leaderNemeses);
   const spec = nemesisSpec(name, { ...leaderOptions, every: 'election' });

@@ -26,7 +26,7 @@ export interface SwarmRequest {
 
 /** One run in 50 is repeated to check that it is reproducible. */
 const verifyInterval = 50;
-const waveSize = 50;
+const runsPerBatch = 50;
 
 interface PendingRun {
   readonly index: number;
@@ -54,7 +54,7 @@ export async function swarm(request: SwarmRequest): Promise<void> {
       return { ...failedRun(options, summary), ...(thrown instanceof AbortedError && { abortCode: thrown.code }) };
     }
   };
-  const guide = new CoverageGuide();
+  const coverageGuide = new CoverageGuide();
   let stopped = false;
   const runOne = async ({ index, options }: PendingRun): Promise<SwarmRun | null> => {
     const run =
@@ -70,10 +70,10 @@ export async function swarm(request: SwarmRequest): Promise<void> {
    * Executes the next wave of up to 50 runs. All their options are chosen up front, from the results of earlier waves. This keeps the options
    * independent of the number of threads and of the order in which runs finish.
    */
-  const runWave = async (from: number): Promise<void> => {
-    const pending = Array.from({ length: Math.min(waveSize, count - from) }, (_, offset): PendingRun => {
+  const runBatch = async (from: number): Promise<void> => {
+    const pending = Array.from({ length: Math.min(runsPerBatch, count - from) }, (_, offset): PendingRun => {
       const seed = (firstSeed + from + offset) % 2 ** 32;
-      const optionSeeds = guide.chooseSeeds(seed);
+      const optionSeeds = coverageGuide.chooseSeeds(seed);
       return { index: from + offset, optionSeeds, options: drawSpec(runRequest, seed, optionSeeds) };
     });
     const queue = pending.toSorted((a, b) => rankOf(a.options) - rankOf(b.options));
@@ -87,11 +87,11 @@ export async function swarm(request: SwarmRequest): Promise<void> {
       }
     };
     await Promise.all(Array.from({ length: pool.size }, runWorker));
-    for (const item of pending) guide.recordCoverage(item.optionSeeds, results.get(item)?.reachedStates ?? []);
+    for (const item of pending) coverageGuide.recordCoverage(item.optionSeeds, results.get(item)?.reachedStates ?? []);
   };
   const subscriptions = [interrupt.onRequest(() => pool.abortBlocked()), interrupt.onForce(() => void pool.close())];
   try {
-    for (let from = 0; from < count && !stopped && !interrupt.requested; from += waveSize) await runWave(from);
+    for (let from = 0; from < count && !stopped && !interrupt.requested; from += runsPerBatch) await runBatch(from);
   } finally {
     for (const item of subscriptions) item();
     await pool.close();

@@ -22,7 +22,7 @@ export interface SwarmRun {
   /** Set if the run ended with a UsageError, for example because the program uses an API that the simulator does not support. */
   readonly isUsageError?: true;
   readonly summary: string;
-  /** Caveats on the verdict that hold regardless of other runs. */
+  /** Warnings about this run's verdict, excluding those that depend on the swarm's other runs. */
   readonly warnings?: readonly string[];
   /** The kinds of faults that were injected, and whether one of each took effect. */
   readonly faultKinds?: Readonly<Record<string, boolean>>;

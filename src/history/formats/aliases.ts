@@ -78,7 +78,7 @@ export class AliasDetector {
   /** Unknown fields seen on reads that lack a result. One of these fields may hold the result. */
   readonly #resultCandidates = new Set<string>();
 
-  /** Applies `renaming` to an operation's fields. */
+  /** Renames an operation's fields and values as the user requested with `--rename`. */
   applyRenaming(fields: Fields): Fields {
     if (this.renaming.size === 0) return fields;
     let remaining: Fields = fields;
@@ -168,8 +168,8 @@ function formatNames(names: ReadonlySet<string>): string {
 /** Looks up a field or a nested element, such as `args.0`. */
 function valueAt(fields: Fields, name: string): unknown {
   if (Object.hasOwn(fields, name)) return fields[name];
-  for (let dot = name.indexOf('.'); dot >= 0; dot = name.indexOf('.', dot + 1)) {
-    const part = valueAt(recordOf(fields[name.slice(0, dot)]), name.slice(dot + 1));
+  for (let dotIndex = name.indexOf('.'); dotIndex >= 0; dotIndex = name.indexOf('.', dotIndex + 1)) {
+    const part = valueAt(recordOf(fields[name.slice(0, dotIndex)]), name.slice(dotIndex + 1));
     if (part !== undefined) return part;
   }
   return undefined;
@@ -182,8 +182,8 @@ function omitField(fields: Fields, name: string): Fields {
     if (Array.isArray(fields)) return fields.with(Number(name), null) as unknown as Fields;
     return Object.fromEntries(Object.entries(fields).filter(([candidate]) => candidate !== name));
   }
-  for (let dot = name.indexOf('.'); dot >= 0; dot = name.indexOf('.', dot + 1)) {
-    const [parentName, part] = [name.slice(0, dot), name.slice(dot + 1)];
+  for (let dotIndex = name.indexOf('.'); dotIndex >= 0; dotIndex = name.indexOf('.', dotIndex + 1)) {
+    const [parentName, part] = [name.slice(0, dotIndex), name.slice(dotIndex + 1)];
     const parent = recordOf(fields[parentName]);
     if (valueAt(parent, part) === undefined) continue;
     const rest = omitField(parent, part);
@@ -240,15 +240,15 @@ const candidates = new Map<string, readonly NativeField[]>();
 /** The native fields that an unknown name might refer to. Tries the full name first, then its last component. */
 function candidateFields(name: string): readonly NativeField[] {
   return getOrCreate(candidates, name, () => {
-    const whole = matchFields(name);
-    return whole.length > 0 ? whole : matchFields(name.slice(name.lastIndexOf('.') + 1));
+    const fullNameMatch = matchFields(name);
+    return fullNameMatch.length > 0 ? fullNameMatch : matchFields(name.slice(name.lastIndexOf('.') + 1));
   });
 }
 
 function matchFields(name: string): NativeField[] {
-  const plain = name.toLowerCase().replace(/[^a-z0-9]/g, '');
-  const natives = Object.keys(aliasPatterns) as NativeField[];
-  return natives.filter((native) => native === plain || aliasPatterns[native].test(plain));
+  const normalizedName = name.toLowerCase().replace(/[^a-z0-9]/g, '');
+  const nativeFields = Object.keys(aliasPatterns) as NativeField[];
+  return nativeFields.filter((native) => native === normalizedName || aliasPatterns[native].test(normalizedName));
 }
 
 /** The required fields that an operation is missing. */

@@ -171,12 +171,12 @@ export class EdnReader {
   #skipWhitespace(): void {
     for (; this.#offset < this.#text.length; this.#offset++) {
       const code = this.#text.charCodeAt(this.#offset);
-      if (code === newline) this.#countLine(this.#offset);
+      if (code === newline) this.#advanceLine(this.#offset);
       else if (code > space && (code !== comma || this.#isJson) && code !== byteOrderMark) return;
     }
   }
 
-  #countLine(offset: number): void {
+  #advanceLine(offset: number): void {
     this.#line++;
     this.#lineStart = offset + 1;
   }
@@ -200,7 +200,7 @@ export class EdnReader {
       offset >= 0 && offset < end;
       offset = this.#text.indexOf('\n', offset + 1)
     ) {
-      this.#countLine(offset);
+      this.#advanceLine(offset);
     }
     const raw = this.#text.slice(start, end);
     this.#offset = end + 1;
@@ -246,9 +246,9 @@ export class EdnReader {
     const tag = this.#text.slice(this.#offset + 1, end);
     if (tag === '') throw new EdnError(`expected a tag after #, found ${this.#text[end] ?? 'the end'}`, location);
     this.#offset = end;
-    const special = symbolicNumbers[tag];
-    if (special === undefined) this.#push({ kind: 'tag', location, items: [], tag });
-    else this.#deliver(special, location);
+    const symbolicNumber = symbolicNumbers[tag];
+    if (symbolicNumber === undefined) this.#push({ kind: 'tag', location, items: [], tag });
+    else this.#deliver(symbolicNumber, location);
     return true;
   }
 

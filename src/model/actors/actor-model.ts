@@ -18,7 +18,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
   readonly #store: ComponentStore;
   readonly #transitions: ActorTransitions<Local, Message, Input, History>;
   readonly #network: ModelNetwork;
-  /** The index of the first message in a state array. */
+  /** The index at which the in-flight messages begin in the integer array that encodes a system state. */
   readonly #messagesStart: number;
   readonly #hash: StateHasher<Local, Message, Input, History>;
   readonly #formatter: SystemFormatter<Local, Message, Input, History>;
@@ -30,7 +30,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
    * thread, pass that model's `memory`.
    */
   constructor(system: ActorSystem<Local, Message, Input, History>, memory?: ComponentMemory) {
-    assert(system.inputs.length <= 30, 'a model has at most 30 inputs');
+    assert(system.inputs.length <= 30, 'a model must have at most 30 inputs');
     this.#system = system;
     this.name = system.name;
     this.lifelines = system.names;
@@ -109,7 +109,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     return words;
   }
 
-  /** Applies an actor's outcome to `words`, the encoded next state. */
+  /** Updates the encoded system state `words` with the result of an actor's step: its new local state, sent messages and recorded facts. */
   #apply(words: number[], id: number, { node, sent, observed }: ActorOutcome): void {
     words[stateLayout.nodes + id] = node;
     for (const envelope of sent) this.#network.send(words, this.#messagesStart, envelope);
@@ -122,7 +122,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
    * actor. If its `after` field names another input, that one must already have been delivered.
    */
   #canReceiveInput(state: SystemState, id: number, input: number): boolean {
-    const { to, after } = present(this.#system.inputs[input], 'the input is known');
+    const { to, after } = present(this.#system.inputs[input], 'the input index must be in range');
     const deliveredInputs = state[stateLayout.inputs] as number;
     if ((deliveredInputs & (1 << input)) !== 0 || (to !== 'any' && to !== id)) return false;
     return after === null || (deliveredInputs & (1 << after)) !== 0;
@@ -144,7 +144,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     return words;
   }
 
-  /** Returns the view of a state that is passed to properties. */
+  /** Decodes a system state into the form that the model's properties inspect: the actors' local states and the history. */
   view(state: SystemState): SystemView<Local, History> {
     if (state === this.#cachedState && this.#cachedView !== null) return this.#cachedView;
     const nodes = this.#system.names.map((_, id) => this.#transitions.node(state[stateLayout.nodes + id] as number));
@@ -173,7 +173,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
 
   diagramStep(state: SystemState, action: ActorAction): DiagramStep {
     const after = this.next(state, action);
-    assert(after !== null, 'every action on a path changes the state');
+    assert(after !== null, 'every action on a path must change the state');
     return this.#formatter.step(this.view(state), this.view(after), action, this.#sentBy(state, action));
   }
 

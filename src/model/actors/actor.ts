@@ -28,7 +28,7 @@ export interface Actor<Local, Message, Input> {
 
 export interface Reaction<Local, Message> {
   readonly local: Local;
-  /** The actor's commands, in the order they take effect. */
+  /** The side effects that the actor requests, such as sending a message or setting a timer, in the order they take effect. */
   readonly commands: readonly Command<Message>[];
 }
 
@@ -36,7 +36,7 @@ export type Command<Message> =
   | { readonly type: 'send'; readonly to: number; readonly message: Message }
   | { readonly type: 'set-timer'; readonly timer: string }
   | { readonly type: 'cancel-timer'; readonly timer: string }
-  /** Adds a fact to the history, which records what properties need to know about the past. */
+  /** Records a fact in the model's history variable, so that properties can refer to past events. */
   | { readonly type: 'observe'; readonly observation: unknown };
 
 /** The facts that properties need to know about the past. The history is part of every state, so each additional fact enlarges the state space. */
@@ -118,7 +118,7 @@ export interface ActorFormatter<Local, Message, Input, History> {
   input(input: Input): string;
   timer(timer: string): string;
   history(history: History): readonly string[];
-  /** Returns the card that shows an actor's state in the explorer. If this method is omitted, the explorer shows the lines returned by `local`. */
+  /** Returns a summary of an actor's state for the model explorer's web page. If omitted, the page shows the text lines returned by `local`. */
   card?(node: ActorView<Local>): Omit<NodeCard, 'name' | 'timers'>;
   /** Returns diagram notes that describe how an actor's state changed. */
   notes(before: Local, after: Local): readonly string[];

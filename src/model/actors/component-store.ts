@@ -61,7 +61,7 @@ export class ComponentStore {
     return Atomics.load(this.#control, control.count);
   }
 
-  /** Returns a part's ID. A new part is assigned the next free ID. */
+  /** Interns an actor state, message or history and returns its ID. A new value is assigned the next free ID. */
   idOf(value: unknown): number {
     hashPlain(value, this.#hash);
     const high = this.#hash[0] as number;
@@ -72,7 +72,7 @@ export class ComponentStore {
     const bytes = this.#localIndex === null ? encodePlain(value) : null;
     this.#lock();
     try {
-      // Another thread may have added the same part before this thread acquired the lock.
+      // Another thread may have added the same value before this thread acquired the lock.
       const id = this.#find(high, low) || this.#add(bytes, high, low);
       this.#cache(id, value);
       return id;
@@ -81,7 +81,7 @@ export class ComponentStore {
     }
   }
 
-  /** Returns the part with the given ID. Callers must not modify it. */
+  /** Returns the interned value with the given ID. Callers must not modify it. */
   value(id: number): unknown {
     const cached = this.#values[id];
     if (cached !== undefined) return cached;
@@ -94,7 +94,7 @@ export class ComponentStore {
     return value;
   }
 
-  /** The high half of a part's content hash. It is stable across runs. */
+  /** Returns the high 32 bits of an interned value's content hash, which is stable across runs. */
   high(id: number): number {
     return this.#records[recordWords * id + record.high] as number;
   }
@@ -132,7 +132,7 @@ export class ComponentStore {
     this.#records[recordWords * id + record.length] = bytes.length;
     let slot = this.low(id) & (indexSlots - 1);
     while (this.#index[slot] !== 0) slot = (slot + 1) & (indexSlots - 1);
-    // Write the part's ID last. Other threads read the index without locking and must never see an incomplete part.
+    // Write the value's ID last. Other threads read the index without locking and must never see a partly written value.
     Atomics.store(this.#index, slot, id);
   }
 
@@ -157,7 +157,7 @@ export class ComponentStore {
   }
 
   #unlock(): void {
-    assert(Atomics.exchange(this.#control, control.lock, 0) === 1, 'the lock is held');
+    assert(Atomics.exchange(this.#control, control.lock, 0) === 1, 'the lock must be held');
     Atomics.notify(this.#control, control.lock, 1);
   }
 }
@@ -172,11 +172,11 @@ export interface ComponentMemory {
 const maxParts = 2 ** 22;
 const indexSlots = 2 ** 23;
 const maxBytes = 2 ** 30;
-/** The maximum number of decoded parts that a thread caches. Past this limit, the thread clears its cache and decodes parts again on demand. */
+/** The maximum number of decoded values that a thread caches. Past this limit, the thread clears its cache and decodes values again on demand. */
 const maxCachedParts = 300_000;
 /**
- * The maximum number of parts that a store keeps private to one thread. It is small enough that moving them all to shared memory takes less than a
- * second.
+ * The maximum number of interned values that a store keeps private to one thread. It is small enough that moving them all to shared memory takes less
+ * than a second.
  */
 const maxUnpublishedParts = 10_000;
 

@@ -77,8 +77,8 @@ export class SystemFormatter<Local, Message, Input, History> {
     const isMessage = action.kind === 'deliver' || action.kind === 'drop';
     const envelope = isMessage ? this.#transitions.envelope(action.envelope) : null;
     const lifeline = isMessage ? this.#transitions.envelope(action.envelope).to : action.node;
-    const previous = present(before.nodes[lifeline], 'the lifeline belongs to an actor');
-    const current = present(after.nodes[lifeline], 'the lifeline belongs to an actor');
+    const previous = present(before.nodes[lifeline], 'every lifeline of a sequence diagram must belong to an actor');
+    const current = present(after.nodes[lifeline], 'every lifeline of a sequence diagram must belong to an actor');
     return {
       lifeline,
       kind: action.kind,
@@ -96,9 +96,9 @@ export class SystemFormatter<Local, Message, Input, History> {
     const { formatter, timers, inputs } = this.#system;
     switch (action.kind) {
       case 'timeout':
-        return formatter.timer(present(timers[action.index], 'the timer is known'));
+        return formatter.timer(present(timers[action.index], 'the timer index must be in range'));
       case 'input':
-        return formatter.input(present(inputs[action.index], 'the input is known').input);
+        return formatter.input(present(inputs[action.index], 'the input index must be in range').input);
       case 'choice':
         return action.description;
       case 'crash':
@@ -124,6 +124,6 @@ export class SystemFormatter<Local, Message, Input, History> {
   }
 
   #name(id: number): string {
-    return present(this.#system.names[id], 'an actor has a name');
+    return present(this.#system.names[id], 'every actor must have a name');
   }
 }

@@ -23,7 +23,7 @@ export class Permutations<Local, Message, Input, History> {
   readonly #permutations: readonly (readonly number[])[];
   readonly #inputMappings: readonly (readonly number[])[];
   readonly #inputs = new Map<number, readonly number[]>();
-  /** The hashes of all parts under all permutations. `hashesOf` may reallocate this array, so read it again after each call. */
+  /** The hash of each actor state, message and history under each permutation of the actors. `hashesOf` may reallocate this array, so do not cache it. */
   hashes: Int32Array;
   #isHashed = new Uint8Array(initialCapacity);
   readonly #hash = newFingerprint();

@@ -17,14 +17,14 @@ export interface Envelope<Message> {
 export interface ActorOutcome {
   readonly node: number;
   readonly sent: readonly number[];
-  /** The part ID of the observation list, or 0 if there are no observations. */
+  /** The ID of the list of facts that the actor added to the model's history in this step, or 0 if it added none. */
   readonly observed: number;
 }
 
 /** The events enabled by an actor's local state. */
 export interface EnabledEvents {
   readonly up: boolean;
-  /** The actor's enabled timeouts, choices and restarts. */
+  /** The events that can occur at the actor now: timeouts, spontaneous steps (such as a disk write finishing) and restarts. */
   readonly events: readonly ActorEvent[];
   /** The ways the actor can crash. They are enabled only while the system is below its crash limit. */
   readonly crashes: readonly ActorEvent[];
@@ -119,8 +119,8 @@ export class ActorTransitions<Local, Message, Input, History> {
   }
 
   /**
-   * Adds an actor's observations to a history and returns the new history's ID. `history` is the current history's ID, and `observed` is the observation
-   * list's ID.
+   * Adds the facts that actor `id` recorded in one step to the model's history variable, and returns the new history's ID. `history` is the current
+   * history's ID, and `observed` is the ID of the list of facts.
    */
   observe(history: number, id: number, observed: number): number {
     const key = observed * this.#system.names.length + id;
@@ -155,7 +155,7 @@ export class ActorTransitions<Local, Message, Input, History> {
     const { id, local } = view;
     switch (kind) {
       case 'timeout': {
-        const timer = present(timers[index], 'the timer is known');
+        const timer = present(timers[index], 'the timer index must be in range');
         const withoutTimer = { ...view, timers: view.timers.filter((name) => name !== timer) };
         return this.#outcome(withoutTimer, actor.timeout(id, local, timer) ?? { local, commands: [] });
       }
@@ -163,10 +163,10 @@ export class ActorTransitions<Local, Message, Input, History> {
         return this.#outcomeIfChanged(
           view,
           node,
-          actor.input?.(id, local, present(inputs[index], 'the input is known').input) ?? null,
+          actor.input?.(id, local, present(inputs[index], 'the input index must be in range').input) ?? null,
         );
       case 'choice':
-        assert(actor.choose !== undefined, 'an actor with choices has `choose`');
+        assert(actor.choose !== undefined, 'an actor with choices must implement `choose`');
         return this.#outcome(view, actor.choose(id, local, index));
       case 'crash': {
         const crashed = actor.crash?.(id, local)[index]?.state ?? local;

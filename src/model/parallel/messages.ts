@@ -7,14 +7,14 @@ export interface ModelSource {
   readonly module: string;
   /** The name of the exported `ModelFactory`. */
   readonly factory: string;
-  /** Plain data for the factory. */
+  /** The parameters passed to the function that creates the model. They must be plain data. */
   readonly parameters: unknown;
 }
 
 /** The first message sent to a thread. */
 export interface ThreadData {
   readonly source: ModelSource;
-  /** The `memory` of the main thread's model. */
+  /** The shared memory of the main thread's model, which the worker thread's copy of the model must also use. */
   readonly memory: unknown;
   readonly segments: readonly SharedArrayBuffer[];
   readonly depth: number | undefined;
@@ -33,7 +33,7 @@ export type Task =
   | { readonly type: 'dfs'; readonly block: SharedArrayBuffer; readonly from: null }
   /** Perform random walks until `walks` of them have finished or the time slice runs out. */
   | { readonly type: 'walk'; readonly walks: number }
-  /** Switch to the enlarged visited set. */
+  /** Tells a worker thread to switch to the new shared memory after the set of visited states has grown. */
   | { readonly type: 'use-segments'; readonly segments: readonly SharedArrayBuffer[] };
 
 export interface Reply {
@@ -41,7 +41,7 @@ export interface Reply {
   readonly counts: SearchCounts;
   readonly discoveries: ReadonlyMap<number, Discovery>;
   readonly walkPaths: WalkPaths;
-  /** Blocks of new states. */
+  /** Buffers of newly discovered states that have yet to be expanded. */
   readonly blocks: readonly SharedArrayBuffer[];
   /**
    * The block position at which the thread stopped because the visited set was full. Work resumes from there once the set has grown. Null if the

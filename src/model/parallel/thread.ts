@@ -12,7 +12,7 @@ import type { Reply, Task, ThreadData } from './messages.ts';
 
 /** The entry point of a search thread. Each thread has its own copy of the model and shares the visited set with the other threads. */
 const { source, memory, segments, depth, seed } = workerData as ThreadData;
-const port = present(parentPort, 'this runs in a thread');
+const port = present(parentPort, 'this module must run in a worker thread');
 const model = await loadModel(source, memory);
 const visited = new VisitedSet(segments);
 const fullBlocks: SharedArrayBuffer[] = [];

@@ -4,7 +4,7 @@ import type { LogBox, NodeCard } from '../state-view.ts';
 import { formatEntry, formatMembers } from './format-message.ts';
 import type { PlainState, RaftLocal } from './local-state.ts';
 
-/** Returns a node's card for the explorer page. If the node is down, the card shows its disk contents. */
+/** Summarizes a Raft node's state for the model explorer's web page. If the node is down, the summary shows its disk contents. */
 export function raftCard({ id, up, local }: ActorView<RaftLocal>): Omit<NodeCard, 'name' | 'timers'> {
   const { term, votedFor, commitIndex, logStart } = local.state;
   return {
@@ -13,21 +13,21 @@ export function raftCard({ id, up, local }: ActorView<RaftLocal>): Omit<NodeCard
       { name: 'term', value: String(term) },
       { name: 'vote', value: votedFor ?? 'none' },
       ...(logStart.index === 0 ? [] : [{ name: 'snapshot', value: `up to ${logStart.index}` }]),
-      ...(up ? [{ name: 'commit', value: String(commitIndex) }, ...roleFacts(local)] : []),
+      ...(up ? [{ name: 'commit', value: String(commitIndex) }, ...roleFields(local)] : []),
     ],
     log: logBoxes(local),
-    details: up ? detailsOf(id, local) : ['showing the state on disk'],
+    details: up ? detailsOf(id, local) : ['down: showing its persisted state'],
   };
 }
 
 function statusOf(up: boolean, { failure, state }: RaftLocal): Pick<NodeCard, 'status' | 'tone'> {
   if (!up) return { status: 'down', tone: 'down' };
   if (failure !== null) return { status: 'stopped', tone: 'down' };
-  const tones = { follower: 'plain', 'pre-candidate': 'busy', candidate: 'busy', leader: 'active' } as const;
-  return { status: state.role.name, tone: tones[state.role.name] };
+  const styleByRole = { follower: 'plain', 'pre-candidate': 'busy', candidate: 'busy', leader: 'active' } as const;
+  return { status: state.role.name, tone: styleByRole[state.role.name] };
 }
 
-function roleFacts({ state: { role } }: RaftLocal): NodeCard['fields'] {
+function roleFields({ state: { role } }: RaftLocal): NodeCard['fields'] {
   switch (role.name) {
     case 'follower':
       return role.leader === null ? [] : [{ name: 'leader', value: role.leader }];
@@ -49,7 +49,7 @@ function logBoxes({ state }: RaftLocal): LogBox[] {
 }
 
 function detailsOf(id: number, local: RaftLocal): string[] {
-  const { state, writes, snapshotWrites, held, failure, deliveryError } = local;
+  const { state, writes, snapshotWrites, heldEffects, failure, deliveryError } = local;
   const details: string[] = [];
   if (failure !== null) details.push(`stopped: ${failure}`);
   if (deliveryError !== null) details.push(deliveryError);
@@ -58,7 +58,7 @@ function detailsOf(id: number, local: RaftLocal): string[] {
   details.push(...describeLeader(id, state));
   if (writes.length > 0) details.push(`${plural(writes.length, 'write')} not yet durable`);
   if (snapshotWrites.length > 0) details.push(`${plural(snapshotWrites.length, 'snapshot')} not yet durable`);
-  if (held.length > 0) details.push(`${plural(held.length, 'effect')} waiting for the disk`);
+  if (heldEffects.length > 0) details.push(`${plural(heldEffects.length, 'effect')} waiting for the disk`);
   return details;
 }
 

@@ -61,7 +61,7 @@ export function recordRestore(
   if (stored === null)
     return { ...record, deliveryError: record.deliveryError ?? 'restores a snapshot that it does not have' };
   const isRollback = position < record.delivered.length;
-  const error = isRollback ? `rolls back from position ${record.delivered.length} to ${position}` : null;
+  const error = isRollback ? `rolls back its state from position ${record.delivered.length} to ${position}` : null;
   return { delivered: decodeMessages(stored.data), deliveryError: record.deliveryError ?? error };
 }
 
@@ -77,5 +77,5 @@ export function checkAllDelivered(record: DeliveryRecord, { applied }: State): D
 /** Checks a response to a client. The node must already have delivered every message up to the position in the response. */
 export function checkDeliveredBeforeResponse(record: DeliveryRecord, response: RequestReply): DeliveryRecord {
   if (record.deliveryError !== null || !response.ok || response.position <= record.delivered.length) return record;
-  return { ...record, deliveryError: `responds with position ${response.position} before it is delivered` };
+  return { ...record, deliveryError: `acknowledges the message at position ${response.position} before delivering it` };
 }

@@ -15,7 +15,7 @@ export interface DiskContent {
 
 export interface StoredSnapshot {
   readonly snapshot: SnapshotMeta;
-  /** The application state. See `encodeMessages`. */
+  /** The application state in the snapshot: one byte per delivered message, followed by a 0. */
   readonly data: Uint8Array;
 }
 

@@ -29,7 +29,7 @@ function detailsOf(message: Message): string[] {
       return [`up to ${message.matchIndex}`, ...formatRound(message.round)];
     case 'append-rejected':
       if (message.prevLogIndex === 0) return ['stale term'];
-      return [`no match at ${message.prevLogIndex}`, `try ${message.hintIndex}`, ...formatRound(message.round)];
+      return [`no match at index ${message.prevLogIndex}`, `try ${message.hintIndex}`, ...formatRound(message.round)];
     case 'install-snapshot': {
       const { snapshot, offset, data, last, round } = message;
       const chunk = `bytes ${offset} to ${offset + data.length}${last ? ', final chunk' : ''}`;
@@ -37,7 +37,7 @@ function detailsOf(message: Message): string[] {
     }
     case 'snapshot-ack': {
       const { index, received, complete, round } = message;
-      return [`${received} bytes of the snapshot at ${index}${complete ? ', complete' : ''}`, ...formatRound(round)];
+      return [`${received} bytes of snapshot at index ${index}${complete ? ', complete' : ''}`, ...formatRound(round)];
     }
     case 'forward':
       return message.requests.map(({ request }) => formatRequest(request));

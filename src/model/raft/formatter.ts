@@ -17,7 +17,7 @@ export const raftFormatter: ActorFormatter<RaftLocal, Message, RaftInput, RaftHi
       `${formatLog(local.state)}, ${commitIndex} committed`,
       ...(latest === undefined || latest.index === 0 ? [] : [`members ${formatMembers(latest.configuration)}`]),
       ...(local.writes.length === 0 ? [] : [`${plural(local.writes.length, 'write')} not synced`]),
-      ...local.snapshotWrites.map(({ snapshot }) => `snapshot up to ${snapshot.index} not stored`),
+      ...local.snapshotWrites.map(({ snapshot }) => `snapshot up to index ${snapshot.index} not stored`),
       ...(local.deliveryError === null ? [] : [`violated: ${local.deliveryError}`]),
       ...(local.failure === null ? [] : [`stopped: ${local.failure}`]),
     ];
@@ -63,7 +63,7 @@ function notes(before: RaftLocal, after: RaftLocal): string[] {
   else if (after.truncated) notes.push(`truncates entries, ${formatLog(current)}`);
   else if (lastIndexOf(current) !== lastIndexOf(previous) || current.logStart.index !== previous.logStart.index)
     notes.push(formatLog(current));
-  if (current.commitIndex > previous.commitIndex) notes.push(`commits up to ${current.commitIndex}`);
+  if (current.commitIndex > previous.commitIndex) notes.push(`commits up to index ${current.commitIndex}`);
   return notes;
 }
 

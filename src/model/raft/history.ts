@@ -26,7 +26,7 @@ export interface RaftHistory {
   /** The leader of each term. */
   readonly leaders: readonly { readonly term: number; readonly node: number }[];
   readonly committed: CommittedLog;
-  /** The highest message position reported to any client. Tracked only if the scope includes reads. */
+  /** The highest position in the delivery order that was reported to any client. Tracked only if the model includes reads. */
   readonly maxReportedPosition: number;
   /**
    * The unanswered reads. Each records the highest position that any client had been told of when the read began. The read must return at least that

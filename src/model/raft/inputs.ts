@@ -96,5 +96,5 @@ export function changeRequestId(index: number): number {
   return firstRequestId.change + index;
 }
 
-/** The maximum number of inputs. The engine tracks them in a bitmask, one bit per input. */
+/** The maximum number of external inputs to the model, such as client requests. The limit exists because a bitmask tracks them, one bit per input. */
 export const maxInputs = 30;

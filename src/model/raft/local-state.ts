@@ -20,7 +20,7 @@ export interface RaftLocal extends DeliveryRecord {
   readonly snapshotWrites: readonly SnapshotWrite[];
   /** The chunks received so far of a snapshot that the leader is sending. */
   readonly receiving: StoredSnapshot | null;
-  readonly held: readonly DeferredEffect[];
+  readonly heldEffects: readonly DeferredEffect[];
   /** Whether the last step truncated the log. */
   readonly truncated: boolean;
   /** Whether the last step installed a snapshot from the leader. */
@@ -42,8 +42,8 @@ export interface SnapshotWrite extends StoredSnapshot {
  * affect behavior. Without sorting, symmetry reduction could fail to merge two states that differ only in node names, because their sends would be
  * listed in different orders.
  */
-export function sortHeldEffects(held: readonly DeferredEffect[]): DeferredEffect[] {
-  return [...held].sort((a, b) => a.afterWrite - b.afterWrite || compare(receiver(a), receiver(b)));
+export function sortHeldEffects(heldEffects: readonly DeferredEffect[]): DeferredEffect[] {
+  return [...heldEffects].sort((a, b) => a.afterWrite - b.afterWrite || compare(receiver(a), receiver(b)));
 }
 
 function receiver(effect: DeferredEffect): string {
@@ -197,7 +197,7 @@ export function stateAfterCrash(crashed: DiskContent): RaftLocal {
     writes: [],
     snapshotWrites: [],
     receiving: null,
-    held: [],
+    heldEffects: [],
     truncated: false,
     installed: false,
     heartbeats: 0,

@@ -53,7 +53,7 @@ export class NodeStepper {
     this.#before = { state, local };
     this.#state = state;
     this.#local = { ...local, truncated: false, installed: false };
-    this.#effects = new EffectQueue((effect) => this.#perform(effect), local.held);
+    this.#effects = new EffectQueue((effect) => this.#perform(effect), local.heldEffects);
   }
 
   handle(event: Event): void {
@@ -83,7 +83,7 @@ export class NodeStepper {
   /** Syncs the first `count` writes to disk. Effects that were waiting on those writes run before the protocol is notified of the sync. */
   sync(count: number): void {
     const { writes, disk } = this.#local;
-    const last = present(writes[count - 1], 'the disk has this many writes').write;
+    const last = present(writes[count - 1], 'cannot sync more writes than are pending').write;
     this.#local.disk = writes.slice(0, count).reduce(applyWrite, disk);
     this.#local.writes = writes.slice(count);
     this.#effects.onDurable(last);
@@ -93,7 +93,7 @@ export class NodeStepper {
   /** Completes the oldest pending snapshot write. */
   storeSnapshot(): void {
     const [first, ...snapshotWrites] = this.#local.snapshotWrites;
-    const { snapshot, data, origin } = present(first, 'there is a snapshot to store');
+    const { snapshot, data, origin } = present(first, 'a snapshot write must be pending');
     this.#local.disk = storeSnapshot(this.#local.disk, { snapshot, data });
     this.#local.snapshotWrites = snapshotWrites;
     this.handle({ type: 'snapshot-stored', snapshot, origin });
@@ -128,13 +128,13 @@ export class NodeStepper {
     const local = this.#local;
     const { deferred } = this.#effects;
     if (local.failure !== null) {
-      local.held = deferred;
+      local.heldEffects = deferred;
       return { local, commands: timerNames.map(cancelTimer) };
     }
     this.#boundTimers();
     const { durableWrite } = this.#state;
-    // Record observations in the history, unless the scope mimics the model from the raft-lite library (`compat`). That model's properties do not use
-    // the history.
+    // Record this step's facts in the history variable, except when mimicking the model from the raft-lite library (`compat`). That model's
+    // properties do not use the history.
     if (this.#scope.compat === null) {
       for (const observation of this.observations) this.#commands.push({ type: 'observe', observation });
     }
@@ -142,7 +142,7 @@ export class NodeStepper {
     if (this.#isUnchanged()) return { local: this.#before.local, commands: this.#commands };
     local.state = toPlainState(this.#state);
     local.writes = local.writes.map((write, index) => ({ ...write, write: index + 1 }));
-    local.held = sortHeldEffects(deferred).map((effect) => ({
+    local.heldEffects = sortHeldEffects(deferred).map((effect) => ({
       ...effect,
       afterWrite: effect.afterWrite - durableWrite,
     }));
@@ -155,7 +155,7 @@ export class NodeStepper {
    */
   #isUnchanged(): boolean {
     const { state, local } = this.#before;
-    if (this.#state !== state || this.#effects.deferred.length !== local.held.length) return false;
+    if (this.#state !== state || this.#effects.deferred.length !== local.heldEffects.length) return false;
     for (const field in local) {
       if (this.#local[field as keyof RaftLocal] !== local[field as keyof RaftLocal]) return false;
     }
@@ -210,7 +210,7 @@ export class NodeStepper {
 
   #send(to: string, message: Message): void {
     const id = this.#names.indexOf(to);
-    assert(id >= 0, () => `the receiver is in the scope: ${to}`);
+    assert(id >= 0, () => `receiver ${to} must be a node of the model`);
     this.#commands.push({ type: 'send', to: id, message });
   }
 

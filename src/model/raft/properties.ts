@@ -79,8 +79,8 @@ const noDuplicates = always('No Duplicates', ({ nodes, history }) => {
 });
 
 /**
- * The situations that the search should reach in this scope, such as an answered read. If the search never reaches one, the other properties were not
- * tested in that situation.
+ * Returns properties for the situations that the search should reach within the model's bounds, such as an answered read. If the search never reaches
+ * one, the other properties were not tested in that situation.
  */
 function coverageProperties(scope: RaftScope): RaftProperty[] {
   const { nodes, members, maxTerm, reads, crashes, recovers, lostWrites, retries, changes, transfers } = scope;

@@ -67,7 +67,7 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     const synced = writes.map((_, index) => `its disk has synced ${describeCount(index + 1, writes.length)}`);
     const stored = snapshotWrites
       .slice(0, 1)
-      .map(({ snapshot }) => `its disk has stored the snapshot up to ${snapshot.index}`);
+      .map(({ snapshot }) => `its disk has stored the snapshot up to index ${snapshot.index}`);
     const transferees = transfereesOf(this.#scope, id, local).map(
       (transferee) => `receives a request: transfer leadership to ${transferee}`,
     );
@@ -130,13 +130,13 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     return new NodeStepper(this.#scope, this.#protocol, this.#names, stateOf(local, this.#config(id)), local);
   }
 
-  /** Whether the message would start an election past the scope's `maxTerm`. The model never delivers such a message. */
+  /** Whether the message would start an election in a term above the model's limit (`maxTerm`). The model never delivers such a message. */
   #exceedsMaxTerm({ state }: RaftLocal, message: Message): boolean {
     return message.kind === 'timeout-now' && Math.max(state.term, message.term) >= this.#scope.maxTerm;
   }
 
   #config(id: number): ProtocolConfig {
-    return present(this.#configs[id], 'the node is in the scope');
+    return present(this.#configs[id], 'the node must be part of the model');
   }
 }
 
@@ -185,7 +185,7 @@ export function configsOf(scope: RaftScope): ProtocolConfig[] {
     initial: index < members ? initialMembers(scope) : [],
     maxEntriesPerMessage: entriesPerMessage,
     keptEntries,
-    keptForFollowers: keptEntries,
+    maxCatchUpEntries: keptEntries,
     keptBytes: Number.MAX_SAFE_INTEGER,
     preVote,
     checkQuorum,
@@ -194,8 +194,8 @@ export function configsOf(scope: RaftScope): ProtocolConfig[] {
 }
 
 /**
- * Protocol settings shared by every scope. The limits are small so that even a short path fills the replication window and every snapshot spans
- * several chunks.
+ * Raft settings that do not depend on the model's bounds. The limits are small so that even a short path fills the replication window and every
+ * snapshot spans several chunks.
  */
 const constants = {
   newLogId: null,
@@ -218,7 +218,7 @@ function disksAfterCrash<T>(
   const lossDescription = noun === 'write' ? 'losing unsynced writes' : 'losing the pending snapshot';
   const outcomes = [{ disk, description: pending.length === 0 ? '' : lossDescription }];
   for (const [index, write] of pending.entries()) {
-    const before = present(outcomes.at(-1), 'the list is not empty');
+    const before = present(outcomes.at(-1), 'the list must not be empty');
     outcomes.push({
       disk: apply(before.disk, write),
       description: `keeping ${describeCount(index + 1, pending.length, noun)}`,

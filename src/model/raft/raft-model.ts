@@ -16,7 +16,7 @@ import { raftSymmetry } from './symmetry.ts';
 
 export type RaftModel = ActorModel<RaftLocal, Message, RaftInput, RaftHistory>;
 
-/** Creates a model of the real protocol core that explores every event order the scope allows. Tests pass in protocols with planted bugs. */
+/** Creates a model that runs the real Raft code in every event order within the bounds in `scope`. Tests pass in versions with planted bugs. */
 export function raftModel(
   scope: RaftScope,
   protocol: Protocol = { step, recover },

@@ -38,7 +38,7 @@ export interface RaftScope {
   readonly maxTerm: number;
   /** The maximum number of heartbeats that a leader sends per term. */
   readonly heartbeats: number;
-  /** The maximum number of entries in a message. */
+  /** The maximum number of log entries in one AppendEntries message. */
   readonly entriesPerMessage: number;
   /** The number of entries preceding a snapshot that a node keeps in memory. */
   readonly keptEntries: number;
@@ -56,7 +56,7 @@ export interface RaftScope {
  * that would otherwise take many steps.
  */
 export interface InitialCluster {
-  /** Each node's disk. */
+  /** Each node's initial disk contents. */
   readonly disks: readonly DiskContent[];
   /**
    * The committed entries that the initial snapshots have replaced. They must be listed here because the model learns of committed entries by

@@ -25,8 +25,8 @@ export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message
   };
   return {
     local: (local, permutation) => {
-      const { held, ...rest } = permute(local, permutation);
-      return { ...rest, held: sortHeldEffects(held) };
+      const { heldEffects, ...rest } = permute(local, permutation);
+      return { ...rest, heldEffects: sortHeldEffects(heldEffects) };
     },
     message: permute,
     input: permute,
@@ -37,7 +37,7 @@ export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message
   };
 }
 
-/** Whether symmetry reduction is sound for a scope. The nodes are interchangeable only if every node is a member at all times. */
+/** Whether symmetry reduction is sound for these model settings. The nodes are interchangeable only if every node is a member at all times. */
 export function isSymmetric({ nodes, members, changes }: RaftScope): boolean {
   return members === nodes && changes.length === 0;
 }

@@ -64,14 +64,14 @@ export const clock: NemesisKind = {
     ...randomTargetOption(random),
     ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(faultTypes) }),
     rate: String(random.pick([1.05, 1.2, 1.5, 2])),
-    // Only a jump that is shorter than the run makes a node see the same timestamps twice.
+    // A clock jump makes a node see the same timestamps twice only if the jump is shorter than the run.
     jump: `${random.pick([1, 3, 3, 60, 3600])}s`,
   }),
 };
 
 /** Creates a fault that changes the clocks of `nodes`. `changes[i]` applies to `nodes[i]`. */
 function createFault(nodes: readonly string[], changes: readonly ClockChange[], cluster: Cluster): Fault {
-  const clocks = present(cluster.clocks, 'the backend supports this fault');
+  const clocks = present(cluster.clocks, 'the backend has no clock faults');
   const inverse = changes.map(({ rate, jumpMs }) => ({
     ...(rate === undefined ? {} : { rate: 1 }),
     ...(jumpMs === undefined ? {} : { jumpMs: -jumpMs }),
@@ -224,11 +224,11 @@ function compareClocks(
   // The jump is how much further the wall clock advanced than the node's own monotonic clock. The node reads both at the same instant, so request
   // latency does not affect the result.
   const jumpMs = start.wallMs - before.wallMs - (start.nowNs - before.nowNs) / 1e6;
-  const rateIs = (expected: number): boolean => Math.abs(rate - expected) < rateTolerance * expected;
-  const jumpIs = (expectedMs: number): boolean => Math.abs(jumpMs - expectedMs) < jumpToleranceMs;
+  const matchesRate = (expected: number): boolean => Math.abs(rate - expected) < rateTolerance * expected;
+  const matchesJump = (expectedMs: number): boolean => Math.abs(jumpMs - expectedMs) < jumpToleranceMs;
   return {
     sentence: `${node}: clock runs at ${rate.toFixed(3)} times real time, wall clock jumped by ${(jumpMs / 1000).toFixed(3)} s`,
-    matchesRequest: change.rate === undefined ? jumpIs(change.jumpMs ?? 0) : rateIs(change.rate),
-    isAccurate: rateIs(1) && jumpIs(0),
+    matchesRequest: change.rate === undefined ? matchesJump(change.jumpMs ?? 0) : matchesRate(change.rate),
+    isAccurate: matchesRate(1) && matchesJump(0),
   };
 }

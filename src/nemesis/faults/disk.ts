@@ -34,7 +34,7 @@ export const disk: NemesisKind = {
   createFault: (target, cluster) => {
     const fault = parseChoice(target['fault'], faultTypes, 'fault');
     const nodes = targetedNodes(target, cluster);
-    if (fault !== 'bitflip') return createImpairment(fault, nodes, Number(target['delayMs']), cluster);
+    if (fault !== 'bitflip') return createIoFault(fault, nodes, Number(target['delayMs']), cluster);
     const recorded = Array.isArray(target['flips']) ? (target['flips'] as Partial<BitFlip>[]) : [];
     return createBitFlips(nodes, recorded, cluster);
   },
@@ -51,10 +51,10 @@ interface BitFlip {
   readonly bit: number;
 }
 
-type Impairment = Exclude<(typeof faultTypes)[number], 'bitflip'>;
+type IoFaultType = Exclude<(typeof faultTypes)[number], 'bitflip'>;
 
 /** Returns the disk settings that produce the given fault. `delayMs` is the mean sync delay on a slow disk, in milliseconds. */
-function toDiskFault(fault: Impairment, delayMs: number): DiskFault {
+function toDiskFault(fault: IoFaultType, delayMs: number): DiskFault {
   switch (fault) {
     case 'slow': {
       const meanNs = Math.round(delayMs * 1e6);
@@ -72,7 +72,7 @@ function toDiskFault(fault: Impairment, delayMs: number): DiskFault {
  * Creates a fault that makes some nodes' disks slow, full or faulty. Exiting on a disk error is correct behavior, and a node that does so is
  * restarted when the fault ends.
  */
-function createImpairment(fault: Impairment, nodes: readonly string[], delayMs: number, cluster: Cluster): Fault {
+function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: number, cluster: Cluster): Fault {
   const disks = present(cluster.disks, 'the backend supports this fault');
   const before = new Map<string, DiskCounters>();
   return {
@@ -102,7 +102,7 @@ function createImpairment(fault: Impairment, nodes: readonly string[], delayMs: 
 async function collectEvidence(
   cluster: Cluster,
   disks: DiskFaults,
-  fault: Impairment,
+  fault: IoFaultType,
   before: ReadonlyMap<string, DiskCounters>,
 ): Promise<Evidence> {
   const results = await Promise.all(
@@ -138,7 +138,7 @@ function slowdownEffect(baseline: DiskCounters, now: DiskCounters): DiskEffect {
   const normalMs = now.normalSyncs === 0 ? 0 : now.normalSyncsNs / now.normalSyncs / 1e6;
   return {
     isVisible: meanMs > 1.5 * normalMs,
-    sentence: `took ${meanMs.toFixed(1)} ms for each of ${slowed} syncs on average, ${normalMs.toFixed(1)} ms normally`,
+    sentence: `took ${meanMs.toFixed(1)} ms for each sync (mean of ${slowed}), ${normalMs.toFixed(1)} ms normally`,
   };
 }
 

@@ -1,7 +1,7 @@
 import type { NemesisKind } from '../nemesis.ts';
 import { parseChoice } from '../options.ts';
 import { nodeTargetChooser, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
-import { createOutage, nodeStopper, signals } from './outage.ts';
+import { createNodeStopper, createOutage, signals } from './outage.ts';
 
 /** The nemesis that kills nodes and restarts them. They lose their memory and connections, but keep their files. */
 export const kill: NemesisKind = {
@@ -14,7 +14,8 @@ export const kill: NemesisKind = {
     return async (cluster, first) => ({ ...(await choose(cluster, first)), signal });
   },
   leaderOptions: { target: 'leader' },
-  createFault: (target, cluster) => createOutage(targetedNodes(target, cluster), cluster, nodeStopper(target, cluster)),
+  createFault: (target, cluster) =>
+    createOutage(targetedNodes(target, cluster), cluster, createNodeStopper(target, cluster)),
   randomOptions: (random) => ({
     ...randomTargetOption(random),
     ...(random.integer(1, 4) === 1 ? { signal: 'term' } : {}),

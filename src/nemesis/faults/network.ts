@@ -52,8 +52,8 @@ export const network: NemesisKind = {
   createFault: (target, cluster) => {
     const fault = parseChoice(target['fault'], faultTypes, 'fault');
     const { delayMs, percent, kilobytes } = target;
-    const amounts = { delayMs: Number(delayMs), percent: Number(percent), kilobytes: Number(kilobytes) };
-    return createFault({ fault, nodes: targetedNodes(target, cluster), ...amounts }, cluster);
+    const faultParameters = { delayMs: Number(delayMs), percent: Number(percent), kilobytes: Number(kilobytes) };
+    return createFault({ fault, nodes: targetedNodes(target, cluster), ...faultParameters }, cluster);
   },
   randomOptions: (random) => ({
     ...randomTargetOption(random),
@@ -64,7 +64,7 @@ export const network: NemesisKind = {
   }),
 };
 
-interface Impairment {
+interface LinkFaultSettings {
   readonly fault: FaultType;
   readonly nodes: readonly string[];
   readonly delayMs: number;
@@ -72,7 +72,7 @@ interface Impairment {
   readonly kilobytes: number;
 }
 
-function createFault(target: Impairment, cluster: Cluster): Fault {
+function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
   const faults = present(cluster.network, 'the backend supports this fault');
   const { fault, nodes } = target;
   const links = cluster.nodes
@@ -113,7 +113,7 @@ function createFault(target: Impairment, cluster: Cluster): Fault {
       const after = await ping(faults, probed, bytes);
       const sentences = isDetected
         ? [sentence]
-        : [sentence, 'pings show no effect, so only the link counters are evidence'];
+        : [sentence, 'pings did not detect the fault; relying on link counters'];
       return {
         evidence: [...sentences, describePings('after healing', probed, after)],
         effective: isDetected || affected >= minAffected(fault),
@@ -126,7 +126,7 @@ function createFault(target: Impairment, cluster: Cluster): Fault {
 /**
  * Returns the size of each test message, in bytes. For the `bandwidth` fault, the messages are sized to need about three times the bandwidth limit.
  */
-function pingBytes({ fault, kilobytes }: Impairment): number {
+function pingBytes({ fault, kilobytes }: LinkFaultSettings): number {
   return fault === 'bandwidth' ? Math.min(60_000, Math.max(64, Math.ceil(kilobytes * 15))) : 64;
 }
 
@@ -152,7 +152,7 @@ function showsEffect(fault: FaultType, before: EchoStats | null, during: EchoSta
   }
 }
 
-function toLinkCondition({ fault, delayMs, percent, kilobytes }: Impairment): LinkCondition {
+function toLinkCondition({ fault, delayMs, percent, kilobytes }: LinkFaultSettings): LinkCondition {
   const ratio = percent / 100;
   switch (fault) {
     case 'delay': {

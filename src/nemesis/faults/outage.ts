@@ -8,7 +8,7 @@ import { leavesQuorum } from '../targets.ts';
 export const signals = ['kill', 'term'] as const;
 
 /** Returns a function that stops a node with the signal named in a recorded target. */
-export function nodeStopper({ signal }: FaultTarget, cluster: Cluster): (node: string) => Promise<void> {
+export function createNodeStopper({ signal }: FaultTarget, cluster: Cluster): (node: string) => Promise<void> {
   const isKilled = parseChoice(signal, signals, 'signal') === 'kill';
   return (node) => (isKilled ? cluster.kill(node) : cluster.terminate(node));
 }

@@ -31,12 +31,12 @@ export const partition: NemesisKind = {
     nodes: 'the nodes to isolate, such as n2 or n2+n3; with shape=one-way they still receive messages',
   },
   create: (options, context) => {
-    const named = parseSide(options, context);
+    const namedSide = parseSide(options, context);
     const selector = new TargetSelector(parseShapes(options, context), 'isolate-leader', context.random);
     // Start with the `hosts` shape (a partition between machines), because no other nemesis affects the network between machines.
     selector.moveToFront('hosts');
     return async (cluster, first) => {
-      if (named !== undefined) return { shape: named.shape, groups: split(cluster.nodes, named.nodes) };
+      if (namedSide !== undefined) return { shape: namedSide.shape, groups: split(cluster.nodes, namedSide.nodes) };
       const shape = selector.next();
       const shuffled = selector.leastHitFirst(context.random.shuffle(cluster.nodes));
       const ordered = first === undefined ? shuffled : moveFirst(first, shuffled);
@@ -105,7 +105,7 @@ async function chooseGroups(
     case 'isolate-one':
       return { groups: split(cluster.nodes, [first]) };
     case 'isolate-leader': {
-      const { node, ...note } = await selector.leaderOr(first, cluster);
+      const { node, ...note } = await selector.leaderOrFallback(first, cluster);
       return { groups: split(cluster.nodes, [node]), ...note };
     }
     case 'one-way': {

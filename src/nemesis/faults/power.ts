@@ -31,7 +31,7 @@ export const power: NemesisKind = {
   randomOptions: randomTargetOption,
 };
 
-/** How long to wait for a node to make this number of disk calls, in milliseconds. */
+/** Returns how long to wait for a node to make its `call`-th disk call, in milliseconds. */
 function callTimeoutMs(call: number): number {
   return 3000 + 100 * (call - 1);
 }
@@ -46,7 +46,7 @@ function createFault(nodes: readonly string[], call: number | null, cluster: Clu
   let stoppedAt: Promise<string | null> | null = null;
   const cutPower = async (node: string): Promise<void> => {
     if (call !== null && first !== undefined) {
-      stoppedAt ??= faults.cutBefore(first, call, callTimeoutMs(call), others);
+      stoppedAt ??= faults.cutBeforeCall(first, call, callTimeoutMs(call), others);
       await stoppedAt;
     }
     await faults.cut(node);

@@ -4,8 +4,8 @@ import { plannedNodes } from '../../cluster/membership.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, ShuffledCycle } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
-import { nodeStopper, signals } from './outage.ts';
-import { leaderLast, rollingRestart } from './rolling.ts';
+import { createNodeStopper, signals } from './outage.ts';
+import { orderLeaderLast, rollingRestart } from './rolling.ts';
 
 const addressChoices = ['new', 'same'] as const;
 
@@ -24,14 +24,19 @@ export const restart: NemesisKind = {
     const addresses = new ShuffledCycle(allowedChoices(options, 'addresses', addressChoices), random);
     const signal = new ShuffledCycle(allowedChoices(options, 'signal', signals), random);
     return async (cluster) => {
-      const nodes = await leaderLast(cluster, random);
+      const nodes = await orderLeaderLast(cluster, random);
       const addressMode = cluster.addresses === null ? 'same' : addresses.next();
       return { nodes, addresses: addressMode, signal: signal.next() };
     };
   },
   isInjectable: ({ addresses }, options) => addresses !== null || options.get('addresses') !== 'new',
   createFault: (target, cluster) =>
-    createFault(targetedNodes(target, cluster), target['addresses'] === 'new', nodeStopper(target, cluster), cluster),
+    createFault(
+      targetedNodes(target, cluster),
+      target['addresses'] === 'new',
+      createNodeStopper(target, cluster),
+      cluster,
+    ),
   randomOptions: (random) => (random.integer(1, 2) === 1 ? {} : { addresses: random.pick(addressChoices) }),
 };
 

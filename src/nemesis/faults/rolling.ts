@@ -15,7 +15,7 @@ const pollIntervalMs = 200;
 const readyTimeoutMs = 15_000;
 
 /** Returns all client-serving nodes in random order with the leader last, which is the order operators use to restart a cluster. */
-export async function leaderLast(cluster: Cluster, random: Random): Promise<readonly string[]> {
+export async function orderLeaderLast(cluster: Cluster, random: Random): Promise<readonly string[]> {
   const shuffled = random.shuffle(servingNodes(cluster));
   const leader = await findLeader(cluster, requestTimeoutMs);
   return [...shuffled.filter((node) => node !== leader), ...shuffled.filter((node) => node === leader)];

@@ -85,7 +85,7 @@ async function transferTo(cluster: Cluster, transferee: string): Promise<Transfe
     leader.node,
     ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan),
   );
-  const witness = await waitForWitness(cluster, transferee, leader, result.ok ? transferTimeoutMs : 0);
+  const witness = await waitForConfirmation(cluster, transferee, leader, result.ok ? transferTimeoutMs : 0);
   const failure = result.ok ? '' : `, transfer request failed (${result.error.message})`;
   if (witness === null)
     return { sentence: `${before}${failure}; no other node confirms ${transferee} as leader`, witness: null };
@@ -100,7 +100,7 @@ function describeLeader(node: string, term: number): string {
 }
 
 /** Waits for another node to confirm the leadership transfer. Resolves to null on timeout. */
-async function waitForWitness(cluster: Cluster, transferee: string, before: ReportedStatus, timeoutMs: number) {
+async function waitForConfirmation(cluster: Cluster, transferee: string, before: ReportedStatus, timeoutMs: number) {
   const others = servingNodes(cluster).filter((node) => node !== transferee);
   const isLaterTerm = ({ term }: ReportedStatus): boolean => term > before.term || term === 0;
   return pollUntil(cluster.clock, pollIntervalMs, deadlineAfter(cluster.clock, timeoutMs), async () => {

@@ -1,6 +1,6 @@
 import type { NemesisKind } from '../nemesis.ts';
 import { targetedNodes } from '../targets.ts';
-import { leaderLast, rollingRestart } from './rolling.ts';
+import { orderLeaderLast, rollingRestart } from './rolling.ts';
 
 /** The nemesis that restarts all nodes with a different image, one at a time, with the leader last. */
 export const upgrade: NemesisKind = {
@@ -10,7 +10,7 @@ export const upgrade: NemesisKind = {
   requiredAdminAction: 'upgradeTo',
   create:
     (_, { random }) =>
-    async (cluster) => ({ nodes: await leaderLast(cluster, random) }),
+    async (cluster) => ({ nodes: await orderLeaderLast(cluster, random) }),
   createFault: (target, cluster) => {
     const nodes = targetedNodes(target, cluster);
     return rollingRestart(

@@ -2,7 +2,7 @@ import { formatList } from '../../checker/verdict.ts';
 import type { CitedEntries } from './cited-entries.ts';
 import type { ClusterView, NodeView } from './cluster-view.ts';
 
-/** An explanation's state at one point in time: the nodes and the log entries involved in the anomaly. */
+/** The state kept while traces are replayed to explain an anomaly: the nodes' current states and the log entries involved. */
 export class ExplanationContext {
   readonly view: ClusterView;
   readonly cited: CitedEntries;

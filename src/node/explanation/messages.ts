@@ -50,7 +50,7 @@ export class MessageTracker {
     return [];
   }
 
-  /** Checks the acknowledgements sent before `timeNs`. By now, all trace lines that share their timestamp have been seen. */
+  /** Checks the AppendEntries acknowledgements sent before `timeNs`. By now, all trace lines that share their timestamp have been seen. */
   advanceTo(timeNs: number): void {
     const [oldestAck] = this.#uncheckedAcks;
     if (oldestAck === undefined || oldestAck.sentNs >= timeNs) return;
@@ -146,7 +146,7 @@ function describeMessage(context: ExplanationContext, sender: NodeView, message:
   }
 }
 
-/** Describes a prevote response. It is marked as part of an attempted election, and is worth showing only if no actual election follows. */
+/** Describes a prevote response. The explanation shows it only if no actual election follows. */
 function describePrevote({ from, to, term, granted }: MessageTrace): MessageDescription {
   const text =
     granted === true ? `${from} grants ${to} a pre-vote for term ${term}` : `${from} denies ${to} a pre-vote`;

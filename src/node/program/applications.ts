@@ -24,7 +24,7 @@ import { StoredState } from './stored-state.ts';
  */
 export type StateAccess = Pick<Raft<ChangeResult>, 'apply' | 'broadcast' | 'read'>;
 
-/** One way for a program to use the Raft library. */
+/** The application that a node runs on top of the Raft library. Each implementation uses the library's API in a different way. */
 export interface NodeApplication {
   readonly stateMachine: AnyStateMachine<ChangeResult> | null;
   /** Called when the node has started. */
@@ -42,7 +42,7 @@ interface ApplicationContext {
     readonly observer: NodeObserver | null;
   };
   readonly state: NodeState;
-  /** `state` as a state machine for the Raft library. If a snapshot bug is planted, this is the faulty version. */
+  /** The node's replicated state, wrapped as a state machine for the Raft library. If a snapshot bug is planted, this is the faulty version. */
   readonly machine: StateMachine<ChangeResult>;
   /** Exits the process after the node has failed. */
   readonly onFatalError: (error: Error) => void;
@@ -228,7 +228,7 @@ class DeliveryConsumer implements StateAccess {
     this.#waiters = new Waiters(context.ports.clock);
   }
 
-  /** Applies the deliveries until the node stops. */
+  /** Applies delivered messages to the node's database until the node stops. */
   async consume(): Promise<void> {
     try {
       for (;;) {
@@ -309,7 +309,7 @@ class DeliveryConsumer implements StateAccess {
   }
 }
 
-const missingResultReason = 'it was not applied on this node in time, or the state was replaced by a copy from a peer';
+const missingResultReason = "this node did not apply the message in time, or replaced its state with a peer's copy";
 
 /** Fetches the state of the node at `address`. Resolves to null if the node does not respond. */
 function fetchState(clock: Clock, client: RequestClient, address: string): Promise<ApiResponse | null> {

@@ -81,7 +81,7 @@ const snapshotReads: TransactionBug = {
   },
 };
 
-const halfApplied: TransactionBug = {
+const partialCommitBug: TransactionBug = {
   name: 'half-applied',
   summary: 'a transaction is applied in two parts, so others can see a partial result',
   target: 'transactions',
@@ -105,10 +105,10 @@ const earlyWrites: TransactionBug = {
     const localWrites = getOrCreate(uncommittedWrites, lists, () => new ListStore());
     const writes = operations.filter(([f]) => f !== 'r');
     if (writes.length > 0) localWrites.apply(writes);
-    const earlyValues = new Map(localWrites.entries());
+    const uncommittedValues = new Map(localWrites.entries());
     const results = lists.preview(operations).map((operation): MicroOperation => {
       const [f, key, value] = operation;
-      return f === 'r' ? ['r', key, earlyValues.get(key) ?? value] : operation;
+      return f === 'r' ? ['r', key, uncommittedValues.get(key) ?? value] : operation;
     });
     return { kind: 'change', changes: writes.length === 0 ? [] : [writes], buildResponse: () => results };
   },
@@ -117,7 +117,7 @@ const earlyWrites: TransactionBug = {
 /** The writes made by each node's own clients, keyed by the node's `ListStore`. */
 const uncommittedWrites = new WeakMap<ListStore, ListStore>();
 
-const transactionBugs: readonly TransactionBug[] = [snapshotReads, halfApplied, earlyWrites];
+const transactionBugs: readonly TransactionBug[] = [snapshotReads, partialCommitBug, earlyWrites];
 
 interface AddressBug extends BugDescription {
   readonly target: 'addresses';

@@ -281,7 +281,7 @@ export const executeProcedure: ProcedureExecutor = async (context, procedureCall
   }
   const change = { f: 'call', ...procedureCall } as const;
   const { result } = await context.messages.apply(encodeCommand({ kind: 'change', change }));
-  assert(result.kind === 'called', 'a procedure was called');
+  assert(result.kind === 'called', 'a procedure call must have a result of kind "called"');
   return result.result;
 };
 

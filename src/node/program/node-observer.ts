@@ -4,13 +4,13 @@ import type { RaftError } from '../../raft/errors.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
 
-/** Observes everything that a node, its callers and its application do. */
+/** Observes a node's protocol steps, its client API requests and its state machine. */
 export interface NodeObserver extends ProtocolObserver {
   /** Called when a client API request starts, such as `POST /write`. Returns a callback for its outcome. */
   onCall(route: string): (error: RaftError | null) => void;
 }
 
-/** The part of a `NodeObserver` that needs no knowledge of the active faults. */
+/** The `NodeObserver` callbacks used by the checks that do not depend on which faults are active. */
 export interface ProtocolObserver extends DriverTrace {
   onNotice(code: NoticeCode): void;
   readonly onRequest: NonNullable<RaftPorts['onRequest']>;

@@ -13,7 +13,7 @@ const emptyEncoding = { count: 0, bytes: new Uint8Array() };
 export class NodeState implements StateMachine<ChangeResult> {
   readonly lists = new ListStore();
   readonly #values: Store = new Map();
-  /** The text of every message and change, starting at position 1. */
+  /** The text of every applied command, in order, starting at position 1. */
   #messages: string[] = [];
   /**
    * The first `count` messages, as already encoded for an earlier snapshot. Every snapshot contains all messages, so the next one reuses these bytes
@@ -32,7 +32,7 @@ export class NodeState implements StateMachine<ChangeResult> {
   }
 
   call({ procedure, key, argument }: ProcedureCall): ProcedureResult {
-    return present(procedures[procedure], 'a call is checked before it is replicated').run(this.#values, key, argument);
+    return present(procedures[procedure], 'the procedure must exist').run(this.#values, key, argument);
   }
 
   /** Returns the result and the changes that a call would produce, without applying them. A removed key has the value null. */

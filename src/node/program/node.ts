@@ -19,8 +19,8 @@ import { clientPort, type NodeSettings, peerPort, requestTimeoutMs } from './set
 import { Tracer, type TraceSink } from './tracer.ts';
 import { planAtomically } from './transaction-plan.ts';
 
-/** A node's ports. They are real in a container and simulated everywhere else. */
-export interface NodePorts {
+/** A node's I/O interfaces, such as its clock, disk and network. They are real in a container and simulated everywhere else. */
+export interface NodeDeps {
   readonly clock: Clock;
   readonly disk: Disk;
   readonly network: Network;
@@ -46,7 +46,7 @@ const wildcardAddress = '0.0.0.0';
  * Starts a cluster member and its client API. Resolves to a function that shuts the member down gracefully. Rejects with a ChaosError if startup
  * fails.
  */
-export async function startNode(settings: NodeSettings, ports: NodePorts): Promise<() => Promise<void>> {
+export async function startNode(settings: NodeSettings, ports: NodeDeps): Promise<() => Promise<void>> {
   const { clock, observer } = ports;
   const bug = settings.bug === null ? null : plantedBug(settings.bug);
   const state = new NodeState();
@@ -129,7 +129,7 @@ function raftConfig({ node, members, dataDirectory, timing, ...rest }: NodeSetti
   };
 }
 
-function raftPorts(settings: NodeSettings, ports: NodePorts): RaftPorts | ThreadHooks {
+function raftPorts(settings: NodeSettings, ports: NodeDeps): RaftPorts | ThreadHooks {
   if (settings.thread === true) return { module: new URL('./thread-hooks.js', import.meta.url).href, data: settings };
   const { clock, disk, network, random, observer } = ports;
   return {
@@ -142,10 +142,10 @@ function raftPorts(settings: NodeSettings, ports: NodePorts): RaftPorts | Thread
   };
 }
 
-type ObserverPorts = Pick<NodePorts, 'clock' | 'trace' | 'observer'>;
+type ObserverDeps = Pick<NodeDeps, 'clock' | 'trace' | 'observer'>;
 
-/** Returns the node's limits, its trace and its planted protocol bug, if any. */
-export function protocolHooks(settings: NodeSettings, ports: ObserverPorts): ProtocolHooks {
+/** Returns the node's limits, its tracer and its planted protocol bug, if any. */
+export function protocolHooks(settings: NodeSettings, ports: ObserverDeps): ProtocolHooks {
   const { clock, trace, observer } = ports;
   const bug = settings.bug === null ? null : plantedBug(settings.bug);
   return {
@@ -158,7 +158,7 @@ export function protocolHooks(settings: NodeSettings, ports: ObserverPorts): Pro
 
 function createDriverTrace(
   { node, members }: NodeSettings,
-  { clock, trace, observer }: ObserverPorts,
+  { clock, trace, observer }: ObserverDeps,
   boot: number,
 ): DriverTrace {
   const tracer = trace === null ? null : new Tracer(trace, node, boot, (payload) => formatCommand(payload, 120));

@@ -1,7 +1,7 @@
 import { isNumber, isText, type Scalar } from '../../base/value-checks.ts';
 import { isScalar, type ProcedureResult } from './commands.ts';
 
-/** A node's replicated map. */
+/** A node's replicated key-value map. */
 export type Store = Map<string, Scalar | readonly Scalar[]>;
 
 /** A stored procedure. It updates the map atomically and produces the same result on every node. */
@@ -59,13 +59,13 @@ export const procedures: Readonly<Record<string, Procedure>> = {
     return valueResult(store.get('last id'));
   }),
 
-  'lock.acquire': mutation('the name of an owner', isText, (store, key, owner) => {
+  'lock.acquire': mutation("the lock owner's name", isText, (store, key, owner) => {
     const holder = store.get(key) ?? owner;
     if (holder !== owner) return { kind: 'refusal', code: 'held', message: `${key} is held by ${holder}` };
     store.set(key, owner);
     return valueResult(owner);
   }),
-  'lock.release': mutation('the name of an owner', isText, (store, key, owner) => {
+  'lock.release': mutation("the lock owner's name", isText, (store, key, owner) => {
     if (store.get(key) === owner) store.delete(key);
     return valueResult(owner);
   }),

@@ -88,7 +88,7 @@ const forgottenVote: ProtocolBug = {
  * Planted bug: a leader changes the membership in a single step. Removed members are not notified, and they elect another leader if they form a
  * majority of the old configuration. Joint consensus (section 6 of the Raft paper) prevents this.
  */
-const hastyMembership: ProtocolBug = {
+const noJointConsensusBug: ProtocolBug = {
   target: 'protocol',
   name: 'hasty-membership',
   summary: 'a leader changes the membership in one step, without joint consensus',
@@ -134,7 +134,7 @@ function skipJointConsensus({ state, effects }: Transition, joint: Configuration
 }
 
 /** Planted bug: a node skips the first log entry after a snapshot, both on restart and when installing a snapshot from the leader. */
-const forgetfulSnapshot: ProtocolBug = {
+const snapshotSessionLossBug: ProtocolBug = {
   target: 'protocol',
   name: 'forgetful-snapshot',
   summary: 'a node that restores a snapshot skips the first entry after it',
@@ -207,8 +207,8 @@ export const protocolBugs: readonly ProtocolBug[] = [
   lostAck,
   staleRead,
   forgottenVote,
-  hastyMembership,
-  forgetfulSnapshot,
+  noJointConsensusBug,
+  snapshotSessionLossBug,
   forgottenSessions,
 ];
 

@@ -33,7 +33,7 @@ export type ApplicationKind = (typeof applications)[number];
 /** The maximum padding per message, in bytes. The Raft library limits messages to 4 MiB, and the command itself needs some of that space. */
 export const maxPaddingBytes = 3_000_000;
 
-/** The nodes' timeouts. */
+/** The nodes' election timeout, heartbeat interval and lease settings. */
 export interface NodeTiming extends Timing {
   /** The maximum clock drift between nodes, as a fraction. If set, leaders serve reads under leases. Leases are disabled by default. */
   readonly leaseClockDrift?: number;

@@ -60,7 +60,7 @@ export class StoredState {
       stored.position = position;
       stored.#endOffset = end;
     }
-    assert(stored.#endOffset > 0, () => `${stored.#path} starts with a full copy of the state`);
+    assert(stored.#endOffset > 0, () => `${stored.#path} must start with a full copy of the state`);
     const file = await stored.#open();
     // A crash may have left a partial record at the end of the file, so truncate after the last complete one.
     await toPromise<void>(clock, (done) => file.truncate(stored.#endOffset, done));

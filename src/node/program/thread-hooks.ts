@@ -4,7 +4,7 @@ import type { ProtocolHooks } from '../../raft/member.ts';
 import { protocolHooks } from './node.ts';
 import type { NodeSettings } from './settings.ts';
 
-/** With `--option thread=true`, the library calls this in its thread, where the trace is written and protocol bugs are planted. */
+/** With `--option thread=true`, the Raft library calls this in its worker thread, to set up tracing and any planted protocol bug there. */
 export function createHooks(settings: NodeSettings, clock: Clock): ProtocolHooks {
   const trace = { nowNs: () => clock.nowNs(), append: batchedAppender(`${settings.dataDirectory}/trace.jsonl`) };
   return protocolHooks(settings, { clock, trace, observer: null });

@@ -4,7 +4,7 @@ import type { Configuration, Entry, Message } from '../../raft/protocol/messages
 import { leaderOf, type State } from '../../raft/protocol/state.ts';
 import type { TracedEntry, TracedMember, TraceEvent, TraceLine } from '../trace.ts';
 
-type Untimed<T extends TraceLine> = T extends TraceLine ? Omit<T, keyof TraceLine> : never;
+type WithoutTimestamp<T extends TraceLine> = T extends TraceLine ? Omit<T, keyof TraceLine> : never;
 
 /** Writes a node's trace. */
 export interface TraceSink {
@@ -115,7 +115,7 @@ export class Tracer implements DriverTrace {
     return { term, summary: kind === 'noop' || kind === 'log-id' ? 'no-op' : kind };
   }
 
-  #write(event: Untimed<TraceEvent>): void {
+  #write(event: WithoutTimestamp<TraceEvent>): void {
     const line = { time: this.#sink.nowNs(), node: this.#node, boot: this.#boot, ...event };
     this.#sink.append(`${JSON.stringify(line)}\n`);
   }

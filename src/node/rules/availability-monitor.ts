@@ -12,13 +12,13 @@ import { adminTimeoutMs, type NodeTiming, requestTimeoutMs } from '../program/se
 import { hasMajority } from './liveness-monitor.ts';
 import type { ObservedStep } from './step-monitor.ts';
 
-/** The errors that the library retries. A caller sees them only when its timeout expires. */
+/** The error codes on which the Raft library retries a request. A caller sees them only when its timeout expires. */
 const retriedCodes = ['no-leader', 'not-leader', 'leadership-lost', 'transferring', 'leader-too-new', 'timeout'];
-/** The errors whose cause is in the request or in the log, and which other rules check. */
+/** The error codes caused by the request itself or by the log's contents, not by unavailability. Other monitors check them. */
 const requestErrorCodes = ['session-expired', 'already-acknowledged', 'not-a-voter', 'bad-membership'];
 /** The grace period for the nodes' initial connections, and the interval between cluster health checks, in milliseconds. */
 const startupMs = 1000;
-const reviewIntervalMs = 20;
+const checkIntervalMs = 20;
 const largeMessageBytes = 32 * 1024;
 
 /**
@@ -38,26 +38,26 @@ export class AvailabilityMonitor {
   readonly #maxElectionTimeoutMs: number;
   /** When each node last set its election timer. */
   readonly #timerStartMs = new Map<NodeId, number>();
-  /** The longest time that a call needs in a stable cluster. */
+  /** The maximum latency of a client request in a stable cluster, in milliseconds. */
   readonly #maxCallLatencyMs: number;
-  /** Whether the timeouts leave room for the latencies of the network and disks: for heartbeats and calls, and for an election. */
-  readonly #timeoutsSuffice: { readonly heartbeats: boolean; readonly elections: boolean };
+  /** Whether the configured timeouts are long enough, given the network and disk latencies, for heartbeats and client requests, and for an election. */
+  readonly #areTimeoutsLongEnough: { readonly heartbeats: boolean; readonly elections: boolean };
   /** The leader of the latest term, or the target of its transfer. */
   #leader: { readonly node: NodeId; readonly term: number } | null = null;
   /** The leader that last transferred leadership, and the time until which members may still wait for its responses. */
   #predecessor = { node: '', untilMs: 0 };
-  /** For each serving member, the time from which its calls are checked. */
+  /** For each healthy, caught-up member, the time from which its client requests must succeed. */
   readonly #serving = new Map<NodeId, number>();
   #stableSinceMs = Number.POSITIVE_INFINITY;
-  #lastReviewMs = 0;
+  #lastCheckMs = 0;
   /** The last time at which the load exceeded the limits of the leader, so that calls had to queue. */
   #lastOverloadMs = Number.NEGATIVE_INFINITY;
-  /** The last times at which a message needed several round trips because of its size, and at which a snapshot was being sent. */
+  /** When a message was last so large that it needed several round trips, and when a snapshot was last being sent. */
   #lastLargeMessageMs = Number.NEGATIVE_INFINITY;
   #lastSnapshotMs = Number.NEGATIVE_INFINITY;
   /** For each healthy but lagging follower, its replication progress and when that last changed. */
   readonly #lagging = new Map<NodeId, { readonly progress: string; readonly sinceMs: number }>();
-  /** One message in transit for each direction of a link, as a sample. */
+  /** For each direction of each link, one sampled in-flight message, which is checked for arrival. */
   readonly #inTransit = new Map<string, { readonly id: string; readonly kind: string; readonly sentMs: number }>();
   /** For each node, the last time that its membership changed, that it installed a snapshot, and that one of its calls failed. */
   readonly #lastEventMs = new Map<NodeId, { configured: number; installed: number; failed: number }>();
@@ -74,7 +74,7 @@ export class AvailabilityMonitor {
     this.#recoveryMs = Math.max(silenceMs + pingIntervalMs, connectMs) + maxReconnectDelayMs + 8 * (link + disk);
     this.#maxCallLatencyMs = 200 + 2 * timing.heartbeatIntervalMs + 20 * (link + disk);
     const heartbeats = 2 * link < slackMs && this.#maxCallLatencyMs < adminTimeoutMs;
-    this.#timeoutsSuffice = { heartbeats, elections: heartbeats && 4 * (link + disk) < slackMs };
+    this.#areTimeoutsLongEnough = { heartbeats, elections: heartbeats && 4 * (link + disk) < slackMs };
   }
 
   onFaultsChanged({ nodes, links }: ActiveFaults): void {
@@ -88,10 +88,10 @@ export class AvailabilityMonitor {
     const { node, untilMs } = this.#predecessor;
     const isPartitioned = (other: NodeId) => active.has(pairOf(node, other));
     if (nowMs < untilMs && (active.has(node) || [...this.#serving.keys()].some(isPartitioned))) this.#serving.clear();
-    this.#review();
+    this.#checkProgress();
   }
 
-  /** Extends the observer of a node that is starting. */
+  /** Adds the availability checks to the observer of a node that is starting. */
   observer(node: NodeId, protocol: ProtocolObserver): NodeObserver {
     return {
       ...protocol,
@@ -138,10 +138,10 @@ export class AvailabilityMonitor {
       if (role.uncommittedBytes > after.config.maxUncommittedBytes || isWindowFull(after, role, this.#serving))
         this.#lastOverloadMs = nowMs;
     } else if (term > (this.#leader?.term ?? 0) && term > before.term) this.#expectLeader('', term, false);
-    if (isConfigured || nowMs - this.#lastReviewMs >= reviewIntervalMs) this.#review();
+    if (isConfigured || nowMs - this.#lastCheckMs >= checkIntervalMs) this.#checkProgress();
   }
 
-  /** Checks that a pre-candidate, which has no reason to back off, times out within the configured range. */
+  /** Checks that a pre-candidate's election timeout is within the configured range. Backoff does not apply to pre-candidates. */
   #checkTimer(node: NodeId, { term }: State): void {
     const setMs = this.#timerStartMs.get(node) ?? 0;
     const waitedMs = Math.round(this.#nowMs() - setMs);
@@ -162,7 +162,7 @@ export class AvailabilityMonitor {
       return;
     }
     if (sample !== undefined && nowMs - sample.sentMs <= this.#maxCallLatencyMs) return;
-    if (sample !== undefined && this.#timeoutsSuffice.heartbeats && this.#areConnected(from, to, sample.sentMs)) {
+    if (sample !== undefined && this.#areTimeoutsLongEnough.heartbeats && this.#areConnected(from, to, sample.sentMs)) {
       const sentence = `a message (${sample.kind}) from ${from} to ${to} has not arrived after ${Math.round(nowMs - sample.sentMs)} ms, although both nodes and their link are healthy`;
       this.#check({ rule: 'stalled', nodes: [from, to], sentence });
     }
@@ -179,9 +179,9 @@ export class AvailabilityMonitor {
       const nowMs = this.#nowMs();
       const isOnlyAdminCall = this.#admin.overlappedMs < startMs;
       if (isAdmin && --this.#admin.active === 0 && !isOnlyAdminCall) this.#admin.overlappedMs = nowMs;
-      // Only a client that numbers its own messages can send one that it has acknowledged.
+      // `already-acknowledged` is legitimate only for `POST /broadcast`, where the client chooses the sequence numbers and may resend an old one.
       if (error?.code === 'already-acknowledged' && route !== 'POST /broadcast') {
-        const sentence = `${route} on ${node} ${describeFailure(error)}, although its session had not seen the outcome`;
+        const sentence = `${route} on ${node} ${describeFailure(error)}, although the client had not acknowledged that message`;
         this.#check({ rule: 'spurious-error', nodes: [node], sentence });
       }
       if (error !== null && requestErrorCodes.includes(error.code)) return;
@@ -201,7 +201,7 @@ export class AvailabilityMonitor {
     const nowMs = this.#nowMs();
     const { installed, failed } = this.#lastEventsOf(node);
     const elapsedMs = Math.round(nowMs - startMs);
-    // A call may wait behind an earlier one in the node's session, and then shares its fate. An application may have to reload after a snapshot.
+    // Skip the check if an earlier request in the node's session failed, which may fail this one too, or if the node was restoring a snapshot.
     if (Math.max(failed, installed + this.#recoveryMs) >= startMs) return;
     const mustRetry =
       error !== null && retriedCodes.includes(error.code) && (error.definite || route.startsWith('GET'));
@@ -217,44 +217,44 @@ export class AvailabilityMonitor {
       if (isLate && fromMs <= startMs) this.#report('stalled', node, `${route} on ${node} takes ${elapsedMs} ms`);
       return;
     }
-    // A call that began before the cluster was stable may have been lost. But if it certainly had no effect, it should have been retried since.
+    // A request sent before the cluster was stable may have been lost. But after a definite failure, the library should have retried it.
     const isExpected =
       (hasQueued && elapsedMs >= requestTimeoutMs - 1) || (wasLarge && error.code === 'leadership-lost');
     if ((fromMs <= startMs && !isExpected) || (isLate && error.definite))
       this.#report('spurious-error', node, `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms`);
   }
 
-  /** Expects `node` to lead `term`. Unless that is planned, the cluster is not stable until the members have caught up with it. */
+  /** Records `node` as the expected leader of `term`. After an unplanned change, the cluster counts as unstable until the members catch up. */
   #expectLeader(node: NodeId, term: number, isPlanned: boolean): void {
     this.#leader = { node, term };
     this.#lagging.clear();
     if (!isPlanned) this.#serving.clear();
-    this.#review();
+    this.#checkProgress();
   }
 
   #canTakeOver(node: NodeId): boolean {
     const since = this.#nowMs();
     return (
-      this.#timeoutsSuffice.elections &&
+      this.#areTimeoutsLongEnough.elections &&
       this.#isServing(node) &&
       [...this.#serving.keys()].every((other) => other === node || this.#isLinked(node, other, since))
     );
   }
 
-  /** Updates the set of serving members and whether they are a majority. */
-  #review(): void {
+  /** Recomputes which members are healthy, connected to the leader and caught up, and whether they form a majority. */
+  #checkProgress(): void {
     const nowMs = this.#nowMs();
-    this.#lastReviewMs = nowMs;
+    this.#lastCheckMs = nowMs;
     const { node: leader = '', term = 0 } = this.#leader ?? {};
     const state = this.#states.get(leader);
     const members = state === undefined ? [] : latestConfiguration(state).map(({ id }) => id);
     const isReachable = (node: NodeId) =>
       this.#isLinked(leader, node, nowMs) && (node === leader || members.includes(node));
     for (const node of this.#serving.keys()) if (!isReachable(node)) this.#serving.delete(node);
-    if (state?.role.name === 'leader' && state.term === term && this.#timeoutsSuffice.heartbeats) {
+    if (state?.role.name === 'leader' && state.term === term && this.#areTimeoutsLongEnough.heartbeats) {
       const { role } = state;
       for (const [index, node] of members.entries()) {
-        if (isReachable(node)) this.#reviewMember(node, index, state, role);
+        if (isReachable(node)) this.#checkMember(node, index, state, role);
         else this.#lagging.delete(node);
       }
     }
@@ -265,7 +265,7 @@ export class AvailabilityMonitor {
     this.#stableSinceMs = isStable ? Math.min(this.#stableSinceMs, nowMs) : Number.POSITIVE_INFINITY;
   }
 
-  #reviewMember(node: NodeId, index: number, state: State, role: Leader): void {
+  #checkMember(node: NodeId, index: number, state: State, role: Leader): void {
     const nowMs = this.#nowMs();
     const { match = 0, next, mode } = role.progress[index] ?? {};
     const isLeader = node === state.config.id;
@@ -292,7 +292,7 @@ export class AvailabilityMonitor {
   #report(rule: RuleViolation['rule'], node: NodeId, problem: string): void {
     const forMs = Math.round(this.#nowMs() - this.#stableSinceMs);
     const serving = [...this.#serving.keys()].sort().join(' ');
-    const sentence = `${problem}, although a majority has been healthy and connected to its leader for ${forMs} ms (now ${serving})`;
+    const sentence = `${problem}, although a majority has been healthy and connected to its leader for ${forMs} ms (healthy now: ${serving})`;
     this.#check({ rule, nodes: [node], sentence });
   }
 
@@ -317,7 +317,7 @@ export class AvailabilityMonitor {
     );
   }
 
-  /** Whether the transport has had no reason since `sinceMs` to lose a message between two nodes. */
+  /** Whether no message between the two nodes could legitimately have been lost since `sinceMs`. */
   #areConnected(first: NodeId, other: NodeId, sinceMs: number): boolean {
     const isSettled = (node: NodeId): boolean => {
       const state = this.#states.get(node);
@@ -337,7 +337,7 @@ export class AvailabilityMonitor {
     const isHealthy = [...this.#healthyFromMs.values()].every((fromMs) => fromMs <= sinceMs);
     return (
       isHealthy &&
-      this.#timeoutsSuffice.elections &&
+      this.#areTimeoutsLongEnough.elections &&
       Math.max(this.#lastOverloadMs, this.#lastLargeMessageMs, this.#lastSnapshotMs) < sinceMs
     );
   }
@@ -365,7 +365,7 @@ function describeFailure({ code, definite }: RaftError): string {
   return `${definite ? 'fails' : 'ends with an unknown outcome'} (${code})`;
 }
 
-/** Whether a serving follower lacks more entries than the leader may send without waiting for an acknowledgement. */
+/** Whether a healthy follower lacks more entries than the leader may send without waiting for an acknowledgement. */
 function isWindowFull(state: State, { progress }: Leader, serving: ReadonlyMap<NodeId, unknown>): boolean {
   const { maxInflightMessages, id: self } = state.config;
   return latestConfiguration(state).some(({ id }, index) => {

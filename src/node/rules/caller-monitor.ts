@@ -45,7 +45,7 @@ export class CallerMonitor {
    */
   readonly #allowedDeliveries = new Map<number, number>();
 
-  /** `check` is called with the result of each comparison: a violation, or null. */
+  /** `check` is called with the result of each invariant check: a violation, or null. */
   constructor(check: (violation: RuleViolation | null) => void) {
     this.#check = check;
   }
@@ -57,7 +57,7 @@ export class CallerMonitor {
   started(node: NodeId, { log }: State, isNew: boolean): void {
     if (isNew) {
       for (const entry of log.slice(log.first, log.last))
-        if (entry.kind === 'message') this.#adjustAllowance(fingerprintOf(entry.payload), 1);
+        if (entry.kind === 'message') this.#adjustAllowedDeliveries(fingerprintOf(entry.payload), 1);
     }
     const highestId = this.#incarnations.get(node)?.highestId ?? -1;
     this.#incarnations.set(node, {
@@ -105,7 +105,7 @@ export class CallerMonitor {
         );
     }
     const reason =
-      stuckReason(after) ?? (this.#hasForgotten(incarnation, before, after) ? 'the node no longer tracks it' : null);
+      stuckReason(after) ?? (this.#hasDroppedRequest(incarnation, before, after) ? 'the node dropped it' : null);
     if (reason !== null) this.#check(stuckRequestViolation(node, reason));
   }
 
@@ -136,13 +136,14 @@ export class CallerMonitor {
       };
     }
     const message = fingerprintOf(request.payload);
-    this.#adjustAllowance(message, 1);
+    this.#adjustAllowedDeliveries(message, 1);
     return (result) => {
       if (result.ok)
         this.#check(
           checkAckDelivered(node, result.position, this.#isDeliveredAt(result.position, message, request.stamp)),
         );
-      else if (result.definite) this.#check(checkRejectedNotDelivered(node, this.#adjustAllowance(message, -1) < 0));
+      else if (result.definite)
+        this.#check(checkRejectedNotDelivered(node, this.#adjustAllowedDeliveries(message, -1) < 0));
     };
   }
 
@@ -176,7 +177,7 @@ export class CallerMonitor {
   }
 
   /** Adjusts how many more times a message may be delivered, and returns the new count. */
-  #adjustAllowance(message: number, delta: number): number {
+  #adjustAllowedDeliveries(message: number, delta: number): number {
     const allowed = (this.#allowedDeliveries.get(message) ?? 0) + delta;
     if (allowed === 0) this.#allowedDeliveries.delete(message);
     else this.#allowedDeliveries.set(message, allowed);
@@ -187,7 +188,7 @@ export class CallerMonitor {
     if (this.#delivered[position - 1] !== undefined) return;
     const message = fingerprintOf(payload);
     this.#delivered[position - 1] = message;
-    this.#check(checkRejectedNotDelivered(node, this.#adjustAllowance(message, -1) < 0));
+    this.#check(checkRejectedNotDelivered(node, this.#adjustAllowedDeliveries(message, -1) < 0));
     const entry = index >= log.first && index <= log.last ? log.get(index) : null;
     if (entry?.kind !== 'message' || entry.stamp === null) return;
     const stamp = sessionKey(entry.stamp);
@@ -219,7 +220,7 @@ export class CallerMonitor {
    * Whether the node has forgotten a request whose caller is still waiting. The check is expensive, so most steps skip it. Checking occasionally is
    * enough, because a forgotten request stays forgotten.
    */
-  #hasForgotten(incarnation: Incarnation, before: State, after: State): boolean {
+  #hasDroppedRequest(incarnation: Incarnation, before: State, after: State): boolean {
     const hasNewTermOrRole = before.term !== after.term || before.role.name !== after.role.name;
     if (incarnation.waiting.size === 0 || !(hasNewTermOrRole || ++incarnation.steps % 16 === 0)) return false;
     const tracked = trackedRequests(after);
@@ -240,7 +241,7 @@ function stuckReason({ role, waitingReads, commitIndex }: State): string | null 
 /** State tracked for a node since it last started. */
 interface Incarnation {
   steps: number;
-  /** The highest request ID that the node has used so far, and the highest before this start. */
+  /** The highest request ID that the node has used so far, and the highest before its last restart. */
   highestId: number;
   readonly highestIdBefore: number;
   /** Unanswered requests from the node's callers. */

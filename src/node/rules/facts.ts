@@ -31,7 +31,7 @@ export interface EntryKind<E> {
  * Once true, such a fact stays true, so the order of observations does not matter. A missing observation can only hide a conflict. Clock skew and
  * lost trace lines therefore cause no false positives.
  */
-export class ProtocolFacts<E extends { readonly term: number }> {
+export class ProtocolHistory<E extends { readonly term: number }> {
   readonly #kind: EntryKind<E>;
   readonly #onViolation: (rule: RuleViolation) => void;
   readonly #violated = new Set<ProtocolRule>();

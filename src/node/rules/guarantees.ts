@@ -14,14 +14,14 @@ import { missingMajority } from './rules.ts';
  */
 export function checkReadFreshness(node: string, position: number, committed: number): Verdict {
   if (position >= committed) return null;
-  const sentence = `${node} serves a read at position ${position}, although message ${committed} was committed before the read began`;
+  const sentence = `${node} serves a read at position ${position}, although position ${committed} was committed before the read began`;
   return { rule: 'fresh-read', nodes: [node], sentence };
 }
 
 /** Checks that a node answers a read only after it has applied everything that the read must see. */
 export function checkReadApplied(node: string, position: number, applied: number): Verdict {
   if (applied >= position) return null;
-  const sentence = `${node} serves a read that must see message ${position}, but has applied only ${applied}`;
+  const sentence = `${node} serves a read that must see position ${position}, but has applied only up to position ${applied}`;
   return { rule: 'fresh-read', nodes: [node], sentence };
 }
 
@@ -100,7 +100,7 @@ export function checkRejectedNotDelivered(node: string, isRejected: boolean): Ve
 /** Checks that a node discards messages only after its application has saved them, either in a complete snapshot or in its own database. */
 export function checkCompaction(node: string, position: number, persisted: number): Verdict {
   if (position <= persisted) return null;
-  const sentence = `${node} compacts its log up to message ${position}, but its application has persisted only ${persisted}`;
+  const sentence = `${node} compacts log entries that its application has not persisted: compacted up to position ${position}, persisted up to ${persisted}`;
   return { rule: 'application', nodes: [node], sentence };
 }
 

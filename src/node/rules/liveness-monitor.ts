@@ -43,7 +43,7 @@ export class LivenessMonitor {
     if (after.term !== before.term) this.#votes.clear();
     if (after.term !== before.term || after.configurations !== before.configurations) this.#failedQuorumChecks = 0;
     for (const event of events) this.#record(event, step);
-    // Which of several messages were from the current term is known only to the node.
+    // If a step handled several events and changed the term, only the node knows when it last heard from a leader, so use its own value.
     if (events.length > 1 && after.term !== before.term) this.#lastLeaderContactMs = after.lastContactMs;
     if (after.role.name === 'leader' && after.configurations !== before.configurations)
       this.#checkPromotion(step, after.role);
@@ -77,8 +77,9 @@ export class LivenessMonitor {
         this.#report('stalled', after, `receives TimeoutNow from ${from}, but does not start an election`);
     }
     if (message.kind !== 'request-prevote' && message.kind !== 'request-vote') return;
-    const heardMs = this.#lastLeaderContactMs ?? Number.NEGATIVE_INFINITY;
-    const hasLeader = config.checkQuorum && (role.name === 'leader' || nowMs - heardMs < config.minElectionTimeoutMs);
+    const lastContactMs = this.#lastLeaderContactMs ?? Number.NEGATIVE_INFINITY;
+    const hasLeader =
+      config.checkQuorum && (role.name === 'leader' || nowMs - lastContactMs < config.minElectionTimeoutMs);
     const isDisruptive = hasLeader && !(message.kind === 'request-vote' && message.transfer);
     const isGranted = effects.some(
       (effect) => effect.type === 'send' && 'granted' in effect.message && effect.message.granted,
@@ -135,7 +136,7 @@ export class LivenessMonitor {
       this.#report('spurious-election', after, 'starts an election without a majority of pre-votes');
   }
 
-  /** Checks that a leader makes no node a voter that has acknowledged nothing. Commits would wait for it (dissertation, section 4.2.1). */
+  /** Checks that a leader never promotes a node to voter before it has acknowledged an entry. Commits would stall (dissertation, section 4.2.1). */
   #checkPromotion({ before, after }: ObservedStep, role: Leader): void {
     const isAppended = (after.configurations.at(-1)?.index ?? 0) > Math.max(before.log.last, role.termStart);
     const lagging = latestConfiguration(after).find(
@@ -181,7 +182,7 @@ export class LivenessMonitor {
       );
   }
 
-  /** Checks that an outcome is unknown only if the request may have taken effect. */
+  /** Checks that a request fails with an indefinite error only if it may really have taken effect. */
   #checkOutcome(reply: RequestReply, { before, after, events }: ObservedStep): void {
     if (
       reply.ok ||
@@ -198,7 +199,7 @@ export class LivenessMonitor {
       this.#report(
         'spurious-error',
         after,
-        `reports an unknown outcome (${reply.code}) for a request whose outcome it can know`,
+        `reports an unknown outcome (${reply.code}) for a request, although the outcome can be determined`,
       );
   }
 

@@ -7,7 +7,7 @@ import type { ProtocolObserver } from '../program/node-observer.ts';
 import { StateCoverage } from '../rare-states.ts';
 import { CallerMonitor } from './caller-monitor.ts';
 import { sameEntry } from './entries.ts';
-import { ProtocolFacts } from './facts.ts';
+import { ProtocolHistory } from './facts.ts';
 import { checkSessionAckMonotonic, checkSessionEviction, overlappingLeaseViolation } from './guarantees.ts';
 import { LivenessMonitor } from './liveness-monitor.ts';
 import {
@@ -36,7 +36,7 @@ import { StepMonitor } from './step-monitor.ts';
  */
 export class ProtocolMonitor {
   readonly coverage = new StateCoverage();
-  readonly #facts: ProtocolFacts<Entry>;
+  readonly #history: ProtocolHistory<Entry>;
   readonly #callers: CallerMonitor;
   /** The latest state of each node. A node that is down keeps its last state. */
   readonly #states = new Map<NodeId, State>();
@@ -46,18 +46,18 @@ export class ProtocolMonitor {
   /** For each node, the sequence number of the write that persists its latest vote. */
   readonly #voteWrites = new Map<NodeId, number>();
 
-  /** The sessions that must be open after the entry at `index`, least recently used first. */
+  /** The client sessions expected to be open after the log entry at `index` is applied, least recently used first. */
   readonly #sessions = { index: 0, open: new Set<number>() };
 
   /** Calls `onViolation` at most once per rule. */
   constructor(onViolation: (rule: RuleViolation) => void) {
-    this.#facts = new ProtocolFacts<Entry>(entryKind, onViolation);
-    this.#callers = new CallerMonitor((violation) => this.#facts.check(violation));
+    this.#history = new ProtocolHistory<Entry>(entryKind, onViolation);
+    this.#callers = new CallerMonitor((violation) => this.#history.check(violation));
   }
 
   /** Reports a violation that was found elsewhere, unless its rule has been reported before. */
   check(violation: RuleViolation): void {
-    this.#facts.check(violation);
+    this.#history.check(violation);
   }
 
   /** Returns the leader with the highest term among these nodes, or null if none of them is a leader. */
@@ -72,8 +72,8 @@ export class ProtocolMonitor {
 
   /** Creates the observer for a node that is starting. `nowMs` reads the node's clock, and `storedLog` the log on its disk, if that is readable. */
   observer(node: NodeId, nowMs: () => number, storedLog: () => LogView | null = () => null): ProtocolObserver {
-    const steps = new StepMonitor(node, nowMs(), (violation) => this.#facts.check(violation), storedLog);
-    const liveness = new LivenessMonitor(node, (violation) => this.#facts.check(violation));
+    const steps = new StepMonitor(node, nowMs(), (violation) => this.#history.check(violation), storedLog);
+    const liveness = new LivenessMonitor(node, (violation) => this.#history.check(violation));
     this.#starting.add(node);
     this.#clocks.set(node, nowMs);
     this.#callers.starting(node);
@@ -103,8 +103,8 @@ export class ProtocolMonitor {
         const { term = 0, votedFor = null } = this.#states.get(from) ?? {};
         // If the sender already has a vote in this term, record that vote first. It may be a candidate's vote for itself, which appears in no
         // message. Granting a second vote would otherwise go unnoticed.
-        if (term === message.term && votedFor !== null) this.#facts.recordVote(from, votedFor, term);
-        this.#facts.recordVote(from, to, message.term);
+        if (term === message.term && votedFor !== null) this.#history.recordVote(from, votedFor, term);
+        this.#history.recordVote(from, to, message.term);
       },
     };
   }
@@ -113,20 +113,21 @@ export class ProtocolMonitor {
   #checkRestart(node: NodeId, recovered: State): void {
     const last = this.#states.get(node);
     this.#callers.started(node, recovered, last === undefined);
-    this.#facts.recordInitialMembers(recovered.config.initial);
+    this.#history.recordInitialMembers(recovered.config.initial);
     if (last === undefined) {
       this.#checkEntries(node, null, recovered);
       return;
     }
     this.coverage.onRestart(node, last, recovered);
     const { term, votedFor, durableWrite, durableIndex } = last;
-    if (durableWrite >= last.termWrite) this.#facts.check(checkDurableVote(node, { term, votedFor: null }, recovered));
+    if (durableWrite >= last.termWrite)
+      this.#history.check(checkDurableVote(node, { term, votedFor: null }, recovered));
     if (votedFor !== null && recovered.term === term && this.#hasStoredVote(node, last))
-      this.#facts.check(checkDurableVote(node, last, recovered));
+      this.#history.check(checkDurableVote(node, last, recovered));
     // Compare the old and new logs only if the new one starts at or before the old commit index. A later start means that the node restarted from a
     // leader's snapshot, which it had stored but not yet installed. That snapshot legitimately replaces the log.
     if (recovered.logStart.index <= last.commitIndex)
-      this.#facts.check(checkDurableLog(node, durableIndex, new StateLog(last), new StateLog(recovered)));
+      this.#history.check(checkDurableLog(node, durableIndex, new StateLog(last), new StateLog(recovered)));
   }
 
   #checkStep(node: NodeId, before: State, after: State): void {
@@ -149,14 +150,14 @@ export class ProtocolMonitor {
 
   #checkVote(voter: NodeId, before: State, after: State): void {
     const { term, votedFor, log } = after;
-    if (before.term === term) this.#facts.check(checkSingleVote(voter, term, votedFor, before.votedFor));
+    if (before.term === term) this.#history.check(checkSingleVote(voter, term, votedFor, before.votedFor));
     const candidate = votedFor === null ? undefined : this.#states.get(votedFor);
     // Skip the check that the candidate's log is at least as up-to-date if this step also changed the voter's log. It is then unknown which version
     // of that log the vote was based on.
     if (votedFor === null || candidate?.role.name !== 'candidate' || candidate.term !== term || log !== before.log)
       return;
     const [voterLog, candidateLog] = [new StateLog(after), new StateLog(candidate)];
-    this.#facts.check(checkElectionRestriction(voter, voterLog, votedFor, candidateLog, term));
+    this.#history.check(checkElectionRestriction(voter, voterLog, votedFor, candidateLog, term));
   }
 
   /** Checks a leader's election. Votes are checked first, because missing votes may be the root cause of a second leader or of missing entries. */
@@ -168,13 +169,13 @@ export class ProtocolMonitor {
       if (state.term !== term) return state.term > term;
       return state.votedFor === node && this.#hasStoredVote(voter, state);
     });
-    this.#facts.check(checkVoteQuorum(node, term, voters, [before, after].map(latestConfiguration)));
-    this.#facts.recordElection(node, term, new StateLog(after));
+    this.#history.check(checkVoteQuorum(node, term, voters, [before, after].map(latestConfiguration)));
+    this.#history.recordElection(node, term, new StateLog(after));
     for (const [other, { role, term: earlier, commitIndex }] of this.#states) {
       if (role.name !== 'leader' || earlier >= term || this.#starting.has(other) || commitIndex < role.termStart)
         continue;
       const nowMs = this.#clocks.get(other)?.() ?? Number.POSITIVE_INFINITY;
-      if (nowMs < (role.leaseUntilMs ?? 0)) this.#facts.check(overlappingLeaseViolation(other, earlier, node, term));
+      if (nowMs < (role.leaseUntilMs ?? 0)) this.#history.check(overlappingLeaseViolation(other, earlier, node, term));
     }
   }
 
@@ -208,15 +209,15 @@ export class ProtocolMonitor {
     // earlier term is still checked: it cannot have acknowledged anything to this leader.
     if (other === undefined || other.term > term) return;
     const progress = { match, stored: Math.max(other.durableIndex, other.logStart.index), term };
-    this.#facts.check(checkMatchIndex(leader, new StateLog(state), follower, new StateLog(other), progress));
+    this.#history.check(checkMatchIndex(leader, new StateLog(state), follower, new StateLog(other), progress));
   }
 
   #checkLog(node: NodeId, before: State, after: State): void {
     const { term } = after;
     const [previous, current] = [new StateLog(before), new StateLog(after)];
-    if (before.term === term) this.#facts.check(checkTruncation(node, term, previous, current));
+    if (before.term === term) this.#history.check(checkTruncation(node, term, previous, current));
     const isLeader = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
-    this.#facts.check(
+    this.#history.check(
       isLeader
         ? checkLeaderAppendOnly(node, term, previous, current)
         : checkCommittedRetained(node, before.commitIndex, previous, current),
@@ -235,25 +236,25 @@ export class ProtocolMonitor {
       const entry = after.log.get(index);
       const isOld = before !== null && index >= before.log.first && index <= before.log.last;
       if (isOld && before.log.get(index) === entry) return;
-      this.#facts.recordEntry(node, index, entry, log.termAt(index - 1) ?? 0);
+      this.#history.recordEntry(node, index, entry, log.termAt(index - 1) ?? 0);
     }
   }
 
   /** Checks that any entries retained after installing a leader's snapshot are a valid continuation of that snapshot. */
   #checkSnapshotBoundary(node: NodeId, { log, logStart }: State): void {
-    if (log.length > 0) this.#facts.recordEntry(node, log.first, log.get(log.first), logStart.term);
+    if (log.length > 0) this.#history.recordEntry(node, log.first, log.get(log.first), logStart.term);
   }
 
   #checkSessions(node: NodeId, before: State, after: State): void {
     for (const [index, session] of after.applied.sessions.entries()) {
       const earlier = before.applied.sessions[index];
       if (earlier === session || earlier?.id !== session.id) continue;
-      this.#facts.check(checkSessionAckMonotonic(node, session.id, earlier.acknowledged, session.acknowledged));
+      this.#history.check(checkSessionAckMonotonic(node, session.id, earlier.acknowledged, session.acknowledged));
     }
   }
 
   #checkAcknowledged(node: NodeId, before: State, { term, log }: State): void {
-    const leader = this.#facts.leaderOf(term);
+    const leader = this.#history.leaderOf(term);
     const state = leader === undefined ? undefined : this.#states.get(leader);
     if (leader === undefined || leader === node || state?.term !== term) return;
     const match = matchIndexOf(state, node);
@@ -261,7 +262,7 @@ export class ProtocolMonitor {
     // The node's log is shorter than the leader's matchIndex for it. If the node had that entry earlier in this term, blame the node for dropping an
     // acknowledged entry. Otherwise, it cannot have acknowledged the entry, so blame the leader's matchIndex.
     if (before.term === term && before.log.last >= match)
-      this.#facts.check(checkAcknowledgedRetained(node, log.last, { leader, match, term }));
+      this.#history.check(checkAcknowledgedRetained(node, log.last, { leader, match, term }));
     else this.#checkMatch(leader, state, node, match);
   }
 
@@ -284,10 +285,10 @@ export class ProtocolMonitor {
     if (message.kind === 'append-rejected') {
       if (other.role.name !== 'leader' || before.term !== term) return;
       const followerLogs = [before, after].map((state) => new StateLog(state));
-      this.#facts.check(checkAppendRejection(node, to, message.prevLogIndex, followerLogs, log));
+      this.#history.check(checkAppendRejection(node, to, message.prevLogIndex, followerLogs, log));
     } else if (other.role.name === 'candidate') {
       const mayVote = checkElectionRestriction(node, new StateLog(after), to, log, term) === null;
-      this.#facts.check(checkVoteRejection(node, to, term, mayVote));
+      this.#history.check(checkVoteRejection(node, to, term, mayVote));
     }
   }
 
@@ -296,10 +297,10 @@ export class ProtocolMonitor {
     const isCounted = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
     // Verify that a majority stores the entry in two cases: this node committed it as leader, or no node has committed it before. Otherwise, the node
     // is a follower that merely learned of an earlier commit.
-    if (isCounted || commitIndex > this.#facts.lastCommitted) this.#checkCommitQuorum(node, before, after, isCounted);
+    if (isCounted || commitIndex > this.#history.lastCommitted) this.#checkCommitQuorum(node, before, after, isCounted);
     for (let index = Math.max(before.commitIndex + 1, log.first); index <= commitIndex; index++)
-      this.#facts.recordCommit(node, index, log.get(index), term);
-    this.#facts.recordDelivery(node, commitIndex, after.applied.position);
+      this.#history.recordCommit(node, index, log.get(index), term);
+    this.#history.recordDelivery(node, commitIndex, after.applied.position);
     this.#checkOpenSessions(node, after);
   }
 
@@ -318,7 +319,7 @@ export class ProtocolMonitor {
     if (open.size === 0) return;
     const openIds = new Set(applied.sessions.map(({ id }) => id));
     const evicted = [...open].find((id) => !openIds.has(id));
-    this.#facts.check(checkSessionEviction(node, evicted, config.maxSessions));
+    this.#history.check(checkSessionEviction(node, evicted, config.maxSessions));
   }
 
   /**
@@ -328,7 +329,7 @@ export class ProtocolMonitor {
   #checkCommitQuorum(node: NodeId, before: State, after: State, isCounted: boolean): void {
     const { commitIndex, term } = after;
     const entryTerm = new StateLog(after).termAt(commitIndex);
-    if (isCounted) this.#facts.check(checkCommitTerm(node, term, commitIndex, entryTerm));
+    if (isCounted) this.#history.check(checkCommitTerm(node, term, commitIndex, entryTerm));
     const replicas = this.#nodesWhere(
       (state) =>
         commitIndex <= state.logStart.index ||
@@ -340,14 +341,14 @@ export class ProtocolMonitor {
     // too.
     if (before.role.name === 'leader' && term > before.term)
       configurations.push(finalConfiguration(latestConfiguration(before)));
-    this.#facts.check(checkCommitQuorum(node, commitIndex, term, replicas, configurations));
+    this.#history.check(checkCommitQuorum(node, commitIndex, term, replicas, configurations));
   }
 
   #checkSnapshot(node: NodeId, { snapshot }: State): void {
     if (snapshot === null) return;
-    this.#facts.recordSnapshot(node, snapshot.index, snapshot.term, snapshot.configuration);
-    this.#facts.recordDelivery(node, snapshot.index, snapshot.position);
-    this.#facts.compact(Math.min(...[...this.#states.values()].map(({ logStart }) => logStart.index)));
+    this.#history.recordSnapshot(node, snapshot.index, snapshot.term, snapshot.configuration);
+    this.#history.recordDelivery(node, snapshot.index, snapshot.position);
+    this.#history.compact(Math.min(...[...this.#states.values()].map(({ logStart }) => logStart.index)));
   }
 }
 

@@ -144,8 +144,8 @@ export function checkLogMatching<E extends { readonly term: number }>(
   const hasSamePreviousTerm = actual.previousTerm === expected.previousTerm;
   if (hasSamePreviousTerm && isSame(expected.entry, actual.entry)) return null;
   const { term } = actual.entry;
-  const other = hasSamePreviousTerm ? 'another entry' : 'another entry before entry';
-  const sentence = `${actual.node} has ${other} ${index} of term ${term} than ${expected.node}`;
+  const where = hasSamePreviousTerm ? 'at' : 'before';
+  const sentence = `${actual.node} and ${expected.node} have different entries ${where} index ${index}, although both have term ${term} at that index`;
   return { rule: 'log-matching', nodes: [actual.node, expected.node], sentence, entry: index, term };
 }
 

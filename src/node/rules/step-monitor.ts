@@ -30,14 +30,14 @@ export class StepMonitor {
   readonly #node: NodeId;
   readonly #check: (violation: RuleViolation | null) => void;
   readonly #storedLog: () => LogView | null;
-  /** The time at which the node last granted a leader a lease, on its own clock. A start counts, because the node has forgotten the leases it granted. */
+  /** The time at which the node last granted a leader a lease, on its own clock. A restart counts as a grant, because earlier grants are forgotten. */
   #leaseGrantedMs: number;
   /** The last log index after each write that is not durable yet, oldest first. */
   readonly #unsynced: { readonly write: number; lastIndex: number }[] = [];
   /** The last log index that is durable, derived from the node's writes rather than from its own bookkeeping. Null before the first step. */
   #durableIndex: number | null = null;
   #isDiskCheckDue = true;
-  /** The number of further snapshots after which the disk is checked, because they may delete the files of a truncated log. */
+  /** How many more snapshots trigger a comparison of the log on disk with the one in memory. They may delete the files of a truncated log. */
   #snapshotsToCheck = 0;
   /** The sender of the first chunk of the snapshot that the node receives. */
   #snapshotSender: NodeId | null = null;
@@ -68,7 +68,7 @@ export class StepMonitor {
     }
     // With several events in one step, effects cannot be attributed to a single event.
     const [firstEvent] = events;
-    if (firstEvent !== undefined && events.length === 1) this.#checkReaction(firstEvent, step);
+    if (firstEvent !== undefined && events.length === 1) this.#checkEventHandling(firstEvent, step);
     if (after.role.name !== 'leader') return;
     if (after.term === this.#transferTerm)
       this.#check(checkNoLeaseAfterTransfer(this.#node, after.term, (after.role.leaseUntilMs ?? 0) > 0));
@@ -132,7 +132,7 @@ export class StepMonitor {
     }
   }
 
-  #checkReaction(event: Event, { before, after, effects }: ObservedStep): void {
+  #checkEventHandling(event: Event, { before, after, effects }: ObservedStep): void {
     const restartsTimer = () => effects.some((effect) => effect.type === 'set-timer' && effect.timer === 'election');
     const reportTimer = (problem: string) => this.#check(electionTimerViolation(this.#node, after.term, problem));
     if (event.type === 'timeout' && event.timer === 'election' && before.role.name !== 'leader') {
@@ -162,7 +162,7 @@ export class StepMonitor {
   }
 }
 
-/** The parts of a node's state that a message without effect leaves alone. */
+/** The fields of a node's state that an ignored message must not change. */
 const significantFields = ['term', 'role', 'log', 'commitIndex', 'votedFor', 'lastContactMs'] as const;
 
 /**

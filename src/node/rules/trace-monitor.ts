@@ -10,7 +10,7 @@ import type {
   TracedMember,
   TraceEvent,
 } from '../trace.ts';
-import { ProtocolFacts } from './facts.ts';
+import { ProtocolHistory } from './facts.ts';
 import {
   checkAckInLog,
   checkAcknowledgedRetained,
@@ -27,14 +27,14 @@ import { TracedLog } from './traced-log.ts';
  * against the earlier lines of the same trace. Across nodes, only facts that stay true forever are compared, such as which node led a term.
  */
 export class TraceMonitor {
-  readonly #facts: ProtocolFacts<TracedEntry>;
+  readonly #history: ProtocolHistory<TracedEntry>;
   readonly #nodes = new Map<string, TracedNode>();
   /** The nodes whose traces have gaps. */
   readonly incompleteNodes = new Set<string>();
 
   /** Calls `onViolation` at most once per rule. */
   constructor(onViolation: (rule: RuleViolation) => void) {
-    this.#facts = new ProtocolFacts<TracedEntry>(entryKind, onViolation);
+    this.#history = new ProtocolHistory<TracedEntry>(entryKind, onViolation);
   }
 
   /** Checks the next line of a node's trace. */
@@ -115,7 +115,7 @@ export class TraceMonitor {
     const node: TracedNode = { ...fresh, commit: log.start, accepted: new Map(), vote, acknowledged };
     this.#nodes.set(name, node);
     for (const { index: entryIndex, members: configured } of configurations) {
-      if (entryIndex === 0) this.#facts.recordInitialMembers(configured);
+      if (entryIndex === 0) this.#history.recordInitialMembers(configured);
       else if (entryIndex > log.start)
         log.setEntry(entryIndex, { term: log.termAt(entryIndex) ?? 0, summary: 'configuration', members: configured });
     }
@@ -126,7 +126,7 @@ export class TraceMonitor {
   #checkRestart(before: TracedNode, recovered: TracedNode, votedFor: string | null): void {
     const { name, term, log } = recovered;
     const { vote, acknowledged } = before;
-    if (vote !== null) this.#facts.check(checkDurableVote(name, vote, { term, votedFor }));
+    if (vote !== null) this.#history.check(checkDurableVote(name, vote, { term, votedFor }));
     // Skip the log comparison if the recovered log starts after the old commit index. The node then restarted from a leader's snapshot, which it had
     // stored but not yet installed. That snapshot legitimately replaces the log.
     if (log.start > before.commit) return;
@@ -136,7 +136,7 @@ export class TraceMonitor {
     const acknowledgedTo = acknowledged?.term === term ? acknowledged.match : 0;
     const storedAsLeader = before.isLeader && before.term === term ? before.durable : 0;
     const stored = Math.max(Math.min(before.durable, before.commit), acknowledgedTo, storedAsLeader);
-    this.#facts.check(checkDurableLog(name, stored, before.log, log));
+    this.#history.check(checkDurableLog(name, stored, before.log, log));
   }
 
   #onRoleChange(node: TracedNode, { role, term }: RoleTrace): void {
@@ -161,17 +161,17 @@ export class TraceMonitor {
     // the trace show the leader's complete log.
     if (!node.isElected) return;
     node.isElected = false;
-    this.#facts.recordElection(name, term, log);
+    this.#history.recordElection(name, term, log);
   }
 
   #recordEntry({ name, log }: TracedNode, index: number): void {
     const [entry, previousTerm] = [log.get(index), log.termAt(index - 1)];
-    if (entry !== undefined && previousTerm !== null) this.#facts.recordEntry(name, index, entry, previousTerm);
+    if (entry !== undefined && previousTerm !== null) this.#history.recordEntry(name, index, entry, previousTerm);
   }
 
   #onTruncate({ name, log, term, acknowledged }: TracedNode, index: number): void {
     if (acknowledged?.term === term && index < log.last)
-      this.#facts.check(checkAcknowledgedRetained(name, index, acknowledged));
+      this.#history.check(checkAcknowledgedRetained(name, index, acknowledged));
     log.truncate(index);
   }
 
@@ -182,14 +182,14 @@ export class TraceMonitor {
     if (node.isLeader && log.termAt(commitIndex) === term) {
       const replicas = [...accepted].filter(([, match]) => match >= commitIndex).map(([id]) => id);
       if (durable >= commitIndex) replicas.push(name);
-      this.#facts.check(checkCommitQuorum(name, commitIndex, term, replicas, [members, newMembers]));
+      this.#history.check(checkCommitQuorum(name, commitIndex, term, replicas, [members, newMembers]));
     }
     for (let index = Math.max(node.commit, log.start) + 1; index <= commitIndex; index++) {
       const entry = log.get(index);
-      if (entry !== undefined) this.#facts.recordCommit(name, index, entry, term);
+      if (entry !== undefined) this.#history.recordCommit(name, index, entry, term);
     }
     node.commit = commitIndex;
-    this.#facts.recordDelivery(name, commitIndex, position);
+    this.#history.recordDelivery(name, commitIndex, position);
   }
 
   #onSnapshot(node: TracedNode, { index, installed, term, members, position }: SnapshotTrace): void {
@@ -198,21 +198,21 @@ export class TraceMonitor {
       log.installSnapshot(index, term);
       node.commit = Math.max(node.commit, index);
     }
-    this.#facts.recordSnapshot(name, index, term, members);
-    this.#facts.recordDelivery(name, index, position);
+    this.#history.recordSnapshot(name, index, term, members);
+    this.#history.recordDelivery(name, index, position);
     if (index <= node.commit) log.compact(index);
-    this.#facts.compact(Math.min(...[...this.#nodes.values()].map(({ log: { start } }) => start)));
+    this.#history.compact(Math.min(...[...this.#nodes.values()].map(({ log: { start } }) => start)));
   }
 
   #onSend(node: TracedNode, { kind, term, to, index, granted }: MessageTrace): void {
     const { name, log } = node;
     if (kind === 'vote' && granted === true) {
-      this.#facts.recordVote(name, to, term);
+      this.#history.recordVote(name, to, term);
       node.vote = { votedFor: to, term };
     }
     if (kind !== 'append-accepted' || term !== node.term) return;
     const match = index ?? 0;
-    this.#facts.check(checkAckInLog(name, to, match, log.last, term));
+    this.#history.check(checkAckInLog(name, to, match, log.last, term));
     if (node.acknowledged?.term !== term || match > node.acknowledged.match)
       node.acknowledged = { leader: to, match, term };
   }

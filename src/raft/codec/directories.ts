@@ -1,7 +1,7 @@
 import type { NodeId } from '../protocol/messages.ts';
 import { type Codec, list, record, text, u53 } from './values.ts';
 
-/** Identifies one start of a node. `count` is the one-based start number, and `id` is random. */
+/** Identifies one incarnation of a node. `count` is its boot count, starting at 1, and `id` is random. */
 export interface Incarnation {
   readonly count: number;
   readonly id: number;
@@ -11,11 +11,11 @@ export interface Incarnation {
 export interface KnownPeer {
   /** The random ID of the peer's directory. */
   readonly directoryId: number;
-  /** The most recent run of the peer's process that connected to this node, identified by its start number and random ID. Null if unknown. */
+  /** The boot count and random ID of the peer's latest incarnation that connected to this node. Null if unknown. */
   readonly start: Incarnation | null;
 }
 
-/** The cluster record that a node stores in its directory. */
+/** The data that a node stores on disk about its cluster: the log ID and the known peers. */
 export interface KnownCluster {
   /** The random ID of the cluster's log. Null until this node has committed an entry. */
   readonly logId: number | null;

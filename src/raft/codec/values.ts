@@ -37,7 +37,7 @@ export const flag: Codec<boolean> = {
   },
 };
 
-/** Creates a codec that encodes null as the sentinel `sentinel`. No other value may encode to `sentinel`. */
+/** Creates a codec that encodes null as the value `sentinel`. No other value may encode to `sentinel`. */
 export function orNull<T>(codec: Codec<T>, sentinel: T): Codec<T | null> {
   return {
     ...codec,

@@ -55,7 +55,7 @@ export class ApplicationQueue {
     this.enqueue(() => {
       this.paused = true;
       const { restoreFrom } = this.#application;
-      // A whole snapshot is restored by `end`, so that nothing is restored after the node has stopped.
+      // Without streaming, the snapshot is read in full and restored inside `end`, which skips the restore if the node has stopped meanwhile.
       const reading = restoreFrom === undefined ? readAll(chunks) : restoreFrom(chunks, position).then(() => null);
       reading.then(
         (data) =>
@@ -83,7 +83,7 @@ export class ApplicationQueue {
     const fitsInOneBatch = start === 0 && deliveries.length <= maxBatchSize;
     const batch = fitsInOneBatch ? deliveries : deliveries.slice(start, start + maxBatchSize);
     const next = start + (startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield));
-    // Share the deadline with later deliveries in this event loop turn, and clear it when the turn ends. Skip this if the delivery took no time,
+    // Record when this event loop turn's time slice for applying messages ends, so that later batches in the turn share it. Skip this if applying took no time,
     // which is always the case on a simulated clock.
     if (this.#sliceEndMs === null && nowMs(this.#clock) > startMs) {
       this.#sliceEndMs = endMs;

@@ -80,7 +80,7 @@ export class DiskWatchdog {
     if (this.#timer === null) this.#scheduleCheck(stallThresholdMs);
     return (outcome) => {
       this.#pending.delete(call);
-      // Writes of the mark never wait for the disk, so counting them would understate its latency.
+      // Exclude writes to the `durable` marker file. They are never synced, so counting them would understate the disk's latency.
       if ((operation === 'write' || operation === 'sync') && !path.endsWith(`/${markFileName}`)) {
         this.writes++;
         this.writesMs += this.#ageMs(call);

@@ -13,7 +13,7 @@ export interface DriverSettings {
   readonly config: ProtocolConfig;
   /** The number of times this node has started, including this time. Used to make request IDs unique. */
   readonly boot: number;
-  /** Whether this node had a committed entry in its log before this start. */
+  /** Whether this node's log already had a committed entry when the node started. */
   readonly hasLog: boolean;
   readonly timing: Timing;
   /** The number of committed entries after which the node takes a snapshot. Null disables snapshots. */
@@ -24,7 +24,7 @@ export interface DriverSettings {
   readonly maxChunkBytes: number;
 }
 
-export interface DriverPorts {
+export interface DriverDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly storage: Storage;
@@ -41,7 +41,7 @@ export interface DriverEvents {
   readonly trace: DriverTrace | null;
 }
 
-/** An observer of everything that a node does. It must not throw. */
+/** Tracing callbacks for a node's protocol steps and messages. They must not throw. */
 export interface DriverTrace {
   /** Called after every step of the protocol, before its effects are performed. */
   onStep(before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void;

@@ -14,17 +14,17 @@ import { payloadSizeError } from '../requests/message-bytes.ts';
 import type { RecoveredState } from '../storage/storage.ts';
 import { type Application, ApplicationQueue } from './application-queue.ts';
 import { Compactor } from './compactor.ts';
-import type { DriverEvents, DriverPorts, DriverSettings } from './driver-ports.ts';
+import type { DriverDeps, DriverEvents, DriverSettings } from './driver-ports.ts';
 import { ElectionBackoff } from './election-backoff.ts';
 import { type LogPosition, PendingCalls } from './pending-calls.ts';
 import { RequestThrottle } from './request-throttle.ts';
 import { type SnapshotStats, SnapshotStore } from './snapshot-store.ts';
 import { Timers } from './timers.ts';
 
-/** Runs the protocol on real or simulated ports by feeding it events and performing its effects. */
+/** Runs the protocol on a real or simulated clock, disk and network by feeding it events and performing its effects. */
 export class RaftDriver {
   readonly #settings: DriverSettings;
-  readonly #ports: DriverPorts;
+  readonly #ports: DriverDeps;
   readonly #events: DriverEvents;
   readonly #step: typeof stepBatch;
   readonly #timers: Timers;
@@ -51,7 +51,7 @@ export class RaftDriver {
   #closeResult: Outcome<void> | null = null;
   #stopped = false;
 
-  constructor(settings: DriverSettings, ports: DriverPorts, application: Application, events: DriverEvents) {
+  constructor(settings: DriverSettings, ports: DriverDeps, application: Application, events: DriverEvents) {
     this.#settings = settings;
     this.#ports = ports;
     this.#events = events;
@@ -223,9 +223,9 @@ export class RaftDriver {
   #runStep(): void {
     this.#isStepScheduled = false;
     const events = this.#inbox.splice(0);
-    const drainsUntilMs = this.#state?.draining?.untilMs;
+    const drainDeadlineMs = this.#state?.draining?.untilMs;
     const marginMs = this.#settings.config.minElectionTimeoutMs * 0.9;
-    if (drainsUntilMs !== undefined && nowMs(this.#ports.clock) > drainsUntilMs - marginMs)
+    if (drainDeadlineMs !== undefined && nowMs(this.#ports.clock) > drainDeadlineMs - marginMs)
       events.unshift(...this.#backlogEvents());
     const requests = this.#throttle.take(this.#state?.role.name === 'leader', (requestId) =>
       this.#pendingCalls.has(requestId),
@@ -236,11 +236,11 @@ export class RaftDriver {
     const requestIds = this.#abandonedIds.splice(0);
     if (requestIds.length > 0) events.push({ type: 'give-up', requestIds });
     this.#runGuarded(() => {
-      const before = present(this.#state, 'the node has started');
+      const before = present(this.#state, 'the node must have started');
       const { state, effects } = this.#step(before, events);
       this.#state = state;
       this.#backoff?.onStep(state, events);
-      // The log id must be known to the observers of the step that delivers the first message.
+      // Determine the log ID first, because the observers of the step that delivers the first message need it.
       if (!this.#hasLog && state.commitIndex > 0) this.#joinLog(state);
       this.#events.trace?.onStep(before, state, events, effects);
       this.#effects.submit(effects);
@@ -310,7 +310,7 @@ export class RaftDriver {
         });
         return;
       case 'configure':
-        this.#updatePeers(present(this.#state, 'the node has started'));
+        this.#updatePeers(present(this.#state, 'the node must have started'));
         return;
       case 'set-timer':
         this.#setTimer(effect.timer);
@@ -324,19 +324,19 @@ export class RaftDriver {
   }
 
   #setTimer(name: TimerName): void {
-    const state = present(this.#state, 'the node has started');
+    const state = present(this.#state, 'the node must have started');
     const factor = this.#backoff?.multiplier(state) ?? 1;
     if (name === 'election') this.#timers.set(name, factor);
     if (state.role.name !== 'candidate') {
       if (name === 'heartbeat') this.#timers.set(name);
     } else if (factor > 1) {
-      // Without backoff, the next election replaces a vote request that was dropped. With it, that would take up to 16 election timeouts.
+      // Resend dropped vote requests on a timer. With backoff, waiting for the next election could take up to 16 election timeouts.
       this.#timers.setVoteResend();
     }
   }
 
   #updatePeers(state: State): void {
-    const { index, configuration } = present(state.configurations.at(-1), 'there is always a configuration');
+    const { index, configuration } = present(state.configurations.at(-1), 'a cluster configuration must exist');
     const members = [...configuration, ...leavingMembers(state)];
     this.#ports.transport.setPeers(members, configuration.length === 0 ? null : index);
   }

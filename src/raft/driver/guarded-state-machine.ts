@@ -50,7 +50,7 @@ export class GuardedStateMachine<Result> {
 
   restore(snapshot: Uint8Array, position: number): void {
     const machine = this.#machine;
-    assert('restore' in machine, 'the state machine implements `restore`');
+    assert('restore' in machine, 'the state machine must implement `restore`');
     const action = restoreAction(position);
     rejectPromiseResult(
       action,

@@ -23,7 +23,7 @@ export interface SnapshotStats {
   readonly lastMs: number;
 }
 
-/** Moves snapshots between the application, the storage and the peers. */
+/** Takes, stores, sends and receives snapshots, connecting the application, the storage and the peers. */
 export class SnapshotStore {
   readonly #storage: Storage;
   readonly #clock: Clock;
@@ -43,7 +43,7 @@ export class SnapshotStore {
    * The number of `hold` calls not yet matched by a `release`. While this is nonzero, a stored snapshot is still in use. No received snapshot is
    * completed in the meantime, because that deletes older ones.
    */
-  #holds = 0;
+  #holdCount = 0;
 
   constructor(storage: Storage, clock: Clock, onFailure: (error: ChaosError) => void) {
     this.#storage = storage;
@@ -129,7 +129,7 @@ export class SnapshotStore {
     const [next] = this.#received;
     // Storing a snapshot's last chunk completes that snapshot and deletes older ones. So the last chunk waits while a stored snapshot is still in use
     // (see `hold`).
-    const isReady = next !== undefined && !(next.chunk.last && this.#holds > 0);
+    const isReady = next !== undefined && !(next.chunk.last && this.#holdCount > 0);
     this.#receiving = isReady;
     if (!isReady) return;
     this.#received.shift();
@@ -181,11 +181,11 @@ export class SnapshotStore {
    * snapshot from the leader is completed, because that deletes older ones.
    */
   hold(): void {
-    this.#holds++;
+    this.#holdCount++;
   }
 
   release(): void {
-    this.#holds--;
+    this.#holdCount--;
     if (!this.#receiving) this.#receiveNext();
   }
 

@@ -40,13 +40,13 @@ export function onFollowerResponse(context: StepContext, from: NodeId, response:
 }
 
 function onAccepted(context: StepContext, from: NodeId, matchIndex: number): void {
-  assert(matchIndex <= context.state.log.last, 'a follower matches at most the whole log of the leader');
+  assert(matchIndex <= context.state.log.last, "a follower's match index must not exceed the leader's last index");
   const progress = progressOf(context.state, from);
   const { mode } = progress;
   // Ignore heartbeat responses while a snapshot is being sent to this follower. Those heartbeats refer to index 0, so their responses say nothing
   // about its log. Only an acknowledgement that covers the snapshot's last index ends the transfer.
   if (mode.name === 'snapshot' && matchIndex < mode.snapshot.index) return;
-  // The response to a heartbeat that has overtaken a probe does not answer that probe.
+  // Ignore the response to a heartbeat that overtook the AppendEntries probe. It does not show where the two logs match.
   if (mode.name === 'probe' && matchIndex === 0 && progress.next > 1) return;
   const match = Math.max(progress.match, matchIndex);
   const next = Math.max(progress.next, match + 1);

@@ -48,7 +48,7 @@ function applySessionMessage(
   return successResult(after, index, duplicate.position);
 }
 
-/** Returns the position of the message with this stamp, or null if it was not delivered or its session no longer remembers it. */
+/** Returns the position of the message with this session ID and sequence number, or null if it was not delivered or its session no longer remembers it. */
 export function positionOf({ sessions }: AppliedState, { session, sequence }: SessionStamp): number | null {
   const delivered = sessions.find(({ id }) => id === session)?.delivered;
   return delivered?.find((message) => message.sequence === sequence)?.position ?? null;

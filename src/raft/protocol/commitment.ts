@@ -46,7 +46,7 @@ export function commitTo(context: StepContext, index: number): RequestReply[] {
   const { log, commitIndex, config } = context.state;
   assert(
     index > commitIndex && index <= log.last,
-    () => `new commit index ${index} is above ${commitIndex} and at most ${log.last}`,
+    () => `new commit index ${index} must be above ${commitIndex} and at most ${log.last}`,
   );
   let { applied } = context.state;
   const deliveries: Delivery[] = [];
@@ -77,7 +77,7 @@ function replyToCommitted(context: StepContext, first: number, replies: readonly
   while (pending.length > 0 && pending.get(pending.first).index <= commitIndex) {
     const { origin, requestId, index } = pending.get(pending.first);
     const reply = replies[index - first];
-    assert(reply !== undefined, 'a pending request has an entry that was not committed before');
+    assert(reply !== undefined, 'the entry of a pending request must be among the newly committed entries');
     responses.push({ origin, requestId, reply });
     pending = pending.dropBefore(pending.first + 1);
   }

@@ -83,8 +83,8 @@ export function jointConfiguration(current: Configuration, target: Configuration
     else members.push(withRole(member, wasVoter ? 'demoted' : 'learner'));
   }
   for (const member of current) {
-    const stays = target.some(({ id }) => id === member.id);
-    if (!stays && member.role === 'voter') members.push(withRole(member, 'outgoing'));
+    const isInTarget = target.some(({ id }) => id === member.id);
+    if (!isInTarget && member.role === 'voter') members.push(withRole(member, 'outgoing'));
   }
   return sortById(members);
 }

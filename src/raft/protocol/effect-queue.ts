@@ -23,7 +23,7 @@ export class EffectQueue {
     for (const effect of effects) {
       if ('afterWrite' in effect && effect.afterWrite > 0) {
         const last = this.#deferred.at(-1);
-        assert(last === undefined || last.afterWrite <= effect.afterWrite, 'effects wait in the order of their writes');
+        assert(last === undefined || last.afterWrite <= effect.afterWrite, 'effects must be queued in write order');
         this.#deferred.push(effect);
       } else {
         this.#perform(effect);

@@ -15,7 +15,7 @@ export type Event =
   | { readonly type: 'give-up'; readonly requestIds: readonly number[] }
   /** The transport dropped these forwarded requests, so they will never reach the leader. */
   | { readonly type: 'unsent'; readonly requestIds: readonly number[] }
-  /** Messages to node `to` are waiting for bandwidth. Reported when a heartbeat is due, and before `State.draining` expires. */
+  /** Messages to node `to` are waiting for bandwidth. Reported when a heartbeat is due, and before forwarded requests time out. */
   | { readonly type: 'backlog'; readonly to: NodeId; readonly nowMs: number }
   /** All writes up to and including `write` are durable. */
   | { readonly type: 'persisted'; readonly write: number }

@@ -56,8 +56,8 @@ export function startChange(context: StepContext, requester: Requester, members:
       finalIndex: null,
       rounds: 0,
       roundEnd: 0,
-      roundChecks: 0,
-      silentChecks: 0,
+      checksInRound: 0,
+      unresponsiveChecks: 0,
     },
   });
   if (!state.config.checkQuorum) context.emit({ type: 'set-timer', timer: 'election' });
@@ -78,7 +78,7 @@ export function advanceChange(context: StepContext): void {
     appendConfiguration(context, finalConfiguration(current));
     enterFinalStage(context);
   } else if (role.change?.finalIndex === null && role.transfer === null && haveCaughtUp(context, role.change)) {
-    // The change waits during a leadership transfer, because another entry would cost the target its election.
+    // Pause the membership change during a leadership transfer. A new entry would leave the target's log behind, and it would lose the election.
     const next = jointConfiguration(current, role.change.target);
     if (!sameConfiguration(next, current)) appendConfiguration(context, next);
     if (!isJoint(next)) enterFinalStage(context);
@@ -86,11 +86,11 @@ export function advanceChange(context: StepContext): void {
   replyIfChangeCommitted(context);
 }
 
-/** Records that the change will be complete once the latest configuration is committed. */
+/** Records that the membership change will be complete once the latest configuration is committed. */
 function enterFinalStage(context: StepContext): void {
   const { role, configurations } = context.state;
   if (role.name !== 'leader' || role.change === null) return;
-  const { index } = present(configurations.at(-1), 'there is always a configuration');
+  const { index } = present(configurations.at(-1), 'a node must always have a cluster configuration');
   context.updateLeader({ change: { ...role.change, finalIndex: index } });
 }
 
@@ -118,11 +118,11 @@ function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
   const isRoundComplete = behind.every((id) => progressOf(state, id).match > change.roundEnd);
   if (!isRoundComplete) return false;
   if (change.rounds === maxCatchUpRounds) {
-    if (change.roundChecks <= 1) return true;
+    if (change.checksInRound <= 1) return true;
     abandonChange(context, 'not-caught-up');
   } else {
     context.updateLeader({
-      change: { ...change, rounds: change.rounds + 1, roundEnd: state.log.last, roundChecks: 0 },
+      change: { ...change, rounds: change.rounds + 1, roundEnd: state.log.last, checksInRound: 0 },
     });
   }
   return false;
@@ -147,16 +147,16 @@ export function abortStalledChange(context: StepContext): void {
   if (role.name !== 'leader' || role.change === null || role.change.finalIndex !== null) return;
   if (isJoint(latestConfiguration(state))) return;
   const isSilent = laggingVoters(state, role.change).some((id) => progressOf(state, id).missedQuorumChecks > 0);
-  const silentChecks = isSilent ? role.change.silentChecks + 1 : 0;
+  const unresponsiveChecks = isSilent ? role.change.unresponsiveChecks + 1 : 0;
   // Count the quorum checks during the current catch-up round, as a measure of its duration. Stop at 2, because it only matters whether there was
   // more than one.
-  const roundChecks = Math.min(2, role.change.roundChecks + 1);
-  if (silentChecks > maxSilentChecks) abandonChange(context, 'not-caught-up');
-  else context.updateLeader({ change: { ...role.change, silentChecks, roundChecks } });
+  const checksInRound = Math.min(2, role.change.checksInRound + 1);
+  if (unresponsiveChecks > maxUnresponsiveChecks) abandonChange(context, 'not-caught-up');
+  else context.updateLeader({ change: { ...role.change, unresponsiveChecks, checksInRound } });
 }
 
 /** The number of consecutive quorum checks that new voters may miss before the change is aborted. There is one check per election timeout. */
-const maxSilentChecks = 10;
+const maxUnresponsiveChecks = 10;
 
 /** A leader that is no longer a voter steps down once the change is committed (section 6). */
 export function stepDownIfRemoved(context: StepContext): void {

@@ -41,7 +41,7 @@ export function appendAsLeader(context: StepContext, entries: readonly Entry[]):
   context.updateLeader({ uncommittedBytes });
   assert(
     entries.every((entry) => entry.term === term),
-    'a leader appends entries of its own term',
+    'a leader must append only entries of its own term',
   );
   const after = latestConfiguration(context.state);
   if (after === before) return;
@@ -76,7 +76,7 @@ function replicate(context: StepContext, peer: NodeId): void {
   }
   if (mode.name === 'probe') {
     if (mode.awaitsResponse) return;
-    // A probe may be rejected or repeated, so it leaves out an oversized entry.
+    // An AppendEntries probe may be rejected or resent, so send it without entries if the next entry is oversized.
     const batch = batchFrom(context.state, next);
     sendEntries(context, peer, inflightCost(context.state, batch) > 1 ? [] : batch);
     return;
@@ -214,7 +214,7 @@ export function onBacklog(context: StepContext, peer: NodeId): void {
 /** Starts sending the latest snapshot to a follower, because the entries it needs have been compacted (section 7). */
 function beginSnapshot(context: StepContext, peer: NodeId): void {
   const { state } = context;
-  const snapshot = present(state.snapshot, 'entries that are not in the log are in a snapshot');
+  const snapshot = present(state.snapshot, 'compacted entries must be covered by a snapshot');
   const mode = { name: 'snapshot', snapshot, offset: 0, idleHeartbeats: 0 } as const;
   setProgress(context, peer, { mode });
   sendSnapshotChunk(context, peer);
@@ -222,7 +222,7 @@ function beginSnapshot(context: StepContext, peer: NodeId): void {
 
 export function sendSnapshotChunk(context: StepContext, peer: NodeId): void {
   const { mode } = progressOf(context.state, peer);
-  assert(mode.name === 'snapshot', () => `a snapshot is being sent to ${peer}`);
+  assert(mode.name === 'snapshot', () => `a snapshot transfer to ${peer} must be in progress`);
   const { snapshot, offset } = mode;
   const { term } = context.state;
   context.emit({ type: 'send-snapshot', to: peer, term, snapshot, offset, round: context.leader.round });
@@ -238,7 +238,7 @@ function resendLostChunk(context: StepContext, peer: NodeId): void {
   if (isLost) sendSnapshotChunk(context, peer);
 }
 
-/** The number of heartbeats after which an unacknowledged snapshot chunk counts as lost. Those at which it waits for bandwidth do not count. */
+/** The number of heartbeats after which an unacknowledged snapshot chunk counts as lost. Heartbeats while it is still queued do not count. */
 const chunkTimeoutHeartbeats = 8;
 
 /** Switches a follower to the latest snapshot, because the one being sent has been deleted. */
@@ -257,7 +257,7 @@ export function isTrackedPeer(state: State, peer: NodeId): boolean {
 }
 
 export function progressOf(state: State, peer: NodeId): Progress {
-  assert(state.role.name === 'leader', 'only a leader tracks progress');
+  assert(state.role.name === 'leader', 'only a leader may track follower progress');
   return present(state.role.progress[memberIndex(state, peer)], () => `${peer} is a member`);
 }
 

@@ -9,7 +9,7 @@ import { configurationsIn, type StepContext, serveWaitingReads, termAt } from '.
 /** Returns the metadata for a snapshot of the current application state. Returns null on a joining node that does not know the membership yet. */
 export function snapshotOf(state: State): SnapshotMeta | null {
   const { commitIndex, applied, configurations } = state;
-  const { configuration } = present(configurations[0], 'the first configuration is committed');
+  const { configuration } = present(configurations[0], 'the oldest configuration must be committed');
   if (configuration.length === 0) return null;
   return {
     index: commitIndex,
@@ -26,7 +26,7 @@ export function snapshotOf(state: State): SnapshotMeta | null {
  */
 export function isCatchingUp(state: State): boolean {
   const { config, commitIndex } = state;
-  const maxLag = Math.max(config.keptEntries, config.keptForFollowers);
+  const maxLag = Math.max(config.keptEntries, config.maxCatchUpEntries);
   return activeFollowers(state).some(({ mode, match }) => mode.name === 'snapshot' || commitIndex - match > maxLag);
 }
 
@@ -44,7 +44,7 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
   const { term } = context.state;
   const { snapshot, round } = install;
   if (install.term < term) {
-    // The response carries this node's term, so it must not echo a round of the earlier term.
+    // Reset the heartbeat round to 0: the response carries this node's term, in which the former leader's round numbers mean nothing.
     if (isFromFormerLeader(context.state, from, install)) receiveChunk(context, from, { ...install, round: 0 });
     else if (install.term !== formerLeaderTerm) rejectStaleTerm(context, from);
     return;
@@ -99,7 +99,7 @@ export function continueSnapshotTransfer(context: StepContext, to: NodeId, ack: 
 function receiveChunk(context: StepContext, from: NodeId, install: MessageOf<'install-snapshot'>): void {
   const { role, term } = context.state;
   const { snapshot, offset, data, last, round } = install;
-  assert(role.name === 'follower', 'a node that receives a snapshot is a follower');
+  assert(role.name === 'follower', 'a node that receives a snapshot must be a follower');
   const transfer = role.receiving;
   let receiving =
     transfer !== null && isSameTransfer(transfer, from, snapshot)
@@ -143,7 +143,7 @@ function compactionIndex(state: State, index: number): number {
   while (last > logStart.index) {
     const entry = log.get(last);
     bytes += payloadBytesOf(entry);
-    const keptEntries = last > minMatch ? Math.max(config.keptForFollowers, config.keptEntries) : config.keptEntries;
+    const keptEntries = last > minMatch ? Math.max(config.maxCatchUpEntries, config.keptEntries) : config.keptEntries;
     if (index - last >= keptEntries || bytes > config.keptBytes) break;
     last--;
   }

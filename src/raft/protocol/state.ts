@@ -24,7 +24,7 @@ export interface ProtocolConfig {
    * The number of log entries to keep in memory after a snapshot has covered them, if a responsive follower has not received them yet. For such
    * entries, this limit replaces `keptEntries` if it is higher.
    */
-  readonly keptForFollowers: number;
+  readonly maxCatchUpEntries: number;
   /** The approximate size limit, in bytes, for log entries kept in memory after a snapshot has covered them. */
   readonly keptBytes: number;
   /** The maximum number of sessions. It must be the same on all nodes. */
@@ -141,12 +141,12 @@ export interface MembershipChange {
    * The duration of the current catch-up round, counted in quorum checks (one per election timeout). The count stops at 2. If the last allowed round
    * reaches 2, the new voters are too slow and the change is abandoned.
    */
-  readonly roundChecks: number;
+  readonly checksInRound: number;
   /**
    * The number of consecutive quorum checks (one per election timeout) in which a lagging new voter was unresponsive. The change is abandoned if this
    * exceeds 10.
    */
-  readonly silentChecks: number;
+  readonly unresponsiveChecks: number;
 }
 
 export type Role =

@@ -51,7 +51,7 @@ export class StepContext {
   /** This node's leader state. Throws if this node is not the leader. */
   get leader(): Leader {
     const { role } = this.state;
-    assert(role.name === 'leader', 'this node is the leader');
+    assert(role.name === 'leader', 'this node must be the leader');
     return role;
   }
 
@@ -76,7 +76,7 @@ export class StepContext {
 
   updateFollower(change: Partial<Omit<Follower, 'name'>>): void {
     const { role } = this.state;
-    assert(role.name === 'follower', 'this node is a follower');
+    assert(role.name === 'follower', 'this node must be a follower');
     const copy: Follower = {
       name: role.name,
       leader: role.leader,
@@ -103,7 +103,7 @@ export class StepContext {
 
   /** Updates this node's term and vote, and persists them. */
   persistTermAndVote(term: number, votedFor: NodeId | null): void {
-    assert(term >= this.state.term, `the term never decreases: ${this.state.term} to ${term}`);
+    assert(term >= this.state.term, `the term must never decrease: ${this.state.term} to ${term}`);
     const isNew = term > this.state.term;
     this.update({ term, votedFor });
     this.#persist(null, null, []);
@@ -140,7 +140,7 @@ export class StepContext {
   setConfigurations(configurations: State['configurations']): void {
     const before = latestConfiguration(this.state);
     this.update({ configurations });
-    const latest = present(configurations.at(-1), 'there is always a configuration');
+    const latest = present(configurations.at(-1), 'a node must always have a cluster configuration');
     if (latest.configuration !== before) this.emit({ type: 'configure', ...latest });
   }
 
@@ -148,7 +148,7 @@ export class StepContext {
     const { log, commitIndex, unsynced, durableIndex, configurations } = this.state;
     assert(
       truncateFrom > commitIndex,
-      `committed entries are never truncated: index ${truncateFrom}, commit index ${commitIndex}`,
+      `committed entries must never be truncated: index ${truncateFrom}, commit index ${commitIndex}`,
     );
     const lastRetained = truncateFrom - 1;
     this.update({

@@ -14,7 +14,7 @@ import {
 
 /** Becomes a follower after seeing a higher term in a message sent by `from` (section 5.1). */
 export function adoptTerm(context: StepContext, term: number, from: NodeId): void {
-  assert(term > context.state.term, 'only a higher term is adopted');
+  assert(term > context.state.term, 'a new term must be higher than the current term');
   context.persistTermAndVote(term, null);
   const { role } = context.state;
   if (role.name === 'leader') abandonTransfer(context, from);
@@ -75,7 +75,7 @@ export function abandonForwarded(context: StepContext, forwarded: readonly numbe
   context.update({ draining: { requestIds: [...(draining?.requestIds ?? []), ...forwarded], untilMs } });
 }
 
-/** Waits longer for the former leader, because a large request may still be on its way there. */
+/** Extends the wait for the former leader's responses to forwarded requests, because a large request may still be in transit. */
 export function extendDraining(context: StepContext): void {
   const { draining, config } = context.state;
   if (draining !== null)

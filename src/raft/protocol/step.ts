@@ -190,7 +190,7 @@ function onPersisted(context: StepContext, write: number): void {
   const { unsynced, durableWrite, lastWrite } = context.state;
   assert(
     write > durableWrite && write <= lastWrite,
-    `write ${write} is in the pending range ${durableWrite}..${lastWrite}`,
+    `write ${write} must be in the pending range ${durableWrite}..${lastWrite}`,
   );
   const synced = unsynced.findLast((unsyncedWrite) => unsyncedWrite.write <= write);
   context.update({
@@ -204,21 +204,21 @@ function onPersisted(context: StepContext, write: number): void {
 
 /** Checks the invariants that a single step must preserve. The model checker checks the properties that involve several nodes. */
 function assertInvariants(before: State, after: State): void {
-  assert(after.term >= before.term, 'the term never decreases');
+  assert(after.term >= before.term, 'the term must never decrease');
   assert(
     after.term > before.term || before.votedFor === null || after.votedFor === before.votedFor,
-    'at most one vote per term',
+    'a node must vote at most once per term',
   );
-  assert(after.commitIndex >= before.commitIndex, 'the commit index never decreases');
-  assert(after.applied.position >= before.applied.position, 'the applied position never decreases');
-  assert(after.commitIndex <= after.log.last, 'the commit index is within the log');
-  assert(after.durableIndex <= after.log.last, 'the durable index is within the log');
-  assert(after.log.first === after.logStart.index + 1, 'the first log entry follows the compacted prefix');
-  assert(after.logStart.index <= after.commitIndex, 'only committed entries are compacted');
+  assert(after.commitIndex >= before.commitIndex, 'the commit index must never decrease');
+  assert(after.applied.position >= before.applied.position, 'the applied position must never decrease');
+  assert(after.commitIndex <= after.log.last, 'the commit index must be within the log');
+  assert(after.durableIndex <= after.log.last, 'the durable index must be within the log');
+  assert(after.log.first === after.logStart.index + 1, 'the first log entry must follow the compacted prefix');
+  assert(after.logStart.index <= after.commitIndex, 'only committed entries may be compacted');
   const stayedLeader = before.role.name === 'leader' && after.role.name === 'leader';
-  assert(!stayedLeader || after.log.last >= before.log.last, 'a leader only appends');
+  assert(!stayedLeader || after.log.last >= before.log.last, 'a leader must only append to its log');
   assert(
     after.role.name !== 'leader' || before.role.name === 'leader' || before.role.name === 'candidate',
-    'only a candidate becomes leader',
+    'only a candidate may become leader',
   );
 }

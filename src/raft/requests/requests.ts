@@ -2,23 +2,23 @@ import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { RaftDriver } from '../driver/driver.ts';
 import { LeaderRetryGate } from '../driver/leader-retry-gate.ts';
 import type { LogPosition } from '../driver/pending-calls.ts';
-import { type Exclusion, exclusionError, RaftError } from '../errors.ts';
+import { type ExclusionReason, exclusionError, RaftError } from '../errors.ts';
 import { positionOf } from '../protocol/applied.ts';
 import type { Request } from '../protocol/messages.ts';
 import { leaderOf, type State } from '../protocol/state.ts';
 import type { ConnectionProblem } from '../transport/outage.ts';
-import type { ClusterGoal } from './goals.ts';
+import type { ClusterCondition } from './goals.ts';
 import { type RequestOptions, withRetries } from './retry.ts';
 import { Waiters } from './waiters.ts';
 
-export interface RequestRunnerPorts {
+export interface RequestRunnerDeps {
   readonly clock: Clock;
   /** Returns the node's driver. Throws `stopped` if the node no longer accepts requests. */
   readonly driver: () => RaftDriver;
   /** Returns this node's state, or null before it has started. The state remains available while the node is stopping. */
   readonly state: () => State | null;
   /** Returns the reason the other members permanently reject this node, or null if they accept it. */
-  readonly exclusion: () => Exclusion | null;
+  readonly exclusion: () => ExclusionReason | null;
   /** The reasons why other members are not connected. */
   readonly connectionProblems: () => readonly ConnectionProblem[];
 }
@@ -30,7 +30,7 @@ const noLeaderCodes = ['no-leader', 'leadership-lost'];
 
 /** Sends this node's user requests to the cluster, retrying as needed. */
 export class RequestRunner {
-  readonly #ports: RequestRunnerPorts;
+  readonly #ports: RequestRunnerDeps;
   readonly #retryGate: LeaderRetryGate;
   /** Callers waiting for this node to observe a requested change, or for all in-flight requests to finish. */
   readonly #waiters: Waiters;
@@ -38,7 +38,7 @@ export class RequestRunner {
   #inFlight = 0;
   #endError: RaftError | null = null;
 
-  constructor(ports: RequestRunnerPorts) {
+  constructor(ports: RequestRunnerDeps) {
     this.#ports = ports;
     this.#retryGate = new LeaderRetryGate(ports.clock);
     this.#waiters = new Waiters(ports.clock);
@@ -82,23 +82,23 @@ export class RequestRunner {
    * If the state showed the desired result even before the request, that proves nothing, because the state may be stale. In that case, this waits for
    * a successful response.
    */
-  async waitForGoal(goal: ClusterGoal, timeoutMs: number, submit: () => Promise<unknown>): Promise<void> {
+  async submitAndAwait(condition: ClusterCondition, timeoutMs: number, submit: () => Promise<unknown>): Promise<void> {
     let response: 'none' | 'done' | { readonly error: unknown } = 'none';
     const onResponse = (outcome: typeof response): void => {
       response = outcome;
       this.#waiters.check();
     };
-    let wasReached = this.#isReached(goal);
+    let wasReached = this.#isReached(condition);
     const poll = (): true | null => {
       if (this.#endError !== null) throw this.#endError;
       if (typeof response === 'object') throw response.error;
-      const isReached = this.#isReached(goal);
+      const isReached = this.#isReached(condition);
       const isNew = isReached && !wasReached;
       wasReached = isReached;
-      return isNew || (response === 'done' && (isReached || goal.isProvedByReply)) || null;
+      return isNew || (response === 'done' && (isReached || condition.isConfirmedByReply)) || null;
     };
     const onTimeout = () => {
-      throw new RaftError('timeout', `${goal.timeoutMessage} within ${timeoutMs} ms`, false);
+      throw new RaftError('timeout', `${condition.timeoutMessage} within ${timeoutMs} ms`, false);
     };
     const reached = this.#waiters.until(poll, { timeoutMs, onTimeout });
     submit().then(
@@ -115,7 +115,7 @@ export class RequestRunner {
    * - If a later leader could still complete it, the node looks again, until the timeout expires.
    * - Otherwise, the call rejects with the original error.
    */
-  async submitChange(goal: ClusterGoal, request: Request, options: RequestOptions): Promise<void> {
+  async submitChange(condition: ClusterCondition, request: Request, options: RequestOptions): Promise<void> {
     const { clock } = this.#ports;
     const deadlineMs = nowMs(clock) + options.timeoutMs;
     try {
@@ -126,8 +126,8 @@ export class RequestRunner {
         const remainingMs = deadlineMs - nowMs(clock);
         const isCurrent = remainingMs > 0 && (await this.read(remainingMs).then(always, never));
         const state = isCurrent ? this.#ports.state() : null;
-        if (state !== null && goal.isReached(state)) return;
-        if (state === null || !goal.isInProgress(state)) throw error;
+        if (state !== null && condition.isReached(state)) return;
+        if (state === null || !condition.isInProgress(state)) throw error;
         await sleep(clock, pollIntervalMs);
       }
     }
@@ -139,9 +139,9 @@ export class RequestRunner {
     await this.#waiters.until(() => this.#inFlight === 0 || null, { timeoutMs, onTimeout: () => true });
   }
 
-  #isReached(goal: ClusterGoal): boolean {
+  #isReached(condition: ClusterCondition): boolean {
     const state = this.#ports.state();
-    return state !== null && goal.isReached(state);
+    return state !== null && condition.isReached(state);
   }
 
   async #withRetries(
@@ -192,7 +192,7 @@ export class RequestRunner {
     const isUnavailable = error instanceof RaftError && [...noLeaderCodes, 'timeout'].includes(error.code);
     if (!isUnavailable || problems.length === 0) throw error;
     const { code, message, definite } = error;
-    const remedies = new Set(problems.map(({ remedy }) => remedy ?? 'See the notices of this node.'));
+    const remedies = new Set(problems.map(({ remedy }) => remedy ?? 'See the `onNotice` output of this node.'));
     const details = problems.map((problem) => problem.message).join(', and ');
     throw new RaftError(code, `${message}; this node ${details}`, definite, { remedy: [...remedies].join(' ') });
   }

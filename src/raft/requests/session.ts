@@ -7,8 +7,8 @@ import type { SessionStamp } from '../protocol/messages.ts';
 import { copyPayload } from './message-bytes.ts';
 import { Waiters } from './waiters.ts';
 
-/** The node functionality that a session depends on. */
-export interface SessionPorts<Result> {
+/** The methods of the Raft node that a client session calls. */
+export interface SessionDeps<Result> {
   readonly clock: Clock;
   readonly defaultTimeoutMs: number;
   /** Counts a pending message's memory toward the node's limit until `wait` settles. Rejects with `overloaded` if the limit would be exceeded. */
@@ -25,7 +25,7 @@ export interface SessionPorts<Result> {
 /** A session delivers each of its messages exactly once, no matter how many times it is sent (dissertation, section 6.3). */
 export class Session<Result = unknown> {
   readonly id: number;
-  readonly #ports: SessionPorts<Result>;
+  readonly #ports: SessionDeps<Result>;
   /** The sequence numbers of messages whose outcome is still unknown, in ascending order. */
   readonly #unacknowledged = new Set<number>();
   /** The broadcasts that are blocked because the session has too many unanswered messages. */
@@ -33,7 +33,7 @@ export class Session<Result = unknown> {
   #lastSequence = 0;
 
   /** @internal */
-  constructor(id: number, ports: SessionPorts<Result>) {
+  constructor(id: number, ports: SessionDeps<Result>) {
     this.id = id;
     this.#ports = ports;
     this.#waiters = new Waiters(ports.clock);

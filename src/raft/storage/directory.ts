@@ -36,7 +36,7 @@ export function createDirectoryHandle(clock: Clock, disk: Disk, path: string) {
     sync,
     open,
     names,
-    /** The names without the files that locking leaves behind. */
+    /** Lists the directory's files, excluding lock files. */
     listDataFiles: async () => (await names()).filter((name) => !isLockName(name)),
     read: (name: string) => toPromise<Uint8Array | null>(clock, (done) => disk.readFile(pathOf(name), done)),
     remove: (name: string) => toPromise<void>(clock, (done) => disk.remove(pathOf(name), done)),

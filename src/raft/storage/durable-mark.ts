@@ -7,12 +7,12 @@ import type { SegmentOffset } from './fragments.ts';
 import type { LogReplay } from './log-replay.ts';
 import { segmentNameOf } from './segments.ts';
 
-/** The name sorts before those of the segments, so a tool that copies files in order does not copy a mark that is ahead of the log. */
+/** The file that records how far the log is synced. Its name sorts before the segments', so a copy made in name order is never ahead of the log. */
 export const markFileName = 'durable';
 
-/** The rate limit of the mark: a burst of `maxBurst` writes, then one per `intervalMs`. One write per group would slow down a busy log. */
+/** Rate limit for updating the `durable` file: a burst of `maxBurstWrites` writes, then one per `intervalMs`. One write per sync would slow a busy log. */
 const intervalMs = 50;
-const maxBurst = 100;
+const maxBurstWrites = 100;
 const markCodec = record<SegmentOffset>((field) => ({ segment: field(u53), offset: field(u53) }));
 
 export type DurableMark = Awaited<ReturnType<typeof openMark>>;
@@ -34,7 +34,7 @@ export async function openMark(clock: Clock, directory: Directory) {
   const writePending = async (): Promise<void> => {
     while (pending !== null) {
       const timeMs = nowMs(clock);
-      nextWriteMs = Math.max(nextWriteMs, timeMs - maxBurst * intervalMs) + intervalMs;
+      nextWriteMs = Math.max(nextWriteMs, timeMs - maxBurstWrites * intervalMs) + intervalMs;
       if (nextWriteMs > timeMs) await pause.sleep(nextWriteMs - timeMs);
       const bytes = encodeFile(markFile, markCodec, pending);
       pending = null;
@@ -48,7 +48,7 @@ export async function openMark(clock: Clock, directory: Directory) {
       pending = end;
       writing ??= writePending();
     },
-    /** Writes a pending mark at once, and closes the file. */
+    /** Immediately writes any synced position that the rate limit has delayed, and closes the file. */
     close: async (): Promise<void> => {
       pause.cancel();
       if (writing !== null) await writing;
@@ -57,7 +57,7 @@ export async function openMark(clock: Clock, directory: Directory) {
   };
 }
 
-/** Returns the position up to which the log was synced, or null if the mark is missing or torn. */
+/** Returns the position up to which the log was synced, or null if the `durable` file is missing or torn. */
 export async function readMark(directory: Directory): Promise<SegmentOffset | null> {
   const bytes = await directory.read(markFileName);
   try {
@@ -68,7 +68,7 @@ export async function readMark(directory: Directory): Promise<SegmentOffset | nu
   }
 }
 
-/** Throws `corrupt-log` if the log ends before the mark. Compaction may have deleted the marked segment, but only in favor of later ones. */
+/** Throws `corrupt-log` if the log ends before the position known to be synced. Compaction may delete that segment, but only if later ones exist. */
 export function checkMark(directory: Directory, { segment, offset }: SegmentOffset, { segments }: LogReplay): void {
   const marked = segments.find(({ number }) => number >= segment);
   if (marked !== undefined && (marked.number > segment || marked.end >= offset)) return;

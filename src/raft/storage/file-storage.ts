@@ -73,7 +73,7 @@ export class FileStorage implements Storage {
 
   /** Persists what this node knows about the other members. The directory must already be claimed. */
   saveCluster(cluster: KnownCluster, done: Callback<void>): void {
-    const { owner, boot } = present(this.#claimed, 'the directory is claimed first');
+    const { owner, boot } = present(this.#claimed, 'the data directory must be claimed before it is written');
     const store = async () => {
       await storeCluster(this.#directory, owner, boot, cluster);
       this.#claimed = { owner, boot: { ...boot, cluster } };
@@ -105,7 +105,7 @@ export class FileStorage implements Storage {
    * Unlocks the directory once all pending operations have finished. Otherwise a late write could corrupt the files of the next process to lock it.
    */
   close(done: Callback<void>): void {
-    assert(!this.#closed, 'storage is closed once');
+    assert(!this.#closed, 'the storage must be closed only once');
     this.#closed = true;
     this.#log?.stop();
     this.#jobs.whenIdle(() => {
@@ -216,7 +216,7 @@ interface StoredState {
 
 /** Reads the stored state from a directory. Modifies nothing, and throws if anything is corrupt or missing. */
 export async function readStored(directory: Directory, snapshots: SnapshotFiles): Promise<StoredState> {
-  // The mark is read first, because a running node advances it while its log is read.
+  // Read the `durable` file (the synced position) before the log, because a running node may advance it while the log is being read.
   const mark = await readMark(directory);
   const names = await directory.names();
   const snapshot = await snapshots.open(names);

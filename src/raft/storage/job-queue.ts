@@ -37,7 +37,7 @@ export class JobQueue {
 
   /** Calls `callback` as soon as no operation is in progress. May be called only once, and no operation may begin afterwards. */
   whenIdle(callback: () => void): void {
-    assert(this.#onIdle === null, 'whenIdle is called once');
+    assert(this.#onIdle === null, 'whenIdle must be called only once');
     this.#onIdle = callback;
     if (this.#inFlight === 0) callback();
   }

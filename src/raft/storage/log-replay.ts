@@ -76,7 +76,7 @@ export class LogReplay {
       throw logFile.corruptionError(first.path, first.end, 'has no record, and the segment before it is missing');
     }
     if (last?.sealed)
-      throw logFile.corruptionError(last.path, last.end, 'continues in a next segment, which is missing');
+      throw logFile.corruptionError(last.path, last.end, 'is sealed, but the next log segment is missing');
   }
 
   /** The bytes of the next complete group, or null. */
@@ -118,7 +118,7 @@ export class LogReplay {
     if (checkpoint !== null) {
       if (this.segments.length === 0) this.image = LogImage.after(checkpoint);
       else if (!this.image.matches(checkpoint)) {
-        throw logFile.corruptionError(location.path, location.end, 'does not continue the segment before it');
+        throw logFile.corruptionError(location.path, location.end, 'does not continue the previous log segment');
       }
       this.coverage.addSegment(location.number, checkpoint);
     }
@@ -137,7 +137,7 @@ export class LogReplay {
     // segment, which is created ahead of time.
     const isPreallocated = segment.last === null && segment.tornBytes === 0 && previousSegment?.last !== null;
     if (previousSegment !== undefined && !previousSegment.sealed && !isPreallocated) {
-      throw logFile.corruptionError(previousSegment.path, previousSegment.end, 'ends before the next segment begins');
+      throw logFile.corruptionError(previousSegment.path, previousSegment.end, 'is unsealed, but not the last segment');
     }
     this.segments.push(segment);
   }

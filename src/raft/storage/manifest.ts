@@ -38,7 +38,7 @@ export function corruptBackupError(path: string, problem: string): ChaosError {
   });
 }
 
-/** Completes a backup by listing all its files. */
+/** Completes a backup by writing its manifest, which lists all its files. */
 export async function storeManifest(backup: Directory, last: Omit<Manifest, 'files'>): Promise<void> {
   const files: FileSummary[] = [];
   for (const name of await backup.listDataFiles()) files.push(await summarize(backup, name));
@@ -59,10 +59,10 @@ export async function verifyManifest(backup: Directory): Promise<Manifest | null
       throw corruptBackupError(path, `has ${actual.bytes} bytes, but was backed up with ${bytes}`);
     if (actual.sha256 !== sha256) throw corruptBackupError(path, 'has changed since the backup: its checksum differs');
   }
-  const stray = names.find(
+  const unlistedFile = names.find(
     (name) => name !== manifestName && name !== 'lost+found' && !decoded.files.some((file) => file.name === name),
   );
-  if (stray !== undefined) throw corruptBackupError(backup.pathOf(stray), 'does not belong to the backup');
+  if (unlistedFile !== undefined) throw corruptBackupError(backup.pathOf(unlistedFile), 'is not in the manifest');
   return decoded;
 }
 

@@ -118,7 +118,7 @@ export class SegmentedLog {
   }
 
   #switchSegment(): void {
-    assert(this.#next !== null, 'a segment is sealed only when the next one exists');
+    assert(this.#next !== null, 'a log segment may be sealed only after the next one exists');
     const finish = this.#jobs.begin();
     this.#current.file.port.close((closeResult) => {
       if (!closeResult.ok) this.#fail(closeResult.error);
@@ -130,7 +130,7 @@ export class SegmentedLog {
 
   #prepareNextSegment(): void {
     const { end } = this.#current;
-    // Only the last segment may be empty, and the header alone fills half of a small one.
+    // Do not create the next segment while this one has only its header, which may be half of a small segment. Only the last may be empty.
     if (this.#next !== null || this.#isCreatingSegment || end < this.#segmentBytes / 2 || end === segmentHeaderBytes)
       return;
     this.#isCreatingSegment = true;

@@ -3,7 +3,7 @@ import type { Write } from '../protocol/events.ts';
 import type { SnapshotMeta } from '../protocol/messages.ts';
 import type { DurableState } from '../protocol/state.ts';
 
-/** The port for durable state: term, vote, log and snapshots. */
+/** The storage interface for durable state: term, vote, log and snapshots. */
 export interface Storage {
   /** Locks the storage and reads its contents. Called once, before any other method. */
   open(events: StorageEvents, done: Callback<RecoveredState>): void;

@@ -27,7 +27,7 @@ const viewIntervalMs = 20;
  */
 const maxBlockedMs = 5000;
 
-const port = present(parentPort, 'this module runs in a thread');
+const port = present(parentPort, 'this module must run in a worker thread');
 const { settings, hooks, stored } = workerData as MemberThreadData;
 // Flush only after all microtasks in this event loop turn have run, because they may add more items.
 const outbox = new Outbox<MemberMessage>(port, (flush) => queueMicrotask(() => process.nextTick(flush)), currentView);
@@ -93,7 +93,7 @@ let status: MemberView['status'] = null;
 
 function currentView(): MemberMessage {
   const metrics = member.metrics();
-  // A stopped node keeps its last status, because the batch may have deliveries before its `stopped`.
+  // Keep the last status once the node has stopped, because this batch may still contain deliveries that precede the `stopped` message.
   if (metrics.up === 1) status = member.status();
   return { type: 'view', view: { status, metrics } };
 }

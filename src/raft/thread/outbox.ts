@@ -13,7 +13,7 @@ export class Outbox<Item extends { readonly type: string; payloads?: Uint8Array[
   readonly #header: (() => Item) | null;
   #items: Item[] = [];
   #buffers: ArrayBuffer[] = [];
-  /** When the next batch is sent: 0 at the end of this turn, and infinite if none is scheduled. */
+  /** When the next batch is due: 0 for the end of this event loop turn, or Infinity if none is scheduled. */
   #dueMs = Number.POSITIVE_INFINITY;
   #sentMs = 0;
   #timer: NodeJS.Timeout | undefined;

@@ -44,7 +44,7 @@ export type Frame =
   /** Announces a part of an encoded `message` frame. Its `bytes` follow outside of any frame, so they are neither copied nor checksummed again. */
   | ({ readonly kind: 'fragment'; readonly bytes: number } & FragmentPosition);
 
-/** An offset in a frame that is sent in fragments. `stream` tells the frames of one sender apart. */
+/** A byte offset in a fragmented frame. `stream` identifies the frame among those of its sender. */
 export interface FragmentPosition {
   readonly stream: number;
   readonly offset: number;
@@ -140,7 +140,7 @@ export class FrameReader {
   }
 
   push(chunk: Uint8Array): void {
-    assert(this.#offset === this.#chunk.length, 'all frames of a chunk are read before the next chunk is pushed');
+    assert(this.#offset === this.#chunk.length, 'all frames of a chunk must be read before the next chunk is pushed');
     this.#chunk = chunk;
     this.#offset = 0;
   }
@@ -160,7 +160,7 @@ export class FrameReader {
     return decodeFrame(bytes, start, start + length);
   }
 
-  /** Removes up to `maxBytes` that follow the last frame from the current chunk. */
+  /** Consumes up to `maxBytes` of unframed bytes from the current chunk, starting after the last frame. */
   readRaw(maxBytes: number): Uint8Array {
     const bytes = this.#chunk.subarray(this.#offset, this.#offset + maxBytes);
     this.#offset += bytes.length;

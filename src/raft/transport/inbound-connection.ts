@@ -7,7 +7,7 @@ import { encodeFrame, type Frame, FrameReader, type KnownDirectories, protocolVe
 import { handshakeTimeoutMs, maxFrameBytes, maxHelloBytes, maxUnreadReplyBytes, pingIntervalMs } from './limits.ts';
 import { formatName, type Hello } from './roster.ts';
 
-/** The frame that is arriving from a node in fragments. It outlives a connection. `offset` is that of the next fragment. */
+/** The reassembly state of a fragmented frame from one node. It survives reconnects. `offset` is where the next fragment must start. */
 export interface Reassembly {
   current: { readonly stream: number; readonly reader: FrameReader; offset: number } | null;
 }
@@ -40,7 +40,7 @@ export class InboundConnection {
   from: NodeId | null = null;
   #isAccepted = false;
   #ended = false;
-  /** The rest of the fragment whose bytes are arriving. */
+  /** The stream number, offset and remaining length of the fragment that is being received. */
   #fragment = { stream: 0, offset: 0, bytes: 0 };
   #pingSequence = 0;
   #isPongDue = false;
@@ -124,7 +124,7 @@ export class InboundConnection {
   }
 
   /**
-   * Passes on the bytes of the current fragment, and returns whether it is complete. If a fragment is lost or out of order, its whole message is lost.
+   * Consumes the bytes of the current fragment, and returns whether it is complete. If a fragment is lost or out of order, its whole message is lost.
    */
   #readFragment(): boolean {
     const { stream, offset, bytes } = this.#fragment;
@@ -176,7 +176,7 @@ export class InboundConnection {
     };
   }
 
-  /** Answers all pings of this event loop turn with one pong. */
+  /** Answers all pings received in this event loop turn with one pong. */
   #schedulePong(): void {
     if (this.#isPongDue || !this.#isAccepted) return;
     this.#isPongDue = true;

@@ -40,7 +40,7 @@ export interface LinkTimeouts {
   readonly connectMs: number;
   /** How long a connection may go without a reply before it is closed. */
   readonly idleMs: number;
-  /** How long large messages may delay a heartbeat in the queues of the network. */
+  /** The maximum queueing delay that large messages may add to a heartbeat, in milliseconds. */
   readonly queueDelayMs: number;
 }
 

@@ -55,7 +55,7 @@ export function explainClose(
   }
   const known = reasonsByCode[error?.code ?? ''];
   const remedy =
-    'Check the notices of that node, and whether another program is listening on that port. `tls` must be set on all nodes or none.';
+    'Check the `onNotice` output of that node, and whether another program is listening on that port. `tls` must be set on all nodes or none.';
   return known ?? { description: `connection closed${error === null ? '' : ` with ${error.code}`}`, remedy };
 }
 

@@ -62,7 +62,7 @@ export class PeerIdentities {
     return this.#cluster.logId;
   }
 
-  /** Returns the directory, start and log ids to include in a hello to node `id`. */
+  /** Returns the directory, incarnation and log ids to include in a hello to node `id`. */
   identityFor(id: NodeId): Identity {
     return {
       directoryId: this.directoryId,

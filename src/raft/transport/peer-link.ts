@@ -18,7 +18,7 @@ import { type ConnectionProblem, explainClose, OutageTracker, pendingReasons } f
 import { formatName, type Hello, quote } from './roster.ts';
 import { SendQueue } from './send-queue.ts';
 
-export interface LinkPorts {
+export interface PeerLinkDeps {
   readonly clock: Clock;
   readonly network: Network;
   readonly createHello: () => Hello;
@@ -37,7 +37,7 @@ export interface LinkPorts {
  * turn. Large ones are paced (see `SendQueue`). They are held until the peer has answered `hello`, so that they never reach the wrong node.
  */
 export class PeerLink {
-  readonly #ports: LinkPorts;
+  readonly #ports: PeerLinkDeps;
   readonly #to: NodeId;
   /** The peer's candidate addresses, which are tried in turn. */
   #addresses: readonly Address[];
@@ -61,7 +61,7 @@ export class PeerLink {
   #drainTimer: Timer | null = null;
 
   /** Starts connecting to the peer. `addresses` must not be empty. */
-  constructor(ports: LinkPorts, to: NodeId, addresses: readonly Address[]) {
+  constructor(ports: PeerLinkDeps, to: NodeId, addresses: readonly Address[]) {
     this.#ports = ports;
     this.#to = to;
     this.#addresses = addresses;
@@ -305,7 +305,7 @@ export class PeerLink {
   }
 
   #address(): Address {
-    return present(this.#addresses[this.#addressIndex], 'a peer has an address');
+    return present(this.#addresses[this.#addressIndex], 'every peer must have an address');
   }
 
   #formatAddress(): string {

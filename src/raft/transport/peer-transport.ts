@@ -36,7 +36,7 @@ export interface PeerTransportSettings {
 /** State kept for another node's current process, shared by all connections from that process. */
 interface Sender extends Reassembly {
   readonly boot: number;
-  /** Urgent messages overtake the others by any distance, so each kind has its own window. */
+  /** Urgent messages may overtake any number of ordered ones, so each kind has its own window for detecting duplicates. */
   readonly windows: { readonly urgent: ReplayWindow; readonly ordered: ReplayWindow };
   /** The log id from the node's last hello; null if the node is not bound to a log yet. */
   logId: number | null;
@@ -67,7 +67,7 @@ export class PeerTransport implements Transport {
   readonly #notices: NoticeFilter;
   #events: TransportEvents | null = null;
   #listener: Listener | null = null;
-  #lastNumber = 0;
+  #lastMessageNumber = 0;
   #lastStream = 0;
   #stopped = false;
 
@@ -126,8 +126,8 @@ export class PeerTransport implements Transport {
 
   send(to: NodeId, message: Message): void {
     const { id, boot } = this.#settings;
-    const events = present(this.#events, 'a transport is started before it sends');
-    const number = ++this.#lastNumber;
+    const events = present(this.#events, 'the transport must be started before it sends');
+    const number = ++this.#lastMessageNumber;
     const name = messageId(id, boot, number);
     if (this.#enqueue(to, message, number)) events.onSent(to, message, name);
     else events.onDropped(to, message, name);
@@ -163,7 +163,7 @@ export class PeerTransport implements Transport {
     return false;
   }
 
-  /** Opens, closes and readdresses links to match the roster. */
+  /** Opens, closes and readdresses the outbound connections to match the current list of accepted peers. */
   #syncLinks(): void {
     if (this.#listener === null || this.#stopped) return;
     const addresses = this.#roster.addresses();
@@ -242,7 +242,7 @@ export class PeerTransport implements Transport {
 
   readonly #inboundEvents: InboundEvents = {
     onHello: (hello, connection) => this.#onHello(hello, connection),
-    reassembly: (connection) => this.#senders.get(this.#nodeOn(connection)) ?? { current: null },
+    reassembly: (connection) => this.#senders.get(this.#nodeIdOf(connection)) ?? { current: null },
     onMessage: (frame, connection) => this.#onMessage(frame, connection),
     directories: () => ({
       directoryId: this.#identities.directoryId,
@@ -256,8 +256,8 @@ export class PeerTransport implements Transport {
     },
   };
 
-  /** The node that has sent its hello on a connection. `from` is set only after the first pong, which needs to know the node too. */
-  #nodeOn(connection: InboundConnection): NodeId {
+  /** Returns the ID of the node that opened a connection. Also works during the handshake, before `connection.from` is set. */
+  #nodeIdOf(connection: InboundConnection): NodeId {
     return connection.from ?? [...this.#admitted].find(([, admitted]) => admitted === connection)?.[0] ?? '';
   }
 
@@ -292,7 +292,7 @@ export class PeerTransport implements Transport {
     }
     this.#admitted.get(from)?.close();
     this.#admitted.set(from, connection);
-    // The roster holds a limited number of nodes. Admitting this node may have evicted another, which must now be refused.
+    // Only a limited number of non-members is remembered. Admitting this node may have evicted another, which must now be refused.
     this.#rejectUnknownNodes();
     this.#syncLinks();
     // A node that has connected to us is probably reachable too, so try connecting to it immediately.
@@ -395,10 +395,10 @@ export class PeerTransport implements Transport {
 
   /** Delivers a message unless it is a duplicate. Duplicates are reported only once per connection, because there may be thousands. */
   #onMessage({ number, message }: Frame & { kind: 'message' }, connection: InboundConnection): void {
-    const from = present(connection.from, 'messages arrive only after the handshake');
-    const sender = present(this.#senders.get(from), 'each admitted node is a sender');
+    const from = present(connection.from, 'messages must arrive only after the handshake');
+    const sender = present(this.#senders.get(from), 'every accepted peer must be registered as a sender');
     const id = messageId(from, sender.boot, number);
-    assert(this.#events !== null, 'the transport is started');
+    assert(this.#events !== null, 'the transport must be started');
     const window = isUrgent(message) ? sender.windows.urgent : sender.windows.ordered;
     if (window.accept(number)) this.#events.onReceived(from, message, id);
     else if (sender.duplicateReportedOn !== connection) {

@@ -9,7 +9,7 @@ const framesPerWrite = 1000;
 /** How long a link must be saturated before a notice is issued, in milliseconds. */
 const saturationNoticeMs = 5000;
 
-/** Frames that keep their order, and their total size. */
+/** A FIFO queue of frames, and their total size in bytes. */
 interface Lane {
   readonly frames: Uint8Array[];
   bytes: number;
@@ -27,7 +27,7 @@ export class SendQueue {
   readonly #urgent: Lane = { frames: [], bytes: 0 };
   readonly #ordered: Lane = { frames: [], bytes: 0 };
   #window: SendWindow;
-  /** The number of the last frame that was split, and how much of the first ordered frame has been sent in fragments. */
+  /** The stream number of the last fragmented frame, and how many bytes of the frame at the head of the queue have been sent. */
   #stream = 0;
   #offset = 0;
   /** The current period of saturation. `scoreMs` rises while the link is saturated and falls otherwise, and the period ends at 0. */
@@ -50,17 +50,17 @@ export class SendQueue {
     return this.#urgent.bytes + this.#ordered.bytes === 0;
   }
 
-  /** Whether more is waiting than the window has room for. */
+  /** Whether more bytes are queued than the send window currently allows. */
   get isBacklogged(): boolean {
     return this.#ordered.bytes > Math.max(0, this.#window.freeBytes);
   }
 
-  /** Prepares for a new connection. */
+  /** Resets the send window for a new connection. */
   reset(): void {
     this.#window = new SendWindow(this.#queueDelayMs);
   }
 
-  /** Continues a frame that was sent in part from where the peer has it. Otherwise it would never arrive over a link that breaks often. */
+  /** Resumes a partly sent frame at the offset that the peer has received. Restarting it might never finish on a link that breaks often. */
   resume(received: FragmentPosition | null): void {
     const offset = received?.stream === this.#stream ? Math.min(received.offset, this.#offset) : 0;
     this.#ordered.bytes += this.#offset - offset;
@@ -78,7 +78,7 @@ export class SendQueue {
     return true;
   }
 
-  /** Removes what may be sent now, and returns it as the arguments of `write` calls. `isLast` ignores the window, because the link is closing. */
+  /** Dequeues the data that the send window allows, as arguments for `write` calls. `isLast` ignores the window, because the link is closing. */
   take(isLast: boolean): Uint8Array[][] {
     const writes: Uint8Array[][] = [];
     const { frames } = this.#ordered;
@@ -95,7 +95,7 @@ export class SendQueue {
         batch = [];
       }
       if (sentFrames === frames.length || (isPaced && this.#window.freeBytes <= 0)) break;
-      const frame = present(frames[sentFrames], 'a frame is waiting');
+      const frame = present(frames[sentFrames], 'the send queue must not be empty');
       batch.push(...this.#nextPart(frame, isPaced && isBacklogged ? this.#window.fragmentBytes : frame.length));
       if (this.#offset === 0) sentFrames++;
       if (batch.length >= framesPerWrite) writes.push(batch.splice(0));

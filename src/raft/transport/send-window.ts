@@ -1,11 +1,11 @@
-/** The initial and smallest window, which is about TCP's initial congestion window (RFC 6928). */
+/** The initial and minimum send window in bytes, which is about TCP's initial congestion window (RFC 6928). */
 const minWindowBytes = 16 * 1024;
 const maxWindowBytes = 4 * 1024 * 1024;
 /** The speed to which a fast link may suddenly drop without causing an election (10 Mbit/s), as it does when a token bucket runs empty. */
 const degradedBytesPerMs = 1250;
-/** The throughput that the window allows if the round-trip time is so long that it must be larger than that (400 Mbit/s). */
+/** The throughput (400 Mbit/s) for which the send window may grow on links with a long round-trip time. */
 const wanBytesPerMs = 50_000;
-/** The window shrinks if it is not used for this many round trips. Growing again then costs little of the time. */
+/** The send window shrinks after this many idle round trips. Regrowing it takes little time by comparison. */
 const idleRoundTrips = 100;
 
 /** A ping that the peer has not answered yet. */
@@ -29,15 +29,15 @@ export class SendWindow {
   #limitBytes = minWindowBytes;
   #baseRttMs = Number.POSITIVE_INFINITY;
   #sequence = 0;
-  /** Positions in the stream: of the last byte sent, of the last ping, and of the last ping that was answered. */
+  /** Byte offsets in the connection's stream: of the last byte sent, of the last ping sent, and of the last ping acknowledged. */
   #sent = 0;
-  #pinged = 0;
+  #lastPingOffset = 0;
   #acknowledged = 0;
   #acknowledgedMs = 0;
-  /** The most bytes in flight since the window last decayed. */
+  /** The peak number of bytes in flight since the send window last shrank for lack of use. */
   #peakBytes = 0;
   #lastDecay = { atMs: 0, position: 0 };
-  /** The bytes of 15 ms at the recent throughput. Under sustained heavy load, a smaller window would leave the event loops waiting for each other. */
+  /** The bytes sent in 15 ms at the recent throughput. With a smaller send window, sender and receiver would wait for each other under heavy load. */
   #sustainedBytes = 0;
 
   constructor(queueDelayMs: number) {
@@ -49,17 +49,17 @@ export class SendWindow {
     return this.#limitBytes - (this.#sent - this.#acknowledged);
   }
 
-  /** The size of a fragment. Several fit in the window, so that the link stays busy while pongs return. */
+  /** The fragment size in bytes. Several fragments fit in the send window, so the link stays busy while acknowledgements are in transit. */
   get fragmentBytes(): number {
     return Math.ceil(this.#limitBytes / 4);
   }
 
   /** Whether enough has been sent since the last ping to send another. Without a backlog there is no hurry, and pings cost throughput. */
   needsPing(isBacklogged: boolean): boolean {
-    return this.#sent - this.#pinged >= this.fragmentBytes * (isBacklogged ? 1 : 2);
+    return this.#sent - this.#lastPingOffset >= this.fragmentBytes * (isBacklogged ? 1 : 2);
   }
 
-  /** Whether a ping is delayed for longer than the window aims at. */
+  /** Whether the oldest unanswered ping is overdue, which indicates queueing in the network. */
   isCongested(nowMs: number): boolean {
     return nowMs - (this.#pings[0]?.sentMs ?? nowMs) > this.#baseRttMs + this.#queueDelayMs / 2;
   }
@@ -72,7 +72,7 @@ export class SendWindow {
   /** Records a ping and returns its sequence number. */
   onPing(nowMs: number, wasBacklogged: boolean): number {
     const [sequence, position] = [++this.#sequence, this.#sent];
-    this.#pinged = position;
+    this.#lastPingOffset = position;
     this.#pings.push({
       sequence,
       sentMs: nowMs,
@@ -89,21 +89,21 @@ export class SendWindow {
     if (ping === undefined) return 0;
     const { position, inFlightBytes, wasBacklogged } = ping;
     const rttMs = nowMs - ping.sentMs;
-    // The window cannot avoid a delay that occurs at its smallest size. Taking that as the base also follows a route that has become longer.
-    const isUnavoidable = inFlightBytes <= minWindowBytes + this.fragmentBytes && this.#limitBytes === minWindowBytes;
-    this.#baseRttMs = isUnavoidable ? rttMs : Math.min(this.#baseRttMs, rttMs);
-    // A busy event loop also delays pongs, but then everything is acknowledged at once, and the link is idle although data is waiting.
+    // Delay at the minimum window size is not caused by this sender, so use it as the base round-trip time. This also adapts to a longer route.
+    const isAtMinWindow = inFlightBytes <= minWindowBytes + this.fragmentBytes && this.#limitBytes === minWindowBytes;
+    this.#baseRttMs = isAtMinWindow ? rttMs : Math.min(this.#baseRttMs, rttMs);
+    // If all pings are acknowledged while data is queued, the delay came from a busy event loop and the link is idle, so grow the window.
     const isIdle = isBacklogged && this.#pings.length === 0;
     const factor = isIdle ? 2 : Math.min(2, (this.#baseRttMs + this.#queueDelayMs) / rttMs);
     const bytes = position - this.#acknowledged;
-    // Without a backlog the window was not tried, but the bytes that did arrive prove a rate. A larger window then saves pings.
-    const provenBytes = wasBacklogged
+    // Without a backlog the send window was not filled, so estimate its size from the measured delivery rate. A larger window needs fewer pings.
+    const measuredBytes = wasBacklogged
       ? factor * inFlightBytes
       : (bytes * this.#queueDelayMs) / (nowMs - this.#acknowledgedMs + 1);
     const neededBytes = wanBytesPerMs * (isIdle ? rttMs : this.#baseRttMs);
     const maxBytes = Math.max(3 * this.#queueDelayMs * degradedBytesPerMs, neededBytes, this.#sustainedBytes);
     if (factor < 1) this.#resize(Math.min(this.#limitBytes, factor * inFlightBytes));
-    else this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, provenBytes)));
+    else this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, measuredBytes)));
     this.#acknowledgedMs = nowMs;
     this.#acknowledged = position;
     return bytes;

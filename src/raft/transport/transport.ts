@@ -2,7 +2,7 @@ import type { Callback } from '../../base/errors.ts';
 import type { NoticeCode } from '../notices.ts';
 import type { Message, NodeId } from '../protocol/messages.ts';
 
-/** The port for messages between members. It may lose and reorder messages, but never duplicates or alters them. */
+/** The transport interface for messages between members. It may lose and reorder messages, but never duplicates or alters them. */
 export interface Transport {
   start(events: TransportEvents, done: Callback<void>): void;
   /**

@@ -45,12 +45,12 @@ export class ExplanationBuilder {
   /** Adds a node's unexpected exit to the explanation. */
   addCrash({ node, cause = 'itself', output }: NodeCrashValue, timeNs: number): void {
     this.#nowNs = timeNs;
-    const culprit = externalCauses[cause];
+    const externalCause = externalCauses[cause];
     const nodeReason = cause === 'itself' ? lastOutputLine(output) : 'it exceeded the memory limit of its container';
-    const reason = culprit ?? nodeReason;
+    const reason = externalCause ?? nodeReason;
     const description = `${node} crashes${reason === null ? '' : `: ${truncateText(reason, 2 * maxValueLength)}`}`;
     this.#emphasizeMessages(node, messagesBeforeCrash, Number.NEGATIVE_INFINITY);
-    const isViolation = culprit === null;
+    const isViolation = externalCause === null;
     this.#addStep({ timeNs, kind: 'crash', nodes: [node], text: description, priority: 1, isViolation, isCited: true });
   }
 
@@ -65,9 +65,9 @@ export class ExplanationBuilder {
   addCompletion(pair: Pair): void {
     const { invocation, completion } = pair;
     this.#nowNs = completion?.time ?? 0;
-    const objection = completion?.type === 'ok' ? this.#traces.describeConflict(pair) : '';
-    const description = describeResponse(pair, this.#focus.anomaly) + objection;
-    const overrides = { ...this.#linkTo(invocation.index), isViolation: objection !== '' };
+    const conflictNote = completion?.type === 'ok' ? this.#traces.describeConflict(pair) : '';
+    const description = describeResponse(pair, this.#focus.anomaly) + conflictNote;
+    const overrides = { ...this.#linkTo(invocation.index), isViolation: conflictNote !== '' };
     this.#addEvent(nodeOf(pair), description, overrides);
   }
 

@@ -146,23 +146,23 @@ function withoutPrevotes(allSteps: readonly ExplanationStep[]): readonly Explana
 
 /** Keeps only the first and last step in each series of similar steps. */
 function collapseRepeats(steps: readonly ExplanationStep[]): ExplanationStep[] {
-  const kept: ExplanationStep[] = [];
+  const keptSteps: ExplanationStep[] = [];
   const openSeries = new Map<string, { index: number; count: number }>();
   for (const step of steps) {
     const { groupKey } = step;
     if (groupKey === undefined) {
       openSeries.clear();
-      kept.push(step);
+      keptSteps.push(step);
       continue;
     }
     const before = openSeries.get(groupKey);
     if (before === undefined || before.count === 1) {
-      kept.push(step);
-      openSeries.set(groupKey, { index: kept.length - 1, count: (before?.count ?? 0) + 1 });
+      keptSteps.push(step);
+      openSeries.set(groupKey, { index: keptSteps.length - 1, count: (before?.count ?? 0) + 1 });
       continue;
     }
     before.count++;
-    kept[before.index] = { ...step, text: `${step.text} (the last of ${before.count} times)` };
+    keptSteps[before.index] = { ...step, text: `${step.text} (the last of ${before.count} times)` };
   }
-  return kept.toSorted((a, b) => a.timeNs - b.timeNs);
+  return keptSteps.toSorted((a, b) => a.timeNs - b.timeNs);
 }

@@ -32,9 +32,9 @@ import { trendsData, trendsSection } from './trends-section.ts';
 /** The maximum number of nightly runs in the trend charts. One month still fits on a phone screen. */
 const maxTrendRuns = 31;
 
-/** Renders a nightly report. `past` lists earlier nightly runs, oldest first. `folder` is its folder, which appears in the commands on the page. */
-export function renderNightlyReport(nightly: NightlyRecord, past: readonly PastNightly[], folder: string): string {
-  const nightlyRuns = [...past, toPastNightly(nightly)];
+/** Renders a nightly report. `pastRuns` lists earlier nightly runs, oldest first. `folder` is its folder, which appears in the commands on the page. */
+export function renderNightlyReport(nightly: NightlyRecord, pastRuns: readonly PastNightly[], folder: string): string {
+  const nightlyRuns = [...pastRuns, toPastNightly(nightly)];
   const recentRuns = nightlyRuns.slice(-maxTrendRuns);
   const hasTrends = recentRuns.length > 1;
   return renderDocument({

@@ -36,7 +36,7 @@ function successRateCharts(kinds: readonly string[], nightlyRuns: readonly PastN
 <div class="canvas"><canvas id="kind-${index}" role="img" aria-label="${description}"></canvas></div></li>
 `;
   });
-  return html`<figure><figcaption><h3>Success during faults</h3><p>how many of the operations that began during such a fault succeeded; the number is from the latest nightly run</p></figcaption>
+  return html`<figure><figcaption><h3>Success during faults</h3><p>success rate of the operations that began during each kind of fault; the number is from the latest nightly run</p></figcaption>
 <ul class="kinds-of-faults">${charts}</ul></figure>
 `;
 }

@@ -123,8 +123,8 @@ function drawConnection(
 function pathBetween(fromBox: Box, toBox: Box, shift: number): string {
   const [fromY, toY] = [fromBox, toBox].map(({ y }) => y + boxHeight / 2 + shift);
   if (fromBox.x !== toBox.x) return `M${fromBox.x + fromBox.width},${fromY} L${toBox.x},${toY}`;
-  const bulge = Math.max(0, fromBox.x - Math.min(arcsWidth, 20 + Math.abs(fromBox.y - toBox.y) / 2));
-  return `M${fromBox.x},${fromY} C${bulge},${fromY} ${bulge},${toY} ${toBox.x},${toY}`;
+  const controlX = Math.max(0, fromBox.x - Math.min(arcsWidth, 20 + Math.abs(fromBox.y - toBox.y) / 2));
+  return `M${fromBox.x},${fromY} C${controlX},${fromY} ${controlX},${toY} ${toBox.x},${toY}`;
 }
 
 function drawBox({ name, x, y, width, isOutside }: Box, bands: readonly FaultSpan[]): Html {

@@ -33,7 +33,7 @@ export function renderLive(run: ListedRun, underWay: RunUnderWay | null): string
   return renderDocument({
     title: `${titleOf(run)} · raft-chaos`,
     style: readBrowserAsset('serve.css'),
-    asksServer: true,
+    pollsServer: true,
     body: html`<p class="brand"><a href="/">All runs</a></p>
 <p id="problem" class="bad" role="alert" hidden>raft-chaos serve does not answer. This page shows the last known state.</p>
 <div id="now">${livePart(run, underWay)}</div>

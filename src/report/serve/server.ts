@@ -20,7 +20,7 @@ import { formatNemesis } from '../../nemesis/spec.ts';
 import { renderDocument } from '../document.ts';
 import { type Content, type Html, html } from '../html.ts';
 import { nightlyRunsTable } from '../nightly/trends-section.ts';
-import { dataElement, type NowAnswer, type RunsAnswer, type WatchData } from '../page-data.ts';
+import { dataElement, type LiveRunResponse, type RunListResponse, type WatchData } from '../page-data.ts';
 import { type ComparedRun, renderComparison } from './compare-page.ts';
 import { addressOf, judgement, livePart, renderLive, startInWords, titleOf, underWayPart } from './live-part.ts';
 import { type RunsOverview, type RunUnderWay, RunWatch } from './watch.ts';
@@ -62,15 +62,19 @@ function answer({ pathname, searchParams }: URL, watch: RunWatch, directories: D
   if (first === 'now' && rest !== '') {
     const [run, underWay] = runAt(decoded(rest), watch);
     const isOver = underWay === null && run.hasReport;
-    return jsonResponse({ html: livePart(run, underWay).text, version: '', isOver } satisfies NowAnswer);
+    return jsonResponse({ html: livePart(run, underWay).text, version: '', isOver } satisfies LiveRunResponse);
   }
   if (first === 'now') {
     const { underWay, version } = watch.look();
-    return jsonResponse({ html: html`${underWayPart(underWay)}`.text, version, isOver: false } satisfies NowAnswer);
+    return jsonResponse({
+      html: html`${underWayPart(underWay)}`.text,
+      version,
+      isOver: false,
+    } satisfies LiveRunResponse);
   }
   if (first === 'rows') {
     const { runs, version } = watch.look();
-    return jsonResponse({ html: html`${runRows(runs)}`.text, version } satisfies RunsAnswer);
+    return jsonResponse({ html: html`${runRows(runs)}`.text, version } satisfies RunListResponse);
   }
   if (pathname === '/') return page(renderList(watch.look(true), listNightlies(directories.nightly)));
   throw noSuch(pathname);
@@ -163,7 +167,7 @@ function renderList(overview: RunsOverview, nightlies: NightlyList): string {
   return renderDocument({
     title: 'raft-chaos runs',
     style: readBrowserAsset('serve.css'),
-    asksServer: true,
+    pollsServer: true,
     body: html`<header><p class="brand">raft-chaos serve</p><h1>Runs</h1></header>
 <p id="problem" class="bad" role="alert" hidden>raft-chaos serve does not answer. This page shows the last known state.</p>
 <div id="now">${underWayPart(overview.underWay)}</div>

@@ -83,15 +83,15 @@ function lane(node: string, input: ReportInput, timeline: Timeline, maxCommit: n
   const offsetNs = input.test.traceOffsetsNs[node];
   if (trace === undefined) return emptyLane(node, noDataMessage);
   if (offsetNs === undefined) return emptyLane(node, 'its clock offset was not measured, so its roles cannot be drawn');
-  if (trace.roles.length === 0) return emptyLane(node, 'its trace has no role events');
+  if (trace.roles.length === 0) return emptyLane(node, 'its trace records no Raft role');
   const segments = roleSegments(trace, offsetNs, timeline.endNs);
-  const silences = silentPeriods(trace, offsetNs, timeline.endNs);
+  const silentRanges = silentPeriods(trace, offsetNs, timeline.endNs);
   const lastCommitIndex = trace.commits.at(-1)?.commitIndex;
   return html`<div class="lane"><div class="lane-name"><b>${node}</b>${lastCommitIndex !== undefined && html`<span title="last commit index seen">${formatCount(lastCommitIndex)}</span>`}</div>
 <svg class="plot" height="${laneHeight}" role="img" aria-label="${describeLane(node, trace, segments)}"><svg class="zoom" x="0%" width="100%">
 ${segments.map((segment) => roleBar(node, segment, timeline.endNs))}
-${silences.map(({ fromNs, toNs }) => html`<rect class="silent" ${span(fromNs, toNs, timeline.endNs)} y="0" height="${roleHeight}"><title>${`${node}: unresponsive for ${formatDuration(toNs - fromNs)}`}</title></rect>`)}
-${segments.map((segment) => termLabel(segment, silences, timeline.endNs))}
+${silentRanges.map(({ fromNs, toNs }) => html`<rect class="silent" ${span(fromNs, toNs, timeline.endNs)} y="0" height="${roleHeight}"><title>${`${node}: unresponsive for ${formatDuration(toNs - fromNs)}`}</title></rect>`)}
+${segments.map((segment) => termLabel(segment, silentRanges, timeline.endNs))}
 ${laneMarks(trace, offsetNs, timeline.endNs).map((mark) => laneMark(node, mark, timeline.endNs))}
 ${commitLine(commitSteps(trace, offsetNs, timeline.endNs), timeline.endNs, maxCommit)}</svg></svg></div>`;
 }
@@ -101,9 +101,9 @@ function emptyLane(node: string, reason: string): Html {
 }
 
 function describeLane(node: string, trace: NodeTrace, segments: readonly RoleSegment[]): string {
-  const timesLeader = segments.filter((segment) => segment.role === 'leader').length;
+  const leaderTermCount = segments.filter((segment) => segment.role === 'leader').length;
   const boots = trace.boots.length > 1 ? `, started ${trace.boots.length} times` : '';
-  return `${node}: ${timesLeader === 0 ? 'never leader' : `leader ${plural(timesLeader, 'time')}`}${boots}`;
+  return `${node}: ${leaderTermCount === 0 ? 'never leader' : `leader ${plural(leaderTermCount, 'time')}`}${boots}`;
 }
 
 function roleBar(node: string, segment: RoleSegment, endNs: number): Html {
@@ -117,11 +117,11 @@ function roleBar(node: string, segment: RoleSegment, endNs: number): Html {
  * Labels a role bar with the node's term. If the node was silent for part of that time, that part of the bar is hatched. The label must fit before
  * it, because text is illegible on the hatching.
  */
-function termLabel(segment: RoleSegment, silences: readonly TimeRange[], endNs: number): Content {
+function termLabel(segment: RoleSegment, silentRanges: readonly TimeRange[], endNs: number): Content {
   const { role, term, fromNs, toNs } = segment;
   if (role === 'mixed' || term === null) return null;
-  const silence = silences.find((range) => range.toNs > fromNs && range.fromNs < toNs);
-  const until = silence === undefined ? toNs : silence.fromNs;
+  const silentRange = silentRanges.find((range) => range.toNs > fromNs && range.fromNs < toNs);
+  const until = silentRange === undefined ? toNs : silentRange.fromNs;
   if (until <= fromNs) return null;
   return label(`term ${term}`, String(term), fromNs, until, endNs, 14, role);
 }

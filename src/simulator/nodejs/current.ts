@@ -191,7 +191,7 @@ function patchGlobals(): void {
   });
 }
 
-/** Makes a global evaluate to the running program's version of it, except in code of the harness that continues in the program's turn. */
+/** Redefines a global so that a simulated program's code gets that program's version of it, while harness code still gets the real one. */
 function forwardGlobal(name: string): void {
   let real: unknown = Reflect.get(globalThis, name);
   const get = (): unknown =>

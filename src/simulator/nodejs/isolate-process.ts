@@ -36,14 +36,14 @@ export function isolateProcess(
         target.env[name] ??= value;
     },
     getBuiltinModule: (name: string) => (isBuiltin(name) ? builtin(name.replace(/^node:/, '')) : undefined),
-    // The per-method lodash packages get their type checks this way.
+    // Packages such as `lodash.isdate` get Node's type checks from `process.binding('util')`.
     binding: (name: string) => (name === 'util' ? types : throwNotSimulated('process.binding')),
     umask: () => 0o022,
     getgroups: () => [0],
     constrainedMemory: () => 4e9,
     availableMemory: () => 2e9,
     openStdin: () => target.stdin,
-    // Packages read the report to find out which C library the machine has.
+    // Some packages call `process.report.getReport()` to detect the machine's C library.
     report: stubModule('process.report', process.report, [], {
       getReport: () => ({
         header: { glibcVersionRuntime: '2.36' },

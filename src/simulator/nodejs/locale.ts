@@ -40,7 +40,7 @@ export function patchLocale(
     const withLocale = (args: unknown[]): unknown[] => {
       const { env } = currentProcess() ?? {};
       if (env === undefined) return args;
-      // The default comes last, so that it also replaces a locale that is not supported. V8 has a fast path for a single string.
+      // Append the process's default locale as a fallback for unsupported ones. Pass a single string where possible, because V8 has a fast path for it.
       const [requested, fallback] = [args[localeIndex], localeFromEnv(env)];
       const locales = requested === undefined || requested === fallback ? fallback : [requested, fallback].flat();
       return Object.assign([...args], { [localeIndex]: locales });
@@ -66,7 +66,7 @@ export function patchLocale(
       0,
     );
   patch(realm.String.prototype, ['localeCompare'], 1);
-  // These end with the name of the time zone in the default locale.
+  // The results of these `Date` methods end with the time zone's name in the host's locale, which must not leak into the simulation.
   for (const name of ['toString', 'toTimeString'] as const) {
     const real = realm.Date.prototype[name];
     realm.Date.prototype[name] = function (this: Date): string {
@@ -79,7 +79,7 @@ export function patchLocale(
         );
     };
   }
-  // Without an argument, these read the real clock.
+  // Without an argument, `format` and `formatToParts` would read the real clock, so pass them the virtual time.
   const { get: boundFormat } = Object.getOwnPropertyDescriptor(DateTimeFormat.prototype, 'format') ?? {};
   const { formatToParts } = DateTimeFormat.prototype;
   const now = (): number | undefined => currentProcess()?.machine.clock.wallMs();

@@ -45,7 +45,7 @@ interface ModuleInfo {
   /** The resolved paths of its imports, keyed by specifier. */
   readonly resolvedImports: Map<string, string>;
   readonly folder: string;
-  /** The folders in which it looks for packages. */
+  /** The folders in which the module looks for packages, like `module.paths`. */
   readonly paths: readonly string[];
   /** Whether the module is part of the program's own code, and not of a package. */
   readonly isUserCode: boolean;
@@ -179,10 +179,10 @@ export class ModuleLoader {
     if (this.#options.providedModules?.has(file) === true) return this.#options.providedModules.get(file);
     if (file === headerTableFile) return getModuleInfo(file).realRequire(file);
     if (file.endsWith('.node')) {
-      const feature = `the add-on ${file}`;
-      // Many packages try an add-on and fall back to JavaScript. Those of SQLite have no fallback.
-      if (isSqlite(feature)) throwNotSimulated(feature);
-      throw new NotSimulatedError(feature);
+      const apiName = `the add-on ${file}`;
+      // Many packages try to load a native add-on and fall back to JavaScript. SQLite packages have no such fallback.
+      if (isSqlite(apiName)) throwNotSimulated(apiName);
+      throw new NotSimulatedError(apiName);
     }
     this.#evaluate(file, true, parent);
     return this.#modules[file]?.exports;

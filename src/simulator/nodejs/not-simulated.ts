@@ -8,8 +8,8 @@ const sqliteRemedy =
   ', because it would use the real disk. Use the package node-sqlite3-wasm, which works on the simulated disk (docs/databases.md), or `--backend docker`';
 
 /** Whether an unsupported function or add-on belongs to native SQLite. */
-export function isSqlite(feature: string): boolean {
-  return /^sqlite\.|(?:better[-_]sqlite3|node_sqlite3|@libsql\W).*\.node$/.test(feature);
+export function isSqlite(apiName: string): boolean {
+  return /^sqlite\.|(?:better[-_]sqlite3|node_sqlite3|@libsql\W).*\.node$/.test(apiName);
 }
 
 /** Thrown by Node functions that would let a program escape the simulation. */
@@ -17,9 +17,9 @@ export class NotSimulatedError extends Error {
   override readonly name = 'NotSimulated';
   readonly code = 'ERR_NOT_SIMULATED';
 
-  /** `feature` is the function's name, such as `child_process.spawn`. The message includes the program's call site. */
-  constructor(feature: string) {
-    super(`${feature} is not simulated${formatCallSite()}${isSqlite(feature) ? sqliteRemedy : ''}`);
+  /** `apiName` is the function's name, such as `child_process.spawn`. The message includes the program's call site. */
+  constructor(apiName: string) {
+    super(`${apiName} is not simulated${formatCallSite()}${isSqlite(apiName) ? sqliteRemedy : ''}`);
   }
 
   static {
@@ -48,15 +48,15 @@ export function stubModule(
 }
 
 /** The stub shares nothing with the real function, whose prototype and `util.promisify.custom` would lead to the real machine. */
-export function stubFunction(feature: string): object {
+export function stubFunction(apiName: string): object {
   return function notSimulated(): never {
-    return throwNotSimulated(feature);
+    return throwNotSimulated(apiName);
   };
 }
 
 /** Throws `NotSimulatedError`, and reports it to the harness in case the program catches the error. */
-export function throwNotSimulated(feature: string): never {
-  const error = new NotSimulatedError(feature);
+export function throwNotSimulated(apiName: string): never {
+  const error = new NotSimulatedError(apiName);
   reportUnsupported(error);
   throw error;
 }

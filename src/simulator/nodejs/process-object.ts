@@ -10,7 +10,7 @@ import type { SimProcess } from './sim-process.ts';
 export interface ProgramStart {
   /** How many times the node has been started, including this time. */
   readonly start: number;
-  /** Null for a system's module, which sees the variables of the harness. */
+  /** The program's environment variables. Null for the module that defines a system, which sees the harness's variables instead. */
   readonly environment: Readonly<Record<string, string>> | null;
   readonly arguments: readonly string[];
 }

@@ -88,8 +88,8 @@ function replaceImportsAt(code: string, offsets: readonly number[], replacement:
 }
 
 /**
- * Returns those of `offsets` at which a valid script calls `import()`. V8 decides that: a keyword must not contain an escape sequence, but a property
- * name, a string or a comment may.
+ * Filters `offsets` down to real `import()` calls. It rewrites `import` with a Unicode escape and lets V8 compile the script: the escape is a syntax
+ * error in a keyword, but not in a property name, a string or a comment.
  */
 function findImportCalls(code: string, offsets: readonly number[]): readonly number[] {
   if (offsets.length === 0) return [];
@@ -113,7 +113,7 @@ function rewriteDynamicImports(code: string, isScript: boolean): string {
   return replaceImportsAt(code, [...inStrings, ...(isScript ? findImportCalls(code, offsets) : [])], 'jitiImport');
 }
 
-/** Larger files are bundles, which would take the transpiler minutes to instrument. */
+/** The size limit for coverage instrumentation. Larger files are bundles, which would take minutes to instrument. */
 const maxInstrumentedChars = 500_000;
 
 function readSource(file: string): ProgramSource {

@@ -134,7 +134,7 @@ function createProcessRunner(process: SimProcess, clock: Clock): RunInProcess {
     });
 }
 
-/** Wraps a definition's asynchronous functions with `run`, so that they run inside a simulated process. */
+/** Wraps a system definition's functions, such as `status` and `clients`, so that they execute inside a simulated process. */
 function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Partial<SystemDefinition> {
   const { ready, administration, status, version, clients } = system;
   const dependencies = [...dependenciesOf(system)].map(
@@ -155,7 +155,7 @@ function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Parti
   };
 }
 
-/** Wraps an object's methods with `run`, so that they run inside a simulated process. */
+/** Returns a proxy for an object whose methods execute inside a simulated process. */
 function bindMethods<Methods extends object>(methods: Methods, run: RunInProcess): Methods {
   return new Proxy(methods, {
     get: (target, name) => {

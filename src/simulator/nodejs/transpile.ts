@@ -93,7 +93,7 @@ interface BlockPath {
 
 /** A Babel plugin that instruments each block to report its line number on entry. */
 function instrumentBlocks({ template }: Babel): object {
-  // A program may evaluate a function's source elsewhere, where the name is not defined.
+  // Check that the coverage callback exists, because a program may evaluate a function's source in another context, where it is undefined.
   const report = (line: number) =>
     template.statement.ast(`typeof raftChaosReached === "function" && raftChaosReached(${line});`);
   return {

@@ -43,7 +43,7 @@ export class FileCallExplainer {
     this.#suspectNodes = suspectNodes;
   }
 
-  /** Returns the step for a call, or null if the call is not worth showing. Calls must be passed in chronological order. */
+  /** Describes a file system call as a step of the anomaly's explanation, or returns null to omit it. Calls must be passed in chronological order. */
   explain(timeNs: number, traced: TracedFileCall): ExplanationStep | null {
     const { node, call, path, to, text = '', error } = traced;
     const tracked = this.#files.get(`${node} ${path}`);

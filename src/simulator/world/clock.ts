@@ -145,7 +145,7 @@ export function virtualClock(): VirtualClock {
         if (resumeLoop === scheduleTurns) scheduleTurns();
       };
       const scheduleTurns = (): void => {
-        // A batch that has begun is not topped up. Node would handle real I/O after its remaining turns, the last of which would not clean up.
+        // Do not add event loop turns to a batch in progress. Node would handle real I/O between the old and new turns, with no cleanup turn before it.
         if (scheduledTurns > 0) return;
         for (; scheduledTurns < turnsPerBatch; scheduledTurns++) setImmediate(turn);
       };

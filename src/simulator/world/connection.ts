@@ -12,7 +12,7 @@ export type TransmissionKind = 'connect' | 'accept' | 'establish' | 'data' | 'ac
 export const lostTransmission = -1;
 
 /** The network operations that connections depend on. */
-export interface Wire {
+export interface NetworkLayer {
   nowNs(): number;
   schedule(delayNs: number, action: () => void): void;
   /** Decides the fate of one transmission. Returns its delay in nanoseconds, or `lostTransmission`. */
@@ -184,7 +184,7 @@ export class Endpoint implements Connection, PipeEnd {
  * `Sockets` interface. On other connections it never arrives. See MemoryNetwork.
  */
 export class Pipe {
-  readonly wire: Wire;
+  readonly wire: NetworkLayer;
   /** The number of bytes that the pipe has not sent yet, because the connection is not open or an earlier segment was lost. */
   bufferedBytes = 0;
   /** The end of the connection that sends through this pipe. Null until it exists. */
@@ -204,7 +204,7 @@ export class Pipe {
   #stalledSinceNs = 0;
   #retransmitNs = 0;
 
-  constructor(wire: Wire, link: VirtualLink, reverseLink: VirtualLink) {
+  constructor(wire: NetworkLayer, link: VirtualLink, reverseLink: VirtualLink) {
     this.wire = wire;
     this.#link = link;
     this.#reverseLink = reverseLink;

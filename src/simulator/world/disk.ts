@@ -9,7 +9,7 @@ import type { FileSystem } from '../../base/ports/file-system.ts';
 import type { Random } from '../../base/random.ts';
 import type { VirtualClock } from './clock.ts';
 import { sampleDelayNs } from './delays.ts';
-import { DiskImpairments } from './disk-impairments.ts';
+import { ActiveDiskFaults } from './disk-faults.ts';
 import {
   type DiskOperation,
   type FileOperation,
@@ -45,11 +45,11 @@ export interface MemoryDisk {
    */
   killAtCall(call: number, kill: (callName: string) => void): () => void;
   /**
-   * Applies an impairment, such as slow or failing calls, until `heal` is called with the same `fault` name. Several impairments can be active at
+   * Injects a disk fault, such as slow or failing calls, until `heal` is called with the same `fault` name. Several faults can be active at
    * once.
    */
-  impair(fault: string, impairment: DiskFault): void;
-  /** Ends an impairment. Once the disk is no longer slow, the calls that were slowed complete, so that the fault does not outlast its healing. */
+  impair(fault: string, diskFault: DiskFault): void;
+  /** Ends a disk fault. Once the disk is no longer slow, pending calls that were slowed complete, so that the fault has no lingering effect. */
   heal(fault: string): void;
   /**
    * Flips one bit (0 to 7) of a byte in a file. The durable data, the page cache and any unsynced writes to that byte are all changed. Flipping the
@@ -61,14 +61,14 @@ export interface MemoryDisk {
   /** The sorted names in a directory as a process sees them; empty if there is no such directory. */
   names(directory: string): readonly string[];
   counters(): DiskCounters;
-  /** Whether the error was caused by an impairment of this disk. */
+  /** Whether the error was caused by a fault injected into this disk. */
   isInjectedError(error: Error): boolean;
-  /** Whether a call is in progress that an impairment has slowed. */
+  /** Whether a disk call that a fault has slowed is still in progress. */
   isWaitingForSlowCall(): boolean;
 }
 
 /** The simulated duration of one disk operation, and its error, if any. */
-export interface DiskDecision {
+export interface DiskOutcome {
   readonly delayNs: number;
   /** The OS error code if the operation fails without taking effect, otherwise null. */
   readonly error: string | null;
@@ -81,7 +81,7 @@ export interface MemoryDiskOptions {
   readonly readLatency?: DelayDistribution;
   readonly otherLatency?: DelayDistribution;
   /** Decides each operation's duration and error, overriding the latency options. Tests use it to make a specific call fail. */
-  readonly decide?: (operation: DiskOperation) => DiskDecision;
+  readonly decide?: (operation: DiskOperation) => DiskOutcome;
 }
 
 const defaults = {
@@ -93,7 +93,7 @@ const defaults = {
 /** Calls that change nothing on the disk. */
 const readOnlyKinds: readonly DiskOperationKind[] = ['open', 'read', 'list', 'lock', 'close'];
 
-type Perform = <T>(operation: FileOperation<T>, done: Callback<T>) => void;
+type DiskExecutor = <T>(operation: FileOperation<T>, done: Callback<T>) => void;
 
 export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryDiskOptions = {}): MemoryDisk {
   const root = new StoredDirectory();
@@ -103,7 +103,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
   const pendingCalls = new Map<() => unknown, { readonly isSlowed: boolean; readonly end: () => void }>();
   const slowedCalls = () => [...pendingCalls.values()].filter(({ isSlowed }) => isSlowed);
   const decide = options.decide ?? randomLatency(random, { ...defaults, ...options });
-  const impairments = new DiskImpairments(random.fork('impairments'));
+  const activeFaults = new ActiveDiskFaults(random.fork('impairments'));
   const errorCounts = { ENOSPC: 0, EIO: 0 };
   const injectedErrors = new WeakSet<Error>();
   const counters = {
@@ -147,7 +147,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
   /** Starts an operation. Picks a random duration and returns a function that completes the operation. */
   const startOperation = <T>(operation: FileOperation<T>) => {
     const decision = decide(operation);
-    const { extraNs, error } = impairments.sampleEffect(operation.kind);
+    const { extraNs, error } = activeFaults.sampleEffect(operation.kind);
     counters.operations += 1;
     const finish = (): Outcome<T> => {
       const outcome = runOperation(operation, decision.error ?? error);
@@ -161,8 +161,8 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     };
     return { durationNs: decision.delayNs + extraNs, isSlowed: extraNs > 0, finish };
   };
-  const performFor =
-    (process: VirtualProcess): Perform =>
+  const executorFor =
+    (process: VirtualProcess): DiskExecutor =>
     (operation, done) => {
       if (!process.alive || isPastKillPoint(operation)) return;
       const { durationNs, isSlowed, finish } = startOperation(operation);
@@ -191,14 +191,14 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     pendingCalls.clear();
   };
   return {
-    port: (process) => diskPort(root, process, performFor(process), () => impairments.checkSpace(), locks),
+    port: (process) => diskPort(root, process, executorFor(process), () => activeFaults.checkSpace(), locks),
     files: (process, processClock) =>
       memoryFileSystem({
         store,
         clock: processClock,
         runSync: (operation) => performNow(process, operation),
-        runAsync: performFor(process),
-        checkSpace: () => impairments.checkSpace(),
+        runAsync: executorFor(process),
+        checkSpace: () => activeFaults.checkSpace(),
       }),
     crash,
     powerLoss: (powerLossRandom) => {
@@ -213,10 +213,10 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
         killPoint = null;
       };
     },
-    impair: (fault, impairment) => impairments.add(fault, impairment),
+    impair: (fault, diskFault) => activeFaults.add(fault, diskFault),
     heal: (fault) => {
-      impairments.remove(fault);
-      if (!impairments.isSlow) for (const { end } of slowedCalls()) clock.schedule(0, end);
+      activeFaults.remove(fault);
+      if (!activeFaults.isSlow) for (const { end } of slowedCalls()) clock.schedule(0, end);
     },
     flipBit: (path, byteOffset, bit) => {
       const flipped = fileAt(root, path)?.flipBit(byteOffset, bit) ?? false;
@@ -241,7 +241,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
 function randomLatency(
   random: Random,
   { syncLatency, readLatency, otherLatency }: Required<Omit<MemoryDiskOptions, 'decide'>>,
-): (operation: DiskOperation) => DiskDecision {
+): (operation: DiskOperation) => DiskOutcome {
   return ({ kind }) => {
     const latency = isSync(kind) ? syncLatency : kind === 'read' ? readLatency : otherLatency;
     return { delayNs: sampleDelayNs(latency, random), error: null };
@@ -273,7 +273,7 @@ type Locks = Map<StoredDirectory, { readonly process: VirtualProcess }>;
 function diskPort(
   root: StoredDirectory,
   process: VirtualProcess,
-  perform: Perform,
+  perform: DiskExecutor,
   checkSpace: () => void,
   locks: Locks,
 ): Disk {
@@ -315,7 +315,7 @@ function diskPort(
   };
 }
 
-function createDiskFile(file: StoredFile, path: string, perform: Perform, checkSpace: () => void): DiskFile {
+function createDiskFile(file: StoredFile, path: string, perform: DiskExecutor, checkSpace: () => void): DiskFile {
   let closed = false;
   const call = <T>(
     kind: DiskOperationKind,

@@ -71,15 +71,16 @@ export class EventQueue {
     event.queue = null;
     const last = this.#heap.pop() as VirtualEvent;
     if (last === event) return;
-    const vacancy = event.heapIndex;
-    if (vacancy > 0 && isBefore(last, this.#heap[(vacancy - 1) >> 1] as VirtualEvent)) this.#siftUp(vacancy, last);
-    else this.#siftDown(vacancy, last);
+    const freedIndex = event.heapIndex;
+    if (freedIndex > 0 && isBefore(last, this.#heap[(freedIndex - 1) >> 1] as VirtualEvent))
+      this.#siftUp(freedIndex, last);
+    else this.#siftDown(freedIndex, last);
   }
 
-  /** Sifts `event` up from the vacant index `vacancy` until the heap order is restored. */
-  #siftUp(vacancy: number, event: VirtualEvent): void {
+  /** Sifts `event` up from the vacant index `freedIndex` until the heap order is restored. */
+  #siftUp(startIndex: number, event: VirtualEvent): void {
     const heap = this.#heap;
-    let index = vacancy;
+    let index = startIndex;
     while (index > 0) {
       const parent = (index - 1) >> 1;
       const parentEvent = heap[parent] as VirtualEvent;
@@ -92,10 +93,10 @@ export class EventQueue {
     event.heapIndex = index;
   }
 
-  /** Sifts `event` down from the vacant index `vacancy` until the heap order is restored. */
-  #siftDown(vacancy: number, event: VirtualEvent): void {
+  /** Sifts `event` down from the vacant index `freedIndex` until the heap order is restored. */
+  #siftDown(startIndex: number, event: VirtualEvent): void {
     const heap = this.#heap;
-    let index = vacancy;
+    let index = startIndex;
     for (let child = 2 * index + 1; child < heap.length; child = 2 * index + 1) {
       let smaller = heap[child] as VirtualEvent;
       const sibling = heap[child + 1];

@@ -10,10 +10,10 @@ import {
   Endpoint,
   type HostListener,
   lostTransmission,
+  type NetworkLayer,
   Pipe,
   type PipeEnd,
   type TransmissionKind,
-  type Wire,
 } from './connection.ts';
 import { sampleDelayNs } from './delays.ts';
 import { invariant } from './invariant.ts';
@@ -143,7 +143,7 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
   };
 
   const isPowered = (name: string): boolean => hosts.get(name)?.powered !== false;
-  const wire: Wire = {
+  const wire: NetworkLayer = {
     nowNs: clock.nowNs,
     schedule: clock.schedule,
     transmit,
@@ -161,7 +161,7 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
    * The network as seen by `Sockets` connections. Unlike on `Network` connections, data dropped by a packet-loss fault is retransmitted. Traffic
    * within one host is never affected by network faults.
    */
-  const socketWire: Wire = {
+  const socketWire: NetworkLayer = {
     ...wire,
     retransmitsOnLoss: true,
     transmit: (link, kind, byteCount) => {
@@ -307,7 +307,7 @@ function bind(
 
 /** Opens a connection with a TCP-style three-way handshake. Unanswered attempts are retried after 1 s, 2 s, 4 s and so on. */
 function openConnection<End extends ClientEnd>(
-  wire: Wire,
+  wire: NetworkLayer,
   route: Route,
   client: End,
   listeners: ReadonlyMap<number, HostListener<End>> | undefined,

@@ -40,7 +40,7 @@ export const bank: Workload<BankClient> = {
     transfer: async (client, { from, to, amount }: Transfer) => void (await client.transfer(from, to, amount)),
     read: async (client) => expectResult('read', await client.read(), resultTypes.numbersByName),
   },
-  // The default is the weaker guarantee, because many correct banks acknowledge a transfer before they apply it.
+  // Eventual consistency is the default, because many correct banks acknowledge a transfer before they apply it.
   guarantees: ['eventual', 'linearizable'],
   converges: true,
   checkers: {

@@ -30,7 +30,7 @@ interface Dequeue {
 }
 
 const retryDelayMs = 100;
-/** A drain gives up once each element has been dequeued this many times on average, plus once for each node. */
+/** Limits the final drain of the queue: it gives up after this many dequeues per element on average, plus one per node. */
 const maxDeliveries = 5;
 
 class QueueRun implements WorkloadRun {
@@ -65,8 +65,8 @@ class QueueRun implements WorkloadRun {
     this.#dequeuesLeft = (maxDeliveries + nodes.length) * this.#elements + 1000;
     while (!deadline.isExpired() && this.#dequeuesLeft > 0) {
       for (const dequeue of [...this.#indeterminate.values()]) await perform(random.pick(nodes), dequeue);
-      const wereEmpty = await Promise.all(nodes.map((node) => this.#drain(node, perform, deadline)));
-      if (this.#indeterminate.size === 0 && wereEmpty.every((wasEmpty) => wasEmpty)) return;
+      const drainResults = await Promise.all(nodes.map((node) => this.#drain(node, perform, deadline)));
+      if (this.#indeterminate.size === 0 && drainResults.every((wasEmpty) => wasEmpty)) return;
       await sleep(clock, retryDelayMs);
     }
   }

@@ -81,8 +81,8 @@ class SessionsRun implements WorkloadRun {
       if (isOk) this.#open(completion.value as Session['id']);
     } else if (invocation.f === 'send') {
       const { session: id, number } = invocation.value as Attempt;
-      const session = present(this.#sessions.get(id), 'a session was opened');
-      const sent = present(session.unacknowledged.get(number), 'the message is unacknowledged');
+      const session = present(this.#sessions.get(id), 'unknown session ID');
+      const sent = present(session.unacknowledged.get(number), 'the message is not pending');
       sent.isInFlight = false;
       if (isOk) session.unacknowledged.delete(number);
       else sent.failures += completion.error?.code === expiredCode ? maxFailures : 1;

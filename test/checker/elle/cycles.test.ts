@@ -45,9 +45,9 @@ function analysisOf(history: readonly Operation[], data: readonly CycleStep[]): 
     report: () => {},
     reportSessions: () => {},
     searchOrder: null,
-    unfold: null,
+    toOperationGraph: null,
     unreadWriters: () => [],
-    survivalTest: () => null,
+    survivalPredicate: () => null,
     describeRead: () => '',
     addDependencies: (graph: GraphBuilder) => {
       for (const { from, to, kind } of data) if (kind !== 'rw') graph.add(from, to, edgeKinds[kind]);

@@ -31,7 +31,7 @@ describe('long-fork', () => {
     expect(checkLongFork(history).valid).toBe(true);
     expect(checkLongFork(history, { groupSize: 3 })).toMatchObject({
       valid: 'unknown',
-      reason: expect.stringContaining('reads 2 keys, and a group has 3'),
+      reason: expect.stringContaining('reads 2 keys, but the group size is 3'),
     });
   });
 

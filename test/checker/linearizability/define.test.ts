@@ -91,7 +91,7 @@ describe('a user-defined model', () => {
       const definition = Object.fromEntries(Object.entries(parts).filter(([part]) => part !== missing));
       // JavaScript callers are not type-checked.
       const make: (definition: never) => unknown = defineModel;
-      expect(() => make(definition as never)).toThrow('functions or step is missing');
+      expect(() => make(definition as never)).toThrow('"functions" or "step" is missing');
     }
   });
 

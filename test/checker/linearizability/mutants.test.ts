@@ -37,14 +37,14 @@ const mutants: readonly Mutant[] = [
   {
     fault: 'the call that completes next can wait',
     file: 'search/candidates.js',
-    from: '&& call !== first && !(overwrites && firstIsDue)',
-    to: '&& !(overwrites && firstIsDue)',
+    from: '&& call !== first && !(overwrites && isFirstRequired)',
+    to: '&& !(overwrites && isFirstRequired)',
     kind: 'cas-register',
   },
   {
     fault: 'an overwrite is deferred although it must hide the next write to complete',
     file: 'search/candidates.js',
-    from: 'call !== first && !(overwrites && firstIsDue)',
+    from: 'call !== first && !(overwrites && isFirstRequired)',
     to: 'call !== first',
     kind: 'cas-register',
   },
@@ -145,8 +145,8 @@ const fastPathMutants: readonly Mutant[] = [
   {
     fault: 'every queue is out of order',
     file: 'unique/queue.js',
-    from: 'firstOut[incoming] > lastOut[outgoing]',
-    to: 'firstOut[incoming] > 4',
+    from: 'minRemove[incoming] > maxRemove[outgoing]',
+    to: 'minRemove[incoming] > 4',
     kind: 'fifo-queue, unique',
   },
 ];

@@ -31,7 +31,7 @@ describe('compaction (section 7)', () => {
 
   it('keeps more entries for a lagging follower, but only if it responds', () => {
     for (const replies of [true, false]) {
-      const cluster = led(three, { config: { keptEntries: 2, keptForFollowers: 8, checkQuorum: true } });
+      const cluster = led(three, { config: { keptEntries: 2, maxCatchUpEntries: 8, checkQuorum: true } });
       broadcastMany(cluster, 'a', 6, ['c']);
       // The first quorum check only resets the counters; the second one detects the silence.
       cluster.timeout('a');

@@ -26,7 +26,7 @@ export const smallConfig = {
   maxUncommittedBytes: 1_000_000,
   chunkBytes: 25,
   keptEntries: 0,
-  keptForFollowers: 0,
+  maxCatchUpEntries: 0,
   keptBytes: 1_000_000,
   maxSessions: 3,
   preVote: false,

@@ -57,7 +57,7 @@ const refused = [
   ['a second database', 'create database other'],
   ['default settings', 'alter role postgres set search_path = other'],
   ['COPY', "copy (select 1) to program 'cat'"],
-  ['a request after which', "do $$ begin copy (select 1) to program 'cat'; end $$"],
+  ['a request that crashes it', "do $$ begin copy (select 1) to program 'cat'; end $$"],
   ['extension "postgis"', 'create extension postgis'],
 ];
 

@@ -3,14 +3,14 @@ import { toPromise } from '../../../src/base/ports/clock.ts';
 import type { DirectoryLock, DiskFile } from '../../../src/base/ports/disk.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { virtualClock } from '../../../src/simulator/world/clock.ts';
-import { type DiskDecision, memoryDisk } from '../../../src/simulator/world/disk.ts';
+import { type DiskOutcome, memoryDisk } from '../../../src/simulator/world/disk.ts';
 import type { DiskOperation } from '../../../src/simulator/world/file-calls.ts';
 import { isLong } from '../../support/long.ts';
 
 export const SEEDS = Array.from({ length: isLong ? 200 : 100 }, (_, i) => i + 1);
 
 /** A disk with a process on it; `reboot` starts the next one after a crash or a power loss. */
-export function machine(seed: number, decide?: (operation: DiskOperation) => DiskDecision) {
+export function machine(seed: number, decide?: (operation: DiskOperation) => DiskOutcome) {
   const random = seededRandom(seed);
   const virtual = virtualClock();
   const disk = memoryDisk(virtual, random.fork('disk'), decide === undefined ? {} : { decide });

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { DiskDecision } from '../../../src/simulator/world/disk.ts';
+import type { DiskOutcome } from '../../../src/simulator/world/disk.ts';
 import { sectorBytes } from '../../../src/simulator/world/file-tree.ts';
 import { isLong } from '../../support/long.ts';
 import { bytesOf, codeOf, filled, machine, outcomes, SEEDS, textOf } from './disk-machine.ts';
@@ -256,7 +256,7 @@ describe('a lock', () => {
 });
 
 describe('an injected fault', () => {
-  const decision = (change: Partial<DiskDecision>): DiskDecision => ({ delayNs: 1000, error: null, ...change });
+  const decision = (change: Partial<DiskOutcome>): DiskOutcome => ({ delayNs: 1000, error: null, ...change });
 
   it('fails an operation without effect, with the code and the path', async () => {
     let full = false;

@@ -19,12 +19,12 @@ export interface CycleClass {
   /** A bit mask of the edge kinds that may immediately precede an rw edge in the cycle. */
   readonly beforeRw: number;
   /**
-   * Whether the cycle may pass only through transactions that write something. One read-only transaction is allowed: the one at which the `anchor`
-   * edge starts.
+   * Whether the cycle may pass only through transactions that write something. One read-only transaction is allowed: the source of the edge that
+   * defines this kind of cycle (`anchor`).
    */
   readonly updatesOnly: boolean;
   /** Whether the cycle's nodes are individual operations rather than transactions (see `unfolded.ts`). */
-  readonly isUnfolded: boolean;
+  readonly isOperationLevel: boolean;
   /**
    * The name of a broader class that contains all cycles of this class, or null if there is none. This class is skipped when the broader one is
    * searched.
@@ -35,17 +35,17 @@ export interface CycleClass {
 const ww = 1 << edgeKinds.ww;
 const wr = 1 << edgeKinds.wr;
 const rw = 1 << edgeKinds.rw;
-const back = 1 << edgeKinds.back;
-const onward = 1 << edgeKinds.onward;
+const backMask = 1 << edgeKinds.back;
+const onwardMask = 1 << edgeKinds.onward;
 const anyKind = ~0;
 
-const base = { needsTwoRw: false, beforeRw: anyKind, updatesOnly: false, isUnfolded: false, superset: null };
-const unfolded = { ...base, anchor: edgeKinds.rw, isUnfolded: true, superset: 'G-single' };
+const base = { needsTwoRw: false, beforeRw: anyKind, updatesOnly: false, isOperationLevel: false, superset: null };
+const operationLevel = { ...base, anchor: edgeKinds.rw, isOperationLevel: true, superset: 'G-single' };
 
 /**
  * All cycle classes, most severe first.
  *
- * The classes built from `unfolded` look at individual operations. In each, transaction A misses one write by transaction B, although it depends on
+ * The classes built from `operationLevel` look at individual operations. In each, transaction A misses one write by transaction B, although it depends on
  * another of B's writes. The allowed edges say how it depends on that write:
  *
  * - `wr`: A read it before the miss.
@@ -56,11 +56,11 @@ const unfolded = { ...base, anchor: edgeKinds.rw, isUnfolded: true, superset: 'G
 export const cycleClasses: readonly CycleClass[] = [
   { ...base, name: 'G0', anchor: edgeKinds.ww, allowed: ww },
   { ...base, name: 'G1c', anchor: edgeKinds.wr, allowed: ww | wr },
-  { ...unfolded, name: 'observed-transaction-vanishes', allowed: wr },
-  { ...unfolded, name: 'fractured-read', allowed: wr | back },
-  { ...unfolded, name: 'write-conflict', allowed: ww | back },
-  { ...unfolded, name: 'G-monotonic', allowed: ww | wr | onward },
-  { ...unfolded, name: 'causality-violation', allowed: wr | back | onward },
+  { ...operationLevel, name: 'observed-transaction-vanishes', allowed: wr },
+  { ...operationLevel, name: 'fractured-read', allowed: wr | backMask },
+  { ...operationLevel, name: 'write-conflict', allowed: ww | backMask },
+  { ...operationLevel, name: 'G-monotonic', allowed: ww | wr | onwardMask },
+  { ...operationLevel, name: 'causality-violation', allowed: wr | backMask | onwardMask },
   { ...base, name: 'G-single', anchor: edgeKinds.rw, allowed: ww | wr },
   { ...base, name: 'long-fork', anchor: edgeKinds.rw, allowed: ww | wr | rw, beforeRw: wr, superset: 'G-nonadjacent' },
   { ...base, name: 'G-nonadjacent', anchor: edgeKinds.rw, allowed: ww | wr | rw, needsTwoRw: true, beforeRw: ~rw },

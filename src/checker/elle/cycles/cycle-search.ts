@@ -11,7 +11,7 @@ import {
   forEachEdge,
   type Graph,
   GraphBuilder,
-  isHelperEdge,
+  isAuxiliaryEdge,
   kindNames,
   type Subgraph,
   targetOf,
@@ -128,7 +128,7 @@ export class CycleSearch {
     return anchors;
   }
 
-  /** For each anchor, determines whether the class allows a path from its target back to its source. */
+  /** For each edge from which a cycle search could start, determines whether allowed edges lead from its target back to its source. */
   #findClosable(
     { beforeRw, updatesOnly }: CycleClass,
     allowed: number,
@@ -197,8 +197,8 @@ export class CycleSearch {
     for (let length = 1; length <= maxLength && helpers.length + reached.length > 0; length++) {
       const [nextHelpers, nextReached]: [number[], number[]] = [[], []];
       for (;;) {
-        const isHelper = helpers.length > 0;
-        const pair = isHelper ? helpers.pop() : reached.pop();
+        const isAuxiliary = helpers.length > 0;
+        const pair = isAuxiliary ? helpers.pop() : reached.pop();
         if (pair === undefined) break;
         const node = Math.floor(pair / stateCount);
         if (updatesOnly && this.#isReadOnly(node)) continue;
@@ -218,13 +218,13 @@ export class CycleSearch {
           if (this.#tails[target] === this.#search && (state & goalState) === goalState) {
             // Skip the cycle if its last edge makes it too long. An edge that leaves an auxiliary node adds no length, because it only continues an
             // edge that was already counted.
-            if (!isHelper && length + 1 > maxLength) continue;
+            if (!isAuxiliary && length + 1 > maxLength) continue;
             const cycle = this.#trace(next, anchor);
             if (cycle !== null) return cycle;
             continue;
           }
-          if (target < transactions) (isHelper ? reached : nextReached).push(next);
-          else (isHelper ? helpers : nextHelpers).push(next);
+          if (target < transactions) (isAuxiliary ? reached : nextReached).push(next);
+          else (isAuxiliary ? helpers : nextHelpers).push(next);
         }
       }
       [helpers, reached] = [nextHelpers, nextReached];
@@ -233,8 +233,8 @@ export class CycleSearch {
   }
 
   /**
-   * Reconstructs the cycle that starts with the anchor and ends at the (node, state) pair `last`. Returns null if the cycle visits a transaction
-   * twice.
+   * Reconstructs a cycle from the breadth-first search's parent links. Its first edge has the kind `anchor`, and it ends at the (node, state) pair
+   * `last`. Returns null if the cycle visits a transaction twice.
    */
   #trace(last: number, anchor: number): readonly CycleStep[] | null {
     const { nodes, transactions } = this.#subgraph;
@@ -249,7 +249,7 @@ export class CycleSearch {
     let kind = anchor;
     path.forEach((hop, i) => {
       // A path through helper nodes counts as a single edge and takes its kind from the path's first edge.
-      if (i > 0 && !isHelperEdge(hop.kind)) kind = hop.kind;
+      if (i > 0 && !isAuxiliaryEdge(hop.kind)) kind = hop.kind;
       if (hop.node >= transactions && i < path.length - 1) return;
       const [source, target] = [nodes[from] as number, nodes[hop.node] as number];
       steps.push({ from: source, to: target, kind: kindNames[kind] as EdgeKindName });
@@ -261,7 +261,7 @@ export class CycleSearch {
 
 /** Returns the search state after following an edge, or -1 if the cycle class does not allow the edge. */
 function nextState(state: number, kind: number, beforeRw: number, scopeMask: number): number {
-  if (isHelperEdge(kind)) return state;
+  if (isAuxiliaryEdge(kind)) return state;
   if (kind === edgeKinds.rw && (state & allowsRwNext) === 0) return -1;
   const flags = state & ~allowsRwNext;
   const next = (beforeRw & (1 << kind)) === 0 ? flags : flags | allowsRwNext;
@@ -282,7 +282,7 @@ function productGraph(graph: Graph, allowed: number, beforeRw: number): Graph {
     if ((allowed & (1 << kind)) === 0) return;
     for (const allowsRw of [0, 1]) {
       if (kind === edgeKinds.rw && allowsRw === 0) continue;
-      const next = isHelperEdge(kind) ? allowsRw : (beforeRw & (1 << kind)) === 0 ? 0 : 1;
+      const next = isAuxiliaryEdge(kind) ? allowsRw : (beforeRw & (1 << kind)) === 0 ? 0 : 1;
       builder.add(2 * from + allowsRw, 2 * to + next, kind);
     }
   });

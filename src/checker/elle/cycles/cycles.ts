@@ -61,19 +61,19 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
 
   /** Finds the cycles in a component. `order` is the assumed order of unobserved writes, or null if none is assumed. */
   const cyclesIn = (subgraph: Subgraph, order: UnreadOrder | null): Cycle[] => {
-    const folded = new CycleSearch(subgraph, isUpdate, budget);
-    let unfolded: CycleSearch | null = null;
+    const txnSearch = new CycleSearch(subgraph, isUpdate, budget);
+    let operationSearch: CycleSearch | null = null;
     let implied = new Set<string>();
     const cycles: Cycle[] = [];
     for (const scope of scopes) {
       for (const cycleClass of cycleClasses) {
         const kind = withScope(cycleClass.name, scope);
         if (implied.has(kind) || !shouldSearch(cycleClass, scope, targets)) continue;
-        let search = folded;
-        if (cycleClass.isUnfolded) {
-          if (analysis.unfold === null) continue;
-          unfolded ??= new CycleSearch(analysis.unfold(subgraph, order), isUpdate, budget);
-          search = unfolded;
+        let search = txnSearch;
+        if (cycleClass.isOperationLevel) {
+          if (analysis.toOperationGraph === null) continue;
+          operationSearch ??= new CycleSearch(analysis.toOperationGraph(subgraph, order), isUpdate, budget);
+          search = operationSearch;
         }
         const cycle = search.find(cycleClass, scope);
         if (cycle === 'undecided') undecided.add(kind);
@@ -85,7 +85,7 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
     return cycles;
   };
 
-  const isSought = ({ kind }: Cycle): boolean => targets.has(kind);
+  const isTargetKind = ({ kind }: Cycle): boolean => targets.has(kind);
   const componentNodes = nodesOfComponents(components, transactions.count);
   let largest = 0;
   for (const nodes of componentNodes) {
@@ -95,13 +95,13 @@ export function findCycles(analysis: Analysis, request: CycleQuery): Cycles {
     found.push(...cycles);
     // Writes that no read observed have an unknown order. Try their possible orders only if no relevant cycle has been found yet and the requested
     // models depend on that order.
-    if (cycles.some(isSought) || !orderMatters(targets)) continue;
+    if (cycles.some(isTargetKind) || !orderMatters(targets)) continue;
     const writers = analysis.unreadWriters(subgraph);
     if (writers.length === 0) continue;
     // A transaction that read a key's latest version normally has its write ordered first among the unobserved writes. Drop that constraint if lost
     // updates are permitted, because another write may then fall between its read and its write.
     const unread = targets.has('G-cursor') ? writers : writers.map((entry) => ({ ...entry, updater: none }));
-    const attempt = tryOrders(subgraph, unread, (ordered, order) => cyclesIn(ordered, order).filter(isSought));
+    const attempt = tryOrders(subgraph, unread, (ordered, order) => cyclesIn(ordered, order).filter(isTargetKind));
     if (attempt.outcome === 'impossible') found.push(...attempt.first);
     if (attempt.outcome === 'undecided') for (const { kind } of attempt.first) undecided.add(kind);
   }

@@ -76,12 +76,12 @@ export class GraphBuilder {
       }
       return;
     }
-    const upTo = this.#chain(writers);
-    const fromHere = this.#chain(writers.toReversed()).reverse();
+    const prefixChain = this.#chain(writers);
+    const suffixChain = this.#chain(writers.toReversed()).reverse();
     const positionOf = new Map(writers.map((writer, position) => [writer, position]));
     for (const reader of readers) {
       const position = positionOf.get(reader) ?? writers.length;
-      const [before, after] = [upTo[position - 1], fromHere[position + 1]];
+      const [before, after] = [prefixChain[position - 1], suffixChain[position + 1]];
       if (before !== undefined) this.add(reader, before, edgeKinds.rw);
       if (after !== undefined) this.add(reader, after, edgeKinds.rw);
     }
@@ -105,8 +105,8 @@ export class GraphBuilder {
   }
 }
 
-/** Whether edges of this kind begin at helper nodes. */
-export function isHelperEdge(kind: number): boolean {
+/** Whether edges of this kind begin at an auxiliary node of the dependency graph rather than at a transaction. */
+export function isAuxiliaryEdge(kind: number): boolean {
   return kind >= edgeKinds.via;
 }
 

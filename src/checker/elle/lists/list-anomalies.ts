@@ -204,10 +204,12 @@ class ListScan {
     const isMissing = this.#missesOwnWrite(mop, previous);
     if (!isMissing && !isFirst) return false;
     this.#reportRead(isMissing ? 'missed-own-write' : 'internal', mop, () => {
-      const own = appended.map((version) => versions.values[version] as Value);
+      const ownAppends = appended.map((version) => versions.values[version] as Value);
       const base = before === none ? [] : lists.elements(operands[before] as number);
       const expected =
-        before === none ? `a list that ends with ${formatElements(own)}` : formatElements([...base, ...own]);
+        before === none
+          ? `a list that ends with ${formatElements(ownAppends)}`
+          : formatElements([...base, ...ownAppends]);
       return { detail: `, but its own earlier reads and appends imply ${expected}` };
     });
     return false;

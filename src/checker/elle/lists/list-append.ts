@@ -2,7 +2,7 @@ import { addToList, addToSet } from '../../../base/multimap.ts';
 import type { Operation } from '../../../history/operation.ts';
 import { type Analysis, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { edgeKinds, type GraphBuilder, type Subgraph } from '../cycles/graph.ts';
-import { unfold } from '../registers/unfolded.ts';
+import { buildOperationGraph } from '../registers/unfolded.ts';
 import type { UnreadOrder, UnreadWriters } from '../registers/unread-order.ts';
 import { none } from '../registers/versions.ts';
 import { reportSessionAnomalies } from '../sessions.ts';
@@ -51,8 +51,8 @@ class ListAnalysis implements Analysis {
     reportSessionAnomalies(this.#order, report);
   }
 
-  unfold(subgraph: Subgraph, order: UnreadOrder | null): Subgraph {
-    return unfold(this.#order, subgraph, order);
+  toOperationGraph(subgraph: Subgraph, order: UnreadOrder | null): Subgraph {
+    return buildOperationGraph(this.#order, subgraph, order);
   }
 
   unreadWriters({ nodes, transactions: count }: Subgraph): UnreadWriters[] {
@@ -92,7 +92,7 @@ class ListAnalysis implements Analysis {
     return false;
   }
 
-  survivalTest(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
+  survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
     const { lists } = this.#order;
     const { versions, operands } = this.transactions;
     if (isAmbiguous(versions, key)) return null;

@@ -13,9 +13,9 @@ export interface ListOrder {
    * chain (see `ReadLists`).
    */
   readonly longestChains: Int32Array;
-  /** For each chain, the length of the prefix it shares with its key's longest chain. */
+  /** For each stored read result, the length of the prefix it shares with the longest list read from the same key. */
   readonly shared: Int32Array;
-  /** For each version, its position in its key's longest chain, or `none`. */
+  /** For each appended element, its position in the longest list read from its key, or `none`. */
   readonly positions: Int32Array;
   /** For each key, the index in `successors` at which its entries start. */
   readonly offsets: Int32Array;
@@ -98,7 +98,7 @@ export function lastExternalVersion({ transactions, lists }: ListOrder, read: nu
   return none;
 }
 
-/** Returns the first micro-operation that read the key's longest chain and returned more than `length` elements. */
+/** Returns the first read of `key` that returned more than `length` elements of the key's longest list, as a micro-operation index. */
 export function findLongerRead({ transactions, lists, longestChains }: ListOrder, key: number, length: number): number {
   const { operands, writes, keys } = transactions;
   return operands.findIndex((read, mop) => {

@@ -27,11 +27,11 @@ const maxComparedChains = 8;
 export class ReadLists {
   readonly #versions: Versions;
   readonly #chains: Chain[] = [];
-  /** For each key, the numbers of its chains. */
+  /** For each key, the IDs of the lists stored for its reads. */
   readonly #chainsOf: number[][] = [];
-  /** For each key, the number of its longest chain. */
+  /** For each key, the ID of the longest list read from it. */
   readonly #longestChains: number[] = [];
-  /** For each read, the number of its chain, or `none`. */
+  /** For each read, the ID of the stored list of which its result is a prefix, or `none`. */
   readonly #chainOf = new IntList();
   readonly #lengths = new IntList();
   /** For each version, 1 if any read observed it. */
@@ -55,12 +55,12 @@ export class ReadLists {
     return this.#lengths.at(read);
   }
 
-  /** Returns a read's chain, or `none` if the read returned an empty list. */
+  /** Returns the ID of the stored list of which a read's result is a prefix, or `none` if the read returned an empty list. */
   chain(read: number): number {
     return this.#chainOf.at(read);
   }
 
-  /** The versions in a chain, in order. */
+  /** Returns the IDs of a stored list's elements, in order. */
   versionsOf(chain: number): readonly number[] {
     return (this.#chains[chain] as Chain).versions;
   }
@@ -95,12 +95,12 @@ export class ReadLists {
     return this.#chainsOf[key] ?? [];
   }
 
-  /** A key's longest chain, or `none`. */
+  /** Returns the ID of the longest list read from a key, or `none`. */
   longestChainOf(key: number): number {
     return this.#longestChains[key] ?? none;
   }
 
-  /** The length of the common prefix of two chains. */
+  /** Returns the length of the common prefix of two stored lists. */
   commonPrefixLength(a: number, b: number): number {
     const [first, second] = [this.versionsOf(a), this.versionsOf(b)];
     const minLength = Math.min(first.length, second.length);
@@ -142,8 +142,8 @@ export class ReadLists {
   }
 
   /**
-   * Whether a chain contains a version. The linear search is skipped if the key has only one chain, because any version that was read must then be in
-   * it.
+   * Whether a stored list contains an element. The linear search is skipped if only one list is stored for the key, because any element that was read
+   * must then be in it.
    */
   #contains(key: number, chain: Chain, version: number): boolean {
     return this.isSeen(version) && (this.chainsOf(key).length < 2 || chain.versions.includes(version));

@@ -50,7 +50,7 @@ interface Chains {
   /** `chains` maps each transaction to its chain, and `positions` to its one-based position in that chain. */
   readonly chains: Int32Array;
   readonly positions: Int32Array;
-  /** The transactions in each chain, in order. */
+  /** The transactions in each causal chain (a sequence in which each transaction depends on the previous one), in order. */
   readonly members: Graph;
 }
 
@@ -128,12 +128,12 @@ function inferWriteOrders(
       const key = keys[state] as number;
       for (let row = rows.starts[key] as number; row < (rows.starts[key + 1] as number); row = ends[row] as number) {
         const chain = chains.chains[writers[rows.edges[row] as number] as number] as number;
-        // 1 if this is the reader's own chain, in which case the reader itself is excluded because its writes follow its reads.
+        // Exclude the reading transaction from its own causal past, because its writes follow its reads.
         const selfOffset = chains.chains[reader] === chain ? 1 : 0;
         const last = (clocks[reader * width + chain - first] as number) - selfOffset;
         const writerClock = state < initial ? (clocks[writer * width + chain - first] as number) : 0;
-        // Skip this chain if the writer of the value that was read had already seen as much of it as the reader. The chain's writes are then already
-        // ordered before that value.
+        // Skip this causal chain of transactions if the writer of the value that was read had already seen as much of it as the reader. The chain's
+        // writes are then already ordered before that value.
         if (last <= writerClock) continue;
         const latest = latestUpTo(last, row, ends[row] as number, rows, chains, writers);
         if (latest === none || latest === state) continue;
@@ -143,7 +143,7 @@ function inferWriteOrders(
   }
 }
 
-/** Returns a key's latest version written at or before position `last` in a chain, or `none` if there is no such version. */
+/** Returns a key's latest version written at or before position `last` in a causal chain of transactions, or `none` if there is none. */
 function latestUpTo(
   last: number,
   start: number,
@@ -177,7 +177,7 @@ function groupEnds({ starts, edges }: Graph, { chains }: Chains, { writers }: Ac
   return ends;
 }
 
-/** For each key, returns the versions written by transactions in these chains, sorted by chain and then by position in the chain. */
+/** For each key, returns the versions written by a range of causal chains of transactions, sorted by chain and then by position in the chain. */
 function writesByChain({ members }: Chains, first: number, width: number, accesses: Accesses): Graph {
   const { writeStarts, writes, keys, keyCount } = accesses;
   const [sources, versions] = [new IntList(), new IntList()];

@@ -173,16 +173,16 @@ export class EventOrder {
   #moveVisited(first: number, last: number): void {
     const moved: number[] = [];
     let position = first;
-    const put = (node: number): void => {
+    const placeNode = (node: number): void => {
       this.#nodes[position] = node;
       this.#positions[node] = position++;
     };
     for (let i = first; i <= last; i++) {
       const node = this.#nodes[i] as number;
       if (this.#visits[node] === this.#search) moved.push(node);
-      else put(node);
+      else placeNode(node);
     }
-    for (const node of moved) put(node);
+    for (const node of moved) placeNode(node);
     this.#steps += last - first;
     this.#firstMoved = Math.min(this.#firstMoved, first);
   }

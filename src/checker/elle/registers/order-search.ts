@@ -22,7 +22,7 @@ export interface SearchBudget {
   deadlineReached(): boolean;
 }
 
-/** A choice between two edges, one of which must be added to the graph. */
+/** Two alternative orderings of transactions, as graph edges. The search for a valid order must add one of them. */
 interface EdgeChoice {
   readonly first: InferredEdge;
   readonly second: InferredEdge;
@@ -98,7 +98,7 @@ export class OrderSearch {
     if (firstConflict !== null) this.#add(order, second, firstConflict, null);
     else if (secondConflict !== null) this.#add(order, first, secondConflict, null);
     else {
-      // Both edges are possible, so choose the one that moves events the shorter distance.
+      // Neither ordering creates a cycle, so choose the one that changes the current topological order less.
       const isFirstNearer = order.distance(first.to, first.from) < order.distance(second.to, second.from);
       const [chosen, other] = isFirstNearer ? [first, second] : [second, first];
       this.#add(order, chosen, null, other);

@@ -31,8 +31,8 @@ export class WriteOrders {
 }
 
 /**
- * Returns the write orders that the axiom requires. Runs in linear time unless transactions read many keys from writers that wrote many keys; the
- * worst case is O(n^1.5) for n operations.
+ * Returns the write orders that monotonic atomic view or read atomic requires. Runs in linear time unless transactions read many keys from writers
+ * that wrote many keys; the worst case is O(n^1.5) for n operations.
  */
 export function directOrders(axiom: DirectAxiom, accesses: Accesses): WriteOrders {
   const { readStarts, reads, writeStarts, writes, writers, keys, keyCount } = accesses;

@@ -10,7 +10,7 @@ import { decideLevels } from '../level-verdicts.ts';
 import { IsolationChecker } from '../levels.ts';
 import { describeAmbiguities } from '../lists/list-append.ts';
 import type { ResolvedOptions } from '../request.ts';
-import { type Grammar, intermediateWrites, readTransactions, type Transactions } from '../transactions.ts';
+import { intermediateWrites, type OperandParser, readTransactions, type Transactions } from '../transactions.ts';
 import { explainInference } from './inferred-reasons.ts';
 import { reportRegisterAnomalies } from './register-anomalies.ts';
 import { reportRegisterSessions } from './register-sessions.ts';
@@ -29,14 +29,14 @@ type VersionOrder = ReadonlyMap<number, readonly VersionEdge[]>;
  * `initialValue` is the initial value of every key, or an object that maps each key to its initial value. Nil always counts as an initial value too.
  */
 export function analyzeRegisters(history: Iterable<Operation>, initialValue: unknown): Analysis {
-  const transactions = readTransactions(history, registerGrammar);
+  const transactions = readTransactions(history, registerOpParser);
   const initial = initialValues(initialValue, transactions.versions);
   if (initial.length > 0) markInitialReads(transactions, initial);
   return new RegisterAnalysis(transactions, initial);
 }
 
-/** Returns the grammar for register transactions. A read is encoded as the version it observed, or as `none` for the initial state. */
-function registerGrammar(versions: Versions): Grammar {
+/** Returns the micro-operation format of register transactions. A read is encoded as the version it observed, or as `none` for the initial state. */
+function registerOpParser(versions: Versions): OperandParser {
   return {
     write: 'w',
     operandOf: (key, read) => (read === null || read === undefined ? none : versions.idOf(key, toValue(read))),
@@ -66,15 +66,15 @@ function markInitialReads({ operands, writes, versions }: Transactions, initial:
 }
 
 /**
- * Step limits for the transaction order search. A quick search gets `quickSteps` per read or write. A full search gets `maxSteps` in total (about 20
+ * Step limits for the transaction order search. A quick search gets `quickStepsPerOp` per read or write. A full search gets `maxSteps` in total (about 20
  * s).
  */
-const quickSteps = 50;
+const quickStepsPerOp = 50;
 const maxSteps = 5e8;
 
 class RegisterAnalysis implements Analysis {
   readonly transactions: Transactions;
-  readonly unfold = null;
+  readonly toOperationGraph = null;
   readonly #order: VersionOrder;
   readonly #mismatches: readonly Mismatch[];
   readonly #intermediate: Uint8Array;
@@ -125,7 +125,7 @@ class RegisterAnalysis implements Analysis {
    * than all versions. Version A is older than B if the database's version numbers say so, or if transactions that each read the key and then wrote
    * it lead from A to B.
    */
-  survivalTest(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
+  survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
     if (this.#isAmbiguous(key)) return null;
     const { operands, versions } = this.transactions;
     this.#replacements ??= knownVersionOrder(this.transactions, this.#order);
@@ -173,13 +173,13 @@ class RegisterAnalysis implements Analysis {
    * Decides the requested models by searching for a transaction order. A key is excluded if several transactions may have written the same value to
    * it.
    */
-  searchOrder({ names, budget }: ResolvedOptions, isQuick: boolean): OrderVerdict {
+  searchOrder({ names, budget }: ResolvedOptions, isQuickSearch: boolean): OrderVerdict {
     this.#levels ??= new IsolationChecker(
       this.transactions,
       extractAccesses(this.transactions, this.#intermediate, this.#isAmbiguous),
       [...this.#order.values()].flat(),
     );
-    const steps = isQuick ? quickSteps * this.transactions.owners.length : maxSteps;
+    const steps = isQuickSearch ? quickStepsPerOp * this.transactions.owners.length : maxSteps;
     const limits = { steps, deadlineReached: () => budget.deadlineReached() };
     return decideLevels(names, this.#levels, limits, ({ kind, cycle }) => {
       this.#cycle = cycle;

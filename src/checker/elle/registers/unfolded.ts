@@ -1,7 +1,7 @@
 import { binarySearch } from '../../../base/binary-search.ts';
 import { getOrCreate } from '../../../base/multimap.ts';
 import { isCommitted, writerOf } from '../analysis.ts';
-import { edgeKinds, forEachEdge, GraphBuilder, isHelperEdge, type Subgraph } from '../cycles/graph.ts';
+import { edgeKinds, forEachEdge, GraphBuilder, isAuxiliaryEdge, type Subgraph } from '../cycles/graph.ts';
 import { isAmbiguous, isCompatible, type ListOrder } from '../lists/list-order.ts';
 import type { UnreadOrder } from './unread-order.ts';
 import { none } from './versions.ts';
@@ -37,7 +37,7 @@ interface KeyOperations {
  *
  * `unread` is the order to assume for appends that no read observed, if any.
  */
-export function unfold(order: ListOrder, subgraph: Subgraph, unread: UnreadOrder | null): Subgraph {
+export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread: UnreadOrder | null): Subgraph {
   const graph = new GraphBuilder(subgraph.nodes.length, 8 * subgraph.nodes.length);
   const nodes = [...subgraph.nodes];
   const addNode = (transaction: number): number => {
@@ -150,7 +150,7 @@ function countBefore(writes: readonly KeyOperation[], position: number): number 
  */
 function addTimeEdges(graph: GraphBuilder, { graph: folded, transactions }: Subgraph, firstOps: Int32Array): void {
   forEachEdge(folded, (from, to, kind) => {
-    if (kind !== edgeKinds.process && kind !== edgeKinds.realtime && !isHelperEdge(kind)) return;
+    if (kind !== edgeKinds.process && kind !== edgeKinds.realtime && !isAuxiliaryEdge(kind)) return;
     const first = to < transactions ? (firstOps[to] as number) : none;
     graph.add(from, first === none ? to : first, kind);
   });

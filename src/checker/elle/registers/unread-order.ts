@@ -13,7 +13,7 @@ export interface UnreadWriters {
 
 export interface OrderAttempt<Violation> {
   readonly outcome: 'possible' | 'impossible' | 'undecided';
-  /** The violations found with the first order tried. */
+  /** The violations found with the first order tried for the writes that no read observed. */
   readonly first: readonly Violation[];
 }
 

@@ -14,7 +14,7 @@ import { compareValues, stringify, truncateMiddle } from '../values.ts';
 type LinkedList = { readonly value: string; readonly rest: LinkedList } | null;
 
 /** The order in which a container returns its values. Queues, stacks and priority queues differ only in this order. */
-interface Discipline<State> {
+interface RemovalPolicy<State> {
   readonly empty: State;
   insert(state: State, value: string): State;
   /** Returns the next value to be removed and the remaining state, or null if the container is empty. */
@@ -79,7 +79,7 @@ type Container<State> = Omit<SequentialModel<State, ContainerAction>, 'name' | '
 function containerModel<State>(
   insertName: string,
   removeNames: readonly string[],
-  order: Discipline<State>,
+  order: RemovalPolicy<State>,
 ): Container<State> {
   const removeName = removeNames[0] ?? '';
   return {
@@ -124,7 +124,7 @@ function containerAction(pair: Pair, semantics: Semantics, insertName: string): 
   return semantics.nilRead === 'absent' ? { f: 'empty' } : { f: 'take' };
 }
 
-function applyAction<State>(state: State, action: ContainerAction, order: Discipline<State>): readonly State[] {
+function applyAction<State>(state: State, action: ContainerAction, order: RemovalPolicy<State>): readonly State[] {
   switch (action.f) {
     case 'insert':
       return [order.insert(state, action.value)];

@@ -50,7 +50,7 @@ export class Candidates {
     this.#seenAs = new Int32Array(actions);
   }
 
-  /** Pushes the calls that the search can try from its current configuration, with the first one to try on top. */
+  /** Pushes the calls that could be linearized next onto the stack, with the first one to try on top. */
   push(unseenSince: number): void {
     const config = this.#config;
     const start = this.stack.length;
@@ -59,7 +59,7 @@ export class Candidates {
     const hasLookahead = this.#lookahead.isEnabled;
     if (hasLookahead) this.#lookahead.update(this.#open, this.#openCount);
     const first = config.timeline.returns[config.position] as number;
-    const firstIsDue = config.isRequired(first) && config.isBlind[first] === 1;
+    const isFirstRequired = config.isRequired(first) && config.isBlind[first] === 1;
     if (config.canSkip) this.#add(skipCall, config.state);
     for (let index = 0; index < this.#openCount; index++) {
       const call = this.#open[index] as number;
@@ -67,7 +67,7 @@ export class Candidates {
       if (!this.#isNew(config.action[call] as number, isRequired)) continue;
       const overwrites = config.overwrites[call] === 1;
       if (overwrites && config.invoked(call) < unseenSince) continue;
-      const canWait = (overwrites || !isRequired) && call !== first && !(overwrites && firstIsDue);
+      const canWait = (overwrites || !isRequired) && call !== first && !(overwrites && isFirstRequired);
       const next = config.transitions.step(config.state, config.action[call] as number);
       if (next >= 0) this.#consider(call, next, isRequired || overwrites, canWait);
       else if (next < none) {

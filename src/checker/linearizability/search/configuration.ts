@@ -28,7 +28,7 @@ export class SearchConfiguration {
   readonly observes: Int32Array;
   readonly overwrites: Int32Array;
   readonly isBlind: Int32Array;
-  readonly #demand: StateDemand | null;
+  readonly #stateDemand: StateDemand | null;
 
   readonly required: Int32Array;
   readonly optional: Int32Array;
@@ -64,7 +64,7 @@ export class SearchConfiguration {
       else if (effect !== 'update') this.isBlind[call] = 1;
       if (effect === 'overwrite') this.overwrites[call] = 1;
     }
-    this.#demand = countStateDemand(problem, this.transitions);
+    this.#stateDemand = countStateDemand(problem, this.transitions);
   }
 
   /**
@@ -119,8 +119,8 @@ export class SearchConfiguration {
 
   /** Whether a call would replace a state that other calls still need and that no later call can restore. */
   isDeadEnd(call: number, next: number): boolean {
-    if (this.#demand === null || next === this.state) return false;
-    return this.#demand.isDeadEnd(call, this.isRequired(call), this.state);
+    if (this.#stateDemand === null || next === this.state) return false;
+    return this.#stateDemand.isDeadEnd(call, this.isRequired(call), this.state);
   }
 
   apply(call: number, next: number): void {
@@ -151,14 +151,14 @@ export class SearchConfiguration {
   get canSkip(): boolean {
     const call = this.timeline.returns[this.position] as number;
     if (this.isRequired(call)) return false;
-    return this.#demand?.canSkip(call, this.state) ?? true;
+    return this.#stateDemand?.canSkip(call, this.state) ?? true;
   }
 
   /** Treats the next call to complete as having no effect, and advances past its completion. Returns whether any read was applied. */
   skip(): boolean {
     const call = this.timeline.returns[this.position] as number;
     removeSlot(this.optional, this.timeline.slot[call] as number);
-    this.#demand?.count(call, -1);
+    this.#stateDemand?.count(call, -1);
     this.#trail.record(call, skipped);
     const observed = this.#advance();
     return this.applyReads() || observed;
@@ -168,7 +168,7 @@ export class SearchConfiguration {
   undoTo(trailLength: number): void {
     while (this.#trail.length > trailLength) {
       const entry = this.#trail.pop();
-      if (entry === advanced) this.#retreat();
+      if (entry === advanced) this.#undoAdvance();
       else this.#restore(callOf(entry), entryKindOf(entry));
     }
   }
@@ -184,7 +184,7 @@ export class SearchConfiguration {
     const slotIndex = this.timeline.slot[call] as number;
     const isOptional = hasSlot(this.optional, slotIndex);
     removeSlot(isOptional ? this.optional : this.required, slotIndex);
-    this.#demand?.count(call, -1);
+    this.#stateDemand?.count(call, -1);
     this.#trail.record(call, isOptional ? usedOptional : usedRequired);
   }
 
@@ -246,7 +246,7 @@ export class SearchConfiguration {
     return !this.atEnd && this.#open(this.timeline.opened[this.position - 1] as number);
   }
 
-  #retreat(): void {
+  #undoAdvance(): void {
     const { opened, slot, previousInSlot } = this.timeline;
     const first = opened[this.position - 1] as number;
     const end = this.atEnd ? first : (opened[this.position] as number);
@@ -267,6 +267,6 @@ export class SearchConfiguration {
       return;
     }
     addSlot(kind === usedRequired ? this.required : this.optional, slotIndex);
-    this.#demand?.count(call, 1);
+    this.#stateDemand?.count(call, 1);
   }
 }

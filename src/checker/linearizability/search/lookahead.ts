@@ -15,8 +15,8 @@ export class Lookahead {
    */
   readonly #nextOverwriting: Int32Array;
   readonly #nextObserving: Int32Array;
-  /** The open call that may shrink the state, if there is exactly one; otherwise -1. */
-  #onlyShrinking = -1;
+  /** The pending call that may remove data from the object, if there is exactly one such call; otherwise -1. */
+  #soleShrinkingCall = -1;
   /** The required reads that must happen before the state can shrink. */
   readonly #upcomingReads: Call[] = [];
 
@@ -44,23 +44,23 @@ export class Lookahead {
    */
   update(open: Int32Array, count: number): void {
     const config = this.#config;
-    this.#onlyShrinking = -1;
+    this.#soleShrinkingCall = -1;
     this.#upcomingReads.length = 0;
     for (let index = 0; index < count; index++) {
       const call = open[index] as number;
       if (!mayShrink(config, call)) continue;
-      if (this.#onlyShrinking !== -1) {
-        this.#onlyShrinking = -1;
+      if (this.#soleShrinkingCall !== -1) {
+        this.#soleShrinkingCall = -1;
         return;
       }
-      this.#onlyShrinking = call;
+      this.#soleShrinkingCall = call;
     }
     this.#findUpcomingReads(open, count);
   }
 
   /** Whether applying a call that results in the state `next` would make some required read impossible. */
   isDeadEnd(call: number, next: number): boolean {
-    if (this.#onlyShrinking !== -1 && this.#onlyShrinking !== call) return false;
+    if (this.#soleShrinkingCall !== -1 && this.#soleShrinkingCall !== call) return false;
     const state = this.#config.transitions.state(next);
     return this.#upcomingReads.some((read) => this.#canReach?.(state, read.action) === false);
   }

@@ -155,15 +155,15 @@ class Search {
   }
 }
 
-/** A configuration on the path to the current one, to which the search can backtrack. */
+/** A frame of the backtracking stack: an earlier point in the linearizability search to which it can return. */
 interface Frame {
   readonly trailLength: number;
   readonly state: number;
-  /** See `overwrittenBefore` in `Search.#enter`. */
+  /** Nonzero only if the last call was a write that nothing has read yet. It is then the time of the first completion after that write. */
   readonly unseenSince: number;
   /** The index in the candidate stack at which this configuration's candidates begin. */
   readonly candidatesFrom: number;
 }
 
-/** The estimated size of one `Frame`, in bytes. */
+/** The estimated size of one frame of the search's backtracking stack, in bytes. */
 const frameBytes = 56;

@@ -23,7 +23,7 @@ export class StateDemand {
     for (let call = 0; call < from.length; call++) this.count(call, 1);
   }
 
-  /** Adds a call to the counts if `delta` is 1, or removes it if `delta` is -1. */
+  /** Updates the counts of calls that need or produce each state: adds `call` if `delta` is 1, or removes it if `delta` is -1. */
   count(call: number, delta: number): void {
     const from = this.#from[call] as number;
     const to = this.#to[call] as number;

@@ -17,7 +17,7 @@ export interface CallTimeline {
   /** For each position `p`, the number of calls invoked before completion `p`. */
   readonly opened: Int32Array;
   readonly slot: Int32Array;
-  /** For each call, the previous call in the same slot, or -1 if there is none. */
+  /** For each call, the previous call that used the same bit in the bitset of pending calls, or -1 if there is none. */
   readonly previousInSlot: Int32Array;
   readonly slots: number;
 }

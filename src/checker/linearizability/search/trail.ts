@@ -11,12 +11,12 @@ export const usedRequired = 0;
 export const usedOptional = 1;
 export const madeOptional = 2;
 export const skipped = 3;
-/** The entry recorded when the search advances past a completion. It is not associated with a call. */
+/** The undo log entry recorded when the search moves past a completion in the history. It is not associated with a call. */
 export const advanced = -1;
 
 /** An undo log of the changes that a search has made on the path to its current configuration. */
 export class Trail {
-  /** Each entry packs a call and its event into one number. */
+  /** The undo log's entries. Each packs a call's index and what the search did with that call into one integer. */
   readonly #entries = new IntList(256);
 
   get length(): number {
@@ -35,7 +35,7 @@ export class Trail {
     this.#entries.push(advanced);
   }
 
-  /** Removes and returns the last entry, which is either `advanced` or a value to decode with `callOf` and `entryKindOf`. */
+  /** Removes and returns the most recent entry in the undo log. */
   pop(): number {
     return this.#entries.pop();
   }

@@ -1,6 +1,6 @@
 import { addToList } from '../../../base/multimap.ts';
 import type { Call, CallRef, ContainerAction, ContainerProblem, Decision } from '../model.ts';
-import { isUnweakened, selectCalls } from './common.ts';
+import { areCompletedCallsRequired, selectCalls } from './common.ts';
 import { matchByQueueOrder, matchByTime } from './pairing.ts';
 
 /**
@@ -20,16 +20,16 @@ export interface ElementIntervals {
    * For each element, the earliest and latest moments at which it may enter and leave the container. The moments for leaving are `infinity` if the
    * element was not removed.
    */
-  readonly firstIn: Int32Array;
-  readonly lastIn: Int32Array;
-  readonly firstOut: Int32Array;
-  readonly lastOut: Int32Array;
+  readonly minInsert: Int32Array;
+  readonly maxInsert: Int32Array;
+  readonly minRemove: Int32Array;
+  readonly maxRemove: Int32Array;
   /** The call numbers of the removals that found the container empty. */
   readonly emptyRemovals: readonly number[];
   /** The call numbers of the removals that never returned, whose values are therefore unknown. */
   readonly pendingRemovals: readonly number[];
   /** Whether duplicate values were inserted. If so, the matching of removals to insertions is only a guess. */
-  readonly isGuess: boolean;
+  readonly isHeuristic: boolean;
   /** A moment later than every event in the history. */
   readonly infinity: number;
 }
@@ -41,7 +41,7 @@ export interface ElementIntervals {
  */
 export function computeIntervals(problem: ContainerProblem): ElementIntervals | Decision<ContainerAction> | null {
   const { calls, initial, model } = problem;
-  if (!isUnweakened(calls) || model.step(initial, { f: 'empty' }).length === 0) return null;
+  if (!areCompletedCallsRequired(calls) || model.step(initial, { f: 'empty' }).length === 0) return null;
   const byValue = new Map<string, number>();
   const inserted: number[] = [];
   for (let call = 0; call < calls.length; call++) {
@@ -70,7 +70,7 @@ export function computeIntervals(problem: ContainerProblem): ElementIntervals | 
       removed[value] = call;
     }
   }
-  return buildIntervals(calls, inserted, removed, { emptyRemovals, pendingRemovals, isGuess: false });
+  return buildIntervals(calls, inserted, removed, { emptyRemovals, pendingRemovals, isHeuristic: false });
 }
 
 /** Like `computeIntervals`, but for histories that insert duplicate values. */
@@ -99,7 +99,7 @@ function intervalsWithDuplicates(problem: ContainerProblem): ElementIntervals | 
   const removedBy = matchByQueueOrder(containerCalls) ?? byTime.removedBy;
   const inserted = [...inserts.values()].flat().sort((a, b) => a - b);
   const removed = Int32Array.from(inserted, (call) => removedBy[call] as number);
-  return buildIntervals(calls, inserted, removed, { emptyRemovals, pendingRemovals, isGuess: true });
+  return buildIntervals(calls, inserted, removed, { emptyRemovals, pendingRemovals, isHeuristic: true });
 }
 
 function contradiction(problem: ContainerProblem, ids: readonly number[]): Decision<ContainerAction> {
@@ -110,7 +110,7 @@ function buildIntervals(
   calls: readonly Call<ContainerAction>[],
   inserted: readonly number[],
   removed: Int32Array,
-  others: Pick<ElementIntervals, 'emptyRemovals' | 'pendingRemovals' | 'isGuess'>,
+  others: Pick<ElementIntervals, 'emptyRemovals' | 'pendingRemovals' | 'isHeuristic'>,
 ): ElementIntervals {
   // An optional insertion whose element was never removed is treated as if it had not happened.
   const effective: number[] = [];
@@ -120,10 +120,10 @@ function buildIntervals(
   const insertion = new Int32Array(effective.length);
   const removal = new Int32Array(effective.length);
   const infinity = lastEventOf(calls) + 2;
-  const firstIn = new Int32Array(effective.length);
-  const lastIn = new Int32Array(effective.length);
-  const firstOut = new Int32Array(effective.length);
-  const lastOut = new Int32Array(effective.length);
+  const minInsert = new Int32Array(effective.length);
+  const maxInsert = new Int32Array(effective.length);
+  const minRemove = new Int32Array(effective.length);
+  const maxRemove = new Int32Array(effective.length);
   const values: string[] = [];
   for (let value = 0; value < effective.length; value++) {
     const id = effective[value] as number;
@@ -131,13 +131,24 @@ function buildIntervals(
     removal[value] = removed[id] as number;
     const insert = calls[inserted[id] as number] as Call<ContainerAction>;
     const remove = calls[removed[id] as number];
-    firstIn[value] = insert.invoked + 1;
-    lastIn[value] = Math.min(insert.completed, remove?.completed ?? infinity);
-    firstOut[value] = remove === undefined ? infinity : Math.max(remove.invoked, insert.invoked) + 1;
-    lastOut[value] = remove?.completed ?? infinity;
+    minInsert[value] = insert.invoked + 1;
+    maxInsert[value] = Math.min(insert.completed, remove?.completed ?? infinity);
+    minRemove[value] = remove === undefined ? infinity : Math.max(remove.invoked, insert.invoked) + 1;
+    maxRemove[value] = remove?.completed ?? infinity;
     values.push(insert.action.f === 'insert' ? insert.action.value : '');
   }
-  return { kind: 'intervals', values, insertion, removal, firstIn, lastIn, firstOut, lastOut, infinity, ...others };
+  return {
+    kind: 'intervals',
+    values,
+    insertion,
+    removal,
+    minInsert,
+    maxInsert,
+    minRemove,
+    maxRemove,
+    infinity,
+    ...others,
+  };
 }
 
 function lastEventOf(calls: readonly Call<ContainerAction>[]): number {
@@ -154,11 +165,11 @@ function lastEventOf(calls: readonly Call<ContainerAction>[]): number {
  */
 export function callsOnElements(
   problem: ContainerProblem,
-  { values: texts, insertion, removal, pendingRemovals, isGuess }: ElementIntervals,
+  { values: texts, insertion, removal, pendingRemovals, isHeuristic }: ElementIntervals,
   values: readonly number[],
   others: readonly number[] = [],
 ): readonly CallRef<ContainerAction>[] {
-  const ids = isGuess
+  const ids = isHeuristic
     ? callsOnValues(problem, new Set(values.map((value) => texts[value] as string)))
     : values.flatMap((value) => [insertion[value] as number, removal[value] as number]);
   // A removal that never returned is optional in the proof, because it may have removed a different element or none at all.

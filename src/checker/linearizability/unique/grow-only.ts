@@ -17,7 +17,7 @@ export interface GrowOnlyHistory {
  * Either a valid order of the calls, or a conflict. A conflict lists two calls whose order, as implied by the reads, contradicts real time. It also
  * lists any further call and the values needed to show that they must be in that order.
  */
-export type Arrangement =
+export type OrderingResult =
   | { readonly kind: 'order'; readonly order: readonly number[] }
   | { readonly kind: 'conflict'; readonly calls: readonly number[]; readonly values: readonly number[] };
 
@@ -29,7 +29,7 @@ export function orderByReads(
   calls: readonly Call[],
   { inserts, firstSeen, reads }: GrowOnlyHistory,
   values: readonly number[],
-): Arrangement {
+): OrderingResult {
   const order: number[] = [];
   /** For each position in the order, the number of the value added there, or -1 for a read. */
   const valueAt: number[] = [];
@@ -59,7 +59,12 @@ export function orderByReads(
 }
 
 /** Describes a contradiction between two calls: `earlier` must come first in the order, but was invoked after `later` completed. */
-function toConflict(order: readonly number[], valueAt: readonly number[], earlier: number, later: number): Arrangement {
+function toConflict(
+  order: readonly number[],
+  valueAt: readonly number[],
+  earlier: number,
+  later: number,
+): OrderingResult {
   const indices = [earlier, later];
   const values = [earlier, later].flatMap((index) => (valueAt[index] === -1 ? [] : [valueAt[index] as number]));
   if (valueAt[earlier] === -1) {
@@ -71,8 +76,8 @@ function toConflict(order: readonly number[], valueAt: readonly number[], earlie
       values.push(valueAt[nextAdded] as number);
     }
   } else if (valueAt[later] !== -1) {
-    const between = valueAt.findIndex((value, index) => index > earlier && value === -1);
-    if (between >= 0) indices.push(between);
+    const gapIndex = valueAt.findIndex((value, index) => index > earlier && value === -1);
+    if (gapIndex >= 0) indices.push(gapIndex);
   }
   return { kind: 'conflict', calls: indices.map((index) => order[index] as number), values };
 }

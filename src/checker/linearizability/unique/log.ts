@@ -6,7 +6,7 @@ import {
   type LogAction,
   type Problem,
 } from '../model.ts';
-import { isUnweakened, selectCalls } from './common.ts';
+import { areCompletedCallsRequired, selectCalls } from './common.ts';
 import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
 
 /**
@@ -15,7 +15,7 @@ import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
  */
 export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: BudgetCheck): Decision<LogAction> | null {
   const { calls, initial, model } = problem;
-  if (!isUnweakened(calls) || model.step(initial, createLogRead([], 0)).length === 0) return null;
+  if (!areCompletedCallsRequired(calls) || model.step(initial, createLogRead([], 0)).length === 0) return null;
   const byValue = new Map<string, number>();
   const inserts: number[] = [];
   const reads: number[] = [];
@@ -28,7 +28,7 @@ export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: Bud
   reads.sort((a, b) => readAt(a).values.length - readAt(b).values.length || a - b);
   const texts = [...byValue.keys()];
   const textsOf = (values: readonly number[]): string[] => values.map((value) => texts[value] as string);
-  /** Builds a proof from the `involved` calls and the appends of the values in `cited`. All other values are removed from the reads. */
+  /** Builds a non-linearizable subset of the history from the `involved` calls and the appends of the `cited` values. Reads keep only those values. */
   const contradiction = (involved: readonly number[], cited: readonly string[]): Decision<LogAction> => {
     const appends = cited.flatMap((text) => inserts[byValue.get(text) ?? -1] ?? []);
     const items = selectCalls(problem, [...involved, ...appends]);
@@ -54,9 +54,9 @@ export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: Bud
   }
   for (let value = 0; value < inserts.length; value++) if (firstSeen[value] === reads.length) valueOrder.push(value);
   const growOnly: GrowOnlyHistory = { inserts: Int32Array.from(inserts), firstSeen, reads };
-  const arrangement = orderByReads(calls, growOnly, valueOrder);
-  if (arrangement.kind === 'order') return { kind: 'linearizable', order: arrangement.order };
-  return contradiction(arrangement.calls, textsOf(arrangement.values));
+  const ordering = orderByReads(calls, growOnly, valueOrder);
+  if (ordering.kind === 'order') return { kind: 'linearizable', order: ordering.order };
+  return contradiction(ordering.calls, textsOf(ordering.values));
 }
 
 function restrictRead({ id, call }: CallRef<LogAction>, texts: readonly string[]): CallRef<LogAction> {

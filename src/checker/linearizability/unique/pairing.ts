@@ -26,7 +26,7 @@ export function matchByTime({ calls, inserts, removals: removalsByValue }: Conta
   for (const [value, removals] of removalsByValue) {
     const insertions = inserts.get(value) ?? [];
     const endOf = (call: number): number => calls[call]?.completed ?? 0;
-    /** The insertions that began early enough to be matched, sorted by completion time. Those before index `matchedCount` are already matched. */
+    /** The insertions that began before the current removal completed, sorted by completion time. The first `matchedCount` already have a removal. */
     const ready: number[] = [];
     let [matchedCount, next] = [0, 0];
     for (const removal of removals.toSorted((a, b) => endOf(a) - endOf(b))) {

@@ -30,8 +30,8 @@ export function decideQueue(problem: ContainerProblem, checkBudget: BudgetCheck)
  */
 function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIntervals): ElementIntervals {
   if (intervals.pendingRemovals.length === 0) return intervals;
-  const { removal, lastIn, firstIn, lastOut, infinity, pendingRemovals, emptyRemovals } = intervals;
-  const first = Int32Array.from(intervals.firstOut);
+  const { removal, maxInsert, minInsert, maxRemove, infinity, pendingRemovals, emptyRemovals } = intervals;
+  const first = Int32Array.from(intervals.minRemove);
   const assigned = Int32Array.from(removal);
   // Each deadline says that all values enqueued before `after` must have been dequeued by `by`. There is one for each removal that found the queue
   // empty. There is also one for each dequeued value, because everything ahead of that value had to leave first.
@@ -40,27 +40,27 @@ function assignPendingRemovals({ calls }: ContainerProblem, intervals: ElementIn
     by: calls[call]?.completed ?? infinity,
   }));
   removal.forEach((call, value) => {
-    if (call >= 0) deadlines.push({ after: firstIn[value] as number, by: lastOut[value] as number });
+    if (call >= 0) deadlines.push({ after: minInsert[value] as number, by: maxRemove[value] as number });
   });
   deadlines.sort((a, b) => b.after - a.after);
   const unremoved = [...removal.keys()].filter((value) => (removal[value] as number) < 0);
-  unremoved.sort((a, b) => (lastIn[b] as number) - (lastIn[a] as number));
+  unremoved.sort((a, b) => (maxInsert[b] as number) - (maxInsert[a] as number));
   let next = 0;
   let earliest = infinity;
   const due: { readonly value: number; readonly by: number }[] = [];
   for (const value of unremoved) {
-    for (; (deadlines[next]?.after ?? -1) > (lastIn[value] as number); next++) {
+    for (; (deadlines[next]?.after ?? -1) > (maxInsert[value] as number); next++) {
       earliest = Math.min(earliest, deadlines[next]?.by ?? infinity);
     }
     if (earliest < infinity) due.push({ value, by: earliest });
   }
-  due.sort((a, b) => a.by - b.by || (lastIn[a.value] as number) - (lastIn[b.value] as number));
+  due.sort((a, b) => a.by - b.by || (maxInsert[a.value] as number) - (maxInsert[b.value] as number));
   due.slice(0, pendingRemovals.length).forEach(({ value }, index) => {
     const pendingRemoval = pendingRemovals[index] as number;
     assigned[value] = pendingRemoval;
-    first[value] = Math.max(firstIn[value] as number, (calls[pendingRemoval]?.invoked ?? 0) + 1);
+    first[value] = Math.max(minInsert[value] as number, (calls[pendingRemoval]?.invoked ?? 0) + 1);
   });
-  return { ...intervals, removal: assigned, firstOut: first };
+  return { ...intervals, removal: assigned, minRemove: first };
 }
 
 interface QueueOrder {
@@ -70,23 +70,23 @@ interface QueueOrder {
   readonly conflict: readonly number[] | null;
 }
 
-function orderValues({ removal, firstIn, lastIn, firstOut, lastOut, values }: ElementIntervals): QueueOrder {
-  const byIn = sortedBy(values.length, lastIn);
-  const removals = sortedBy(values.length, lastOut).filter((value) => (removal[value] as number) >= 0);
+function orderValues({ removal, minInsert, maxInsert, minRemove, maxRemove, values }: ElementIntervals): QueueOrder {
+  const byInsertTime = sortedBy(values.length, maxInsert);
+  const removals = sortedBy(values.length, maxRemove).filter((value) => (removal[value] as number) >= 0);
   const done = new Uint8Array(values.length);
   const sequence = new Int32Array(values.length);
-  let nextIn = 0;
-  let nextOut = 0;
+  let nextInsert = 0;
+  let nextRemove = 0;
   for (let index = 0; index < sequence.length; index++) {
-    while (done[byIn[nextIn] as number] === 1) nextIn++;
-    while (nextOut < removals.length && done[removals[nextOut] as number] === 1) nextOut++;
-    const incoming = byIn[nextIn] as number;
-    const outgoing = nextOut < removals.length ? (removals[nextOut] as number) : incoming;
+    while (done[byInsertTime[nextInsert] as number] === 1) nextInsert++;
+    while (nextRemove < removals.length && done[removals[nextRemove] as number] === 1) nextRemove++;
+    const incoming = byInsertTime[nextInsert] as number;
+    const outgoing = nextRemove < removals.length ? (removals[nextRemove] as number) : incoming;
     // Among the remaining values, `incoming` has the earliest deadline for entering the queue, and `outgoing` has the earliest deadline for leaving
     // it.
     let first = incoming;
-    if ((firstOut[incoming] as number) > (lastOut[outgoing] as number)) {
-      if ((firstIn[outgoing] as number) > (lastIn[incoming] as number)) {
+    if ((minRemove[incoming] as number) > (maxRemove[outgoing] as number)) {
+      if ((minInsert[outgoing] as number) > (maxInsert[incoming] as number)) {
         return { values: sequence, conflict: [incoming, outgoing] };
       }
       first = outgoing;
@@ -103,12 +103,20 @@ function interleave(
   sequence: Int32Array,
 ): Decision<ContainerAction> | null {
   const { calls } = problem;
-  const { insertion, removal, firstOut, lastIn, lastOut, infinity } = intervals;
+  const { insertion, removal, minRemove, maxInsert, maxRemove, infinity } = intervals;
   const removals = sequence.filter((value) => (removal[value] as number) >= 0);
   const emptyRemovals = [...intervals.emptyRemovals];
-  const lastInFrom = suffixMinima(sequence.length, (index) => lastIn[sequence[index] as number] as number, infinity);
-  const lastOutFrom = suffixMinima(removals.length, (index) => lastOut[removals[index] as number] as number, infinity);
-  const lastEmptyFrom = suffixMinima(
+  const insertDeadlines = suffixMinima(
+    sequence.length,
+    (index) => maxInsert[sequence[index] as number] as number,
+    infinity,
+  );
+  const removeDeadlines = suffixMinima(
+    removals.length,
+    (index) => maxRemove[removals[index] as number] as number,
+    infinity,
+  );
+  const emptyDeadlines = suffixMinima(
     emptyRemovals.length,
     (index) => calls[emptyRemovals[index] as number]?.completed ?? 0,
     infinity,
@@ -116,17 +124,17 @@ function interleave(
   const order: number[] = [];
   let [enqueued, dequeued, emptyCount] = [0, 0, 0];
   while (enqueued < sequence.length || dequeued < removals.length || emptyCount < emptyRemovals.length) {
-    const emptyDue = lastEmptyFrom[emptyCount] as number;
-    const due = Math.min(lastInFrom[enqueued] as number, lastOutFrom[dequeued] as number, emptyDue);
+    const emptyDeadline = emptyDeadlines[emptyCount] as number;
+    const due = Math.min(insertDeadlines[enqueued] as number, removeDeadlines[dequeued] as number, emptyDeadline);
     const empty = emptyRemovals[emptyCount];
     const out = removals[dequeued];
     if (enqueued === dequeued && empty !== undefined && (calls[empty]?.invoked ?? 0) < due) {
       order.push(empty);
       emptyCount++;
-    } else if (dequeued < enqueued && out !== undefined && (firstOut[out] as number) <= due) {
+    } else if (dequeued < enqueued && out !== undefined && (minRemove[out] as number) <= due) {
       order.push(removal[out] as number);
       dequeued++;
-    } else if (due === emptyDue || enqueued === sequence.length) {
+    } else if (due === emptyDeadline || enqueued === sequence.length) {
       const blocked = emptyRemovals.find((call) => calls[call]?.completed === due);
       return proveNonEmpty(problem, intervals, blocked);
     } else {
@@ -148,8 +156,8 @@ function proveNonEmpty(
 ): Decision<ContainerAction> | null {
   const call = problem.calls[empty ?? -1];
   if (empty === undefined || call === undefined) return null;
-  const starts = intervals.lastIn.map((moment) => moment + 1);
-  const ends = intervals.firstOut.map((moment) => moment - 1);
+  const starts = intervals.maxInsert.map((moment) => moment + 1);
+  const ends = intervals.minRemove.map((moment) => moment - 1);
   const cover = findCover(call.invoked + 1, call.completed, starts, ends);
   return cover && { kind: 'contradiction', items: callsOnElements(problem, intervals, cover, [empty]) };
 }

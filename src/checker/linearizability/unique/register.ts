@@ -2,7 +2,7 @@ import { binarySearch } from '../../../base/binary-search.ts';
 import { buildGraph } from '../../elle/cycles/graph.ts';
 import { IntList } from '../../int-list.ts';
 import type { BudgetCheck, Call, Decision, Problem, RegisterAction } from '../model.ts';
-import { isUnweakened, selectCalls } from './common.ts';
+import { areCompletedCallsRequired, selectCalls } from './common.ts';
 
 /**
  * Decides linearizability for registers in which every value that was read was written only once (Gibbons and Korach 1997).
@@ -19,7 +19,7 @@ export function decideRegister(
   problem: Problem<string, RegisterAction>,
   checkBudget: BudgetCheck,
 ): Decision<RegisterAction> | null {
-  if (!isUnweakened(problem.calls)) return null;
+  if (!areCompletedCallsRequired(problem.calls)) return null;
   const blocks = Blocks.of(problem);
   if (blocks === null) return null;
   checkBudget();
@@ -38,7 +38,7 @@ export function decideRegister(
 class Blocks {
   readonly #calls: Problem<string, RegisterAction>['calls'];
   readonly #count: number;
-  /** Each call's block number, or -1 if the call is omitted. */
+  /** For each call, the index of its block (a write and the reads of its value), or -1 if the call is omitted. */
   readonly #block: Int32Array;
   /**
    * For each block, the call numbers of its write, its first call to complete, and its last call to be invoked. An entry is -1 if there is no such
@@ -47,7 +47,7 @@ class Blocks {
   readonly #write: Int32Array;
   readonly #firstToEnd: Int32Array;
   readonly #lastToBegin: Int32Array;
-  /** Each block's first completion time and last invocation time. */
+  /** For each block (a write and the reads of its value), the earliest completion time and the latest invocation time. */
   readonly #end: Float64Array;
   readonly #begin: Float64Array;
   #sorted: Float64Array = new Float64Array();
@@ -112,7 +112,7 @@ class Blocks {
     return result;
   }
 
-  /** Orders the blocks by time. Returns null on success, or the conflicting calls if no valid order exists. */
+  /** Orders the writes in time, each followed by the reads of its value. Returns null on success, or the conflicting calls if that is impossible. */
   orderZones(): number[] | null {
     const forward: number[] = [];
     for (let block = 0; block < this.#count; block++) if (this.#isForward(block)) forward.push(block);

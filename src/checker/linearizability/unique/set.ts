@@ -1,5 +1,5 @@
 import type { BudgetCheck, Call, CallRef, Decision, Problem, SetAction } from '../model.ts';
-import { isUnweakened, selectCalls } from './common.ts';
+import { areCompletedCallsRequired, selectCalls } from './common.ts';
 import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
 
 /**
@@ -8,7 +8,8 @@ import { type GrowOnlyHistory, orderByReads } from './grow-only.ts';
  */
 export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: BudgetCheck): Decision<SetAction> | null {
   const { calls, initial, model } = problem;
-  if (!isUnweakened(calls) || model.step(initial, { f: 'read', elements: [], total: 0 }).length === 0) return null;
+  if (!areCompletedCallsRequired(calls) || model.step(initial, { f: 'read', elements: [], total: 0 }).length === 0)
+    return null;
   const byElement = new Map<string, number>();
   const inserts: number[] = [];
   const elements: string[] = [];

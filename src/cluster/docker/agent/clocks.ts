@@ -27,7 +27,7 @@ import {
  * kernel maps into every process. The agent patches those functions with the code in `node-image/machine-code`. Programs that make the system call
  * directly and 32-bit programs still see the real time.
  *
- * If the launcher has started the node, `node-image/lib/Agent/Clock.pm` patches new programs and corrects absolute timeouts. Otherwise the
+ * If the node's system calls are intercepted, `node-image/lib/Agent/Clock.pm` patches new programs and corrects absolute timeouts. Otherwise the
  * agent polls for both: it patches new programs a little late, and can only report waits with absolute timeouts.
  */
 export interface NodeClocks extends AgentHandlers<'checkClocks' | 'clocks' | 'time' | 'uncorrectedWait'> {
@@ -38,9 +38,9 @@ export interface NodeClocks extends AgentHandlers<'checkClocks' | 'clocks' | 'ti
   restoreClocks(): void;
 }
 
-/** The interval in milliseconds between scans of a node that has no launcher. */
+/** The interval in milliseconds between scans for new processes in a node whose system calls are not intercepted. */
 const pollIntervalMs = 20;
-/** A scan for waits reads a file for each thread, so only one scan in this many includes it. A wait that hangs is still detected. */
+/** Checking for waits with absolute timeouts reads one `/proc` file per thread, so only every nth scan does it. A wait that hangs is still detected. */
 const scansPerWaitScan = 5;
 
 export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): NodeClocks {
@@ -48,7 +48,7 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
   let shifts: ClockShifts | null = null;
   let cachedVdso: Vdso | null = null;
   let readTime: ClockReader | null = null;
-  let disturbedWait: AbsoluteWait | undefined;
+  let skewedWait: AbsoluteWait | undefined;
   const vdso = (): Vdso => {
     cachedVdso ??= readVdso();
     return cachedVdso;
@@ -68,7 +68,7 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
         throw new ChaosError('clock-in-use', 'a thread was stopped in the middle of a clock function');
       shifts = computeShifts();
       const patch = buildPatch(vdso(), shifts);
-      // Update the helper first, so that it cannot write the old patch over the new one.
+      // Send the new vDSO patch to the Perl helper first, because it also patches processes and could otherwise overwrite the new patch with the old one.
       if (launcher.isStarted) await launcher.request(`clocks ${patch.map(formatPatchPart).join(' ')}`);
       for (const pid of selectPids()) writePatch(pid, patch);
     });
@@ -88,8 +88,8 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
   };
 
   const scanProcesses = async (scan: number): Promise<void> => {
-    const current = present(shifts, 'clock shifts are installed before scanning starts');
-    if (scan % scansPerWaitScan === 0) disturbedWait ??= absoluteWaits().find(({ clock }) => isSkewed(current[clock]));
+    const current = present(shifts, 'clock offsets must be set before processes are scanned');
+    if (scan % scansPerWaitScan === 0) skewedWait ??= absoluteWaits().find(({ clock }) => isSkewed(current[clock]));
     if (unpatchedPids().length > 0) await installShifts(unpatchedPids, () => current);
   };
 
@@ -105,7 +105,7 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
     checkClocks: async () => {
       // Test write access on the agent's own vDSO, by rewriting unused bytes with the same values.
       const { freeOffset, code } = vdso();
-      const mapping = present(findVdsoMapping(process.pid), 'the agent has a vDSO mapping');
+      const mapping = present(findVdsoMapping(process.pid), 'the agent must have a vDSO mapping');
       writeMemory(mapping, freeOffset, readMemory(mapping, freeOffset, code.length));
     },
     clocks: ({ since, change }) =>
@@ -113,7 +113,7 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
         const isFirst = shifts === null;
         await installShifts(processes.pids, () => applyChange(since, change));
         if (isFirst && !launcher.isStarted) void scanForever();
-        return present(shifts, 'clock shifts are set after a clock change');
+        return present(shifts, 'clock offsets must be set after a clock change');
       }),
     // Copies the clock functions of the node's main process into a helper process, and calls them there.
     time: () =>
@@ -129,7 +129,7 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
       }),
     uncorrectedWait: async ({ watchMs }) => {
       if (launcher.isStarted) return (await launcher.request('clocks')) || null;
-      let wait = disturbedWait;
+      let wait = skewedWait;
       for (let watchedMs = 0; wait === undefined && watchedMs < watchMs; watchedMs += pollIntervalMs) {
         [wait] = absoluteWaits();
         await sleep(pollIntervalMs);
@@ -164,7 +164,7 @@ function isSkewed({ offsetNs, drift }: ClockShift): boolean {
   return offsetNs !== 0 || drift !== 0;
 }
 
-/** Upper bound on the time between reading the clock and repairing a process, in nanoseconds. */
+/** The longest expected delay between reading the real time and writing a clock patch into a process, in nanoseconds. */
 const maxDelayNs = 10e6;
 
 function realTimeNs(): { readonly wall: number; readonly monotonic: number } {
@@ -203,7 +203,7 @@ function startClockReader(): ClockReader {
   const started = queryTime();
   return async (functions) => {
     await started;
-    const mapping = present(findVdsoMapping(child.pid ?? 0), 'the clock reader process is running');
+    const mapping = present(findVdsoMapping(child.pid ?? 0), 'the clock reader process must be running');
     writeMemory(mapping, 0, functions);
     return queryTime();
   };

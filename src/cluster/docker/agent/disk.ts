@@ -29,14 +29,14 @@ export function diskHandlers(
   };
 }
 
-function formatRule(impairment: DiskFault): string {
-  switch (impairment.kind) {
+function formatRule(diskFault: DiskFault): string {
+  switch (diskFault.kind) {
     case 'full':
       return 'full';
     case 'error':
-      return `error:${impairment.ratio}:${impairment.operations.join('+')}`;
+      return `error:${diskFault.ratio}:${diskFault.operations.join('+')}`;
     case 'slow':
-      return `slow:${impairment.operations.join('+')}:${formatDelay(impairment.extra)}`;
+      return `slow:${diskFault.operations.join('+')}:${formatDelay(diskFault.extra)}`;
   }
 }
 

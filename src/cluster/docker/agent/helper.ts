@@ -54,7 +54,7 @@ export async function startHelper(
   };
 }
 
-/** The helper that handles the system calls intercepted by the launcher. The first request starts it, and must come before the node starts. */
+/** The helper process that handles the node's intercepted system calls. The first request starts it, and must come before the node starts. */
 export interface LauncherHelper extends HelperProcess {
   readonly isStarted: boolean;
 }

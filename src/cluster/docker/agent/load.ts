@@ -14,11 +14,11 @@ export interface LoadMeter {
 /** Creates a load meter for a node. `listThreads` returns the `/proc` directories of the node's threads. */
 export function loadMeter(listThreads: () => readonly string[]): LoadMeter {
   const waits = new ThreadWaits();
-  const lateness = startLagMonitor(() => waits.sample());
+  const lagMonitor = startLagMonitor(() => waits.sample());
   const disk = diskProbe();
   return {
     takeSample: () => ({
-      timersLateMs: lateness.takeMaxLagMs(),
+      timersLateMs: lagMonitor.takeMaxLagMs(),
       processorWaitMs: waits.takeWorstMs(listThreads()),
       diskWriteMs: disk.takeWorstMs(),
     }),

@@ -1,5 +1,5 @@
 /**
- * A pod's agent. It injects faults from inside the network and PID namespaces that it shares with the node.
+ * A node's fault-injection agent. It injects faults from inside the network and PID namespaces that it shares with the node.
  *
  * The agent exits when its stdin closes, which happens when the controller dies. Because the agent is PID 1 in the namespace, its exit also kills the
  * node. The exception is a container that the harness did not create, where the node keeps running.
@@ -20,7 +20,7 @@ import { nftVersion, packetFilter, removePacketFilter } from './packet-filter.ts
 import { prober } from './prober.ts';
 import { nodeProcesses } from './processes.ts';
 import type { AgentHandlers, AgentReply, AgentRequest } from './protocol.ts';
-import { removeSlowLinks, slowLinks } from './slow-links.ts';
+import { createLinkShaper, removeLinkShaper } from './slow-links.ts';
 import { listeningAddresses, outboundAddresses } from './sockets.ts';
 
 /**
@@ -31,7 +31,7 @@ const exit = () => {
   if (isAttached) {
     restoreClocks();
     removePacketFilter();
-    removeSlowLinks();
+    removeLinkShaper();
   }
   process.exit(0);
 };
@@ -41,7 +41,7 @@ process.on('SIGINT', exit);
 
 let isDetached = false;
 const filter = packetFilter();
-const linkShaper = slowLinks();
+const linkShaper = createLinkShaper();
 const processes = nodeProcesses();
 const launcher = launcherHelper();
 const { restoreClocks, ...clockHandlers } = nodeClocks(processes, launcher);

@@ -109,7 +109,7 @@ function readMainProcess(proc: string): { status: ProcessStatus; isCertain: bool
   if (main === null) return null;
   const { pid, state } = main;
   const detail = stateName(state);
-  // Read once: two reads could disagree.
+  // Read the process's wait channel only once, because it may change between two reads.
   const waitChannel = readWaitChannel(proc, pid);
   if (isFrozen(state, waitChannel)) {
     return { status: { pid, paused: true, detail: `frozen: ${detail} in ${waitChannel}` }, isCertain: true };

@@ -11,7 +11,7 @@ import type { FlippedBit } from '../../../system/observer.ts';
 import type { EchoStats } from '../../cluster.ts';
 
 /**
- * The protocol between the controller and a pod's agent. The agent reads requests from stdin and writes replies to stdout, one JSON object per line.
+ * The protocol between the controller and a node's agent. The agent reads requests from stdin and writes replies to stdout, one JSON object per line.
  * Each reply carries its request's `id`, and replies may arrive in any order. Nodes are identified by IPv4 address.
  */
 export interface AgentCalls {
@@ -64,13 +64,13 @@ export interface AgentCalls {
   /** Fails if this machine cannot change the clocks of processes. */
   checkClocks: { params: object; result: null };
   /**
-   * Describes a wait whose absolute timeout was affected by clock skew, such as `futex of java`. A node without the launcher is also watched for
+   * Describes a wait whose absolute timeout was affected by clock skew, such as `futex of java`. Without syscall interception, a node is also watched for
    * `watchMs` for any wait with an absolute timeout. Returns null if none was seen.
    */
   uncorrectedWait: { params: { readonly watchMs: number }; result: string | null };
   /**
-   * Replaces the disk's current impairments with the given ones. The first such request must be sent before the node starts, because it starts the
-   * helper that handles the node's disk system calls.
+   * Replaces the active disk faults with the given ones. The first such request must be sent before the node starts, because it starts the helper
+   * process that handles the node's disk system calls.
    */
   disk: { params: { readonly impairments: readonly DiskFault[] }; result: null };
   /**
@@ -185,7 +185,7 @@ export type AgentRequest = {
   [Op in AgentOperation]: { readonly id: number; readonly op: Op } & AgentCalls[Op]['params'];
 }[AgentOperation];
 
-/** The agent's implementation of these calls. A handler may return anything if its call has the result null, which nobody reads. */
+/** The agent's request handlers, by operation. If an operation's result type is null, its handler may return anything, because the value is ignored. */
 export type AgentHandlers<Ops extends AgentOperation = AgentOperation> = {
   readonly [Op in Ops]: (params: AgentCalls[Op]['params']) => Promise<HandlerResult<AgentCalls[Op]['result']>>;
 };

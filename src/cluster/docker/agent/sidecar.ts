@@ -1,8 +1,8 @@
 /**
- * The sidecar of a docker-compose service that runs under the launcher. It is a service of the same project (see `compose-override.ts`), and owns the
- * PID namespace of the other one.
+ * The sidecar of a docker-compose service whose system calls are intercepted. It is in the same project (see `compose-override.ts`), and owns the
+ * service's PID namespace.
  *
- * A program under the launcher needs a helper for its whole lifetime, and a power cut needs one that outlives it. So the helper runs here instead of
+ * Interception needs a helper process for the program's whole lifetime, and a power cut needs one that outlives it. So the helper runs here, not
  * in an agent, and agents send their requests through a socket. When the last agent disconnects, for whatever reason, all disk faults are undone.
  */
 import { rmSync } from 'node:fs';

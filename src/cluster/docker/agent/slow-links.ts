@@ -9,7 +9,7 @@ import { serialQueue, succeeds } from './promises.ts';
  * the response. The kernel queues the packets to a Perl helper (`node-image/slow-links.pl`), which starts on the first such fault. Calls take effect
  * in order.
  */
-export interface SlowLinks {
+export interface LinkShaper {
   /** Replaces the current link conditions with the given ones, keyed by source address. */
   apply(degraded: Readonly<Record<string, CombinedCondition>>): Promise<void>;
   /**
@@ -23,7 +23,7 @@ const chain = 'RAFT_CHAOS';
 /** The NFQUEUE number that the Perl helper reads packets from. Other programs in the pod are unlikely to use it. */
 const queueNumber = 7999;
 
-export function slowLinks(): SlowLinks {
+export function createLinkShaper(): LinkShaper {
   const enqueue = serialQueue();
   let helper: HelperProcess | null = null;
   return {
@@ -50,7 +50,7 @@ export function slowLinks(): SlowLinks {
   };
 }
 
-export function removeSlowLinks(): void {
+export function removeLinkShaper(): void {
   spawnSync('iptables', ['-D', 'INPUT', '-j', chain]);
   spawnSync('iptables', ['-F', chain]);
   spawnSync('iptables', ['-X', chain]);

@@ -53,7 +53,7 @@ interface FoundCluster {
 
 /**
  * How long to keep a new cluster that has no running agent yet, in milliseconds. This applies when its controller cannot be checked, for example
- * because it is on another machine. That controller may still be starting the cluster.
+ * because it is on another machine. That controller may be starting it.
  */
 const startupGraceMs = 120_000;
 
@@ -66,7 +66,7 @@ function reasonToKeep(cluster: FoundCluster): string | null {
       return null;
     case 'unknown':
       // Agents exit with their controller, so a running agent proves that the remote controller is alive.
-      if (cluster.hasRunningAgent) return `its agents are running, so its controller (${owner}) is alive`;
+      if (cluster.hasRunningAgent) return `the cluster's agents are running, so its controller (${owner}) is alive`;
       return Date.now() - cluster.createdMs < startupGraceMs ? `its controller (${owner}) may be starting it` : null;
   }
 }

@@ -50,9 +50,9 @@ export async function armWatchdog(cluster: GuardedCluster): Promise<Watchdog> {
   const ready = new Promise((resolve, reject) => {
     child.stdout.once('data', resolve);
     child.once('error', reject);
-    child.once('exit', (code) => reject(new Error(stderrTail.trim() || `it exited with code ${code}`)));
+    child.once('exit', (code) => reject(new Error(stderrTail.trim() || `the process exited with code ${code}`)));
   });
-  const timeoutError = () => new Error('timed out waiting for it to become ready');
+  const timeoutError = () => new Error('timed out waiting for the process to become ready');
   await withLoadScaledTimeout(startTimeoutMs, ready, timeoutError).catch(({ message }: Error) => {
     child.kill('SIGKILL');
     throw new ChaosError('no-watchdog', `failed to start the cleanup watchdog: ${message}`, {

@@ -116,7 +116,7 @@ const fallbackResults: { readonly [Op in AgentOperation]?: AgentCalls[Op]['resul
   outbound: [],
   listening: [],
   time: null,
-  // Only containers without the launcher need these. Nothing is known about their disks.
+  // Default replies to disk requests, used only for containers whose system calls are not intercepted. Nothing is known about their disks.
   disk: null,
   stopDisk: null,
   flipBit: null,
@@ -145,7 +145,7 @@ export class ComposeAgent implements AgentLink {
   readonly #lifecycle: Lifecycle;
   #agent: Promise<AgentLink> = Promise.reject(new ChaosError('agent-lost', 'no agent has been started yet'));
   #agentCount = 0;
-  /** The container's start count when its current agent started. */
+  /** How many times the container had been started when its current agent attached. Used to detect restarts. */
   #startCountAtAttach = 0;
   readonly #enqueue = serialQueue();
   #isClosed = false;
@@ -285,7 +285,7 @@ export class ComposeAgent implements AgentLink {
 
   /** Sends SIGKILL through the engine rather than the agent, because a container's PID 1 ignores signals sent from inside the container. */
   async signal(signal: NodeSignal): Promise<number> {
-    assert(signal === 'SIGKILL', 'only SIGKILL is sent, because other signals disable the restart policy');
+    assert(signal === 'SIGKILL', 'the signal must be SIGKILL, because other signals disable the restart policy');
     const { startCount } = this.#lifecycle;
     try {
       await this.#docker.getContainer(this.#service.id).kill({ signal });

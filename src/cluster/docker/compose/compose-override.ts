@@ -17,7 +17,7 @@ const launcherName = '.raft-chaos-launch';
 
 /** Explains why these containers do not support disk faults. A sidecar has one PID namespace, and docker-compose cannot give one to each replica. */
 export function describeReplicaLimit(replicas: readonly ServiceContainer[]): string {
-  return `${formatList(replicas.map(({ name }) => name))} cannot run under the launcher, because they are replicas`;
+  return `the disk I/O of Compose replicas (${formatList(replicas.map(({ name }) => name))}) cannot be intercepted`;
 }
 
 /**
@@ -37,23 +37,23 @@ export async function requireLauncher(
     });
   }
   const launches = await Promise.all(nonReplicas.map((container) => readLaunchConfig(docker, container)));
-  const { launcher } = present(launches[0], 'at least one container is not a replica');
+  const { launcher } = present(launches[0], 'at least one container must not be a replica');
   const version = createHash('sha256').update(agentImage.id).update(launcher).digest('hex').slice(0, 16);
   const outdated = nonReplicas.filter(({ labels }) => labels[labelNames.launcher] !== version);
   if (outdated.length === 0) return;
 
-  const { directory, command } = composeProject(present(outdated[0], 'at least one container needs a restart'));
+  const { directory, command } = composeProject(present(outdated[0], 'at least one container must need a restart'));
   const [overridePath, launcherFile] = [join(directory, overrideName), join(directory, launcherName)];
   const [restart, undo] = [`${command} -f ${shellQuote(overridePath)} up -d`, `${command} up -d --remove-orphans`];
   const lines = [
-    '# Written by raft-chaos. It starts services under a launcher, so that runs can inject disk faults. Do not scale these services.',
+    '# Written by raft-chaos. It wraps the entrypoints of services, so that runs can inject disk faults. Do not scale these services.',
     `# To apply it: ${restart}`,
     `# To undo it:  ${undo}`,
     'services:',
     ...launches.flatMap((launch) => overrideLines(launch, { version, launcherFile, image: agentImage.reference })),
   ];
   try {
-    // Running containers keep the file that they have mounted.
+    // Delete the old executable instead of overwriting it, so that running containers keep the version that they have mounted.
     await rm(launcherFile, { force: true });
     await writeFile(launcherFile, launcher, { mode: 0o755 });
     await writeFile(overridePath, `${lines.join('\n')}\n`);
@@ -64,7 +64,7 @@ export async function requireLauncher(
     });
   }
   const names = formatList(outdated.map(({ name }) => name));
-  throw new ChaosError('needs-launcher', `disk and power faults require restarting ${names} under the launcher`, {
+  throw new ChaosError('needs-launcher', `disk and power faults require restarting ${names} with a new entrypoint`, {
     remedy: `This recreates the containers, so only data in volumes is kept. Restart them, and run again:\n${restart}\nTo undo it afterwards:\n${undo}`,
   });
 }
@@ -72,9 +72,9 @@ export async function requireLauncher(
 interface LaunchConfig {
   readonly service: string;
   readonly launcher: Buffer;
-  /** The entrypoint without the launcher. */
+  /** The service's original entrypoint, without the wrapper that intercepts system calls. */
   readonly entrypoint: readonly string[];
-  /** The image's own command, which a new entrypoint discards. Null if the project gives another. */
+  /** The image's default command, which Docker discards when the entrypoint is overridden. Null if the Compose file sets another command. */
   readonly command: readonly string[] | null;
 }
 
@@ -86,13 +86,13 @@ async function readLaunchConfig(docker: Docker, { id, labels }: ServiceContainer
   const { Cmd } = (await docker.getImage(Image).inspect()).Config;
   return {
     service: labels[serviceLabel] ?? '',
-    launcher: present(files[launcherPath], 'a launched container has the launcher'),
+    launcher: present(files[launcherPath], 'the container files must include the entrypoint wrapper'),
     entrypoint,
     command: isDeepStrictEqual(Cmd, Config.Cmd) ? Cmd : null,
   };
 }
 
-/** The lines that change one service and add its sidecar (`agent/sidecar.ts`). */
+/** Returns the Compose override lines that intercept one service's system calls and add its sidecar container (`agent/sidecar.ts`). */
 function overrideLines(
   { service, entrypoint, command }: LaunchConfig,
   { version, launcherFile, image }: { readonly version: string; readonly launcherFile: string; readonly image: string },

@@ -13,11 +13,11 @@ export interface ServiceContainer {
   readonly id: string;
   /** The container's labels, which record its docker-compose project and service. */
   readonly labels: Readonly<Record<string, string>>;
-  /** Whether its service has several containers. */
+  /** Whether the container's docker-compose service has several replicas. */
   readonly isReplica: boolean;
 }
 
-/** Whether the container runs under the launcher, in the PID namespace of a sidecar. See `compose-override.ts`. */
+/** Whether the container's system calls are intercepted by a sidecar container that owns its PID namespace. See `compose-override.ts`. */
 export function hasSidecar({ labels }: ServiceContainer): boolean {
   return labelNames.launcher in labels;
 }

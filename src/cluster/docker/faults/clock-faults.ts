@@ -7,7 +7,7 @@ import type { Pod } from '../create-pods.ts';
 
 /** The number of attempts to stop a node at a moment at which none of its threads is reading the clock. Together they outlast a pause of 30 s. */
 const maxAttempts = 80;
-/** How long before the run to watch a node without the launcher for waits with absolute timeouts, in milliseconds. */
+/** How long to watch a node for waits with absolute timeouts before the run, in milliseconds. Used if its system calls are not intercepted. */
 const watchMs = 500;
 
 /**
@@ -17,22 +17,22 @@ const watchMs = 500;
 export class AgentClockFaults implements ClockFaults {
   readonly #podOf: (node: string) => Pod;
   readonly #shifts = new Map<string, ClockShifts>();
-  /** The changes that could not be made, because the node's container was stopped and had no agent. */
+  /** Each node's clock change that is still to be applied, because its container was stopped when the change was requested. */
   readonly #postponed = new Map<string, ClockChange>();
-  /** Each node's start count when its clocks were last changed. */
+  /** How many times each node had been started when its clocks were last changed. Used to detect restarts. */
   readonly #startCounts = new Map<string, number>();
 
   constructor(podOf: (node: string) => Pod) {
     this.#podOf = podOf;
   }
 
-  /** Rejects if the clocks of these nodes cannot be changed, or only by making their waits hang. */
+  /** Rejects if these nodes' clocks cannot be skewed, or if skewing them would make waits with absolute timeouts hang. */
   async prepare(nodes: readonly string[]): Promise<void> {
     await Promise.all(nodes.map((node) => this.#podOf(node).link.request('checkClocks', {})));
     await Promise.all(nodes.map((node) => this.#rejectAbsoluteWaits(node, watchMs)));
   }
 
-  /** Also rejects if clock skew has affected one of the node's absolute timeouts, because the resulting hang would be a false positive. */
+  /** Changes a node's clocks. Rejects if skew has affected one of its absolute timeouts, because the resulting hang would be a false positive. */
   async set(node: string, change: ClockChange): Promise<void> {
     await this.#change(node, change);
     await this.#rejectAbsoluteWaits(node, 0);
@@ -46,7 +46,7 @@ export class AgentClockFaults implements ClockFaults {
   async reapply(node: string): Promise<void> {
     const shifts = this.#shifts.get(node);
     if (shifts === undefined && !this.#postponed.has(node)) return;
-    // A new process has read the real monotonic clock already, so that clock must not jump by what it had gained or lost before.
+    // The restarted process has already read the real monotonic clock. Restore only that clock's rate, because restoring its offset would make it jump.
     if (shifts !== undefined && this.#startCounts.get(node) !== this.#podOf(node).lifecycle.startCount) {
       this.#shifts.set(node, { ...shifts, monotonic: unshiftedClocks.monotonic });
       this.#postponed.set(node, { rate: 1 + shifts.monotonic.drift, ...this.#postponed.get(node) });

@@ -6,7 +6,7 @@ import type { DiskFaults } from '../../cluster.ts';
 import type { AgentLink } from '../agent-link.ts';
 
 type ActiveDiskFault =
-  | { readonly kind: 'impaired'; readonly impairment: DiskFault }
+  | { readonly kind: 'impaired'; readonly diskFault: DiskFault }
   | ({ readonly kind: 'flipped' } & FlippedBit);
 
 const pollIntervalMs = 5;
@@ -21,14 +21,14 @@ export class AgentDiskFaults implements DiskFaults {
   readonly #activeFaults = new Map<string, { readonly node: string; readonly change: ActiveDiskFault }>();
 
   /** Nodes that may have read a flipped bit and have not exited since. */
-  readonly #exposedToBitFlip = new Set<string>();
+  readonly #nodesWithBitFlip = new Set<string>();
 
   constructor(linkOf: (node: string) => AgentLink) {
     this.#linkOf = linkOf;
   }
 
-  async impair(fault: string, node: string, impairment: DiskFault): Promise<void> {
-    this.#activeFaults.set(fault, { node, change: { kind: 'impaired', impairment } });
+  async impair(fault: string, node: string, diskFault: DiskFault): Promise<void> {
+    this.#activeFaults.set(fault, { node, change: { kind: 'impaired', diskFault } });
     await this.#apply(node);
   }
 
@@ -36,16 +36,16 @@ export class AgentDiskFaults implements DiskFaults {
     const flipped = await this.#linkOf(node).request('flipBit', { relativeOffset, bit });
     if (flipped === null) return null;
     this.#activeFaults.set(fault, { node, change: { kind: 'flipped', ...flipped } });
-    this.#exposedToBitFlip.add(node);
+    this.#nodesWithBitFlip.add(node);
     return flipped;
   }
 
-  /** Must be called for every start of a node: each process may read a bit that is still flipped. */
+  /** Must be called whenever a node starts, because the new process may read a bit that a fault has flipped on its disk. */
   handleStart(node: string): void {
     const isFlipped = [...this.#activeFaults.values()].some(
       (entry) => entry.node === node && entry.change.kind === 'flipped',
     );
-    if (isFlipped) this.#exposedToBitFlip.add(node);
+    if (isFlipped) this.#nodesWithBitFlip.add(node);
   }
 
   async heal(fault: string): Promise<void> {
@@ -86,15 +86,15 @@ export class AgentDiskFaults implements DiskFaults {
    * - null: no disk fault explains the exit.
    */
   async faultStateAtExit(node: string): Promise<'active' | 'healed' | null> {
-    const wasExposed = this.#exposedToBitFlip.delete(node);
+    const hadBitFlip = this.#nodesWithBitFlip.delete(node);
     if ([...this.#activeFaults.values()].some((entry) => entry.node === node)) return 'active';
     const { errorsSinceStart } = await this.#linkOf(node).request('diskReport', {});
-    return errorsSinceStart > 0 || wasExposed ? 'healed' : null;
+    return errorsSinceStart > 0 || hadBitFlip ? 'healed' : null;
   }
 
   async #apply(node: string): Promise<void> {
     const impairments = [...this.#activeFaults.values()].flatMap((entry) =>
-      entry.node === node && entry.change.kind === 'impaired' ? [entry.change.impairment] : [],
+      entry.node === node && entry.change.kind === 'impaired' ? [entry.change.diskFault] : [],
     );
     await this.#linkOf(node).request('disk', { impairments });
   }

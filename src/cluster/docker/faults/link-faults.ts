@@ -145,8 +145,8 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
         return node.link.request('probe', { round, peers, waitMs: probeWaitMs });
       }),
     );
-    // Ask the agents whose probes they received only after all of them have sent theirs. Otherwise an agent that is slow to send could appear to be
-    // cut off.
+    // Wait until all agents have sent their probes before asking which ones each has received. Otherwise an agent that is slow to send could appear to
+    // be cut off.
     const deliveringLinks = await Promise.all(
       this.#nodes.map(async ({ node, link }) => {
         const senders = await link.request('probeSenders', { round });
@@ -163,7 +163,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
   #nodeByName(name: string): AttachedNode {
     return present(
       this.#nodes.find(({ node }) => node === name),
-      `${name} is a node of this cluster`,
+      `${name} must be a node of this cluster`,
     );
   }
 }

@@ -54,7 +54,7 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   const imageFor = async (system: SystemDefinition): Promise<BaseImage | null> => {
     const source = imageOf(system, options.systemOptions ?? {});
     if (source !== undefined) return builder.nodeImage(system.name, source);
-    const program = present(system.program, 'a system has an image or a program');
+    const program = present(system.program, 'a system must have an image or a program');
     return builder.image(imageName(system.name), await programContext(program));
   };
   const node = imageFor(options.system);

@@ -8,8 +8,8 @@ import type { PGlite } from '@electric-sql/pglite';
 import { getOrCreate } from '../../../base/multimap.ts';
 import type { DiskImage } from '../../../base/ports/file-system.ts';
 import { type InitialContent, initialContentTimeUs } from './content.ts';
-import { dataPath, type EngineWorld, importPglite, PostgresEngine, pgliteVersion } from './engine.ts';
-import { guardFunctions, rejectHiddenSessionChanges } from './limits.ts';
+import { dataPath, type EngineEnvironment, importPglite, PostgresEngine, pgliteVersion } from './engine.ts';
+import { guardFunctionsSql, rejectHiddenSessionChanges } from './limits.ts';
 import type { MemoryNode, ModuleFiles } from './module.ts';
 import { quoteLiteral } from './statements.ts';
 
@@ -57,7 +57,7 @@ function populate(files: DataFiles, { database, user, sql }: InitialContent, eng
 /** Starts a server on these files, runs the SQL and returns the resulting files. The given files must not be used afterwards. */
 function applySql(files: DataFiles, sql: readonly string[], engine: PostgresEngine): DataFiles {
   const mount = (FS: ModuleFiles) => mountInMemory(FS, files);
-  engine.start({ world: deterministicWorld(), database: 'postgres', settings: {}, mount });
+  engine.start({ world: deterministicEnvironment(), database: 'postgres', settings: {}, mount });
   for (const statements of sql) {
     engine.prepareFor(statements);
     engine.query(statements);
@@ -69,7 +69,7 @@ function applySql(files: DataFiles, sql: readonly string[], engine: PostgresEngi
  * The environment in which a server's initial files are built. The clock is fixed, and the random numbers are
  * deterministic, so every thread builds identical files.
  */
-function deterministicWorld(): EngineWorld {
+function deterministicEnvironment(): EngineEnvironment {
   let state = 1;
   return {
     wallUs: () => initialContentTimeUs,
@@ -84,13 +84,13 @@ function deterministicWorld(): EngineWorld {
 
 /** The files for an empty server. PGlite takes seconds to build them, so they are cached next to this module and shipped in the published package. */
 async function emptyServer(engine: Promise<PostgresEngine>): Promise<DataFiles> {
-  const hash = createHash('sha256').update(guardFunctions).digest('hex').slice(0, 8);
+  const hash = createHash('sha256').update(guardFunctionsSql).digest('hex').slice(0, 8);
   const cachePath = join(import.meta.dirname, `empty-server-${pgliteVersion()}-${hash}.br`);
   const bytes = await readFile(cachePath).catch(() => null);
   if (bytes !== null)
     return deserialize(await promisify(brotliDecompress)(bytes, { chunkSize: chunkBytes })) as DataFiles;
   const loaded = await engine;
-  const files = applySql(await runInitdb(), [guardFunctions, ...dropTemplateSql], loaded);
+  const files = applySql(await runInitdb(), [guardFunctionsSql, ...dropTemplateSql], loaded);
   const params = { [constants.BROTLI_PARAM_QUALITY]: 5, [constants.BROTLI_PARAM_LGWIN]: 24 };
   const compressed = await promisify(brotliCompress)(serialize(files), { params });
   // Write to a temporary file and rename it, because other threads may be writing the same cache file. A failed write is ignored: if this directory

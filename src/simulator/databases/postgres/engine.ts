@@ -52,7 +52,7 @@ const forcedSettings = {
 };
 
 /** The environment that a server runs in. */
-export interface EngineWorld {
+export interface EngineEnvironment {
   /** Microseconds since the Unix epoch. */
   wallUs(): number;
   monotonicNs(): number;
@@ -62,7 +62,7 @@ export interface EngineWorld {
 }
 
 export interface ServerStart {
-  readonly world: EngineWorld;
+  readonly world: EngineEnvironment;
   readonly database: string;
   readonly settings: Readonly<Record<string, string>>;
   /** Mounts the server's files at `dataPath` and returns a function that unmounts them. */
@@ -250,7 +250,7 @@ interface ModuleOptions {
 
 /** Intercepts the WebAssembly module's calls to imported JavaScript functions that interact with the outside world. */
 class ImportHooks {
-  world: EngineWorld | null = null;
+  world: EngineEnvironment | null = null;
   hasNewLibraries = false;
   #options: ModuleOptions | null = null;
   #endOfHeap = 0;

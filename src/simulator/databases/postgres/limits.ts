@@ -1,10 +1,10 @@
 import { UsageError } from '../../../base/errors.ts';
 
 /** The error that aborts a run which exceeds PGlite's limits. It is a usage error, not a verdict. */
-export function pgliteLimitError(feature: string): UsageError {
+export function pgliteLimitError(unsupportedFeature: string): UsageError {
   return new UsageError(
     'not-simulated',
-    `postgres() runs one transaction at a time on PGlite, and cannot simulate ${feature}`,
+    `postgres() runs one transaction at a time on PGlite, and cannot simulate ${unsupportedFeature}`,
     {
       remedy: 'Use postgres({ server: true }), or `--backend docker`.',
     },
@@ -20,7 +20,7 @@ const unsupportedPrefix = 'not simulated: ';
  * SQL that prepares a new server. Functions are replaced in the catalog, so that calls from other functions and from triggers are seen too.
  * `assert_failure` is an error that `exception when others` does not catch.
  */
-export const guardFunctions = `
+export const guardFunctionsSql = `
   do $$ declare f record; begin
     for f in select proname, pg_get_function_identity_arguments(oid) as types, pg_get_function_result(oid) as result, pg_get_function_arguments(oid) as args
       from pg_proc where proname ~ '^pg_(sleep|(terminate|cancel)_backend$|backend_pid$)'
@@ -43,7 +43,7 @@ export const guardFunctions = `
   end; end $$`;
 
 /** Throws `not-simulated` if an error from the server is one that a real server would not give. */
-export function rejectSimulationArtifact(code: string, message: string): void {
+export function rejectPgliteOnlyError(code: string, message: string): void {
   if (message.startsWith(unsupportedPrefix)) throw pgliteLimitError(message.slice(unsupportedPrefix.length));
   if (code === '55000' && /^(?:currval|lastval)/.test(message))
     throw pgliteLimitError('lastval() or currval() after a request of another client');
@@ -53,13 +53,13 @@ export function rejectSimulationArtifact(code: string, message: string): void {
 }
 
 /** Statements in a function body that change the session permanently. Unlike those of a client, they leave no trace in the response. */
-const hiddenSessionChange =
+const sessionChangePattern =
   /(?:^|;|\b(?:begin|then|else|loop|execute\s+(?:format\s*\(\s*)?'))\s*(?:(?:un)?listen\s+["%\w*]|reset\s+["%\w]|set\s+(?!local\b|constraints\b|transaction\b)["%\w])/i;
 
 /** Throws `not-simulated` if the SQL defines a function that changes the session unnoticed. */
 export function rejectHiddenSessionChanges(sql: string): void {
   for (const [, , body = ''] of sql.matchAll(/\b(?:as|do)\s+(\$\w*\$)([\s\S]*?)\1/gi)) {
-    if (hiddenSessionChange.test(body)) throw pgliteLimitError('SET, RESET or LISTEN inside a function');
+    if (sessionChangePattern.test(body)) throw pgliteLimitError('SET, RESET or LISTEN inside a function');
   }
 }
 
@@ -73,5 +73,6 @@ const unsupported = {
 /** Throws `not-simulated` if a client's SQL needs something that PGlite would get wrong. */
 export function rejectUnsupportedSql(sql: string): void {
   rejectHiddenSessionChanges(sql);
-  for (const [feature, pattern] of Object.entries(unsupported)) if (pattern.test(sql)) throw pgliteLimitError(feature);
+  for (const [unsupportedFeature, pattern] of Object.entries(unsupported))
+    if (pattern.test(sql)) throw pgliteLimitError(unsupportedFeature);
 }

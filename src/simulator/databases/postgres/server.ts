@@ -12,13 +12,13 @@ import {
 import { backendPid, encodeStartupReply, PostgresConnection, parseStartupSettings } from './connection.ts';
 import type { PostgresEngine } from './engine.ts';
 import { parseTimeoutMs } from './installed/virtual-sql.ts';
-import { pgliteLimitError, rejectSimulationArtifact, rejectUnsupportedSql, settingChangedCode } from './limits.ts';
+import { pgliteLimitError, rejectPgliteOnlyError, rejectUnsupportedSql, settingChangedCode } from './limits.ts';
 import { PostgresSession, type SessionRequest } from './session.ts';
 import { applyListens, customSettingsIn, quoteLiteral } from './statements.ts';
 
 /**
- * How long a client may be idle while others wait for it, and how long a request may wait in all. A short wait looks like a slow server. A longer
- * one could cause timeouts that a real server would not, and the system would be blamed for them.
+ * How long a client may hold PGlite's only session while idle, and how long another client's request may wait for it, in milliseconds. A short wait
+ * looks like a slow server. A longer one could cause timeouts that a real server would not, and the system under test would be blamed.
  */
 const maxIdleMs = 80;
 const maxWaitMs = 1000;
@@ -86,7 +86,7 @@ export class PostgresServer {
       const connection: PostgresConnection = new PostgresConnection(socket, deps.clock, {
         onStartup: (parameters) => this.#open(connection, parameters),
         onRequest: (messages) => this.#onRequest(connection, messages),
-        // A request runs at once or after a short wait, so it is as if every cancellation came too late.
+        // Ignore cancel requests. A query runs at once or after a short wait, so the client sees a cancellation that came too late.
         onCancel: () => undefined,
         onClose: () => this.#onRequest(connection, []),
       });
@@ -124,7 +124,7 @@ export class PostgresServer {
   #onRequest(connection: PostgresConnection, messages: readonly PostgresMessage[]): void {
     const session = [...this.#sessions].find((item) => item.connection === connection);
     if (session === undefined) return;
-    // A client that only disconnects must not count as waiting.
+    // Handle the disconnect of an idle client at once. If it were queued, it would count as a request waiting for the shared session.
     const isDisconnect =
       messages.length === 0 && session !== this.#active && !this.#queue.some((item) => item.session === session);
     if (isDisconnect) this.#sessions.delete(session);
@@ -191,7 +191,7 @@ export class PostgresServer {
       if (type === 'A') this.#notify(session, item);
       if (type !== 'E' && type !== 'N') return type !== 'A' && !(type === 'G' && isCopy);
       const { C: code = '', M: text = '' } = Object.fromEntries(readFields(item));
-      rejectSimulationArtifact(code, text);
+      rejectPgliteOnlyError(code, text);
       if (code !== settingChangedCode) return true;
       session.markSettingsChanged([text]);
       return false;
@@ -207,16 +207,16 @@ export class PostgresServer {
     if (!['LISTEN', 'UNLISTEN', 'DISCARD ALL'].includes(tag)) return;
     if (this.#status !== 'I') throw pgliteLimitError(`${tag} in a transaction`);
     applyListens(tag === 'DISCARD ALL' ? 'unlisten *' : sql, session.channels);
-    // One client's `unlisten` has unsubscribed the others too.
+    // All clients share one session, so one client's `unlisten` has also unsubscribed the others. Subscribe to their channels again.
     const channels = new Set([...this.#sessions].flatMap((item) => [...item.channels]));
     this.#query([...channels].map((channel) => `listen "${channel.replaceAll('"', '""')}"`).join(';'));
   }
 
-  /** The engine has no timers, so it would let a transaction go on that a real server has ended. */
+  /** Checks whether a real server would have ended this idle transaction by now. PGlite has no timers, so it never enforces that timeout itself. */
   #checkIdleTimeout(idleMs: number): void {
     if (this.#status !== 'T' || idleMs < maxIdleMs) return;
     const name = 'idle_in_transaction_session_timeout';
-    // Unlike `select`, `show` takes no snapshot.
+    // Read the setting with `show`, because `select` would take the transaction's snapshot.
     const timeoutMs = parseTimeoutMs(this.#query(`show ${name}`)[0]?.[0] ?? '0');
     if (timeoutMs > 0 && idleMs >= timeoutMs) throw pgliteLimitError(`an expired ${name}`);
   }
@@ -227,7 +227,7 @@ export class PostgresServer {
     if (previous === session) return true;
     if (previous?.hasChangedSettings === true) this.#readSettings(previous);
     this.#active = session;
-    // A single-user server has no default user to go back to, so the user is named.
+    // Name the user explicitly, because PostgreSQL in single-user mode has no default user to reset to.
     const reset = [`set session authorization ${quoteLiteral(this.#deps.user)}`, 'set role none', 'reset all'];
     const set = session.settings.map(
       ([name, value]) => `select pg_catalog.real_set_config(${quoteLiteral(name)}, ${quoteLiteral(value)}, false)`,
@@ -293,7 +293,7 @@ export class PostgresServer {
     this.#flushWalIfDue();
   }
 
-  /** The flush is a query, so it waits until the open transaction has ended. */
+  /** Flushes the write-ahead log if a flush is due. Flushing takes a query, so it is postponed while a transaction is open. */
   #flushWalIfDue(): void {
     if (!this.#isWalDue || this.#status !== 'I') return;
     this.#isWalDue = false;

@@ -5,7 +5,7 @@ import type { PostgresConnection } from './connection.ts';
 export interface SessionRequest {
   readonly session: PostgresSession;
   readonly messages: readonly PostgresMessage[];
-  /** The virtual time of its arrival. */
+  /** The virtual time at which the request arrived, in nanoseconds. */
   readonly arrivedNs: number;
 }
 
@@ -25,7 +25,7 @@ export class PostgresSession {
   settings: readonly (readonly [name: string, value: string])[];
   /** Whether the settings may have changed since they were last read from the server. */
   hasChangedSettings = false;
-  /** The names of its custom settings. PostgreSQL does not list such settings, so they are collected from requests. */
+  /** The names of the session's custom settings, such as `app.tenant`. PostgreSQL does not list them, so they are collected from requests. */
   readonly customSettings = new Set<string>();
   readonly #prepared = new Map<string, PreparedStatement>();
   #statementCount = 0;

@@ -42,8 +42,8 @@ export async function simulatePostgres(
   engine.start({ world, database, settings, mount });
   const onExit = (error: Error): void => {
     if (error instanceof UsageError) machine.exit(error);
-    // Unless its disk has failed, a real server survives any request.
-    else if (diskError === undefined) machine.exit(pgliteLimitError(`a request after which ${error.message}`));
+    // A real PostgreSQL server would not exit on a request unless its disk failed, so report this exit as a limitation of PGlite.
+    else if (diskError === undefined) machine.exit(pgliteLimitError(`a request that crashes it: ${error.message}`));
     else machine.exit(new Error(error.message, { cause: diskError }));
   };
   machine.warn(

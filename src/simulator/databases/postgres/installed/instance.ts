@@ -37,7 +37,7 @@ const forcedSettings = {
   max_worker_processes: '0',
   max_logical_replication_workers: '0',
   jit: 'off',
-  // The real machine keeps its power, so the files are complete without syncs.
+  // Syncs are unnecessary, because power cuts are only simulated and the real machine never loses its page cache.
   fsync: 'off',
   logging_collector: 'off',
   log_min_messages: 'fatal',
@@ -93,7 +93,7 @@ export class PostgresInstance {
         await this.#shutdown('SIGINT');
       }
       await this.#start({}, database);
-      // Without the template databases, each run has to copy only a third of the files.
+      // Removing the template databases leaves only a third of the files for each run to copy.
       await this.query('update pg_database set datistemplate = false');
       for (const name of ['template0', 'template1']) await this.query(`drop database ${name}`);
       await this.query(`${virtualFunctions}; select setseed(0)`);

@@ -19,8 +19,8 @@ const cleanupScript =
   'folder=$(mktemp -d /tmp/raft-chaos-postgres-XXXXXX) || exit; echo "$folder"; read _; rm -rf "$folder"';
 
 /**
- * Precedes each script, and ends its program if the standard input ends without a line, which means that this thread has died. Child processes that
- * were stopped must continue in order to exit.
+ * A prefix for shell scripts that terminates the script's program when stdin closes without a line, which means that this thread has died. It also
+ * sends SIGCONT to stopped child processes, so that they can exit.
  */
 const watchdogScript = `ulimit -c 0; exec 4<&0
 (read _ <&4 || { kill -QUIT $$; pkill -CONT -P $$; }) >/dev/null 2>&1 &`;

@@ -51,7 +51,7 @@ export class PostgresRelay {
   readonly #sessions = new Map<PostgresConnection, RelayedSession>();
   /** The sessions that wait for a lock, in the order in which they began to. */
   readonly #waiting = new Set<RelayedSession>();
-  /** The work that remains before virtual time may advance. The first step is in progress. */
+  /** Queued tasks that must all finish before virtual time may advance. The first one is in progress. */
   readonly #steps: (() => Promise<void>)[] = [];
 
   constructor(deps: RelayDeps) {
@@ -191,7 +191,7 @@ export class PostgresRelay {
     });
   }
 
-  /** Schedules a step after a timeout in virtual time, unless the timeout is zero. */
+  /** Queues `step` after `timeoutMs` of virtual time. A timeout of zero is disabled, as in PostgreSQL. */
   #setTimeout(session: RelayedSession, timeoutMs: number, step: () => Promise<void>): void {
     if (timeoutMs > 0) session.timers.push(this.#deps.machine.clock.setTimer(timeoutMs, () => this.#enqueue(step)));
   }
@@ -228,7 +228,7 @@ export class PostgresRelay {
     for (const fields of replies.filter((item) => messageType(item) === 'E').map(readFields)) {
       machine.log(`${fields.get('V')}:  ${fields.get('M')}`);
     }
-    // The connection has sent `CopyInResponse` already.
+    // Drop the server's `CopyInResponse` (type `G`), because the simulated connection has already sent one to the client.
     const forwarded = replies.filter((item) => messageType(item) !== 'G');
     if (forwarded.length < replies.length && messageType(replies.at(-1) ?? encodeMessage('Z')) === 'G') {
       throw new Error('COPY FROM STDIN is only simulated as a separate simple query');

@@ -8,7 +8,7 @@ import { parseTimeoutMs, rewriteSql, type TimeoutChange, type TimeoutName } from
 export class RelayedSession {
   readonly connection: PostgresConnection;
   readonly backend: PostgresBackend;
-  /** The requests that have not been started. An empty request means that the client has disconnected. */
+  /** The client's queued requests, which have not been sent to the server yet. An empty request means that the client has disconnected. */
   readonly requests: (readonly PostgresMessage[])[] = [];
   /** Whether the session may be listening for notifications. */
   mayListen = false;
@@ -19,7 +19,7 @@ export class RelayedSession {
   readonly timers: Timer[] = [];
   readonly #initialSettings: Readonly<Record<string, string>>;
   #changes: readonly TimeoutChange[] = [];
-  /** The changes of timeouts that each prepared statement makes, keyed by the statement's name. */
+  /** The `SET` and `RESET` commands for timeouts in each prepared statement, keyed by the statement's name. */
   readonly #prepared = new Map<string, readonly TimeoutChange[]>();
 
   /** `settings` has the initial values of the session's timeouts. */

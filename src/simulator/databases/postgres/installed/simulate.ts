@@ -29,7 +29,7 @@ export async function simulateInstalledPostgres(
   });
   const warnNotDurable = (): void =>
     machine.warn(
-      `${machine.node} never lost commits that were not yet durable, because an installed server keeps them through a crash`,
+      `${machine.node} was not tested for loss of unsynced commits, because an installed PostgreSQL server keeps them through a simulated crash`,
     );
   if (!isDurable) warnNotDurable();
   const onError = (error: Error): void => machine.exit(toUsageError(error));

@@ -27,7 +27,7 @@ const timeKeywords = {
   current_date: 'date',
 };
 
-/** The clock is mixed in, so that IDs are unique even if an application calls `setseed`. */
+/** The SQL body of the UUID functions. It hashes `random()` with the virtual time, so that UUIDs stay unique even if an application calls `setseed`. */
 const uuidBody = `returns uuid language sql volatile security definer as $body$ select overlay(overlay(
   md5(random()::text || random()::text || pg_read_file('${clockFile}')) placing '4' from 13) placing '8' from 17)::uuid $body$`;
 

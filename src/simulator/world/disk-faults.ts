@@ -4,25 +4,22 @@ import type { DiskFault, DiskOperationKind } from '../../base/ports/conditions.t
 import type { Random } from '../../base/random.ts';
 import { sampleDelayNs } from './delays.ts';
 
-/** A disk's active impairments. Their delays are cumulative, and any of them can make an operation fail. */
-export class DiskImpairments {
+/** A disk's active faults. Their delays are cumulative, and any of them can make an operation fail. */
+export class ActiveDiskFaults {
   readonly #active = new Map<string, DiskFault>();
   readonly #random: Random;
 
-  /** `random` decides which operations fail and how long they are delayed. It is used only while the disk is impaired. */
+  /** `random` decides which disk operations fail and how long they are delayed. It is used only while a fault is active. */
   constructor(random: Random) {
     this.#random = random;
   }
 
-  add(fault: string, impairment: DiskFault): void {
+  add(fault: string, diskFault: DiskFault): void {
     assert(!this.#active.has(fault), () => `disk fault ${fault} is already active`);
-    if (impairment.kind === 'error') {
-      assert(
-        impairment.ratio >= 0 && impairment.ratio <= 1,
-        () => `ratio must be from 0 to 1, got ${impairment.ratio}`,
-      );
+    if (diskFault.kind === 'error') {
+      assert(diskFault.ratio >= 0 && diskFault.ratio <= 1, () => `ratio must be from 0 to 1, got ${diskFault.ratio}`);
     }
-    this.#active.set(fault, impairment);
+    this.#active.set(fault, diskFault);
   }
 
   remove(fault: string): void {
@@ -38,10 +35,10 @@ export class DiskImpairments {
     if (this.#active.size === 0) return noEffect;
     let extraNs = 0;
     let error: 'EIO' | null = null;
-    for (const impairment of this.#active.values()) {
-      if (impairment.kind === 'full' || !impairment.operations.includes(kind)) continue;
-      if (impairment.kind === 'slow') extraNs += sampleDelayNs(impairment.extra, this.#random);
-      else if (this.#random.fraction() < impairment.ratio) error = impairment.code;
+    for (const diskFault of this.#active.values()) {
+      if (diskFault.kind === 'full' || !diskFault.operations.includes(kind)) continue;
+      if (diskFault.kind === 'slow') extraNs += sampleDelayNs(diskFault.extra, this.#random);
+      else if (this.#random.fraction() < diskFault.ratio) error = diskFault.code;
     }
     return { extraNs, error };
   }
