@@ -46,7 +46,7 @@ describe.skipIf(!(await needsDocker()))('shutdown of a Docker run', () => {
       await running.waitForStderr('interrupt again');
       running.kill('SIGINT');
       const { status, stdout } = await running.finished;
-      expect(stdout).toContain('UNKNOWN  Stopped at once, as asked.');
+      expect(stdout).toContain('UNKNOWN  Interrupted by a forced stop.');
       expect(status).toBe(2);
       expect(leftoversIn(join(runs, 'latest'))).toEqual([]);
     });

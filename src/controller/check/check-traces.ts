@@ -32,5 +32,10 @@ export async function recordRuleViolations(
   }
   const value: CheckedTraces = { nodes, lines, incomplete: [...monitor.incompleteNodes].sort() };
   record({ type: 'info', process: 'nemesis', f: 'node-traces', value });
+  // Two leaders in one term result from a second vote, even if the nodes' clocks put the vote later.
+  const [first] = violations;
+  const isCause = ({ rule, term }: RuleViolation): boolean =>
+    first?.rule === 'election-safety' && rule === 'one-vote' && term === first.term;
+  violations.sort((a, b) => Number(isCause(b)) - Number(isCause(a)));
   for (const violation of violations) recordNemesisOp(record, 'broken-rule', { rule: violation.rule }, violation);
 }
