@@ -167,11 +167,11 @@ function codeIn(page: string): string[] {
 /** The disk of `raft-chaos/simulator` is full under a node of `@raft-chaos/raft`. */
 const fullDisk = `
 import { ChaosError, Raft } from '@raft-chaos/raft';
-import { memoryWorld, promised } from 'raft-chaos/simulator';
+import { memoryWorld, toPromise } from 'raft-chaos/simulator';
 
 const world = memoryWorld(42);
 const host = world.host('n1');
-const failed = promised(world.clock, async (done) => {
+const failed = toPromise(world.clock, async (done) => {
   const raft = new Raft({ peers: { n1: 'n1:7000' }, self: 'n1', path: '/data', onFailure: (value) => done({ ok: true, value }) }, host.start());
   await raft.start();
   host.disk.impair('full', { kind: 'full' });

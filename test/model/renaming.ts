@@ -39,7 +39,7 @@ export function renamed(value: unknown, permutation: Permutation, requests: bool
     if (key === 'progress') return value.map((_, id) => items[permutation.indexOf(id)]);
     if (key === 'votes') return items.sort();
     if (items.every(isMember)) return items.sort((a, b) => (a.id < b.id ? -1 : 1));
-    return key === 'held' ? items.sort(byReceiver) : items;
+    return key === 'heldEffects' ? items.sort(byReceiver) : items;
   }
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(

@@ -68,7 +68,7 @@ it('rejects ports with a thread, and thread hooks without one', async () => {
   const [config] = (await configs(1)) as [RaftConfig];
   const ports = memoryWorld(1).host('n1').start();
   expect(() => new Raft({ ...config, thread }, ports)).toThrow('thread is true, but custom ports');
-  expect(() => new Raft(config, { module: 'file:///hooks.js', data: null })).toThrow('thread is not true');
+  expect(() => new Raft(config, { module: 'file:///hooks.js', data: null })).toThrow('thread is disabled');
 });
 
 it('loads hooks into the thread, and does not start without them', async () => {
