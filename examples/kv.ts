@@ -82,6 +82,8 @@ async function main(): Promise<void> {
   await inFlight;
   const successor = await leaderOf([follower, other]);
   console.log(`${leader.name} was stopped while 50 changes were in flight; ${successor.name} is the new leader`);
+  // For about an election timeout, the leader keeps its log for a follower that may only be slow.
+  await sleep(1500);
   for (let i = 0; i < 400; i++) await add();
   assert.equal(await read(other, 'count'), 500);
   console.log('500 increments were applied, each exactly once');

@@ -11,16 +11,14 @@ export async function takePicture(report, kinds) {
     const page = await browser.newPage({ viewport, javaScriptEnabled: false });
     page.setDefaultTimeout(120_000);
     await page.goto(pathToFileURL(report).href);
-    const kind = page.locator('summary .kind', { hasText: new RegExp(`^(${kinds.join('|')})$`) });
-    const anomaly = page.locator('details.anomaly[open]', { has: kind }).first();
-    // The explanation of a run that was not shrunk may fill pages. Then the picture shows the operations that prove the anomaly instead, or, for a
-    // crash, the last steps.
-    await anomaly.evaluate((element, most) => {
-      const story = element.querySelector('.story');
-      if (story === null || story.offsetHeight <= most) return;
-      const isCrash = element.querySelector('.kind').textContent === 'node-crash';
-      for (const part of isCrash ? [...story.querySelectorAll('li')].slice(0, -8) : [story]) part.remove();
-    }, viewport.height);
+    const anomaly = page.locator(kinds.map((kind) => `details[data-kind="${kind}"]`).join(', ')).first();
+    await anomaly.evaluate((element) => {
+      // The timeline stays in view, and would cover a part of the picture.
+      element.ownerDocument.getElementById('timeline')?.remove();
+      for (let outer = element; outer !== null; outer = outer.parentElement.closest('details')) outer.open = true;
+      // A finding with a known cause has its proof folded away.
+      element.querySelector('.lines:has(.cause) + details')?.setAttribute('open', '');
+    });
     const box = await anomaly.boundingBox();
     const clip = { ...box, height: Math.min(box.height, viewport.height), scale: 1 };
     // Playwright itself only produces PNG and JPEG, which are three times as large.

@@ -4,7 +4,7 @@ import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import { builtFolder } from '../base/real/package-folder.ts';
 import { Subprocess } from '../base/subprocess/subprocess.ts';
-import type { BatchOptions, BatchResult } from '../controller/nightly/outcome.ts';
+import type { BatchOptions, BatchResult, ErrorJson } from '../controller/nightly/outcome.ts';
 import type { ApiCall } from './call.ts';
 import { errorToJson } from './status.ts';
 
@@ -18,18 +18,22 @@ interface BatchProcess {
 }
 
 /** Executes runs in another process, without shrinking. Never rejects: a failure is part of the result. */
-export async function executeBatch(
-  options: BatchOptions,
+export function executeBatch(options: BatchOptions, process: BatchProcess): Promise<BatchResult> {
+  return callInSubprocess<BatchResult>({ name: 'batch', options: { ...options, keepGoing: true, shrink: 0 } }, process);
+}
+
+/** Executes a call in another process. Never rejects. */
+export async function callInSubprocess<Result>(
+  call: ApiCall,
   { interrupt: outer, timeoutMs, cwd, distFolder = builtFolder }: BatchProcess,
-): Promise<BatchResult> {
+): Promise<Result | { readonly error: ErrorJson }> {
   // The subprocess has its own process group, so that Ctrl-C reaches only this process, which then forwards it.
   const subprocess = new Subprocess({ detached: true, silent: true, cwd });
   const interrupt = new Interrupt();
   const timer = timeoutMs === undefined ? undefined : setTimeout(() => interrupt.request(), timeoutMs);
   const unsubscribe = [outer.onRequest(() => interrupt.request()), outer.onForce(() => interrupt.force())];
-  const call: ApiCall = { name: 'batch', options: { ...options, keepGoing: true, shrink: 0 } };
   try {
-    return await subprocess.call(pathToFileURL(join(distFolder, 'api/worker.js')), call, {
+    return await subprocess.call<Result>(pathToFileURL(join(distFolder, 'api/worker.js')), call, {
       interrupt,
       emit: () => undefined,
     });

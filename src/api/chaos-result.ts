@@ -70,7 +70,9 @@ export function summarize(details: RunsResult): Summary {
 
 function describeRun(run: CheckedRun | null): readonly string[] {
   if (run === null) return [];
-  const faults = run.activeFaults.length === 0 ? [] : [`Active faults: ${run.activeFaults.join('; ')}`];
+  const active = (run.findings[0]?.faults ?? []).flatMap((index) => run.faults[index] ?? []);
+  const names = active.filter(({ effective }) => effective).map((fault) => `${fault.nemesis} ${fault.description}`);
+  const faults = names.length === 0 ? [] : [`Active faults: ${[...new Set(names)].join('; ')}`];
   return [...faults, `Report: ${run.report}`, `Reproduce: ${run.command}`];
 }
 

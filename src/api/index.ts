@@ -48,12 +48,12 @@ export async function runChaos({
   return { ...summary, details, assertValid };
 }
 
-/** Replays the run in `folder`, like `raft-chaos replay`. Rejects with a ChaosError if the folder holds no run, or its code is not given. */
+/** Replays a run from its folder or its `report.html`, like `raft-chaos replay`. Rejects with a ChaosError if `path` holds no run, or its code is not given. */
 export function replay(
-  folder: string,
+  path: string,
   { signal, onProgress, ...options }: ReplayOptions & CallOptions = {},
 ): Promise<ReplayResult> {
-  return call({ name: 'replay', path: folder, options }, { signal, onProgress }, captureCallerStack(replay));
+  return call({ name: 'replay', path, options }, { signal, onProgress }, captureCallerStack(replay));
 }
 
 /** Shrinks a stored run or a history file, like `raft-chaos shrink`. Rejects with a ChaosError unless it is invalid. */

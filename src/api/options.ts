@@ -3,13 +3,14 @@ import {
   booleanType,
   durationType,
   type InputOf,
+  inGroup,
   integerType,
   type OptionTable,
   type OptionType,
   optionNames,
   stringType,
 } from '../base/options.ts';
-import { isRecord } from '../base/value-checks.ts';
+import { isRecord, tryParseJson } from '../base/value-checks.ts';
 import type { Shard } from '../controller/nightly/scheduler.ts';
 import { codeOptions, type RunOptions, runOptions } from '../controller/spec/run-options.ts';
 import { checkOptions, historyOptions } from './check/options.ts';
@@ -44,7 +45,7 @@ export const seriesOptions = {
   ...runsDirOption,
 } as const satisfies OptionTable;
 
-export const runCommandOptions = { ...runOptions, ...seriesOptions };
+export const runCommandOptions = { ...runOptions, ...inGroup('Runs', seriesOptions) };
 
 /** The options of `raft-chaos run`, in camel case, such as `timeLimit: '10s'`. Numeric durations are in seconds. */
 export type ChaosOptions = InputOf<typeof runCommandOptions>;
@@ -61,7 +62,7 @@ export const storedCodeOptions = {
 } as const satisfies OptionTable;
 
 export const replayOptions = {
-  ...storedCodeOptions,
+  ...inGroup('Your code', storedCodeOptions),
   times: { name: 'times', type: integerType(1, 10_000), description: 'the number of replays', default: 1 },
   ...runsDirOption,
 } as const satisfies OptionTable;
@@ -70,7 +71,7 @@ export type ReplayOptions = InputOf<typeof replayOptions>;
 
 export const shrinkOptions = {
   budgetMs: { name: 'budget', type: durationType(0), description: 'the time limit for shrinking', default: 120_000 },
-  ...storedCodeOptions,
+  ...inGroup('Your code', storedCodeOptions),
   ...runsDirOption,
   ...historyOptions,
 } as const satisfies OptionTable;
@@ -85,13 +86,7 @@ const testsType: OptionType<string | readonly Matrix[], readonly Matrix[]> = {
   expected: 'a list of at least one test, such as [{ "workload": ["register", "append"], "nodes": [3, 5] }]',
   input: v.custom(() => true),
   value: v.pipe(v.array(v.custom<Matrix>(isRecord)), v.minLength(1)),
-  parse: (input) => {
-    try {
-      return typeof input === 'string' ? JSON.parse(input) : input;
-    } catch {
-      return null;
-    }
-  },
+  parse: (input) => (typeof input === 'string' ? tryParseJson(input) : input),
   format: JSON.stringify,
 };
 
@@ -154,7 +149,7 @@ export const nightlyOnlyOptions = {
   ...nightlyOutputOptions,
 } as const satisfies OptionTable;
 
-export const nightlyOptions = { ...runOptions, ...nightlyOnlyOptions };
+export const nightlyOptions = { ...inGroup('Nightly run', nightlyOnlyOptions), ...runOptions };
 
 export type NightlyOptions = InputOf<typeof nightlyOptions>;
 

@@ -1,18 +1,19 @@
 import { ChaosError } from '../base/errors.ts';
 import { parseOptions, withDefaults } from '../base/options.ts';
 import type { Results } from '../checker/verdict.ts';
-import type { Definitions } from '../controller/spec/definitions.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
 import {
+  type DockerOriginal,
   firstDifferingLine,
   isReproduced,
+  type OriginalResults,
   type ReplaySummary,
-  readOriginal,
-  readSimulated,
+  readRunToReplay,
+  readTestToReplay,
   type SimulatedOriginal,
   summarizeReplays,
 } from '../controller/store/replay.ts';
-import { readTestRecord, replayCommandOf, type TestRecord } from '../controller/store/run-folder.ts';
+import { replayCommandOf, type TestRecord } from '../controller/store/run-folder.ts';
 import type { StoredRun } from '../controller/store/stored-run.ts';
 import { isDifferentBuild, versions } from '../controller/versions.ts';
 import { type ReplayOptions, replayOptions } from './options.ts';
@@ -22,7 +23,7 @@ import type { RunResult } from './run-result.ts';
 import { mergeStatuses } from './status.ts';
 import { loadStoredCode, resolveSymlinks } from './stored-code.ts';
 
-/** `original` is the folder of the original run, and `runs` are the replays. */
+/** `original` is the folder or report of the original run, and `runs` are the replays. */
 export type ReplayResult = {
   readonly status: number;
   readonly original: string;
@@ -53,23 +54,25 @@ interface ReplayMethod {
 export async function replayRun(path: string, options: ReplayOptions, context: Context): Promise<ReplayResult> {
   const values = withDefaults(replayOptions, parseOptions(replayOptions, options));
   const { times, runsDir: runsDirectory } = values;
-  const folder = resolveSymlinks(path);
-  const test = readTestRecord(folder);
+  const source = resolveSymlinks(path);
+  const test = readTestToReplay(source);
   const { spec, code } = await loadStoredCode(test, values, context);
   const definitions = definitionsOf(code);
-  const simulated = readSimulated(folder, definitions);
-  const method = simulated === null ? replayInDocker(folder, definitions) : exactReplay(folder, simulated);
+  const original = readRunToReplay(source, definitions);
+  const method = 'history' in original ? exactReplay(source, original) : replayInDocker(source, original);
+  // The stored path of the larger run's report is untrusted, and relative to another folder.
+  const shrunkFrom = test.shrunkFrom && { size: test.shrunkFrom.size, report: null };
   [...caveatsOf(test), ...method.warnings].forEach(loggerOf(context, 'warning'));
   const replays: ReportedRun[] = [];
   do {
-    const request = { options: spec, isReplay: true, runsDirectory, ...definitions, ...method.request };
+    const request = { options: spec, isReplay: true, runsDirectory, shrunkFrom, ...definitions, ...method.request };
     replays.push(await runAndReport(request, context));
     if (times > 1) context.emit({ type: 'log', message: `${replays.length} of ${times} replays done` });
   } while (replays.length < times && !context.interrupt.requested);
   const runs = replays.map(({ result }) => result);
   return {
     status: mergeStatuses(runs.map(({ status }) => status)),
-    original: folder,
+    original: source,
     ...method.compare(replays),
     runs,
   };
@@ -88,8 +91,7 @@ function caveatsOf(test: TestRecord): readonly string[] {
   ];
 }
 
-function replayInDocker(folder: string, definitions: Definitions): ReplayMethod {
-  const { test, faults: scriptedFaults, results } = readOriginal(folder, definitions);
+function replayInDocker(source: string, { test, faults: scriptedFaults, results }: DockerOriginal): ReplayMethod {
   const compare = (replays: readonly ReportedRun[]): Comparison => {
     const reproduction = summarizeReplays(
       results,
@@ -103,17 +105,17 @@ function replayInDocker(folder: string, definitions: Definitions): ReplayMethod 
       ...reproduction,
     };
   };
-  return { request: { scriptedFaults, command: replayCommandOf(folder, test.options) }, warnings: [], compare };
+  return { request: { scriptedFaults, command: replayCommandOf(source, test.options) }, warnings: [], compare };
 }
 
-function exactReplay(folder: string, original: SimulatedOriginal): ReplayMethod {
-  const { test, historySha256, results, historyError } = original;
+function exactReplay(source: string, original: SimulatedOriginal): ReplayMethod {
+  const { test, historySha256, results, history } = original;
   // The program's digest does not cover the files of a system's module.
   const codeChanged = test.options.system.module !== null || isDifferentBuild(test.versions);
   const differenceOf = (run: StoredRun): ChaosError | null => {
     if (codeChanged || historySha256 === null || run.historySha256 === historySha256) return null;
-    const where = historyError === null ? ` from line ${firstDifferingLine(folder, run)} on` : '';
-    return new ChaosError('replay-differs', `the replay's history differs from that of ${folder}${where}`, {
+    const where = history === 'readable' ? ` from line ${firstDifferingLine(source, run)} on` : '';
+    return new ChaosError('replay-differs', `the replay's history differs from that of ${source}${where}`, {
       remedy:
         'A run cannot be replayed if it was interrupted, or if its workload or nemesis has changed. Anything else is a bug in the simulator.',
     });
@@ -129,15 +131,15 @@ function exactReplay(folder: string, original: SimulatedOriginal): ReplayMethod 
     }
     if (historySha256 === null) return { summary: 'replayed: the original has no history to compare with', ...counts };
     return {
-      summary: `replayed: ${identical} of ${replays.length} had the same history, sha256 ${historySha256}`,
+      summary: `replayed: ${identical} of ${replays.length} had the same history`,
       ...counts,
     };
   };
-  const warnings = historyError === null ? [] : [`${historyError.message}. The replay uses only test.json`];
+  const warnings = typeof history === 'string' ? [] : [`${history.message}. The replay uses only test.json`];
   return { request: { command: test.command, compare: differenceOf }, warnings, compare };
 }
 
-function compareVerdicts(original: Results, replayed: Results): string {
+function compareVerdicts(original: OriginalResults, replayed: Results): string {
   const isSame = isReproduced(original, replayed);
   if (original.valid !== false) return isSame ? 'the verdict is the same' : 'the verdict differs';
   if (isSame) return 'the failure recurred';

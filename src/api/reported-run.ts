@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { asChaosError, type ChaosError } from '../base/errors.ts';
-import { commandOf } from '../controller/spec/command.ts';
+import type { Fields } from '../base/value-checks.ts';
+import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { runFiles } from '../controller/store/run-folder.ts';
 import {
   addLateFailure,
@@ -16,6 +17,8 @@ import { errorToJson, exitStatusOf, statusOfError } from './status.ts';
 export interface ReportedRunRequest extends Omit<StoredRunRequest, 'command' | 'interrupt' | 'log' | 'onProgress'> {
   /** The command that repeats the run, if its options do not suffice. */
   readonly command?: string;
+  /** The options in the current folder's configuration file, if it has been read. */
+  readonly configured?: Fields | undefined;
   /** Whether to delete a valid run's traces once its report is written. Traces account for 90% of a run folder's size. */
   readonly discardTraces?: boolean;
   /** Compares a repeated run with the original. Returns an error if they differ. Not called if the harness failed during the run. */
@@ -30,7 +33,7 @@ export interface ReportedRun {
 
 /** Executes a run, writes its report, and emits its result. Never rejects, so that one failed run does not abort the remaining ones. */
 export async function runAndReport(request: ReportedRunRequest, context: Context): Promise<ReportedRun> {
-  const { options, runsDirectory, command = commandOf(options) } = request;
+  const { options, runsDirectory, configured, command = shortCommandOf(options, request, configured) } = request;
   const { backend, timeLimitMs, seed } = options;
   let reported: ReportedRun;
   try {
@@ -41,8 +44,8 @@ export async function runAndReport(request: ReportedRunRequest, context: Context
       log: loggerOf(context),
       onProgress: (progress) => context.emit({ type: 'phase', backend, timeLimitMs, runsDirectory, ...progress }),
     });
-    const run = await writeRunReport(stored, request);
-    reported = { result: resultOf(run), run };
+    const { run, cause } = await writeRunReport(stored, request);
+    reported = { result: { ...resultOf(run), ...(cause !== undefined && { cause }) }, run };
   } catch (thrown) {
     const error = asChaosError(thrown, 'run');
     const result = { status: statusOfError(error), seed, valid: 'unknown', error: errorToJson(error) } as const;
@@ -56,16 +59,15 @@ export async function runAndReport(request: ReportedRunRequest, context: Context
 async function writeRunReport(
   stored: StoredRun,
   { compare, discardTraces = false }: ReportedRunRequest,
-): Promise<StoredRun> {
+): Promise<{ readonly run: StoredRun; readonly cause?: string | undefined }> {
   const difference = stored.failure === null ? (compare?.(stored) ?? null) : null;
   const run = difference === null ? stored : addLateFailure(stored, difference);
   try {
-    await writeReport(run.folder, run, discardTraces && run.results.valid === true);
-    return run;
+    return { run, cause: await writeReport(run.folder, run, discardTraces && run.results.valid === true) };
   } catch (error) {
     const failed = addLateFailure(run, asChaosError(error, 'the report'));
     await writeReport(failed.folder, failed).catch(() => undefined);
-    return failed;
+    return { run: failed };
   }
 }
 
@@ -84,17 +86,7 @@ function resultOf(run: StoredRun): CheckedRun {
     historySha256,
     interrupted: test.ending?.interrupted ?? false,
     ...results,
-    activeFaults: activeFaultsOf(run),
     ...(failure !== null && { error: errorToJson(failure) }),
     ...(detached.length > 0 && { detached }),
   };
-}
-
-function activeFaultsOf({ results: { anomalies, faults }, operations }: StoredRun): readonly string[] {
-  const times = (anomalies[0]?.operations ?? []).map((index) => operations[index]?.time ?? 0).sort((a, b) => a - b);
-  const [from = Number.NaN, to = Number.NaN] = [times[0], times.at(-1)];
-  const active = faults.filter(
-    ({ startTime, endTime = Number.POSITIVE_INFINITY, effective }) => effective && startTime <= to && endTime >= from,
-  );
-  return [...new Set(active.map(({ nemesis, description }) => `${nemesis} ${description}`))];
 }

@@ -20,8 +20,8 @@ export interface CheckedRun extends Results {
   /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
   readonly historySha256: string;
   readonly interrupted: boolean;
-  /** The faults that were active during the operations of the first anomaly. */
-  readonly activeFaults: readonly string[];
+  /** The step that led to the first finding, as the report shows it. Absent if the traces show none. */
+  readonly cause?: string;
   /** The failure of the harness, or the interruption, that ended the run. */
   readonly error?: ErrorJson;
   /** The nodes that were left running. */
@@ -41,6 +41,7 @@ export interface SwarmRunResult
   extends Pick<SwarmRun, 'valid' | 'summary' | 'anomalies' | 'historySha256' | 'options'> {
   readonly seed: number;
   readonly workload: string;
+  readonly findings: NonNullable<SwarmRun['findings']>;
   /** The code of the error that aborted the run, if any. */
   readonly abortCode: string | undefined;
   readonly command: string;

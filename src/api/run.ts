@@ -9,7 +9,7 @@ import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
 import { drawSpec } from '../controller/swarm/draw.ts';
 import { type ChaosOptions, runCommandOptions, seriesOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';
-import { runAndReport } from './reported-run.ts';
+import { type ReportedRunRequest, runAndReport } from './reported-run.ts';
 import type { RunResult } from './run-result.ts';
 import { mergeStatuses } from './status.ts';
 import { runSwarm, type SwarmResult } from './swarm.ts';
@@ -22,8 +22,10 @@ export interface SeriesResult {
 
 export type RunsResult = RunResult | SeriesResult | SwarmResult;
 
+type Caller = Pick<ReportedRunRequest, 'discardTraces' | 'configured'>;
+
 /** Executes one run, a series in Docker, or a swarm. Throws a UsageError, before anything is started, if the options are invalid. */
-export async function executeRuns(options: ChaosOptions, context: Context, discardTraces = false): Promise<RunsResult> {
+export async function executeRuns(options: ChaosOptions, context: Context, caller: Caller = {}): Promise<RunsResult> {
   const values = parseOptions(runCommandOptions, options);
   const { seeds, keepGoing, shrinkMs, keepCluster, runsDir: runsDirectory } = withDefaults(seriesOptions, values);
   const { seed: firstSeed = randomSeed(), backend: choice } = values;
@@ -40,7 +42,10 @@ export async function executeRuns(options: ChaosOptions, context: Context, disca
   if ((request.nodeCount ?? 5) % 2 === 0)
     warn('an even number of nodes tolerates no more failures than one node fewer');
   if (backend === 'sim' && seeds > 1)
-    return runSwarm({ request, firstSeed, count: seeds, keepGoing, shrinkMs, runsDirectory }, context);
+    return runSwarm(
+      { request, firstSeed, count: seeds, keepGoing, shrinkMs, runsDirectory, configured: caller.configured },
+      context,
+    );
   if (values.shrinkMs !== undefined && shrinkMs > 0) {
     const message = '--shrink requires --backend sim and --seeds above 1';
     const remedy = 'Omit it, and shrink an invalid run with `raft-chaos shrink FOLDER`.';
@@ -53,7 +58,7 @@ export async function executeRuns(options: ChaosOptions, context: Context, disca
     const spec = resolveSpec(request, (firstSeed + runs.length) % 2 ** 32);
     const hint = seeds === 1 ? `. --seeds ${profileCount} runs all profiles` : '';
     if (spec.profile !== undefined) log(`profile ${describeProfile(spec.profile)}${hint}`);
-    const run = { options: spec, ...definitionsOf(request), runsDirectory, keepCluster, discardTraces };
+    const run = { options: spec, ...definitionsOf(request), runsDirectory, keepCluster, ...caller };
     const { result } = await runAndReport(run, context);
     if (seeds === 1) return result;
     runs.push(result);

@@ -9,6 +9,7 @@ import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
 import type { TestRecord } from '../controller/store/run-folder.ts';
 import { isModule } from '../nemesis/spec.ts';
+import { redacted } from '../simulator/tracing/redact.ts';
 import { restoreEnvironment } from '../system/module-environment.ts';
 import type { storedCodeOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';
@@ -36,8 +37,10 @@ export async function loadStoredCode(
   const known = Object.entries(systemOf(stored, definitionsOf(code)).options ?? {});
   const options = {
     ...Object.fromEntries(known.map(([name, option]) => [name, option.default])),
-    ...stored.system.options,
+    ...Object.fromEntries(Object.entries(stored.system.options).filter(([, value]) => value !== redacted)),
   };
+  for (const name of stored.system.overridden.filter((each) => stored.system.options[each] === redacted))
+    loggerOf(context, 'warning')(`the report lacks the option ${name}, which may be a secret. Its default is used`);
   const spec = { ...stored, system: { ...stored.system, options } };
   validateSpec(spec, definitionsOf(code));
   return { spec, code };

@@ -1,19 +1,21 @@
+import { join } from 'node:path';
 import { asChaosError, ChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
-import { commandOf } from '../controller/spec/command.ts';
 import type { RunRequest } from '../controller/spec/resolve.ts';
+import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
+import { runFiles } from '../controller/store/run-folder.ts';
 import type { StoredRun } from '../controller/store/stored-run.ts';
 import { isFailure, swarm } from '../controller/swarm/swarm.ts';
 import type { SwarmRun } from '../controller/swarm/worker.ts';
 import type { Context } from './progress.ts';
-import { type ReportedRun, runAndReport } from './reported-run.ts';
+import { type ReportedRun, type ReportedRunRequest, runAndReport } from './reported-run.ts';
 import type { RunResult, SwarmRunResult } from './run-result.ts';
 import { type RunShrinkResult, shrinkRun } from './shrink/run.ts';
 import { errorToJson, exitStatus, mergeStatuses } from './status.ts';
 import { type SwarmCounts, SwarmTally, type SwarmWarning } from './swarm-tally.ts';
 
-interface SwarmOptions {
+interface SwarmOptions extends Pick<ReportedRunRequest, 'configured'> {
   readonly request: RunRequest;
   readonly firstSeed: number;
   readonly count: number;
@@ -50,7 +52,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
   const tally = new SwarmTally(count, rareStates);
   const onRun = (run: SwarmRun): void => {
     tally.add(run);
-    emit({ type: 'swarm', counts: tally.counts(), failure: isFailure(run) ? resultOf(run, []) : null });
+    emit({ type: 'swarm', counts: tally.counts(), failure: isFailure(run) ? resultOf(run, [], options) : null });
   };
   emit({ type: 'log', message: `swarm of ${count} runs, seeds from ${firstSeed}` });
   await swarm({
@@ -77,7 +79,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     unknownReason: tally.unknownReason(),
     warnings: tally.warnings(),
     rareStates,
-    notValid: tally.notValid.map((run) => resultOf(run, stored)),
+    notValid: tally.notValid.map((run) => resultOf(run, stored, options)),
     runs,
     shrunk,
   };
@@ -85,14 +87,15 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
 
 async function shrinkExample(
   { shrinkMs: budgetMs, request: code, runsDirectory }: SwarmOptions,
-  { test, results, operations }: StoredRun,
+  { folder, test, results, operations }: StoredRun,
   context: Context,
 ): Promise<RunShrinkResult | null> {
   if (budgetMs === 0) return null;
   try {
+    const report = join(folder, runFiles.report);
     const mismatchRemedy = 'This is a bug in the simulator.';
     return await shrinkRun(
-      { spec: test.options, code, results, operations, budgetMs, runsDirectory, mismatchRemedy },
+      { spec: test.options, code, results, operations, report, budgetMs, runsDirectory, mismatchRemedy },
       context,
     );
   } catch (thrown) {
@@ -106,7 +109,7 @@ async function shrinkExample(
  * Repeats some of the runs without a valid verdict, and stores them. If the swarm was interrupted, only one is repeated, and only `force` stops it.
  */
 async function storeExamples(
-  { request, runsDirectory }: SwarmOptions,
+  { request, runsDirectory, configured }: SwarmOptions,
   notValid: readonly SwarmRun[],
   { interrupt: outer, emit }: Context,
 ): Promise<readonly ReportedRun[]> {
@@ -120,7 +123,7 @@ async function storeExamples(
     if (interrupt.requested) break;
     // The history of an interrupted rerun cannot match the original's.
     const compare = ({ historySha256 }: StoredRun) => (interrupt.requested ? null : differenceOf(run, historySha256));
-    const rerun = { options: run.options, ...definitionsOf(request), runsDirectory, compare };
+    const rerun = { options: run.options, ...definitionsOf(request), runsDirectory, configured, compare };
     stored.push(await runAndReport(rerun, { interrupt, emit }));
   }
   return stored;
@@ -148,11 +151,15 @@ function differenceOf({ valid, summary, historySha256, options }: SwarmRun, repe
   return new ChaosError('nondeterministic', `the run of seed ${options.seed} ${problem}`);
 }
 
-function resultOf(run: SwarmRun, stored: readonly ReportedRun[]): SwarmRunResult {
-  const { options, valid, abortCode, summary, anomalies, historySha256 } = run;
+function resultOf(
+  run: SwarmRun,
+  stored: readonly ReportedRun[],
+  { request, configured }: SwarmOptions,
+): SwarmRunResult {
+  const { options, valid, abortCode, summary, anomalies, findings = [], historySha256 } = run;
   const { seed } = options;
   const workload = options.workload.name;
   const folder = stored.find(({ result }) => result.seed === seed)?.run?.folder ?? null;
-  const command = commandOf(options);
-  return { seed, workload, valid, abortCode, summary, anomalies, historySha256, options, command, folder };
+  const command = shortCommandOf(options, definitionsOf(request), configured);
+  return { seed, workload, valid, abortCode, summary, anomalies, findings, historySha256, options, command, folder };
 }

@@ -7,7 +7,7 @@ export default async function executeCall(call: ApiCall, context: Context): Prom
     case 'run':
     case 'batch':
       // Discard the traces of valid runs, because a large batch would fill the disk with them.
-      return (await import('./run.ts')).executeRuns(call.options, context, call.name === 'batch');
+      return (await import('./run.ts')).executeRuns(call.options, context, { discardTraces: call.name === 'batch' });
     case 'replay':
       return (await import('./replay.ts')).replayRun(call.path, call.options, context);
     case 'shrink':

@@ -22,6 +22,11 @@ export function formatDuration(ns: number): string {
   return `${formatDecimal(ms / 60_000, 1)} min`;
 }
 
+/** A time of a run to a tenth of a second, such as `15.0 s`. */
+export function formatElapsed(ns: number): string {
+  return `${(ns / 1e9).toFixed(1)} s`;
+}
+
 export function formatBytes(bytes: number): string {
   if (bytes < 1000) return `${bytes} B`;
   if (bytes < 1e6) return `${formatDecimal(bytes / 1000, 1)} kB`;

@@ -25,6 +25,8 @@ export interface OptionDefinition {
   readonly name: string;
   readonly type: OptionType<unknown, unknown>;
   readonly description: string;
+  /** The heading under which the help lists the option. */
+  readonly group?: string;
   readonly default?: unknown;
   /** Describes a default that depends on other options. */
   readonly defaultDescription?: string;
@@ -109,6 +111,18 @@ export function optionNames(table: OptionTable): string[] {
 /** Converts an option's name to its flag, such as `timeLimit` to `--time-limit`. */
 export function flagOf(name: string): string {
   return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+}
+
+export const configFiles = ['ts', 'mts', 'js', 'mjs', 'json'].map((extension) => `raft-chaos.config.${extension}`);
+
+/** Converts an option's name to its environment variable, such as `timeLimit` to `RAFT_CHAOS_TIME_LIMIT`. */
+export function envNameOf(name: string): string {
+  return `RAFT_CHAOS_${flagOf(name).slice(2).replaceAll('-', '_').toUpperCase()}`;
+}
+
+/** Puts all options of a table under one heading of the help. */
+export function inGroup<Table extends OptionTable>(group: string, table: Table): Table {
+  return Object.fromEntries(Object.entries(table).map(([key, option]) => [key, { ...option, group }])) as Table;
 }
 
 /** Describes an option's default for the help and the reference page. Undefined if it has none. */

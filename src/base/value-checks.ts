@@ -16,6 +16,20 @@ export function recordOf(value: unknown): Fields {
   return typeof value === 'object' && value !== null ? (value as Fields) : {};
 }
 
+/** Looks up a name that users choose, which may be one that every object inherits, such as `constructor`. */
+export function ownValue<Value>(record: Readonly<Record<string, Value>>, name: string): Value | undefined {
+  return Object.hasOwn(record, name) ? record[name] : undefined;
+}
+
+/** Parses a line of JSON. Returns null if it is malformed. */
+export function tryParseJson(line: string): unknown {
+  try {
+    return JSON.parse(line);
+  } catch {
+    return null;
+  }
+}
+
 export function isText(value: unknown): value is string {
   return typeof value === 'string';
 }

@@ -17,6 +17,13 @@ export function pageData<Data>(): Data {
   return JSON.parse(byId('page-data').textContent);
 }
 
+/** Decodes data that was embedded as gzipped JSON in base64. */
+export function unpack<Data>(base64: string): Promise<Data> {
+  const binary = atob(base64);
+  const bytes = new Uint8Array(binary.length).map((_, index) => binary.charCodeAt(index));
+  return new Response(new Blob([bytes]).stream().pipeThrough(new DecompressionStream('gzip'))).json();
+}
+
 /** Calls `listener` when an element with this attribute is clicked, and passes the attribute's value. */
 export function onClick(attribute: string, listener: (value: string, element: HTMLElement) => void): void {
   for (const element of document.querySelectorAll<HTMLElement>(`[${attribute}]`)) {

@@ -1,20 +1,22 @@
 import { recordOf } from '../base/value-checks.ts';
 import type { Operation } from '../history/operation.ts';
 import { type Checker, checkSafely } from './compose.ts';
+import { groupFindings } from './findings.ts';
 import type { MachineLoad } from './health/machine.ts';
 import { requireMinSuccessesInHistory } from './health/min-successes.ts';
+import { findOutages, withPauses } from './health/outages.ts';
 import { truncateMiddle } from './linearizability/values.ts';
 import { buildOverview, Overview } from './overview.ts';
-import { sortRootCausesFirst } from './protocol.ts';
+import { isProtocolRule, sortRootCausesFirst } from './protocol.ts';
 import {
   type Anomaly,
   AnomalyCollector,
   asSentence,
   type CheckerResult,
   type FaultRecord,
+  type Finding,
   formatList,
   mergeValidity,
-  pluralize,
   type Results,
 } from './verdict.ts';
 
@@ -56,7 +58,7 @@ function buildResults(
   overview: Overview,
   machine?: MachineLoad,
 ): Results {
-  const faults = overview.faults();
+  const faults = withPauses(overview.faults(), overview.requests);
   const baseResult = checkSafely(() => evaluateSanity(overview, faults));
   // Require a minimum number of successful operations, unless the `progress` checker ran, which enforces that minimum itself.
   const sanityResult = 'progress' in checked ? baseResult : requireMinSuccessesInHistory(baseResult, overview);
@@ -65,12 +67,22 @@ function buildResults(
   const results = Object.fromEntries(
     Object.entries(allResults).map(([name, result]) => [name, withRefusals(result, overview)]),
   );
+  const anomalies = sortRootCausesFirst(Object.values(results).flatMap((result) => result.anomalies));
+  const all = new AnomalyCollector();
+  for (const result of Object.values(allResults)) all.addAll(result);
+  const findings = groupFindings(anomalies, all, faults, overview);
+  const plainAnomalies = sortRootCausesFirst(Object.values(allResults).flatMap((result) => result.anomalies));
   return {
     valid,
-    summary: summarize(allResults, valid, overview, machine),
+    summary:
+      valid === false && findings.length > 0
+        ? summarizeFindings(findings, plainAnomalies, overview)
+        : summarizeReasons(allResults, valid, overview, machine),
     checkers: results,
-    anomalies: sortRootCausesFirst(Object.values(results).flatMap((result) => result.anomalies)),
+    anomalies,
+    findings,
     faults,
+    outages: findOutages(overview.requests, faults),
     stats: {
       ...overview.stats(),
       ...(machine === undefined ? {} : { machineTooBusyNs: machine.stalledNs() }),
@@ -82,7 +94,7 @@ function buildResults(
  * Appends the client's error to each anomaly that involves an operation reported as refused. The checkers assume that a refused operation had no
  * effect. If the client misclassified the error, the anomaly may be a bug in the client rather than in the system under test.
  */
-function withRefusals(result: CheckerResult, overview: Overview): CheckerResult {
+function withRefusals({ marks: _, ...result }: CheckerResult, overview: Overview): CheckerResult {
   const anomalies = result.anomalies.map((anomaly) => {
     const refusal = describeRefusal(anomaly, overview);
     return refusal === '' ? anomaly : { ...anomaly, sentence: `${anomaly.sentence} ${refusal}` };
@@ -106,64 +118,44 @@ function describeRefusal({ operations }: Anomaly, { refusals }: Overview): strin
 }
 
 /** Returns the reasons for a valid verdict, one sentence per checker. Client-facing guarantees are listed before protocol rules. */
-export function validReasons({ protocol, ...others }: Readonly<Record<string, CheckerResult>>): readonly string[] {
+function validReasons({ protocol, ...others }: Readonly<Record<string, CheckerResult>>): readonly string[] {
   const inOrder = [...Object.values(others), ...(protocol === undefined ? [] : [protocol])];
   return inOrder.map(({ reason }) => asSentence(reason));
 }
 
-function summarize(
+function summarizeReasons(
   results: Readonly<Record<string, CheckerResult>>,
   valid: Results['valid'],
   overview: Overview,
   machine?: MachineLoad,
 ): string {
-  const decidingResults = Object.entries(results).filter(([, result]) => result.valid === valid);
-  switch (valid) {
-    case true:
-      return validReasons(results).join(' ');
-    case 'unknown': {
-      const emptyReason = overview.emptyReason();
-      const reasons =
-        emptyReason === null ? decidingResults.map(([name, { reason }]) => `${name}: ${reason}`) : [emptyReason];
-      return [asSentence(reasons.join('; ')), machine?.describe() ?? ''].join(' ').trim();
-    }
-    case false: {
-      const counts = new AnomalyCollector();
-      for (const [, result] of decidingResults) counts.addAll(result);
-      const loss = describeLoss(counts.count('lost'), countAcknowledgedWrites(results), overview);
-      const byKind = `${pluralize(counts.total, 'anomaly', 'anomalies')} (${counts.formatCounts()}).`;
-      const total = loss !== '' && counts.kinds.length === 1 ? '' : byKind;
-      // A protocol violation is listed first, because it may have caused all the other anomalies.
-      const cause = results['protocol']?.anomalies[0]?.sentence;
-      const anomalies = decidingResults.flatMap(([, result]) => result.anomalies);
-      const first = (loss === '' ? undefined : anomalies.find(({ kind }) => kind === 'lost')) ?? anomalies[0];
-      const example = first === undefined ? [] : [firstSentence(first.sentence), describeRefusal(first, overview)];
-      return (cause === undefined ? [loss, total, ...example] : [cause, loss, total])
-        .filter((part) => part !== '')
-        .join(' ');
-    }
-  }
+  if (valid === true) return validReasons(results).join(' ');
+  const reasons = Object.entries(results).flatMap(([name, result]) =>
+    result.valid === valid ? [`${name}: ${result.reason}`] : [],
+  );
+  return [asSentence(overview.emptyReason() ?? reasons.join('; ')), machine?.describe() ?? ''].join(' ').trim();
+}
+
+/**
+ * States the first finding with its cause or else an example, and then names the other findings.
+ */
+function summarizeFindings(findings: readonly Finding[], anomalies: readonly Anomaly[], overview: Overview): string {
+  const [first, ...others] = findings as readonly [Finding, ...Finding[]];
+  const own = first.anomalies.flatMap((index) => anomalies[index] ?? []);
+  const cause = own.find(({ kind }) => isProtocolRule(kind));
+  const example = cause ?? own[0];
+  const parts = [
+    asSentence(first.title),
+    cause?.sentence ?? firstSentence(example?.sentence ?? ''),
+    example === undefined ? '' : describeRefusal(example, overview),
+    others.length === 0 ? '' : `Also: ${others.map(({ title }) => title.replace(/^The/, 'the')).join('; ')}.`,
+  ];
+  return parts.filter((part) => part !== '').join(' ');
 }
 
 /** Returns the first sentence of an anomaly's description, for use in the summary. The anomaly list has the full description. */
 function firstSentence(sentences: string): string {
   return sentences.split(/(?<=\.) (?=[A-Z])/)[0] ?? '';
-}
-
-/** Returns the number of acknowledged transactional writes. */
-function countAcknowledgedWrites(results: Readonly<Record<string, CheckerResult>>): number {
-  return Object.values(results).reduce((sum, { stats }) => sum + Number(stats?.['acknowledgedWrites'] ?? 0), 0);
-}
-
-/** Returns a sentence stating what percentage of acknowledged writes were lost, or an empty string if none were. */
-function describeLoss(lost: number, txnWrites: number, overview: Overview): string {
-  const acknowledged = txnWrites + overview.acknowledged;
-  if (lost === 0 || lost > acknowledged) return '';
-  const [noun, unit] = txnWrites > 0 ? ['transactions', ' writes'] : ['writes', ''];
-  const percent = (100 * lost) / acknowledged;
-  const percentage = percent < 1 ? 'Less than 1 %' : `${Math.min(99, Math.round(percent))} %`;
-  const subject = lost === acknowledged ? `All acknowledged ${noun}` : `${percentage} of the acknowledged ${noun}`;
-  return `${subject} were lost (${lost} of ${acknowledged}${unit}).`;
 }
 
 /**
@@ -198,7 +190,10 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[]): Che
     return result('unknown', `${problem}: ${formatList(ineffective)}`);
   }
   const ineffectiveNote = ineffective.length === 0 ? '' : `; without effect: ${formatList(ineffective)}`;
-  return result(true, `${succeeded} of ${attempted} operations succeeded${ineffectiveNote}`);
+  return result(
+    true,
+    `${succeeded} of ${attempted} operations${overview.describeAttempted()} succeeded${ineffectiveNote}`,
+  );
 }
 
 /** Whether the history says if this fault took effect. Histories from other tools do not: they only record that a fault was injected. */

@@ -68,7 +68,11 @@ export {
   type Anomaly,
   type CheckerResult,
   type FaultRecord,
+  type Finding,
+  type HistoryStats,
   mergeValidity,
+  type Outage,
+  type OutcomeCounts,
   type Results,
   type Validity,
 } from './verdict.ts';

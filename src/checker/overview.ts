@@ -1,8 +1,10 @@
 import { getOrCreate } from '../base/multimap.ts';
+import { quantile } from '../base/quantile.ts';
 import type { Operation, OperationError } from '../history/operation.ts';
 import { extractFaults } from './health/faults.ts';
+import { longWaitNs, type RequestTimes } from './health/outages.ts';
 import { isUnsent } from './health/unsent.ts';
-import type { FaultRecord } from './verdict.ts';
+import type { FaultRecord, HistoryStats, OutcomeCounts } from './verdict.ts';
 
 /** The names of operations that a node serves locally, without contacting other nodes. Their success says nothing about the system as a whole. */
 const localOperations: ReadonlySet<string> = new Set(['deliveries']);
@@ -10,7 +12,7 @@ const localOperations: ReadonlySet<string> = new Set(['deliveries']);
 /**
  * The names of operations that add something durable, such as an element or a message. An acknowledged addition that later goes missing is `lost`.
  */
-const additiveOperations: readonly unknown[] = ['add', 'enqueue', 'broadcast', 'send', 'write'];
+const additiveOperations: readonly unknown[] = ['add', 'enqueue', 'broadcast', 'request', 'send', 'write'];
 
 /**
  * Error codes that a working system uses to report a normal result, such as an empty queue. An operation that fails with any other error counts as
@@ -20,7 +22,7 @@ const normalResultCodes: readonly string[] = ['cas-mismatch', 'held', 'empty'];
 
 /** An operation that had no effect, according to its client. */
 interface Refusal {
-  /** The operation's name in messages, based on its history index: for example, `T417` for a transaction and `Operation 417` for anything else. */
+  /** The operation's name in messages, based on its history index: for example, `T417` for a transaction and `Operation #417` for anything else. */
   readonly name: string;
   readonly node: string | undefined;
   readonly error: OperationError;
@@ -31,11 +33,15 @@ export function isLocal({ f }: Pick<Operation, 'f'>): boolean {
   return localOperations.has(f);
 }
 
-/** Outcome counts for one operation name. `info` includes operations that never completed. */
-interface OutcomeCounts {
-  ok: number;
-  fail: number;
-  info: number;
+/** Whether a failure is the answer of a working system. Other tools record a held lock or an empty queue as a failure without an error. */
+function isNormalResult({ f, error }: Operation): boolean {
+  return error ? [...normalResultCodes, 'declined'].includes(error.code) : ['acquire', 'dequeue', 'cas'].includes(f);
+}
+
+function countWrites({ f, value }: Operation): number {
+  if (additiveOperations.includes(f)) return 1;
+  if (f !== 'txn' || !Array.isArray(value)) return 0;
+  return value.filter((step) => Array.isArray(step) && ['w', 'append'].includes(step[0])).length;
 }
 
 /** The number of operations that began during one kind of fault, and how many of them succeeded. */
@@ -46,7 +52,7 @@ interface SuccessTally {
 
 /**
  * A summary of a history that is needed whichever checkers run: its faults, its operation counts, and whether operations succeeded before the faults
- * were healed. Consumes the history one operation at a time, and retains only the nemesis operations.
+ * were healed. Consumes the history one operation at a time, and retains only the nemesis operations and timestamps.
  */
 export class Overview {
   /**
@@ -63,8 +69,16 @@ export class Overview {
   readonly declined = new Map<string, number>();
   /** Whether any operation that involves several nodes completed successfully before the final healing of all faults. */
   hasSucceededBeforeHeal = false;
-  /** The number of acknowledged elements, messages and writes. Transaction checkers keep their own count. */
+  /** See `HistoryStats.acknowledged`. */
   acknowledged = 0;
+  /** The timestamp of each operation, by index. */
+  readonly times: number[] = [];
+  readonly requests: RequestTimes = { began: [], ended: [], served: [], unserved: [] };
+  readonly #latenciesNs: number[] = [];
+  /** The timestamps of the first and the last client event before the final recovery, and the successes between them. */
+  #clientsFromNs: number | undefined;
+  #clientsToNs: number | undefined;
+  #okUnderLoad = 0;
   /** The nemesis's operations, by index. */
   readonly nemesis = new Map<number, Operation>();
   /** The operations that had no effect according to their clients, keyed by completion index. */
@@ -90,7 +104,7 @@ export class Overview {
   add(operation: Operation): void {
     const { process, time, type, f } = operation;
     this.startTime ??= time;
-    if (time !== undefined) this.endTime = time;
+    if (time !== undefined) this.#recordTime(operation, time);
     if (process === 'nemesis') {
       if (f === 'recovery') this.#healedIndex = Math.min(this.#healedIndex, operation.index);
       this.#trackFaults(operation);
@@ -104,17 +118,37 @@ export class Overview {
       if (invocation === undefined) return;
       this.#pending.delete(process);
       this.#complete(invocation, type, !isUnsent(operation));
+      this.#measure(invocation, operation);
     }
   }
 
-  #recordFailure({ index, f, node, error }: Operation): void {
-    // Other tools record a held lock or an empty queue as a failure without an error.
-    const isResult = error
-      ? [...normalResultCodes, 'declined'].includes(error.code)
-      : ['acquire', 'dequeue'].includes(f);
-    if (isResult || f === 'cas') this.declined.set(f, (this.declined.get(f) ?? 0) + 1);
+  #recordTime({ index, process, type }: Operation, time: number): void {
+    this.endTime = time;
+    this.times[index] = time;
+    if (process === 'nemesis' || index > this.#healedIndex) return;
+    if (type === 'ok') this.#okUnderLoad++;
+    this.#clientsFromNs ??= time;
+    this.#clientsToNs = time;
+  }
+
+  #measure(invocation: Operation, completion: Operation): void {
+    const { type, time } = completion;
+    if (type === 'ok') this.acknowledged += countWrites(completion);
+    if (time === undefined || invocation.time === undefined) return;
+    if (type === 'ok' && invocation !== completion) this.#latenciesNs.push(Math.max(0, time - invocation.time));
+    if (isLocal(invocation) || isUnsent(completion)) return;
+    this.requests.began.push(invocation.time);
+    this.requests.ended.push(time);
+    const isServed = type === 'ok' || (type === 'fail' && isNormalResult(completion));
+    if (isServed) this.requests.served.push(time);
+    if (!isServed || time - invocation.time >= longWaitNs) this.requests.unserved.push(invocation.time);
+  }
+
+  #recordFailure(completion: Operation): void {
+    const { index, f, node, error } = completion;
+    if (isNormalResult(completion) || f === 'cas') this.declined.set(f, (this.declined.get(f) ?? 0) + 1);
     if (error === undefined || normalResultCodes.includes(error.code)) return;
-    this.refusals.set(index, { name: f === 'txn' ? `T${index}` : `Operation ${index}`, node, error });
+    this.refusals.set(index, { name: f === 'txn' ? `T${index}` : `Operation #${index}`, node, error });
   }
 
   #begin(operation: Operation): void {
@@ -144,17 +178,35 @@ export class Overview {
     return extractFaults([...this.nemesis.values()]);
   }
 
-  /** Returns the history's statistics for `results.json`. An invocation and its completion count as one operation. */
-  stats(): Record<string, unknown> {
-    let [operations, ok] = [0, 0];
-    for (const outcomes of this.byFunction.values()) {
-      operations += outcomes.ok + outcomes.fail + outcomes.info;
-      ok += outcomes.ok;
-    }
-    const okRate = operations === 0 ? null : ok / operations;
-    const duringFaults = Object.fromEntries(this.#duringFaults);
-    const byFunction = Object.fromEntries(this.byFunction);
-    return { operations, ok, okRate, byFunction, duringFaults, durationNs: this.endTime };
+  stats(): HistoryStats {
+    const sum = (outcome: keyof OutcomeCounts): number =>
+      [...this.byFunction.values()].reduce((total, counts) => total + counts[outcome], 0);
+    const [ok, fail, info] = [sum('ok'), sum('fail'), sum('info')];
+    const operations = ok + fail + info;
+    const seconds = ((this.#clientsToNs ?? 0) - (this.#clientsFromNs ?? 0)) / 1e9;
+    const latencies = Float64Array.from(this.#latenciesNs).sort();
+    const at = (q: number): number => quantile(latencies, q) ?? 0;
+    return {
+      operations,
+      ok,
+      fail,
+      info,
+      acknowledged: this.acknowledged,
+      okRate: operations === 0 ? null : ok / operations,
+      throughput: seconds > 0 ? this.#okUnderLoad / seconds : null,
+      latencyNs: latencies.length === 0 ? null : { p50: at(0.5), p95: at(0.95), p99: at(0.99), max: at(1) },
+      byFunction: Object.fromEntries(this.byFunction),
+      duringFaults: Object.fromEntries(this.#duringFaults),
+      durationNs: this.endTime,
+    };
+  }
+
+  /** Says which operations `attempted` counts, as a phrase to follow "operations". Empty if it counts all. */
+  describeAttempted(): string {
+    const isAll = [...this.byFunction.values()].reduce((sum, n) => sum + n.ok + n.fail + n.info, 0) === this.attempted;
+    if (isAll) return '';
+    const local = [...this.byFunction.keys()].some((f) => isLocal({ f })) ? ', not counting reads of deliveries,' : '';
+    return ` sent${Number.isFinite(this.#healedIndex) ? ' before the final recovery' : ''}${local}`;
   }
 
   /** Explains why the history cannot be checked. Returns null if at least one client operation completed. */
@@ -173,7 +225,6 @@ export class Overview {
     this.#completed++;
     outcomes.info--;
     outcomes[type]++;
-    if (type === 'ok' && additiveOperations.includes(invocation.f)) this.acknowledged++;
     if (this.#isUnderLoad(invocation)) {
       if (type === 'ok') this.succeeded++;
       if (type === 'ok' && this.#healedIndex === Number.POSITIVE_INFINITY) this.hasSucceededBeforeHeal = true;

@@ -1,4 +1,14 @@
-import { foundText, isListOf, isNumber, isRecord, isText, isTexts, type ValueCheck } from '../base/value-checks.ts';
+import {
+  foundText,
+  isListOf,
+  isNumber,
+  isOptional,
+  isRecord,
+  isRecordOf,
+  isText,
+  isTexts,
+  type ValueCheck,
+} from '../base/value-checks.ts';
 
 type Shape = Readonly<Record<string, readonly [expected: string, is: ValueCheck]>>;
 
@@ -6,6 +16,9 @@ const resultShape: Shape = {
   valid: ["true, false or 'unknown'", (value) => [true, false, 'unknown'].includes(value as boolean)],
   reason: ['a string', isText],
   anomalies: ['a list', Array.isArray],
+  unlisted: ['counts by kind, or undefined', isOptional(isRecordOf(isNumber))],
+  marks: ['lists of operation indices by kind, or undefined', isOptional(isRecordOf(isListOf(isNumber)))],
+  stats: ['an object, or undefined', isOptional(isRecord)],
 };
 
 const anomalyShape: Shape = {

@@ -1,4 +1,5 @@
 import { closestMatch } from '../base/errors.ts';
+import { ownValue } from '../base/value-checks.ts';
 
 /** Maps operation names that are common in other programs to their equivalents in this package, most likely first. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
@@ -47,7 +48,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
 function suggestName(f: string, known: readonly string[]): string | null {
   const name = f.replace(/(?<=[a-z])(?=[A-Z])|_/g, '-').toLowerCase();
   if (known.includes(name)) return name;
-  return synonyms[name]?.find((other) => known.includes(other)) ?? closestMatch(name, known);
+  return ownValue(synonyms, name)?.find((other) => known.includes(other)) ?? closestMatch(name, known);
 }
 
 /** Returns a "Did you mean" hint with a renaming that would make every operation recognized, or an empty string if there is no such renaming. */

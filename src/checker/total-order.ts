@@ -154,7 +154,7 @@ function outcomeOf(attempts: readonly Pair[]): Operation | null {
 function withAttempts(anomaly: Anomaly, attempts: ReadonlyMap<string, readonly Pair[]>): Anomaly {
   const sent = attempts.get(String(anomaly.details?.['message'])) ?? [];
   if (sent.length === 0) return anomaly;
-  const listed = abbreviate(sent, 5, ({ invocation }) => `operation ${invocation.index}`);
+  const listed = abbreviate(sent, 5, ({ invocation }) => `operation #${invocation.index}`);
   return {
     ...anomaly,
     sentence: `${anomaly.sentence} It was sent by ${formatList(listed)}.`,

@@ -1,3 +1,5 @@
+import { addToList } from '../base/multimap.ts';
+
 /** A verdict: true if everything was checked and found valid, false if there is an anomaly, and `unknown` otherwise. */
 export type Validity = true | false | 'unknown';
 
@@ -27,6 +29,11 @@ export interface CheckerResult {
   readonly anomalies: readonly Anomaly[];
   /** The number of additional anomalies omitted from the list, by kind. */
   readonly unlisted?: Readonly<Record<string, number>>;
+  /**
+   * For each kind, the operation at which each of its anomalies is marked on a timeline, the listed ones first. By default, a listed anomaly is marked
+   * at its last operation. `results.json` has these in `findings` only.
+   */
+  readonly marks?: Readonly<Record<string, readonly number[]>>;
   /** Counts and other facts for the report. */
   readonly stats?: Readonly<Record<string, unknown>>;
 }
@@ -56,10 +63,79 @@ export interface FaultRecord {
   readonly leader?: string | null;
   /** Number of nodes that served clients. */
   readonly nodeCount?: number;
+  /** The longest time between two results for clients that overlaps the fault. Absent if the history does not show one. */
+  readonly longestPauseNs?: number;
   /** Observations that prove the fault took effect, one sentence each. */
   readonly evidence: readonly string[];
   /** The indices of the nemesis operations that started and ended the fault. */
   readonly operations: readonly number[];
+}
+
+/** Anomalies that have one cause. Every output lists findings, not anomalies. */
+export interface Finding {
+  /** The kind of the anomaly that users notice, such as `lost`. */
+  readonly kind: string;
+  /** A statement of what broke and how often, such as `196 of 2,595 acknowledged writes were lost`. */
+  readonly title: string;
+  /** The number of anomalies of that kind, listed or not. Of the related kinds, only transaction anomalies are counted too. */
+  readonly count: number;
+  /** The counts of the other kinds of anomalies that go with them: their consequences, and the violated invariant behind them. */
+  readonly related?: Readonly<Record<string, number>>;
+  /** Indices into `Results.anomalies`: those of that kind, and then the related ones. The first is the best example. */
+  readonly anomalies: readonly number[];
+  /**
+   * One history index for each of the `count` anomalies, the listed ones first: the operation at which a timeline marks it. An anomaly without
+   * operations, such as a line in a log, has none.
+   */
+  readonly operations: readonly number[];
+  /** Indices into `Results.faults`: the effective faults that were active at any of those operations, or else just before. */
+  readonly faults: readonly number[];
+  /** If `faults` is empty: the effective faults between the first and the last operation of the best example, or else the last one before it. */
+  readonly nearby?: { readonly when: 'between' | 'before'; readonly faults: readonly number[] } | undefined;
+  /** Set if the run has faults, but one of the anomalies occurred before the first. */
+  readonly precedesFaults?: boolean | undefined;
+}
+
+/** A period in which clients sent requests and almost none succeeded. Times are in nanoseconds since the start of the run. */
+export interface Outage {
+  readonly fromNs: number;
+  readonly toNs: number;
+  /** How many operations got a result within the period. */
+  readonly served: number;
+  /** Whether service resumed at `toNs`. If not, the clients stopped sending requests. */
+  readonly hasEnded: boolean;
+  /** Indices into `Results.faults`: the faults that overlap the period, or else those that ended just before it. */
+  readonly faults: readonly number[];
+}
+
+/** The numbers of operations by outcome. `info` means that the outcome is unknown, and includes operations that never completed. */
+export interface OutcomeCounts {
+  ok: number;
+  fail: number;
+  info: number;
+}
+
+/** The figures of a history, which all outputs quote. An operation is a client's invocation together with its completion. */
+export interface HistoryStats extends Readonly<OutcomeCounts> {
+  /** All operations, including final reads: `ok + fail + info`. */
+  readonly operations: number;
+  /** The writes, elements and messages in `ok` operations. A transaction counts once for each of its writes. */
+  readonly acknowledged: number;
+  /** `ok / operations`, or null without operations. */
+  readonly okRate: number | null;
+  /** `ok` operations per second of load: from the first client event to the last before the final recovery. Null without timestamps. */
+  readonly throughput: number | null;
+  /** The latencies of `ok` operations, by nearest rank. Null without timestamps. */
+  readonly latencyNs: Readonly<Record<'p50' | 'p95' | 'p99' | 'max', number>> | null;
+  readonly byFunction: Readonly<Record<string, Readonly<OutcomeCounts>>>;
+  /** For each kind of fault, how many requests were sent during it, and how many of them succeeded. */
+  readonly duringFaults: Readonly<Record<string, { readonly ok: number; readonly all: number }>>;
+  /** The last timestamp of the history, or null if it has none. */
+  readonly durationNs: number | null;
+  /** How long the host was too busy to run the test properly. Absent for imported histories. */
+  readonly machineTooBusyNs?: number;
+  /** With `--partial`, how many operations returned values from before the history. */
+  readonly older?: number;
 }
 
 /** The contents of `results.json`. */
@@ -69,10 +145,12 @@ export interface Results {
   readonly summary: string;
   readonly checkers: Readonly<Record<string, CheckerResult>>;
   readonly anomalies: readonly Anomaly[];
+  readonly findings: readonly Finding[];
   readonly faults: readonly FaultRecord[];
+  readonly outages: readonly Outage[];
   /** Warnings about the run: restarts after crashes, gaps in fault coverage, and features that the cluster lacks. Absent for imported histories. */
   readonly warnings?: readonly string[];
-  readonly stats: Readonly<Record<string, unknown>>;
+  readonly stats: HistoryStats;
 }
 
 /** Combines verdicts: false if any is false, otherwise unknown if any is unknown, otherwise true. */
@@ -80,13 +158,6 @@ export function mergeValidity(parts: Iterable<Validity>): Validity {
   const all = new Set(parts);
   if (all.has(false)) return false;
   return all.has('unknown') ? 'unknown' : true;
-}
-
-/** Returns the name and reason of each checker whose verdict is `unknown`. */
-export function inconclusiveCheckers({
-  checkers,
-}: Pick<Results, 'checkers'>): readonly (readonly [name: string, reason: string])[] {
-  return Object.entries(checkers).flatMap(([name, { valid, reason }]) => (valid === 'unknown' ? [[name, reason]] : []));
 }
 
 /** One example of each kind of anomaly. */
@@ -130,18 +201,30 @@ const maxListedPerKind = 10;
 export class AnomalyCollector {
   readonly anomalies: Anomaly[] = [];
   readonly #counts = new Map<string, number>();
+  readonly #marks = new Map<string, number[]>();
 
-  /** Adds an anomaly. `describe` is called only if the anomaly is listed. */
-  add(kind: string, describe: () => Omit<Anomaly, 'kind'>): void {
+  /**
+   * Adds an anomaly. `mark` is the index of the operation that went wrong, such as the acknowledgement of a lost write rather than the read that
+   * missed it much later. `describe` is called only if the anomaly is listed; without it, the anomaly is only counted.
+   */
+  add(kind: string, mark: number | undefined, describe?: () => Omit<Anomaly, 'kind'>): void {
     const count = this.count(kind) + 1;
     this.#counts.set(kind, count);
-    if (count <= maxListedPerKind) this.anomalies.push({ kind, ...describe() });
+    if (mark !== undefined && mark >= 0) addToList(this.#marks, kind, mark);
+    if (describe !== undefined && count <= maxListedPerKind) this.anomalies.push({ kind, ...describe() });
   }
 
   /** Adds all anomalies from another checker's result, including those that it only counted and did not describe. */
-  addAll({ anomalies, unlisted = {} }: Pick<CheckerResult, 'anomalies' | 'unlisted'>): void {
-    for (const anomaly of anomalies) this.add(anomaly.kind, () => anomaly);
+  addAll({ anomalies, unlisted = {}, marks }: Pick<CheckerResult, 'anomalies' | 'unlisted' | 'marks'>): void {
+    for (const anomaly of anomalies)
+      this.add(anomaly.kind, marks ? undefined : anomaly.operations.at(-1), () => anomaly);
     for (const [kind, omitted] of Object.entries(unlisted)) this.#counts.set(kind, this.count(kind) + omitted);
+    for (const [kind, indices] of Object.entries(marks ?? {}))
+      for (const mark of indices) addToList(this.#marks, kind, mark);
+  }
+
+  marks(kind: string): readonly number[] {
+    return this.#marks.get(kind) ?? [];
   }
 
   /** Number of anomalies of this kind, listed or not. */
@@ -165,13 +248,17 @@ export class AnomalyCollector {
   }
 
   /** Returns the listed anomalies and the per-kind counts of unlisted ones, in the shape that `CheckerResult` uses. */
-  result(): Pick<CheckerResult, 'anomalies' | 'unlisted'> {
-    const unlisted: Record<string, number> = {};
+  result(): Pick<CheckerResult, 'anomalies' | 'unlisted' | 'marks'> {
+    const unlisted = new Map<string, number>();
     for (const [kind, count] of this.#counts) {
       const listed = this.anomalies.filter((anomaly) => anomaly.kind === kind).length;
-      if (count > listed) unlisted[kind] = count - listed;
+      if (count > listed) unlisted.set(kind, count - listed);
     }
-    return Object.keys(unlisted).length === 0 ? { anomalies: this.anomalies } : { anomalies: this.anomalies, unlisted };
+    return {
+      anomalies: this.anomalies,
+      ...(unlisted.size === 0 ? {} : { unlisted: Object.fromEntries(unlisted) }),
+      ...(this.#marks.size === 0 ? {} : { marks: Object.fromEntries(this.#marks) }),
+    };
   }
 
   /** Builds a checker's result. The verdict is false if there are any anomalies. Otherwise, `defaultVerdict` supplies the verdict and its reason. */

@@ -1,23 +1,26 @@
 import { existsSync, statSync } from 'node:fs';
 import type { Command, Option } from 'commander';
 import { UsageError, unknownNameError } from '../base/errors.ts';
-import { givenTwice } from '../base/options.ts';
+import { configFiles, envNameOf, givenTwice } from '../base/options.ts';
 import { type Fields, isRecord, isText, recordOf } from '../base/value-checks.ts';
 
-export const configFiles = ['ts', 'mts', 'js', 'mjs', 'json'].map((extension) => `raft-chaos.config.${extension}`);
+/** The options that a command got from the current folder's own configuration file. Absent if another one, or none, was asked for. */
+export const folderOptions = new WeakMap<Command, Fields>();
 
 /** Fills in a command's options from environment variables, and then from the configuration file. */
 export function addConfigHook(program: Command): void {
   program.option('--config <file>', 'the configuration file, or none (default: raft-chaos.config.ts, if it exists)');
   program.hook('preAction', async (_, command) => {
-    const config = await loadConfig(program.opts<{ config?: string }>().config ?? readEnv('RAFT_CHAOS_CONFIG'));
+    const path = program.opts<{ config?: string }>().config ?? readEnv('config');
+    const config = await loadConfig(path);
     const { parent } = command;
     if (parent !== null && parent !== program) inheritOptions(command, parent);
     const commandName = (parent === program ? command : (parent ?? command)).name();
     const [shared, section] = [sharedConfig(config, commandName, command.args[0]), recordOf(config[commandName])];
+    if (path === undefined) folderOptions.set(command, { ...shared, ...section });
     for (const option of command.options) {
       const name = option.attributeName();
-      const envValue = readEnv(`RAFT_CHAOS_${option.name().replaceAll('-', '_').toUpperCase()}`);
+      const envValue = readEnv(option.name());
       // `shrink` is both a section and an option of `run`.
       const value = section[name] ?? (name === 'shrink' && isRecord(shared[name]) ? undefined : shared[name]);
       if (command.getOptionValueSource(name) === 'cli') {
@@ -32,7 +35,10 @@ export function addConfigHook(program: Command): void {
 /** The top-level options that apply to a command. One that reads a stored run takes only the modules among them, and one that reads a history none. */
 function sharedConfig(config: Fields, command: string, input = ''): Fields {
   if (!['check', 'replay', 'shrink'].includes(command)) return config;
-  const isRun = command === 'replay' || statSync(input, { throwIfNoEntry: false })?.isDirectory() === true;
+  const isRun =
+    command === 'replay' ||
+    /\.html?$/i.test(input) ||
+    statSync(input, { throwIfNoEntry: false })?.isDirectory() === true;
   const isModule = (value: unknown): boolean =>
     typeof value === 'string' ? /\.[cm]?[jt]s\b/.test(value) : isRecord(value) && !isText(value['nemesis']);
   const entries = Object.entries(config).filter(
@@ -75,7 +81,7 @@ export function rejectRepeatedOptions(command: Command): void {
 
 /** Treats an empty variable as unset, because CI systems cannot unset variables. */
 function readEnv(name: string): string | undefined {
-  return process.env[name] || undefined;
+  return process.env[envNameOf(name)] || undefined;
 }
 
 function parseEnvValue({ required, parseArg }: Option, value: string): unknown {

@@ -45,7 +45,7 @@ export async function checkModel(args: CheckArguments): Promise<number> {
   const report = { model, result, settings, seconds };
   if (args.json) terminal.printJson(reportJson(report));
   else for (const line of reportLines(report)) terminal.print(line);
-  for (const line of vacuityWarnings(report)) terminal.log(line);
+  for (const line of vacuityWarnings(report)) terminal.logText(line);
   const diagramStatuses = args.diagram === undefined ? [] : [drawDiagram(terminal, report, args.diagram)];
   return mergeStatuses([statusOfSearch(result, settings), ...diagramStatuses]);
 }

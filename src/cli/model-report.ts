@@ -1,7 +1,7 @@
 import { unreachable } from '../base/assert.ts';
 import type { Model } from '../model/model.ts';
 import { fingerprintsOf, type Path, statesAlong } from '../model/path.ts';
-import { type Finding, outcomeOf, type SearchResult } from '../model/search.ts';
+import { outcomeOf, type PropertyResult, type SearchResult } from '../model/search.ts';
 import type { SearchSettings } from './model-options.ts';
 
 export interface CheckReport {
@@ -30,9 +30,12 @@ export function vacuityWarnings({ result, settings }: CheckReport): string[] {
     settings.strategy === 'simulation'
       ? ['on these walks', 'more --walks or a greater --depth']
       : ['up to this depth', 'a greater --depth'];
-  return unreachedProperties(result).map(
-    (name) => `no example of ${name} ${extent}: the check may be vacuous; try ${remedy}`,
-  );
+  const unreached = unreachedProperties(result);
+  const warnings = unreached.map((name) => `no example of ${name} ${extent}: the check may be vacuous; try ${remedy}`);
+  // Users of raft-lite expect this example at its default depth of 10.
+  const isTooShallow = unreached.includes('Log Liveness') && (settings.depth ?? Number.POSITIVE_INFINITY) < 14;
+  const hint = 'Log Liveness needs --depth 14 by default, as disk syncs are steps; or use --compat raft-lite';
+  return isTooShallow ? [...warnings, hint] : warnings;
 }
 
 /** Returns the report as JSON. Each step includes its action and diagram data. */
@@ -112,7 +115,7 @@ function describeCoverage({ result, settings }: CheckReport): string {
 function findingLines(
   model: Model<unknown, unknown>,
   result: SearchResult<unknown, unknown>,
-  finding: Finding<unknown, unknown>,
+  finding: PropertyResult<unknown, unknown>,
 ): string[] {
   const { property, path } = finding;
   if (path === null) return [`${property.name}: ${describeOutcome(result, finding)}`];
@@ -124,7 +127,7 @@ function findingLines(
   ];
 }
 
-function describeOutcome(result: SearchResult<unknown, unknown>, finding: Finding<unknown, unknown>): string {
+function describeOutcome(result: SearchResult<unknown, unknown>, finding: PropertyResult<unknown, unknown>): string {
   switch (outcomeOf(result, finding)) {
     case 'holds':
       return 'holds';

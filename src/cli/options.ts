@@ -4,12 +4,12 @@ import { describeDefault, flagOf, type OptionTable } from '../base/options.ts';
 /** Adds a flag for each option in the table, and `--json`. The API parses their values. */
 export function addOptions(command: Command, table: OptionTable): Command {
   for (const definition of Object.values(table)) {
-    const { name, type, description } = definition;
+    const { name, type, description, group = 'Options' } = definition;
     const defaultText = describeDefault(definition);
     const option = new Option(
       `${flagOf(name)}${type.placeholder === null ? '' : ` <${type.placeholder}>`}`,
       defaultText === undefined ? description : `${description} (default: ${defaultText})`,
-    );
+    ).helpGroup(`${group}:`);
     command.addOption(type.isRepeatable ? option.argParser(collectValues) : option);
   }
   return command.option('--json', 'print one JSON document instead of text');

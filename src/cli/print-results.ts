@@ -1,42 +1,82 @@
-import { relative } from 'node:path';
 import type { NightlyResult } from '../api/nightly/result.ts';
-import type { RunsResult } from '../api/run.ts';
+import type { RunsResult, SeriesResult } from '../api/run.ts';
 import type { HistoryShrinkResult } from '../api/shrink/history.ts';
-import { describeSize, type RunShrinkResult } from '../api/shrink/run.ts';
+import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { exitStatus } from '../api/status.ts';
 import type { SwarmResult } from '../api/swarm.ts';
-import { pluralize } from '../checker/verdict.ts';
+import { abbreviate, pluralize } from '../checker/verdict.ts';
+import { describeSize } from '../controller/shrink/trial.ts';
+import { formatFailedRuns, formatRate } from '../report/nightly/format.ts';
 import { describeCounts } from './print-progress.ts';
+import { printRun } from './print-run.ts';
+import { headlineOf, type Note, printNotes, printReportPath, printResults, printVerbatim } from './print-verdict.ts';
 import type { Terminal } from './terminal.ts';
 
-/** Prints the summary of several runs. The verdict of each has been printed as it ended. */
 export function printRuns(terminal: Terminal, result: RunsResult): void {
   if ('notValid' in result) printSwarm(terminal, result);
-  if ('notValid' in result || !('runs' in result) || result.runs.length < 2) return;
+  else printSeries(terminal, 'runs' in result ? result : { status: result.status, runs: [result] });
+}
+
+/** Prints the last run, and a summary if there were several. The earlier ones have been printed already. */
+export function printSeries(terminal: Terminal, result: SeriesResult, notes: readonly Note[] = []): void {
   const { runs } = result;
+  const last = runs.at(-1);
+  if (last !== undefined) printRun(terminal, last, runs.length === 1 ? notes : []);
+  if (runs.length < 2) return;
   const count = (status: number): number => runs.filter((run) => run.status === status).length;
   const [valid, invalid] = [count(exitStatus.valid), count(exitStatus.invalid)];
+  terminal.print('');
   terminal.print(
     `${runs.length} runs: ${valid} valid, ${invalid} invalid, ${runs.length - valid - invalid} unknown or failed`,
   );
+  printNotes(terminal, notes);
+  const worst = runs.find(({ status }) => status === result.status);
+  if (worst !== undefined && 'report' in worst) printReportPath(terminal, worst.report);
 }
 
 const maxPrintedSeeds = 10;
 
+/** Prints the counts, one line for each failure, and last the failure to look at: the shrunk one, if there is one. */
 function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
-  const { firstSeed, livenessChecked, verified, shrunk } = swarm;
-  if (shrunk !== null) printShrinkResult(terminal, shrunk, '--shrink');
-  terminal.print(`${describeCounts(swarm)}${swarm.interrupted ? '; interrupted' : ''}`);
-  terminal.print(
-    `  seeds from ${firstSeed}; ${livenessChecked} were checked for liveness during faults; ${verified} passed the determinism check`,
-  );
-  const unknown = swarm.notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
-  const seeds = [...unknown.slice(0, maxPrintedSeeds), ...(unknown.length > maxPrintedSeeds ? ['...'] : [])].join(', ');
+  const { status, firstSeed, livenessChecked, verified, shrunk, notValid, runs } = swarm;
+  const unknown = notValid.filter(({ valid }) => valid === 'unknown').map(({ seed }) => seed);
+  const seeds = abbreviate(unknown, maxPrintedSeeds, String).join(', ');
+  const counts = `${describeCounts(swarm)}${swarm.interrupted ? '; interrupted' : ''}`;
+  if (status === exitStatus.valid) terminal.printVerdict(true, counts);
+  else if (status === exitStatus.unknown) terminal.printVerdict('unknown', counts);
+  else terminal.printText('', counts);
+  const notes: Note[] = [
+    [
+      'seeds',
+      `from ${firstSeed}; ${livenessChecked} were checked for liveness during faults; ${verified} passed the determinism check`,
+    ],
+  ];
   if (unknown.length > 0)
-    terminal.print(`  unknown: seeds ${seeds}; ${swarm.unknownReason ?? 'too few to affect the exit status'}`);
-  for (const { sentence, runs, seed } of swarm.warnings)
-    terminal.print(`  warning: ${sentence} (${pluralize(runs, 'run')}, such as seed ${seed})`);
-  for (const line of describeCoverage(swarm)) terminal.print(`  ${line}`);
+    notes.push(['unknown', `seeds ${seeds}; ${swarm.unknownReason ?? 'too few to affect the exit status'}`]);
+  for (const { sentence, runs: count, seed } of swarm.warnings)
+    notes.push(['warning', `${sentence} (${pluralize(count, 'run')}, such as seed ${seed})`]);
+  // Coverage matters only if nothing was found.
+  const coverage = status === exitStatus.invalid ? [] : describeCoverage(swarm);
+  printNotes(terminal, coverage.length === 0 ? notes : [...notes, ['coverage', coverage.join('\n')]]);
+  if (status === exitStatus.valid) return;
+  const failures = notValid.filter(({ valid, abortCode }) => valid !== 'unknown' || abortCode !== undefined);
+  const stored = runs.find((run) => run.status === status && 'folder' in run && run.error === undefined);
+  const shown = stored ?? failures.find(({ valid }) => valid === false) ?? failures[0];
+  for (const { valid, abortCode, seed, summary } of failures.filter(({ seed }) => seed !== shown?.seed))
+    terminal.printRow(abortCode === undefined ? valid : 'unknown', `seed ${seed}`, summary);
+  if (shown === undefined) return;
+  terminal.print('');
+  if (!('status' in shown)) {
+    terminal.printVerdict(
+      shown.abortCode === undefined ? shown.valid : 'unknown',
+      `seed ${shown.seed}: ${shown.summary}`,
+    );
+    printVerbatim(terminal, 'reproduce', shown.command);
+  } else
+    printRun(terminal, shrunk?.run ?? shown, [
+      ['seed', `${shown.seed}${shrunk?.run === undefined ? '' : ', before shrinking'}`],
+      ...(shrunk === null ? [] : describeShrinking(shrunk, '--shrink')),
+    ]);
 }
 
 /** Lists the rare states that no run reached, because bugs that depend on them were not tested, then those that at most 20 % reached. */
@@ -52,41 +92,54 @@ function describeCoverage({
   const rarelyReached = states
     .filter(({ runs }) => runs > 0 && 5 * runs <= completed)
     .sort((a, b) => a.runs - b.runs)
-    .map(({ state, runs }) => `  in ${pluralize(runs, 'run')}: ${state}`);
+    .map(({ state, runs }) => `in ${pluralize(runs, 'run')}: ${state}`);
   return [unreached.length === 0 ? count : `${count}; not reached: ${unreached.join('; ')}`, ...rarelyReached];
 }
 
-/** Prints the result of shrinking. `budgetFlag` is the flag to suggest for giving the search more time. */
-export function printShrinkResult(
-  terminal: Terminal,
-  result: RunShrinkResult | HistoryShrinkResult,
-  budgetFlag = '--budget',
-): void {
-  if (result.to === null) terminal.print(`not shrunk: ${result.reason}`);
-  else if ('history' in result) {
-    terminal.printVerdict(false, result.summary);
-    terminal.print(`  shrunk from ${pluralize(result.from, 'operation')} to ${result.to}: ${result.history}`);
-    terminal.print(`  report: ${result.report}`);
-    terminal.print(`  reproduce: ${result.command}`);
-  } else {
-    terminal.print(`  shrunk from ${describeSize(result.from)}`);
-    terminal.print(`  to ${describeSize(result.to)}, after ${result.attempts} runs`);
-    terminal.print(`  ${result.noReturnSentence}`);
+type ShrinkResult = RunShrinkResult | HistoryShrinkResult;
+
+/** `budgetFlag` is the flag to suggest for giving the search more time. */
+function describeShrinking(result: ShrinkResult, budgetFlag: string): Note[] {
+  const notes: Note[] = [];
+  if (result.to === null) notes.push(['not shrunk', result.reason]);
+  else if ('history' in result) notes.push(['shrunk', `from ${pluralize(result.from, 'operation')} to ${result.to}`]);
+  else {
+    const sizes = `from ${describeSize(result.from)}\nto ${describeSize(result.to)}, after ${result.attempts} runs`;
+    notes.push(['shrunk', `${sizes}\n${result.noReturnSentence}`]);
   }
-  if (!result.isMinimal) terminal.print(`  shrinking stopped early; a larger ${budgetFlag} may give a smaller result`);
+  if (!result.isMinimal)
+    notes.push(['warning', `shrinking stopped early; a larger ${budgetFlag} may give a smaller result`]);
+  return notes;
+}
+
+export function printShrinkResult(terminal: Terminal, result: ShrinkResult): void {
+  const notes = describeShrinking(result, '--budget');
+  if (result.to === null) printNotes(terminal, notes);
+  else if ('run' in result) printRun(terminal, result.run, notes);
+  else {
+    terminal.printVerdict(false, headlineOf(result));
+    printResults(terminal, result);
+    printNotes(terminal, notes);
+    printVerbatim(terminal, 'history', result.history);
+    printVerbatim(terminal, 'reproduce', result.command);
+    printReportPath(terminal, result.report);
+  }
 }
 
 export function printNightly(terminal: Terminal, { report, record }: NightlyResult): void {
   terminal.printVerdict(record.valid, record.summary);
-  for (const { fingerprint, sentence, rate, runs } of record.groups) {
-    const [low, high] = rate.interval.map((fraction) => Math.round(100 * fraction));
-    terminal.print(
-      `  ${fingerprint}: ${rate.failed} of ${rate.runs} runs (95 % confidence interval ${low} to ${high} %)`,
-    );
-    terminal.print(`    ${sentence}`);
-    terminal.print(`    reproduce: ${runs[0]?.command}`);
+  for (const group of record.groups) {
+    const { title, cause, sentence, rate, runs } = group;
+    terminal.print('');
+    terminal.printCheck(false, '', title);
+    printNotes(terminal, [
+      cause === null ? ['example', sentence] : ['cause', cause],
+      ['failed', `${formatFailedRuns(group)}; most often ${formatRate(rate)}`],
+    ]);
+    if (runs[0] !== undefined) printVerbatim(terminal, 'reproduce', runs[0].command);
   }
+  terminal.print('');
   for (const { code, runs, sentence } of record.inconclusive)
-    terminal.print(`  no verdict: ${runs} (${code}): ${sentence}`);
-  terminal.print(`  report: ${relative(process.cwd(), report)}`);
+    terminal.printCheck('unknown', '', `no verdict: ${pluralize(runs, 'run')} (${code}): ${sentence}`);
+  printReportPath(terminal, report);
 }

@@ -1,9 +1,10 @@
 import { Command, CommanderError } from 'commander';
 import { errorToJson, exitStatus, statusOfError } from '../api/status.ts';
 import { asChaosError, UsageError } from '../base/errors.ts';
-import { escapeControlLines } from '../base/escape.ts';
+import { escapeControlLines, shellQuote } from '../base/escape.ts';
 import { packageVersion } from '../controller/versions.ts';
 import { addConfigHook, rejectRepeatedOptions } from './config.ts';
+import { examplesOf, helpText, helpWidth } from './help.ts';
 import type { Exit } from './options.ts';
 import { Terminal } from './terminal.ts';
 
@@ -22,7 +23,7 @@ const summaries: Readonly<Record<string, string>> = {
   replay: 'replay a stored run: exactly if it was simulated, otherwise with the same faults at the same times',
   shrink: 'find a smaller run, or a part of a history, with the same failure',
   report: 'regenerate the report.html, junit.xml and summary.md of a stored run',
-  serve: 'browse and compare stored runs, and watch a run in progress',
+  serve: 'browse stored runs, and watch a run in progress',
   model: 'model-check the Raft protocol or your own model',
   raft: 'back up or recover the data of a node that uses the Raft library',
   list: 'list nemeses, workloads, checkers, models, planted bugs, systems and runs',
@@ -46,11 +47,20 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
     .configureOutput({
       writeOut: (text) => process.stdout.write(escapeControlLines(text)),
       writeErr: (text) => process.stderr.write(escapeControlLines(text)),
+      // `reportError` prints errors, with better suggestions.
+      outputError: () => undefined,
+      getOutHelpWidth: helpWidth,
+      getErrHelpWidth: helpWidth,
     })
+    .configureHelp({ minWidthToWrap: 20 })
     .showSuggestionAfterError()
-    .addHelpText('after', statusHelp);
+    .addHelpText('after', examplesOf(''))
+    .addHelpText('after', helpText(statusHelp));
   const stubs = new Map(
-    Object.entries(summaries).map(([name, summary]) => [name, program.command(name).description(summary)]),
+    Object.entries(summaries).map(([name, summary]) => [
+      name,
+      program.command(name).description(summary).addHelpText('after', examplesOf(name)),
+    ]),
   );
   const load = async (names: readonly string[]): Promise<void> => {
     for (const name of names) {
@@ -76,19 +86,36 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   } catch (error) {
     // Commander also throws after printing help on request, which is not a failure.
     if (error instanceof CommanderError && error.exitCode === 0) return exitStatus.valid;
-    return reportError(args, error);
+    if (!(error instanceof CommanderError)) return reportError(args, error);
+    await load(Object.keys(summaries));
+    return reportError(args, suggestSubcommand(program, error));
   }
   return status;
+}
+
+/** Points to a subcommand with the name that was given, such as `model check` for `check --depth 10`, if that would accept the command line. */
+function suggestSubcommand(program: Command, error: CommanderError): CommanderError {
+  const [name, ...rest] = program.args;
+  const [problem = ''] = error.message.split('\n');
+  const meant = program.commands.flatMap(({ commands }) => commands).find((command) => command.name() === name);
+  const isAccepted =
+    error.code === 'commander.unknownOption'
+      ? meant?.options.some(({ long }) => new RegExp(`'${long}['=]`).test(problem))
+      : error.code === 'commander.unknownCommand' || (error.code === 'commander.missingArgument' && rest.length === 0);
+  if (meant === undefined || !isAccepted) return error;
+  const command = ['raft-chaos', meant.parent?.name(), ...program.args.map(shellQuote)].join(' ');
+  return new CommanderError(error.exitCode, error.code, `${problem}\n(Did you mean \`${command}\`?)`);
 }
 
 /** Reports why a command failed, as text and, with `--json`, as JSON. Returns the exit status. */
 export function reportError(args: readonly string[], thrown: unknown): number {
   const terminal = new Terminal();
-  // Commander has already printed its own errors, so do not print them again.
-  const isPrinted = thrown instanceof CommanderError;
-  const error = isPrinted ? new UsageError(thrown.code, thrown.message) : asChaosError(thrown, 'internal error');
+  const isFromParser = thrown instanceof CommanderError;
+  const error = isFromParser ? new UsageError(thrown.code, thrown.message) : asChaosError(thrown, 'internal error');
   const status = statusOfError(error);
-  if (!isPrinted) terminal.printError(error);
+  if (!isFromParser) terminal.printError(error);
+  // Without a command, the help has been printed instead of an error.
+  else if (thrown.code !== 'commander.help') terminal.log(thrown.message);
   if (args.includes('--json')) terminal.printJson({ status, error: errorToJson(error) });
   return status;
 }

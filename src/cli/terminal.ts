@@ -26,20 +26,33 @@ export class Terminal {
     Terminal.#hasPrintedJson = false;
   }
 
+  /** Prints a line as it is, so that a command or a path can be copied. */
   print(line: string): void {
     this.#writeLine(process.stdout, escapeLine(line));
   }
 
-  /** Prints the verdict and its reason. `valid` is null if the harness failed before it reached a verdict. */
-  printVerdict(valid: Validity | null, summary: string): void {
-    this.#writeLine(process.stdout, `${valid === null ? 'FAILED' : verdictLabel(valid)}  ${escapeLine(summary)}`);
+  /** Prints wrapped text after a label. Further lines are indented as far as the first. */
+  printText(label: string, text: string): void {
+    this.#writeLine(process.stdout, hang(escapeControl(label), text));
   }
 
-  /** Prints a run as a list row with a verdict column. `valid` is null if the run was not checked. */
-  printRow(valid: Validity | null, line: string): void {
-    const label = valid === null ? '-' : verdictLabel(valid);
-    const padding = ' '.repeat('INVALID'.length - stripVTControlCharacters(label).length);
-    this.#writeLine(process.stdout, `  ${label}${padding}  ${escapeLine(line)}`);
+  /** Prints the verdict and its reason. `valid` is null if the harness failed before it reached a verdict. */
+  printVerdict(valid: Validity | null, summary: string): void {
+    this.#writeLine(process.stdout, hang(`${valid === null ? 'FAILED' : styled(valid, 'word')}  `, summary));
+  }
+
+  printCheck(valid: Validity, name: string, reason: string): void {
+    this.#writeLine(process.stdout, hang(`  ${styled(valid, 'mark')} ${name && `${escapeControl(name)}  `}`, reason));
+  }
+
+  /** Prints a run in one line, with a verdict column. Only `summary` is cut to fit, and to its first line. `valid` is null if the run was not checked. */
+  printRow(valid: Validity | null, name: string, summary: string): void {
+    const word = valid === null ? '-' : styled(valid, 'word');
+    const label = `  ${word}${' '.repeat('INVALID'.length - widthOf(word))}  ${escapeControl(name)}  `;
+    this.#writeLine(
+      process.stdout,
+      `${label}${truncate(escapeControl(summary.replace(/\r?\n.*/s, '')), terminalWidth() - widthOf(label))}`,
+    );
   }
 
   /**
@@ -56,6 +69,12 @@ export class Terminal {
   /** Prints a progress message. */
   log(line: string): void {
     this.#writeLine(process.stderr, escapeLine(line));
+  }
+
+  /** Prints a progress message that is prose, and so may be wrapped. */
+  logText(text: string): void {
+    const lines = wrap(escapeControlLines(text), terminalWidth(process.stderr) - 2);
+    this.#writeLine(process.stderr, lines.join('\n  '));
   }
 
   /** Replaces the status line at the bottom of the terminal. If the output goes to a log, prints the status every ten seconds instead. */
@@ -102,11 +121,49 @@ function escapeLine(text: string): string {
   return escapeControlLines(text).replaceAll('\n', '\n    ');
 }
 
-const verdictStyles = { true: ['VALID', 'green'], false: ['INVALID', 'red'], unknown: ['UNKNOWN', 'yellow'] } as const;
+export function terminalWidth(stream: NodeJS.WriteStream = process.stdout): number {
+  return Number(process.env['COLUMNS']) || stream.columns || 100;
+}
 
-function verdictLabel(valid: Validity): string {
-  const [label, color] = verdictStyles[`${valid}`];
-  return shouldColor() ? styleText(['bold', color], label) : label;
+/** The least room that text gets, however narrow the terminal and however long its label. */
+const minTextWidth = 20;
+
+/** Breaks text at spaces. A path, a command in backticks, and a number with its unit stay whole even if they are too long. */
+export function wrap(text: string, width: number): string[] {
+  return text.split('\n').flatMap((paragraph) => {
+    const lines: string[] = [];
+    let line = '';
+    for (const [word] of paragraph.trimEnd().matchAll(/\s*(?:`[^`]*`|\d (?:m?s|%)(?!\w)|\S)+/g)) {
+      const isFull = line !== '' && line.length + word.length > Math.max(width, minTextWidth);
+      if (isFull) lines.push(line);
+      line = isFull ? word.trimStart() : line + word;
+    }
+    return [...lines, line];
+  });
+}
+
+/** Cuts text to one line. */
+function truncate(text: string, width: number): string {
+  const room = Math.max(width, 1);
+  return text.length <= room ? text : `${text.slice(0, room - 1).trimEnd()}…`;
+}
+
+const widthOf = (text: string): number => stripVTControlCharacters(text).length;
+
+function hang(label: string, text: string): string {
+  const indent = widthOf(label);
+  return label + wrap(escapeControlLines(text), terminalWidth() - indent).join(`\n${' '.repeat(indent)}`);
+}
+
+const verdictStyles = {
+  true: { word: 'VALID', mark: '✓', color: 'green' },
+  false: { word: 'INVALID', mark: '✗', color: 'red' },
+  unknown: { word: 'UNKNOWN', mark: '?', color: 'yellow' },
+} as const;
+
+function styled(valid: Validity, form: 'word' | 'mark'): string {
+  const style = verdictStyles[`${valid}`];
+  return shouldColor() ? styleText(['bold', style.color], style[form]) : style[form];
 }
 
 /** Whether to use colour. Node 20's `styleText` gets this wrong: it ignores NO_COLOR and does not check for a TTY. */

@@ -301,8 +301,14 @@ export interface Cluster {
   /** Returns everything that a node has printed. Absent if the output is only available through `collect`. */
   output?(node: string): string;
 
-  /** Writes the output and files of each node to `directory/<node>/`. Also works for dead nodes. */
-  collect(directory: string): Promise<void>;
+  /**
+   * Writes the output and files of each node to `directory/<node>/`. Also works for dead nodes.
+   *
+   * `stdout.log` has only what the node printed, because log patterns match it. Line n of `stdout.origins.jsonl` describes its line n, as in
+   * `{"time":1200000,"source":"src/db.ts:12"}`: nanoseconds since `originNs` on the cluster's clock, and the line of the user's code that printed it, if
+   * that is known. The same goes for `stderr.log`.
+   */
+  collect(directory: string, originNs?: number): Promise<void>;
   /**
    * An alternative to `stop` that ends the run but leaves the nodes running. Resolves to each node's connection details. Null if the backend does not
    * support it.

@@ -1,11 +1,8 @@
 import { cancellableSleep } from '../base/ports/clock.ts';
-import type { NodeRole } from '../checker/health/fault-coverage.ts';
+import { type NodeRole, rolePollMs, roleTimeoutMs } from '../checker/health/fault-coverage.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { nodeStatus } from '../cluster/status.ts';
 import { type RecordOperation, recordNemesisOp } from './clients.ts';
-
-const periodMs = 500;
-const statusTimeoutMs = 1000;
 
 /**
  * Polls each node twice per second to see whether it is the leader. Role changes are recorded as `node-role` operations for the report. This is not
@@ -16,13 +13,13 @@ export function watchRoles(cluster: Cluster, record: RecordOperation): () => Pro
   const poll = async (node: string): Promise<void> => {
     let previous = '';
     while (!sleeper.isCancelled) {
-      const status = await nodeStatus(cluster, node, statusTimeoutMs);
+      const status = await nodeStatus(cluster, node, roleTimeoutMs);
       const role = status === null ? 'silent' : status.isLeader ? 'leader' : 'follower';
       const value: NodeRole = { node, role, term: status === null || status.term === 0 ? null : status.term };
       const current = `${role} ${value.term}`;
       if (current !== previous && !sleeper.isCancelled) recordNemesisOp(record, 'node-role', { node }, value);
       previous = current;
-      await sleeper.sleep(periodMs);
+      await sleeper.sleep(rolePollMs);
     }
   };
   const pollers = Promise.all(servingNodes(cluster).map(poll));

@@ -41,10 +41,12 @@ export const fullEnding: ScriptEnding = { kind: 'whole' };
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const integer = v.pipe(v.number(), v.integer());
 
+export const faultPlanSchema = v.array(
+  v.object({ name: v.string(), nemesis: v.string(), target: v.looseObject({}), startNs: count, stopNs: count }),
+);
+
 export const scriptSchema: v.GenericSchema<unknown, Script> = v.object({
-  faults: v.array(
-    v.object({ name: v.string(), nemesis: v.string(), target: v.looseObject({}), startNs: count, stopNs: count }),
-  ),
+  faults: faultPlanSchema,
   operations: v.array(
     v.object({
       atNs: count,

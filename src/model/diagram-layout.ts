@@ -165,7 +165,8 @@ class Layout {
     if (sent !== undefined) sent.isDelivered = true;
     const fromX = this.#x(message.from);
     const lifelineX = this.#x(index);
-    const toX = kind === 'lost' ? fromX + 0.7 * (lifelineX - fromX) : lifelineX;
+    // A cross lies just short of the receiver, so that it is never on another lifeline.
+    const toX = kind === 'lost' ? this.#x(index - 0.3 * Math.sign(index - message.from)) : lifelineX;
     // A message that no step sent was in flight from the start, so its arrow begins at the top of the diagram.
     const fromY = sent?.y ?? this.#rowY(message.sentIn ?? -1);
     this.#arrows.push({ kind, fromX, fromY, toX, toY: this.#y, label });

@@ -31,9 +31,9 @@ export { type PlainModelDefinition, plainModel } from './plain-model.ts';
 export { type RaftModel, raftModel } from './raft/raft-model.ts';
 export { defaultScope, type Protocol, type RaftScope, raftLiteScope } from './raft/scope.ts';
 export {
-  type Finding,
   outcomeOf,
   type PropertyOutcome,
+  type PropertyResult,
   type SearchLimits,
   type SearchProgress,
   type SearchResult,

@@ -35,11 +35,11 @@ export interface SearchResult<State, Action> extends Readonly<SearchCounts> {
    * search that stopped early.
    */
   readonly completeDepth: number;
-  readonly findings: readonly Finding<State, Action>[];
+  readonly findings: readonly PropertyResult<State, Action>[];
 }
 
 /** A search's result for one property. */
-export interface Finding<State, Action> {
+export interface PropertyResult<State, Action> {
   readonly property: Property<State>;
   /** An example of a `sometimes` property, or a counterexample to any other kind of property. Null if the search found none. */
   readonly path: Path<State, Action> | null;
@@ -57,7 +57,7 @@ export type PropertyOutcome = 'violated' | 'holds' | 'never' | 'open';
 
 export function outcomeOf<State, Action>(
   result: SearchResult<State, Action>,
-  finding: Finding<State, Action>,
+  finding: PropertyResult<State, Action>,
 ): PropertyOutcome {
   const { property, path } = finding;
   if (property.expectation === 'sometimes')
@@ -79,7 +79,7 @@ export function collectFindings<State, Action>(
   model: Model<State, Action>,
   visited: VisitedSet,
   discoveries: ReadonlyMap<number, Discovery>,
-): Finding<State, Action>[] {
+): PropertyResult<State, Action>[] {
   return model.properties.map((property, index) => {
     const discovery = discoveries.get(index);
     return { property, path: discovery === undefined ? null : pathTo(model, visited, discovery.high, discovery.low) };

@@ -2,7 +2,7 @@ import { type Random, seededRandom } from '../base/random.ts';
 import { allBits, eventuallyBits, pendingProperties, type SearchCounts } from './expander.ts';
 import type { Model } from './model.ts';
 import { pathOfKeys, stateKey } from './path.ts';
-import { type Finding, isDecided, type SearchLimits, type SearchResult, type StopReason } from './search.ts';
+import { isDecided, type PropertyResult, type SearchLimits, type SearchResult, type StopReason } from './search.ts';
 
 /**
  * The number of states that random walks visit between limit checks. The interval is measured in states rather than walks, because a single walk may
@@ -48,7 +48,7 @@ export function simulate<State, Action>(
 export function collectWalkFindings<State, Action>(
   model: Model<State, Action>,
   walkPaths: WalkPaths,
-): Finding<State, Action>[] {
+): PropertyResult<State, Action>[] {
   return model.properties.map((property, index) => {
     const keys = walkPaths.get(index);
     return { property, path: keys === undefined ? null : pathOfKeys(model, keys) };

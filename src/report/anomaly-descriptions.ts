@@ -1,3 +1,5 @@
+import { ownValue } from '../base/value-checks.ts';
+
 /** Plain-language explanations of the anomaly kinds, for readers unfamiliar with the terminology. */
 const kindDescriptions: Readonly<Record<string, string>> = {
   'stale-read': 'a read returned a value that had already been overwritten',
@@ -32,11 +34,11 @@ const edgeDescriptions: Readonly<Record<string, string>> = {
 /** Returns the explanation for an anomaly kind, or null if anomalies of that kind are self-explanatory. */
 export function describeAnomalyKind(kind: string): string | null {
   const [, base = kind, scope = ''] = /^(.*?)(?:-(process|realtime))?$/.exec(kind) ?? [];
-  const description = kindDescriptions[base];
+  const description = ownValue(kindDescriptions, base);
   if (description === undefined) return null;
   return scopeDescriptions[scope] === undefined ? description : `${description}; ${scopeDescriptions[scope]}`;
 }
 
 export function describeEdgeKind(kind: string): string | null {
-  return edgeDescriptions[kind] ?? null;
+  return ownValue(edgeDescriptions, kind) ?? null;
 }

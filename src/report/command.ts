@@ -7,6 +7,6 @@ export function copyableCommand(id: string, title: string, command: string): Htm
 }
 
 /** Wraps each word in its own element, so that lines break only at spaces and never inside options such as `--rate`. */
-export function commandTokens(command: string): Html[] {
+function commandTokens(command: string): Html[] {
   return command.split(' ').map((token, index) => html`${index > 0 && ' '}<span class="token">${token}</span>`);
 }

@@ -9,7 +9,6 @@ export interface PageContent {
   /** The name of the page's script, which is also the name of its folder in `src/browser`. */
   readonly script?: string;
   readonly style?: string;
-  readonly pollsServer?: boolean;
 }
 
 /**
@@ -17,14 +16,14 @@ export interface PageContent {
  * the page's own script and styles, identified by their hashes.
  */
 export function renderDocument(page: PageContent): string {
-  const { title, body, footer, style = '', pollsServer = false } = page;
+  const { title, body, footer, style = '' } = page;
   const css = readBrowserAsset('document.css') + style;
   const script = page.script === undefined ? null : readBrowserAsset(`${page.script}.js`);
   return html`<!doctype html>
 <html lang="en">
 <head>
 <meta charset="utf-8">
-<meta http-equiv="Content-Security-Policy" content="${contentSecurityPolicy(script, css, pollsServer)}">
+<meta http-equiv="Content-Security-Policy" content="${contentSecurityPolicy(script, css)}">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
 <title>${title}</title>
@@ -41,9 +40,8 @@ ${script !== null && html`<script>${rawHtml(script)}</script>`}
 `.text;
 }
 
-function contentSecurityPolicy(script: string | null, css: string, pollsServer: boolean): string {
+function contentSecurityPolicy(script: string | null, css: string): string {
   const hash = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
   const scriptSource = script === null ? "'none'" : hash(script);
-  const connections = pollsServer ? "; connect-src 'self'" : '';
-  return `default-src 'none'; style-src ${hash(css)}; script-src ${scriptSource}; base-uri 'none'; form-action 'none'${connections}`;
+  return `default-src 'none'; style-src ${hash(css)}; script-src ${scriptSource}; base-uri 'none'; form-action 'none'`;
 }

@@ -1,6 +1,6 @@
 import { formatCount, plural, truncateText } from '../base/format.ts';
 import { isRecord } from '../base/value-checks.ts';
-import type { Validity } from '../checker/verdict.ts';
+import type { FaultRecord, Validity } from '../checker/verdict.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
 import type { DeliveriesValue } from '../history/operation.ts';
 
@@ -15,6 +15,10 @@ export function formatTime(ns: number | undefined): string {
   return ns === undefined ? '–' : `${(ns / 1e9).toFixed(3)} s`;
 }
 
+export function faultPeriod({ startTime, endTime }: FaultRecord): string {
+  return `${formatTime(startTime)} – ${endTime === undefined ? 'never healed' : formatTime(endTime)}`;
+}
+
 /** Formats an ISO 8601 time as `2026-12-18 23:00:00 UTC`. */
 export function formatTimestamp(iso: string): string {
   return iso.replace('T', ' ').replace(/(\.\d+)?Z$/, ' UTC');
@@ -26,6 +30,11 @@ export function previewValue(value: unknown, maxLength = 240): string {
   if (isDeliveries(value)) return previewDeliveries(value, maxLength);
   if (typeof value === 'string') return truncateText(value, maxLength);
   return truncateText(JSON.stringify(value, bigintReplacer) ?? String(value), maxLength);
+}
+
+/** Whether a value says nothing, and so is not worth a line on a page. */
+export function isBlank(value: unknown): boolean {
+  return value === null || value === undefined || (typeof value === 'object' && Object.keys(value).length === 0);
 }
 
 /** Formats counts, largest first: `timeout × 12, no-leader × 3`. */

@@ -30,8 +30,8 @@ export function escapeHtml(text: string): string {
 }
 
 /** Serializes a value as JSON for a `script` element. `<` is escaped so that the JSON cannot close the element. */
-export function scriptJson(value: unknown): Html {
-  return new Html(JSON.stringify(value).replaceAll('<', '\\u003c'));
+export function scriptJson(value: unknown, replacer?: (key: string, value: unknown) => unknown): Html {
+  return new Html(JSON.stringify(value, replacer).replaceAll('<', '\\u003c'));
 }
 
 /**

@@ -4,6 +4,7 @@ import type { Operation } from '../history/operation.ts';
 import type { Explanation } from '../system/explanation.ts';
 import type { NodeTrace } from '../system/node-trace.ts';
 import type { SystemObserver } from '../system/observer.ts';
+import type { RunSteps } from './explanation/diagram-data.ts';
 
 /** A history and its checker results. */
 export interface AnalyzedHistory {
@@ -18,11 +19,15 @@ export interface ImportedHistory extends AnalyzedHistory {
   /** The command that repeats the check. */
   readonly command: string;
   readonly warnings: readonly string[];
+  /** The history that was shrunk to this one. `path` is relative to the page. */
+  readonly shrunkFrom?: { readonly path: string; readonly operations: number };
 }
 
 /** A run as stored in its folder. */
 export interface RunData extends AnalyzedHistory {
   readonly test: TestRecord;
+  /** Set if `raft-chaos serve` shows a run that has no stored report yet. A silent run has stopped writing its files. */
+  readonly live?: 'running' | 'silent';
   /**
    * The system's observer, which interprets its nodes' traces. It comes from the user's system module, and is undefined if that module is not loaded.
    */
@@ -35,12 +40,34 @@ export interface RunFile {
   readonly bytes: number;
 }
 
+/** A line that a node printed. */
+export interface LogLine {
+  readonly node: string;
+  readonly stream: string;
+  /** The line's number in its file, from 1. */
+  readonly line: number;
+  /** Seconds since the start of the run, negative while the cluster was starting. Null if the time was not recorded. */
+  readonly time: number | null;
+  /** The line of the user's code that printed it, as `file:line`. Empty if that is not known. */
+  readonly source: string;
+  readonly text: string;
+}
+
+/** The output of all nodes in time order. Lines without a time come last. `problems` says which files could not be read in full. */
+export interface NodeOutput {
+  readonly lines: readonly LogLine[];
+  readonly problems: readonly string[];
+}
+
 /** The complete input to a report. The same input always produces byte-identical output. */
 export interface ReportInput extends RunData {
   /** The traces, keyed by node. Nodes without a trace are omitted. */
   readonly traces: ReadonlyMap<string, NodeTrace>;
-  /** The events that led to the first anomaly. Null if they are unknown. */
-  readonly explanation: Explanation | null;
+  /** The events that led to the first anomaly of each of the first few findings, in the order of `results.findings`. */
+  readonly explanations: readonly Explanation[];
+  readonly output: NodeOutput;
+  /** The steps that the diagram shows at other moments. */
+  readonly runSteps: RunSteps;
   /** The files to link to. Null if the page will not be stored in the run's folder. */
   readonly files: readonly RunFile[] | null;
 }

@@ -1,33 +1,48 @@
-import type { Anomaly, CheckerResult } from '../checker/verdict.ts';
+import { describeOperationCounts } from '../checker/figures.ts';
+import type { CheckerResult } from '../checker/verdict.ts';
 import { formatNemesis } from '../nemesis/spec.ts';
-import { formatCounts } from './format.ts';
+import type { Explanation } from '../system/explanation.ts';
+import { findingFacts } from './finding-facts.ts';
 import type { RunData } from './input.ts';
 import { type JunitCase, junitDocument } from './junit-document.ts';
-import { maxListedAnomalies } from './timeline/timeline.ts';
 
-/** The verdict as JUnit XML, with one test case for the run and one for each checker. */
-export function renderJunit({ test, results, operations }: RunData): string {
+/** The verdict as JUnit XML, with one test case for the run and one for each checker. A failed case describes its findings. */
+export function renderJunit(run: RunData, explanations: readonly Explanation[] = []): string {
+  const { test, results } = run;
   const { seed, system, workload, backend, nodes, nemeses, bug } = test.options;
+  const findings = results.findings.map((finding, index) => {
+    const facts = findingFacts(run, finding, explanations[index]).map(([label, text]) => `  ${label}: ${text}`);
+    return { ...finding, text: [finding.title, ...facts].join('\n') };
+  });
+  const findingsOf = ({ anomalies }: CheckerResult) =>
+    findings.filter(({ kind, related = {} }) =>
+      anomalies.some((anomaly) => anomaly.kind === kind || Object.hasOwn(related, anomaly.kind)),
+    );
   const runCase: JunitCase = {
     group: test.name,
     name: 'run',
     valid: results.valid,
     message: results.summary,
-    text: formatAnomalies(results.anomalies, results.summary),
+    text: [
+      findings.map(({ text }) => text).join('\n\n') || results.summary,
+      describeOperationCounts(results.stats),
+      `Run it again: ${test.command}`,
+    ].join('\n\n'),
   };
-  const checkerCases = Object.entries(results.checkers).map(
-    ([name, checker]): JunitCase => ({
+  const checkerCases = Object.entries(results.checkers).map(([name, checker]): JunitCase => {
+    const own = findingsOf(checker);
+    return {
       group: test.name,
       name: `checker ${name}`,
       valid: checker.valid,
-      message: checker.reason,
-      text: formatAnomalies(checker.anomalies, checker.reason, checker),
-    }),
-  );
+      message: own.map(({ title }) => title).join('; ') || checker.reason,
+      text: own.map(({ text }) => text).join('\n\n') || checker.reason,
+    };
+  });
   return junitDocument({
     name: test.name,
     startedAt: test.startedAt,
-    seconds: (operations.at(-1)?.time ?? 0) / 1e9,
+    seconds: (results.stats.durationNs ?? 0) / 1e9,
     properties: {
       command: test.command,
       run: test.runId,
@@ -38,17 +53,8 @@ export function renderJunit({ test, results, operations }: RunData): string {
       nodes: nodes.join(' '),
       nemeses: nemeses.map(formatNemesis).join(' '),
       ...(bug === null ? {} : { bug }),
+      operations: describeOperationCounts(results.stats),
     },
     cases: [runCase, ...checkerCases],
   });
-}
-
-/** Lists each anomaly's kind and description, one per line. Returns `fallback` if there are no anomalies. */
-function formatAnomalies(anomalies: readonly Anomaly[], fallback: string, checker?: CheckerResult): string {
-  const lines = anomalies.slice(0, maxListedAnomalies).map(({ kind, sentence }) => `${kind}: ${sentence}`);
-  const omitted = anomalies.length - lines.length;
-  if (omitted > 0) lines.push(`and ${omitted} more: see results.json`);
-  const unlisted = new Map(Object.entries(checker?.unlisted ?? {}));
-  if (unlisted.size > 0) lines.push(`not listed: ${formatCounts(unlisted)}`);
-  return lines.length === 0 ? fallback : lines.join('\n');
 }

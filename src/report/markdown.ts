@@ -8,7 +8,9 @@ export function escapeMarkdown(text: string): string {
     .replaceAll('&', '&amp;')
     .replaceAll('<', '&lt;')
     .replaceAll('>', '&gt;');
-  return oneLine.replace(/[\\`*_{}[\]()#+!|~@]/g, (character) => `\\${character}`);
+  const escaped = oneLine.replace(/[\\`*_{}[\]()#+!|~@]/g, (character) => `\\${character}`);
+  // Outside a code span, GitHub would link an operation's number to the issue with that number.
+  return escaped.replace(/(?<=peration )\\(#\d+)/g, '`$1`');
 }
 
 /** Returns a summary heading that states the verdict and what was checked. */

@@ -1,22 +1,19 @@
 import { type Html, html, scriptJson } from './html.ts';
 
+/** The charts' series, in the order of their legends. */
+export const outcomes = ['ok', 'fail', 'info'] as const;
+export const quantileNames = ['p50', 'p95', 'p99', 'max'] as const;
+
 /** Completed operations per second in each interval. Operations that never completed are not counted. */
-export interface Throughput {
-  readonly ok: readonly number[];
-  readonly fail: readonly number[];
-  readonly info: readonly number[];
-}
+export type Throughput = Readonly<Record<(typeof outcomes)[number], readonly number[]>>;
 
 /** Latencies in milliseconds for each interval. An entry is null if no operation succeeded in that interval. */
-export interface LatencySeries {
-  readonly p50: readonly (number | null)[];
-  readonly p95: readonly (number | null)[];
-  readonly p99: readonly (number | null)[];
-  readonly max: readonly (number | null)[];
-}
+export type LatencySeries = Readonly<Record<(typeof quantileNames)[number], readonly (number | null)[]>>;
 
-/** One point per operation: its start time in seconds since the start of the run, and its latency in milliseconds. */
-export type LatencyPoints = Readonly<Record<keyof Throughput, readonly (readonly [number, number])[]>>;
+/** An operation's start time in seconds since the start of the run, its latency in milliseconds, its number, and what it did on which node. */
+export type LatencyPoint = readonly [time: number, latencyMs: number, index: number, description: string];
+
+export type LatencyPoints = Readonly<Record<keyof Throughput, readonly LatencyPoint[]>>;
 
 /** The data passed to the script in a run report. Times are in seconds since the start of the run. */
 export interface ReportData {
@@ -27,7 +24,13 @@ export interface ReportData {
   readonly latency: LatencyPoints;
   readonly quantiles: LatencySeries;
   readonly bands: readonly FaultBand[];
-  readonly marks: readonly { readonly id: string; readonly time: number }[];
+  /** Every anomaly, in order of time. `count` is more than 1 if several are too close together to tell apart. */
+  readonly ticks: readonly {
+    readonly item: string;
+    readonly kind: string;
+    readonly time: number;
+    readonly count: number;
+  }[];
 }
 
 export interface FaultBand {
@@ -36,6 +39,8 @@ export interface FaultBand {
   readonly effective: boolean;
   readonly from: number;
   readonly to: number;
+  /** Faults in one row never overlap. */
+  readonly row: number;
   /** The index of the fault's colour in the stylesheet. */
   readonly colour: number;
 }
@@ -59,24 +64,6 @@ export interface TrendsData {
   readonly kinds: readonly (readonly (number | null)[])[];
 }
 
-export function dataElement<Data extends ReportData | TrendsData | WatchData>(data: Data): Html {
+export function dataElement<Data extends ReportData | TrendsData>(data: Data): Html {
   return html`<script type="application/json" id="page-data">${scriptJson(data)}</script>`;
 }
-
-/** The data that a `raft-chaos serve` page needs to keep itself up to date. */
-export interface WatchData {
-  /** The URL that the page polls for the current state. */
-  readonly now: string;
-  /** An opaque token that identifies the run list as it was rendered. If a poll returns a different token, the list on the page is out of date. */
-  readonly version: string;
-}
-
-export interface LiveRunResponse {
-  readonly html: string;
-  /** The version of the run list. It changes whenever the list does. Empty if the page shows no list. */
-  readonly version: string;
-  /** Whether the run has ended, in which case the page can stop polling. */
-  readonly isOver: boolean;
-}
-
-export type RunListResponse = Omit<LiveRunResponse, 'isOver'>;

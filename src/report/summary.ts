@@ -1,80 +1,91 @@
 import { formatCount, plural, truncateText } from '../base/format.ts';
+import { describeLatency, describeOperationCounts, describeThroughput } from '../checker/figures.ts';
 import { describeEffect } from '../checker/health/faults.ts';
-import { type FaultRecord, inconclusiveCheckers } from '../checker/verdict.ts';
-import { formatCounts, formatTime } from './format.ts';
+import { describeImpact, describeOutage } from '../checker/health/outages.ts';
+import type { Results } from '../checker/verdict.ts';
+import type { Explanation } from '../system/explanation.ts';
+import { findingFacts } from './finding-facts.ts';
+import { faultPeriod } from './format.ts';
 import type { RunData } from './input.ts';
 import { codeBlock, escapeMarkdown, verdictHeading } from './markdown.ts';
-import { clientOperations } from './outcomes.ts';
-import { kinds } from './sections/anomalies-section.ts';
-import { anomalyId, faultId } from './timeline/timeline.ts';
+import { faultId } from './timeline/timeline.ts';
 
-/** The maximum number of anomalies in the summary. The full report shows more. */
-const maxAnomalies = 10;
-const maxPerKind = 3;
+const maxFindings = 10;
 const maxFaults = 30;
 
-/** Renders the verdict as Markdown, short enough for a CI step summary. */
-export function renderSummary(run: RunData): string {
+/** Renders the verdict as Markdown, short enough for a CI step summary. `explanations` are in the order of the findings. */
+export function renderSummary(run: RunData, explanations: readonly Explanation[] = []): string {
   const { test, results } = run;
   const { workload, system, nodes, backend, seed, bug } = test.options;
-  const operations = clientOperations(run.operations).length;
+  const latency = describeLatency(results.stats);
   const facts = [
     plural(nodes.length, 'node'),
     `backend ${backend}`,
     `seed ${seed}`,
-    plural(operations, 'operation'),
     ...(bug === null ? [] : [`planted bug ${bug}`]),
-  ];
+    describeOperationCounts(results.stats),
+    describeThroughput(results.stats) ?? [],
+    latency === null ? [] : `latency ${latency}`,
+  ].flat();
   const parts = [
     verdictHeading(results.valid, `${workload.name} on ${system.name}`),
-    escapeMarkdown(results.summary),
+    ...(results.valid === 'unknown' ? [escapeMarkdown(results.summary)] : []),
     escapeMarkdown(facts.join(' · ')),
-    ...anomalies(run),
-    ...inconclusiveSection(run),
-    ...faults(results.faults),
-    ...warnings(results.warnings),
+    ...findings(run, explanations),
+    ...list('### Checks', checks(results)),
+    ...faults(results),
+    ...list('### Outages without a fault', outages(results)),
+    ...list('### Warnings', (results.warnings ?? []).map(escapeMarkdown)),
     `### Run it again\n\n${codeBlock(test.command)}`,
   ];
   return `${parts.join('\n\n')}\n`;
 }
 
-function anomalies({ results }: RunData): string[] {
-  if (results.anomalies.length === 0) return [];
-  const countsByKind = new Map<string, number>();
-  const lines: string[] = [];
-  for (const [index, { kind, sentence }] of results.anomalies.entries()) {
-    const earlierCount = countsByKind.get(kind) ?? 0;
-    countsByKind.set(kind, earlierCount + 1);
-    if (earlierCount >= maxPerKind || lines.length >= maxAnomalies) continue;
-    lines.push(`- **${anomalyId(index)} ${escapeMarkdown(kind)}**: ${escapeMarkdown(truncateText(sentence, 400))}`);
-  }
-  const counts = escapeMarkdown(formatCounts(kinds(results)));
-  return [`### Anomalies\n\n${counts}\n\n${lines.join('\n')}`];
+function list(heading: string, items: readonly string[]): string[] {
+  return items.length === 0 ? [] : [heading, items.map((item) => `- ${item}`).join('\n')];
 }
 
-function inconclusiveSection({ results }: RunData): string[] {
-  const lines = inconclusiveCheckers(results).map(
-    ([name, reason]) => `- **${escapeMarkdown(name)}**: ${escapeMarkdown(truncateText(reason, 400))}`,
-  );
-  return lines.length === 0 ? [] : [`### Inconclusive checkers\n\n${lines.join('\n')}`];
+function andMore(count: number): string[] {
+  return count > 0 ? [`And ${formatCount(count)} more.`] : [];
 }
 
-function faults(records: readonly FaultRecord[]): string[] {
-  if (records.length === 0) return ['No fault was recorded.'];
-  const rows = records.slice(0, maxFaults).map((fault, index) => {
-    const faultCells = `${escapeMarkdown(fault.nemesis)} | ${escapeMarkdown(truncateText(fault.description, 120))}`;
-    const timeRange = `${formatTime(fault.startTime)} – ${fault.endTime === undefined ? 'never healed' : formatTime(fault.endTime)}`;
-    const effect = fault.effective ? describeEffect(fault) : `**${describeEffect(fault)}**`;
-    return `| ${faultId(index)} | ${faultCells} | ${timeRange} | ${effect} | ${fault.leavesQuorum ? 'yes' : 'no'} |`;
+function findings(run: RunData, explanations: readonly Explanation[]): string[] {
+  const all = run.results.findings;
+  const sections = all.slice(0, maxFindings).flatMap((finding, index) => {
+    const facts = findingFacts(run, finding, explanations[index]);
+    const items = facts.map(([label, text]) => `**${label}**: ${escapeMarkdown(text)}`);
+    return list(`### ${escapeMarkdown(finding.title)}`, items);
   });
-  const rest = records.length - rows.length;
-  const omittedNote = rest > 0 ? `\n\nAnd ${formatCount(rest)} more.` : '';
-  return [
-    `### Faults\n\n|  | fault | description | time | effect | quorum left |\n|---|---|---|---|---|---|\n${rows.join('\n')}${omittedNote}`,
-  ];
+  return [...sections, ...andMore(all.length - maxFindings)];
 }
 
-function warnings(sentences: readonly string[] = []): string[] {
-  if (sentences.length === 0) return [];
-  return [`Warnings:\n\n${sentences.map((sentence) => `- ${escapeMarkdown(sentence)}`).join('\n')}`];
+const checkSymbols = { true: '✓', false: '✗', unknown: '?' } as const;
+
+function checks({ checkers }: Results): string[] {
+  return Object.entries(checkers).map(
+    ([name, { valid, reason }]) =>
+      `${checkSymbols[`${valid}`]} **${escapeMarkdown(name)}**: ${escapeMarkdown(truncateText(reason, 400))}`,
+  );
+}
+
+function faults(results: Results): string[] {
+  if (results.faults.length === 0) return ['No fault was recorded.'];
+  const rows = results.faults.slice(0, maxFaults).map((fault, index) => {
+    const cells = [
+      faultId(index),
+      escapeMarkdown(fault.nemesis),
+      escapeMarkdown(truncateText(fault.description, 120)),
+      faultPeriod(fault),
+      fault.effective ? describeEffect(fault) : `**${describeEffect(fault)}**`,
+      escapeMarkdown(describeImpact(results, index)),
+    ];
+    return `| ${cells.join(' | ')} |`;
+  });
+  const head = ['|  | fault | description | time | effect | for clients |', '|---|---|---|---|---|---|'];
+  return ['### Faults', [...head, ...rows].join('\n'), ...andMore(results.faults.length - maxFaults)];
+}
+
+function outages(results: Results): string[] {
+  const unexplained = results.outages.filter((outage) => outage.faults.length === 0);
+  return [...unexplained.slice(0, maxFaults).map(describeOutage), ...andMore(unexplained.length - maxFaults)];
 }

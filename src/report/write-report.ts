@@ -4,41 +4,61 @@ import { addToList } from '../base/multimap.ts';
 import { listFilesRecursive, resolveFile } from '../base/real/folder-files.ts';
 import type { NodeRole } from '../checker/health/fault-coverage.ts';
 import { traceObserverOf } from '../controller/spec/definitions.ts';
+import { machinesOf } from '../controller/spec/run-spec.ts';
 import { readLineBatches } from '../controller/store/merged-traces.ts';
 import { runFiles, writeRunFile } from '../controller/store/run-folder.ts';
 import { nemesisEvents, type Operation } from '../history/operation.ts';
 import type { NodeTrace, RoleChange, TraceGap } from '../system/node-trace.ts';
-import type { TraceObserver, TraceSummarizer } from '../system/observer.ts';
-import { readExplanation } from './explanation/read-explanation.ts';
+import type { TraceObserver } from '../system/observer.ts';
+import { readDiagram } from './explanation/read-explanation.ts';
+import { describeCause } from './finding-facts.ts';
 import type { ReportInput, RunData } from './input.ts';
 import { renderJunit } from './junit.ts';
 import { renderReport } from './page.ts';
+import { withoutSecrets } from './reproduction.ts';
+import { readOutput } from './rows/read-output.ts';
 import { renderSummary } from './summary.ts';
 
 /** The files that make up the report. They are excluded from its file listing, so that regenerating the report produces identical bytes. */
 const reportFiles: readonly string[] = [runFiles.report, runFiles.junit, runFiles.summary];
 
-/** Writes `report.html`, `junit.xml` and `summary.md` to a run's folder. If `discardTraces` is true, the node traces are deleted afterwards. */
-export async function writeReport(folder: string, run: RunData, discardTraces = false): Promise<void> {
-  // Write the CI files first, because they are small and do not need the traces.
-  writeRunFile(folder, runFiles.junit, renderJunit(run));
-  writeRunFile(folder, runFiles.summary, renderSummary(run));
+/**
+ * Writes `report.html`, `junit.xml` and `summary.md` to a run's folder. If `discardTraces` is true, the node traces are deleted afterwards.
+ * Resolves to the step that the report names as the cause of the first finding, if any.
+ */
+export async function writeReport(folder: string, run: RunData, discardTraces = false): Promise<string | undefined> {
+  // Write the CI files first, in case the traces cannot be read, and again once the traces have shown the causes.
+  writeCiFiles(folder, run, []);
   const allFiles = listFilesRecursive(folder).filter(({ path }) => !reportFiles.includes(path));
   const discarded = discardTraces ? allFiles.filter(({ path }) => path.endsWith('/trace.jsonl')) : [];
   const files = allFiles.filter((file) => !discarded.includes(file));
-  writeRunFile(folder, runFiles.report, await renderRunReport(folder, run, files));
+  const input = await readReportInput(folder, run, files);
+  writeCiFiles(folder, run, input.explanations);
+  writeRunFile(folder, runFiles.report, renderReport(input));
   for (const { path } of discarded) rmSync(join(folder, path));
+  return describeCause(input.explanations[0]);
+}
+
+function writeCiFiles(folder: string, run: RunData, explanations: ReportInput['explanations']): void {
+  writeRunFile(folder, runFiles.junit, renderJunit(withoutSecrets(run), explanations));
+  writeRunFile(folder, runFiles.summary, renderSummary(withoutSecrets(run), explanations));
 }
 
 /** Renders a run's report. `files` lists the files to link to, if the page will be stored in the run's folder. */
 export async function renderRunReport(folder: string, run: RunData, files: ReportInput['files']): Promise<string> {
+  return renderReport(await readReportInput(folder, run, files));
+}
+
+async function readReportInput(folder: string, run: RunData, files: ReportInput['files']): Promise<ReportInput> {
   const { options } = run.test;
   const observer = traceObserverOf(options, run.observer);
   const traces =
     observer?.summarize === undefined
       ? new Map<string, NodeTrace>()
       : await readTraces(folder, options.nodes, observer.summarize);
-  const explanation = await readExplanation(folder, run);
+  // A swarm discards the traces of its many valid runs. Reading them again for a diagram would only slow it down.
+  const usesTraces = files?.some(({ path }) => path.endsWith('/trace.jsonl')) ?? true;
+  const diagram = await readDiagram(folder, run, usesTraces);
   const traceOffsetsNs: { [node: string]: number } = { ...run.test.traceOffsetsNs };
   for (const [node, trace] of observedRoles(run.operations, run.operations.at(-1)?.time ?? 0)) {
     if (traces.has(node)) continue;
@@ -46,7 +66,7 @@ export async function renderRunReport(folder: string, run: RunData, files: Repor
     traceOffsetsNs[node] = 0;
   }
   const test = { ...run.test, traceOffsetsNs };
-  return renderReport({ ...run, test, traces, explanation, files });
+  return { ...run, test, traces, output: readOutput(folder, machinesOf(options)), ...diagram, files };
 }
 
 /** Reads the traces in a run's folder, keyed by node. Throws a UsageError if a trace is not a regular file. */
@@ -59,17 +79,15 @@ export async function readTraces(
   const traces = new Map<string, NodeTrace>();
   for (const node of nodes) {
     const path = resolveFile(folder, `${runFiles.nodes}/${node}/trace.jsonl`);
-    if (path !== null) traces.set(node, await readTrace(path, summarize(node), maxBytes));
+    if (path === null) continue;
+    const summary = summarize(node);
+    for await (const lines of readLineBatches(path, maxBytes)) {
+      if (lines === null) summary.markTruncated();
+      else for (const line of lines) summary.addLine(line);
+    }
+    traces.set(node, summary.finish());
   }
   return traces;
-}
-
-async function readTrace(path: string, summary: TraceSummarizer, maxBytes?: number): Promise<NodeTrace> {
-  for await (const lines of readLineBatches(path, maxBytes)) {
-    if (lines === null) summary.markTruncated();
-    else for (const line of lines) summary.addLine(line);
-  }
-  return summary.finish();
 }
 
 /**

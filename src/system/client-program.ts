@@ -1,6 +1,7 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
+import { tryParseJson } from '../base/value-checks.ts';
 import { notSentCode } from '../checker/health/unsent.ts';
 import type { ClientFactory, ClusterInfo } from './definition.ts';
 import { clientExitedCode, Refused, startingClients, type TestedNode } from './tested-node.ts';
@@ -108,13 +109,5 @@ class ClientProcess {
     this.#pendingRead?.reject(this.#failure);
     this.#pendingRead = null;
     this.close();
-  }
-}
-
-function tryParseJson(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return null;
   }
 }

@@ -7,6 +7,7 @@ import type { Network, RequestClient, RequestServer } from '../base/ports/networ
 import type { Sockets } from '../base/ports/sockets.ts';
 import type { Random } from '../base/random.ts';
 import { isTexts } from '../base/value-checks.ts';
+import type { CrashOrigin } from '../checker/health/crashes.ts';
 import type { SystemObserver } from './observer.ts';
 import type { TestedNode } from './tested-node.ts';
 import type { SystemTuning } from './tuning.ts';
@@ -330,7 +331,13 @@ export interface SimulatedMachine {
    */
   readonly runScoped: <Resource>(create: () => Resource, dispose: (resource: Resource) => void) => Resource;
   /** Writes the node's trace. `append` accepts whole lines, each with a timestamp from `nowNs`. Null if no trace is needed. */
-  readonly trace: { nowNs(): number; append(lines: string): void } | null;
+  readonly trace: {
+    nowNs(): number;
+    append(lines: string): void;
+    /** Like the machine's `log` and `exit`, but also tell the report which line of the user's code is responsible, such as `src/db.ts:12`. */
+    readonly log?: (line: string, source: string | undefined) => void;
+    readonly exit?: (error: Error, origin: CrashOrigin | undefined) => void;
+  } | null;
   /**
    * The object through which the node's program reports to the system's observer. It is the value that `ClusterMonitor.onNodeStart` returned for this node,
    * or null if no observer is watching the cluster.

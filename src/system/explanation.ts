@@ -2,7 +2,7 @@ import type { RuleViolation } from '../checker/protocol.ts';
 import type { Anomaly } from '../checker/verdict.ts';
 import type { Operation, Pair } from '../history/operation.ts';
 
-/** The anomaly to explain. Times are in nanoseconds since the run began. */
+/** The anomaly to explain. For the diagram of the whole run, `anomaly` is blank. Times are in nanoseconds since the run began. */
 export interface AnomalyFocus {
   readonly anomaly: Anomaly;
   readonly fromNs: number;
@@ -14,14 +14,15 @@ export interface AnomalyFocus {
    * the values read.
    */
   readonly operations: readonly Pair[];
-  /** The indices of the invocations that the anomaly cites. */
+  /** The indices of the invocations and completions that the anomaly cites. */
   readonly cited: ReadonlySet<number>;
 }
 
 /** One step of an explanation: an event on a node, or a message between two nodes. Times are in nanoseconds since the run began. */
 export interface ExplanationStep {
   readonly timeNs: number;
-  readonly kind: 'event' | 'message' | 'lost' | 'crash' | 'start';
+  /** A `late` message was sent before the anomaly and arrived after it. Like a `lost` one, it has the time at which it was sent. */
+  readonly kind: 'event' | 'message' | 'late' | 'lost' | 'crash' | 'start';
   /** The nodes affected by the step. For a message, this is the receiver. */
   readonly nodes: readonly string[];
   /** The sender, if the step is a message. */
@@ -33,11 +34,15 @@ export interface ExplanationStep {
   readonly priority: 1 | 2 | 3 | 4 | 5 | 6;
   /** Whether this step is something that a correct system would not do. */
   readonly isViolation?: boolean;
+  /** Whether a node finds that a power cut has lost a file's unsynced data. */
+  readonly isDataLoss?: boolean;
   /** Whether the anomaly is about this step. */
   readonly isCited?: boolean;
   readonly election?: 'pre-vote' | 'started' | 'won';
-  /** The history index of the client operation that this step links to. Set only if the report lists that operation in the anomaly's table. */
+  /** The history index of the client's invocation or completion that this step shows. */
   readonly operation?: number;
+  /** Set if the step is a client's request to a node, or a node's successful response. */
+  readonly client?: 'request' | 'response';
   /** The fault's index in the page's fault list. */
   readonly fault?: number;
   /**
@@ -45,11 +50,17 @@ export interface ExplanationStep {
    * of steps with the same key.
    */
   readonly groupKey?: string;
+  /** The line of the user's code that took this step, as `file:line` relative to the project. Absent if it is not known. */
+  readonly source?: string;
+  /** The headers of an HTTP request or response, as names and values. Credentials are already redacted. */
+  readonly headers?: readonly (readonly [name: string, value: string])[];
 }
 
 /** The events that explain an anomaly. The page shows `steps`, which are in chronological order. */
 export interface Explanation {
   readonly steps: readonly ExplanationStep[];
+  /** The one of `steps` that caused the anomaly. Null if the traces show none. */
+  readonly cause: ExplanationStep | null;
   /** The number of steps in the same period that the page does not show. */
   readonly omitted: { readonly messages: number; readonly others: number };
 }

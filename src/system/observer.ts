@@ -157,6 +157,10 @@ export interface TraceExplainer {
    * description of the response, such as `, although only n1 has entry 7 on disk`. Otherwise, returns an empty string.
    */
   describeConflict(operation: Pair): string;
-  /** Adds the steps that are only known at the end of the explanation, such as messages that never arrived. */
+  /** Called when the power returns to a node. */
+  addPowerLoss?(node: string): void;
+  /** The node that sent a successful operation's response, if the traces show it. A client may have been redirected from the node that it asked. */
+  findResponder?(operation: Pair): string | undefined;
+  /** Adds the steps that are only known at the end, such as messages that never arrived. The traces are read beyond the anomaly to find that out. */
   finish(nowNs: number): void;
 }

@@ -44,7 +44,7 @@ describe('runChaos', () => {
       const result = await run(runs, { workload });
       expect(result.valid).toBe(true);
       expect(readFileSync(join(dirname(result.report ?? ''), 'test.json'), 'utf8')).toContain(
-        "runChaos({ system: 'raft', workload: '<page-views>'",
+        "runChaos({ workload: '<page-views>'",
       );
     });
   });

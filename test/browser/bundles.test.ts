@@ -6,7 +6,7 @@ import { readBrowserAsset } from '../../src/base/real/browser-asset.ts';
 const scripts = readdirSync(join(import.meta.dirname, '../../dist/browser')).filter((name) => name.endsWith('.js'));
 
 it('each page has its script', () => {
-  expect(scripts).toEqual(expect.arrayContaining(['live.js', 'nightly.js', 'plain.js', 'report.js', 'runs.js']));
+  expect(scripts).toEqual(expect.arrayContaining(['nightly.js', 'plain.js', 'report.js']));
 });
 
 it.each(scripts)('%s can be embedded in a page', (name) => {

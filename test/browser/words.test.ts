@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { propertyNote } from '../../src/browser/explorer/property-note.ts';
-import { matchesWords } from '../../src/browser/runs/words.ts';
 
 describe('the description of a property in a state', () => {
   it.each([
@@ -13,11 +12,4 @@ describe('the description of a property in a state', () => {
   ] as const)('%s, holds: %s, decided at step %s of 3: %s', (expectation, holds, decidedAt, words) => {
     expect(propertyNote({ name: '', expectation, holds, decidedAt }, 3)?.text).toBe(words);
   });
-});
-
-it('the list of runs is filtered by parts of words in any order', () => {
-  const row = '✗ INVALID register on raft, partition';
-  expect(matchesWords(row, 'part Register')).toBe(true);
-  expect(matchesWords(row, '')).toBe(true);
-  expect(matchesWords(row, 'register redis')).toBe(false);
 });

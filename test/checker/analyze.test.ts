@@ -25,7 +25,7 @@ test('a false verdict outweighs unknown, and unknown outweighs true', () => {
 
 test('every checker counts, and the summary gives the first anomaly', () => {
   const results = analyzeHistory(succeeding().history, { a: () => good, recovery: () => bad });
-  expect(results).toMatchObject({ valid: false, anomalies: [lost], summary: `3 anomalies (3 lost). ${lost.sentence}` });
+  expect(results).toMatchObject({ valid: false, anomalies: [lost], summary: `3 writes were lost. ${lost.sentence}` });
   expect(Object.keys(results.checkers)).toEqual(['a', 'recovery', 'guards']);
 });
 
@@ -100,8 +100,11 @@ test('counts operations by name, by outcome, and during faults', () => {
   const script = succeeding();
   script.client('broadcast', 'fail').client('broadcast', 'info').client('deliveries', 'ok').start('kill-1');
   script.at(3).begin('broadcast');
-  expect(analyzeHistory(script.history, {}).stats).toEqual({
+  expect(analyzeHistory(script.history, {}).stats).toMatchObject({
     operations: 5,
+    fail: 1,
+    info: 2,
+    acknowledged: 1,
     ok: 2,
     okRate: 0.4,
     byFunction: { broadcast: { ok: 1, fail: 1, info: 2 }, deliveries: { ok: 1, fail: 0, info: 0 } },
@@ -124,7 +127,7 @@ test('the summary begins with the share of lost writes', () => {
   ]);
   const anomaly = { kind: 'lost', sentence: 'Element 2 is gone.', operations: [3] };
   const { summary } = analyzeHistory(history, { set: () => ({ valid: false, reason: '', anomalies: [anomaly] }) });
-  expect(summary).toBe('33 % of the acknowledged writes were lost (1 of 3). Element 2 is gone.');
+  expect(summary).toBe('1 of 3 acknowledged writes was lost. Element 2 is gone.');
 });
 
 test('an anomaly that depends on a refused operation quotes the error', () => {
@@ -137,7 +140,7 @@ test('an anomaly that depends on a refused operation quotes the error', () => {
     { index: 3, type: 'ok', process: 2, f: 'read', value: [7] },
   ];
   const refusalHint =
-    'Operation 1 was refused by n2 with "WriteConflict" (112), or the client wrongly reported a definite failure.';
+    'Operation #1 was refused by n2 with "WriteConflict" (112), or the client wrongly reported a definite failure.';
   const results = analyzeHistory(history, { set: checkSet });
   expect(results.anomalies).toMatchObject([{ kind: 'unexpected', sentence: expect.stringContaining(refusalHint) }]);
   expect(results.summary).toContain(refusalHint);

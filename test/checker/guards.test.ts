@@ -20,7 +20,10 @@ describe('valid', () => {
     script.record({ process: 'nemesis', type: 'invoke', f: 'recovery' });
     script.end(late, 'ok').end(denied, 'info').success();
     script.record({ process: unsent, type: 'fail', f: 'acquire', error: { code: 'not-sent', message: '' } });
-    expect(guardsOf(script)).toMatchObject({ valid: true, reason: '2 of 3 operations succeeded' });
+    expect(guardsOf(script)).toMatchObject({
+      valid: true,
+      reason: '2 of 3 operations sent before the final recovery succeeded',
+    });
   });
 
   test('a single fault without effect is named', () => {

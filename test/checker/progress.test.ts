@@ -78,7 +78,7 @@ describe('an operation that was never sent', () => {
       /^No broadcast succeeded for 7\.0 s, .*, but some operations were never sent, since no client was connected$/,
     );
     expect(stats).toMatchObject({ attempted: 2, answered: 2 });
-    expect(checkRunSanity(script.history, []).reason).toBe('2 of 2 operations succeeded');
+    expect(checkRunSanity(script.history, []).reason).toBe('2 of 2 operations sent succeeded');
   });
 
   test('does not excuse an outage that other operations show', () => {
@@ -232,7 +232,7 @@ test('the reason says what a short fault showed, or that availability was not te
     plant(script);
     return checkProgress(script.at(2).stop('kill-1').history).reason;
   };
-  const untested = 'availability was not tested, since no fault left a majority healthy for long enough';
+  const untested = 'availability was not tested, since no fault was both mild and long enough to require progress';
   const served = (script: NemesisScript) => script.end(script.begin('read', 'n2'), 'ok');
   expect(reasonAfter(served)).toBe('1 operation succeeded in 1 window in which faults left a majority healthy');
   expect(reasonAfter((script) => served(script).client('write', 'info', 'n2'))).toBe(untested);

@@ -68,7 +68,7 @@ describe('lost', () => {
       {
         kind: 'lost',
         sentence:
-          'Message "b" was acknowledged by n1 at position 2 (operation 3), but no node was seen to deliver it: n1, n2 and n3 delivered "c" at position 2.',
+          'Message "b" was acknowledged by n1 at position 2 (operation #3), but no node was seen to deliver it: n1, n2 and n3 delivered "c" at position 2.',
         operations: [3, 9, 11, 13],
         nodes: ['n1', 'n2', 'n3'],
         details: { message: 'b', position: 2 },
@@ -84,7 +84,7 @@ describe('lost', () => {
     expect(others).toEqual([]);
     expect(lost).toMatchObject({ operations: [3, good, bad], nodes: ['n2'] });
     expect(lost?.sentence).toContain(
-      `but n2 does not have it in the end, though n1 delivered it at position 2 (operation ${good}): n2 delivered "c" at position 2.`,
+      `but n2 does not have it in the end, though n1 delivered it at position 2 (operation #${good}): n2 delivered "c" at position 2.`,
     );
   });
 
@@ -145,7 +145,7 @@ describe('total order', () => {
     expect(kindsOf(script)).toEqual(['reordered', 'split-brain']);
     expect(anomaliesOf(script, 'reordered')[0]?.sentence).toContain('n1 (boot 2) delivered "b" at position 1');
     expect(anomaliesOf(script, 'split-brain')[0]?.sentence).toBe(
-      'At position 1 n1 delivered "a" (boot 1, operation 9), and then "b" (boot 2, operation 11); nodes differ at every position from there to 2.',
+      'At position 1 n1 delivered "a" (boot 1, operation #9), and then "b" (boot 2, operation #11); nodes differ at every position from there to 2.',
     );
   });
 
@@ -167,7 +167,7 @@ describe('total order', () => {
     script.end(first, { type: 'ok', value: { message: 'x', position: 5 } });
     script.end(second, { type: 'ok', value: { message: 'y', position: 5 } });
     expect(anomaliesOf(script, 'split-brain')[0]?.sentence).toBe(
-      'Two messages were acknowledged at position 5: "x" by n1 (operation 10) and "y" by n2 (operation 11).',
+      'Two messages were acknowledged at position 5: "x" by n1 (operation #10) and "y" by n2 (operation #11).',
     );
   });
 
@@ -209,7 +209,7 @@ describe('integrity', () => {
     expect(anomaliesOf(script, 'phantom')).toEqual([
       {
         kind: 'phantom',
-        sentence: `n1 delivered "ghost" at position 5 (operation ${read}), which was never broadcast.`,
+        sentence: `n1 delivered "ghost" at position 5 (operation #${read}), which was never broadcast.`,
         operations: [read],
         nodes: ['n1'],
         details: { message: 'ghost', position: 5 },
@@ -252,7 +252,7 @@ describe('real time', () => {
     expect(anomaliesOf(script, 'realtime')).toEqual([
       {
         kind: 'realtime',
-        sentence: `Message "b" was broadcast (operation 4) after "a" had been acknowledged at position 2 (operation ${ack}), but it is at position 1 (operation ${later}).`,
+        sentence: `Message "b" was broadcast (operation #4) after "a" had been acknowledged at position 2 (operation #${ack}), but it is at position 1 (operation #${later}).`,
         operations: [ack, 4, later],
         details: { message: 'b', position: 1, before: 'a' },
       },
@@ -373,7 +373,7 @@ describe('a retried message', () => {
 
   test('is cited with all attempts', () => {
     const [anomaly] = anomaliesOf(sent(['info', 'ok'], ['a', 'a', 'b']), 'duplicated');
-    expect(anomaly?.sentence).toMatch(/delivered twice: .* It was sent by operation 2 and operation 4\.$/);
+    expect(anomaly?.sentence).toMatch(/delivered twice: .* It was sent by operation #2 and operation #4\.$/);
     expect(anomaly?.operations).toEqual([2, 3, 4, 5, 9]);
   });
 

@@ -137,7 +137,9 @@ describe('a nightly run in CI', () => {
         const environment = { GITHUB_API_URL: api, GITHUB_REPOSITORY: name };
         const { status, output } = await runStep('Report failures as issues', directory, values, environment);
         expect(status, output).toBe(0);
-        expect(issues.map(({ title }) => title)).toEqual(['raft broadcast: lost-ack']);
+        expect(issues.map(({ title }) => title)).toEqual([
+          expect.stringMatching(/^raft: .* \(planted bug lost-ack\)$/),
+        ]);
       });
     });
   });

@@ -19,6 +19,13 @@ const withDatabase = (database: string, code: string) => ({
 const endlessSql = `const client = new (require('pg').Client)('postgres://postgres@db/postgres');
   client.connect().then(() => client.query('do $$ begin loop end loop; end $$'));`;
 
+it.runIf(isLong)('does not abort a run that blocks under a debugger, as it does at a breakpoint', () =>
+  withService(onRequest('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000);'), async (args) => {
+    const { status, stderr } = await run(args, { ...shortTimeout, NODE_OPTIONS: '--inspect=127.0.0.1:0' });
+    expect(status, stderr).toBe(0);
+  }),
+);
+
 describe('a run is aborted with status 2', () => {
   it('if its program spins, and the JSON names the node and the line', () =>
     withService(spinning, async (args) => {
@@ -99,7 +106,7 @@ describe.runIf(isLong)('a run that spins', () => {
   it('does not abort its swarm', () =>
     withService(spinning, async (args) => {
       const { status, stdout } = await run([...args, '--seeds', '3', '--keep-going', '--rate', '50'], shortTimeout);
-      expect(stdout).toMatch(/UNKNOWN {2}seed 3: n1 did not yield/);
+      expect(stdout).toMatch(/UNKNOWN {2}seed 3:? +n1 did not yield/);
       expect(stdout).toContain('3 of 3 runs');
       expect(status).toBe(2);
     }));

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { analyzeHistory } from '../../src/checker/analyze.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { specOf } from '../support/spec.ts';
 import { runInProcess, withDirectory } from './command-line.ts';
@@ -156,7 +157,7 @@ it('lists runs with their verdicts', async () => {
       const folder = join(runs, 'raft-broadcast', name);
       mkdirSync(folder, { recursive: true });
       writeFileSync(join(folder, 'test.json'), JSON.stringify(record));
-      const results = { valid, summary: `found in ${name}`, checkers: {}, anomalies: [], faults: [] };
+      const results = { ...analyzeHistory([], {}), valid, summary: `found in ${name}` };
       if (valid !== null) writeFileSync(join(folder, 'results.json'), JSON.stringify(results));
     }
     const { stdout } = await runInProcess(['list', 'runs', '--runs-dir', runs]);
@@ -247,11 +248,14 @@ it('checks and reports a run whose controller died, and does not overwrite exist
     });
     for (const path of Object.values(written)) expect(existsSync(path)).toBe(true);
     for (const [text, problem] of [
-      ['{"valid":true}', 'has missing or invalid fields: summary, checkers, anomalies, faults'],
+      [
+        '{"valid":true}',
+        'has missing or invalid fields: summary, checkers, anomalies, faults, findings, outages, stats',
+      ],
       ['null', 'has missing or invalid fields: (root)'],
       [
         '{"valid":1,"summary":"","checkers":[],"anomalies":{},"faults":null}',
-        'has missing or invalid fields: valid, checkers, anomalies, faults',
+        'has missing or invalid fields: valid, checkers, anomalies, faults, findings, outages, stats',
       ],
     ] as const) {
       writeFileSync(join(folder, 'results.json'), text);

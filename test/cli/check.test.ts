@@ -156,7 +156,7 @@ describe('operations that only some checkers support', () => {
 
   it('name the failed write of a value that was read, and the lines', async () => {
     const { stdout } = await check(calls(['write', 1, { type: 'fail' }], ['read', 1]));
-    expect(stdout).toContain('The write of 1 by process client-1 had failed (operation 1). See lines 1 and 2.');
+    expect(stdout).toContain('The write of 1 by process client-1 had failed (operation #1). See lines 1 and 2.');
   });
 });
 
@@ -190,9 +190,9 @@ describe('checker inference', () => {
       .join('\n');
 
   it.each([
-    ['lists', txns('[[:append 0 1]]', '[[:r 0 [1]]]'), 'list-append: true', 0],
+    ['lists', txns('[[:append 0 1]]', '[[:r 0 [1]]]'), '✓ list-append', 0],
     ['registers', txns('[[:w 0 1]]', '[[:r 0 nil]]'), 'G-single-realtime', 1],
-    ['unabbreviated micro-operations', txns('[[:write :x 1]]', '[[:read :x 0]]'), 'linearizability: false', 1],
+    ['unabbreviated micro-operations', txns('[[:write :x 1]]', '[[:read :x 0]]'), '✗ linearizability', 1],
     [
       'independent keys',
       txns('[3 [[:append 0 1]]]', '[4 [[:append 0 1]]]', '[3 [[:r 0 [1]]]]', '[4 [[:r 0 [1]]]]'),
@@ -401,8 +401,8 @@ describe('bad usage', () => {
 
 it('lists the models and the checkers, with the invariant checkers in both lists', async () => {
   const { stdout } = await run(['list', 'models']);
-  expect(stdout).toMatch(/^ {2}cas-register {2}a value/m);
-  expect(stdout).toMatch(/^ {2}bank {2}transfers between accounts/m);
+  expect(stdout).toMatch(/^ {2}cas-register +a value/m);
+  expect(stdout).toMatch(/^ {2}bank +transfers between accounts/m);
   const checkers = await run(['list', 'checkers', '--json']);
   const { checkers: names } = JSON.parse(checkers.stdout) as { checkers: { name: string }[] };
   expect(names.map(({ name }) => name)).toEqual(

@@ -7,6 +7,9 @@ import { expect, vi } from 'vitest';
 
 const program = join(import.meta.dirname, '../../dist/cli/main.js');
 
+/** Tests match whole sentences, which must not depend on where a line breaks. */
+const unwrapped = { COLUMNS: '10000' };
+
 export interface CommandResult {
   readonly status: number | null;
   readonly stdout: string;
@@ -29,7 +32,7 @@ export function start(
 ): RunningCommand {
   const child = spawn(process.execPath, [program, ...args], {
     ...(directory === undefined ? {} : { cwd: directory }),
-    env: { ...process.env, ...environment },
+    env: { ...process.env, ...unwrapped, ...environment },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let stdout = '';
@@ -85,7 +88,7 @@ export async function runInProcess(
       return true;
     }),
   );
-  for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
+  for (const [name, value] of Object.entries({ ...unwrapped, ...environment })) vi.stubEnv(name, value);
   const handlers = process.listenerCount('SIGINT');
   try {
     const status = await runCommandLine(args);

@@ -119,7 +119,7 @@ describe('a swarm', () => {
   it('shows the warnings of its runs', async () => {
     const fields = `environment: () => ({ CRASH: 'once' }), restart: 'on-failure'`;
     const { status, stdout } = await runSystem(fields, '--seeds 2 --nemesis none --rate 30 --time-limit 5');
-    expect([status, stdout]).toEqual([0, expect.stringContaining('warning: nodes crashed')]);
+    expect([status, stdout]).toEqual([0, expect.stringMatching(/warning: +nodes crashed/)]);
   });
 
   it('is valid despite a few unknown runs, but not despite many, or all of a workload', () => {

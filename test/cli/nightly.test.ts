@@ -51,7 +51,11 @@ describe.runIf(isLong)('raft-chaos nightly', () => {
     const merged = await run(argsOf('merged', 'nightly', 'merge', ...folders));
     const found = findingsOf(stdout);
     expect(findingsOf(merged.stdout), merged.stderr).toEqual(found);
-    expect(found.groups.map(([fingerprint]) => fingerprint)).toEqual(['raft broadcast: lost-ack']);
+    expect(found.groups.map(([fingerprint]) => fingerprint)).toEqual(['raft: lost-ack']);
+    const { id, groups } = JSON.parse(merged.stdout) as NightlyRecord;
+    expect(readFileSync(path(`merged/${id}/${groups[0]?.runs[0]?.shrunk}/report.html`), 'utf8')).toContain(
+      '<b>Shrunk</b>',
+    );
     const knownFailures = readFileSync(path('alone.json'), 'utf8');
     expect(knownFailures).toMatch(/raft-chaos run .*--backend sim .*--nodes 3/);
   });

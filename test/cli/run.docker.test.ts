@@ -84,7 +84,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       const args = ['run', '--bug', 'lost-ack', '--nemesis', 'partition:shape=isolate-leader:every=5:for=3'];
       const { status, stdout } = await run([...args, '--time-limit', '12', '--seed', '1', '--runs-dir', runs]);
       expect(status).toBe(1);
-      expect(stdout).toMatch(/lost: Message "n\d-\d+" was acknowledged by n\d at position \d+ \(operation \d+\)/);
+      expect(stdout).toMatch(/lost: Message "n\d-\d+" was acknowledged by n\d at position \d+ \(operation #\d+\)/);
       expect(readFileSync(join(runs, 'latest', 'report.html'), 'utf8')).toContain('was acknowledged by');
     });
   });
@@ -106,9 +106,9 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       const { status, stdout, stderr } = await run(args);
       const results = JSON.parse(stdout) as Results;
       expect(status, stderr).toBe(1);
-      expect(results.summary).toMatch(/^n\d (votes|had stored its vote) for n\d in term \d+, /);
+      expect(results.summary).toMatch(/\. n\d (votes|had stored its vote) for n\d in term \d+, /);
       expect(results.checkers['protocol']?.valid).toBe(false);
-      expect(readFileSync(join(runs, 'latest', 'report.html'), 'utf8')).toContain('What led to it');
+      expect(readFileSync(join(runs, 'latest', 'report.html'), 'utf8')).toContain('What led to A');
     });
   });
 

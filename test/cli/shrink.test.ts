@@ -8,7 +8,7 @@ import { runInProcess, withDirectory } from './command-line.ts';
 
 /** Runs the reproduce command printed for a shrunk history, and returns its results. */
 async function recheck(stdout: string): Promise<Results> {
-  const [, args = ''] = /reproduce: raft-chaos (.*)/.exec(stdout) ?? [];
+  const [, args = ''] = /reproduce: +raft-chaos (.*)/.exec(stdout) ?? [];
   const checked = await runInProcess([...args.split(' '), '--json']);
   return JSON.parse(checked.stdout) as Results;
 }

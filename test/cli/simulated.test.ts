@@ -52,7 +52,7 @@ describe('raft-chaos run without an engine', () => {
       const { status, stdout, stderr } = await run(args, noEngine);
       expect(stderr).toContain('falling back to the simulator: cannot connect to the Docker engine');
       expect(stdout).toMatch(/^VALID/);
-      expect(stdout).toMatch(/history: sha256 [0-9a-f]{64}/);
+      expect(stdout).toMatch(/history: +sha256 [0-9a-f]{64}/);
       expect(status).toBe(0);
       const latest = join(runs, 'latest');
       for (const file of ['test.json', 'history.jsonl', 'results.json', 'report.html', 'junit.xml', 'summary.md']) {
@@ -141,7 +141,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
       expect(to.operations).toBeLessThanOrEqual(20);
       for (const entry of [stored, small]) {
         const replayed = await runInProcess(['replay', entry?.folder ?? '', '--runs-dir', runs]);
-        expect(replayed.stdout).toContain(`replayed: 1 of 1 had the same history, sha256 ${entry?.historySha256}`);
+        expect(replayed.stdout).toMatch(new RegExp(`sha256 ${entry?.historySha256}\\n.*1 of 1 had the same history`));
         expect(replayed.status).toBe(1);
       }
     });
@@ -170,7 +170,8 @@ describe('raft-chaos run --backend sim --seeds', () => {
       ]);
       const [, invalid] = /2 of 2 runs: \d+ valid, (\d+) invalid/.exec(stdout) ?? [];
       expect(Number(invalid)).toBeGreaterThan(1);
-      expect(stdout.match(/reproduce: raft-chaos run .*--backend sim .*--nodes 3/g)?.length).toBeGreaterThan(1);
+      expect(stdout).toMatch(/^ {2}INVALID {2}seed \d+ .*\n\nINVALID /m);
+      expect(stdout).toMatch(/reproduce: +raft-chaos run .*--backend sim .*--nodes 3.*\n {2}report: .*\n$/);
       expect(status).toBe(1);
     });
   });

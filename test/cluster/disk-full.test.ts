@@ -65,7 +65,7 @@ describe.skipIf(process.platform !== 'linux')('collecting logs on a full disk', 
     const collecting = collectNode(
       [containerWith(packed('trace.jsonl', Buffer.alloc(100_000)))],
       join(directory, 'out'),
-      { keep: /^/, sinceS: 0 },
+      { keep: /^/, sinceS: 0, originMs: 0 },
     );
     await expect(collecting).rejects.toMatchObject(refusal(target));
   });

@@ -2,6 +2,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileS
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { buildOverview } from '../../src/checker/overview.ts';
 import {
   appendBatch,
   createNightly,
@@ -21,6 +22,7 @@ import {
 import type { NightlyRecord, PastNightly, RunSummary } from '../../src/controller/nightly/record.ts';
 import { type Batch, BatchScheduler, type Shard, type TestCase } from '../../src/controller/nightly/scheduler.ts';
 import { toPastNightly, triage } from '../../src/controller/nightly/triage.ts';
+import { summarizeFindings } from '../../src/controller/shrink/trial.ts';
 
 const singleShard: Shard = { number: 1, count: 1 };
 
@@ -110,8 +112,12 @@ const metadata = {
 
 function failure(name: string, seed: number, ...kinds: string[]): RunSummary {
   const anomalies = kinds.map((kind) => ({ kind, sentence: `${kind} in ${seed}` }));
+  const findings = kinds.map((kind) => ({
+    name: kind === 'no-recovery' ? 'liveness' : kind,
+    title: `${kind} in ${seed}`,
+  }));
   const common = { workload: 'register', summary: '', command: `raft-chaos run --seed ${seed}`, folder: null };
-  return { ...common, test: name, seed, valid: false, anomalies };
+  return { ...common, test: name, seed, valid: false, anomalies, findings };
 }
 
 function batch(
@@ -135,7 +141,7 @@ describe('a run on a machine that was too busy', () => {
     const document = {
       valid: 'unknown',
       summary,
-      stats: { machineTooBusyNs: 31.2e9 },
+      stats: { ...buildOverview([]).stats(), machineTooBusyNs: 31.2e9 },
       folder: 'nightly-runs/3/runs/a',
     } as const;
     expect(summarizeBatch(document, test('a'), 'nightly-runs/3')).toMatchObject({
@@ -238,21 +244,26 @@ describe('triage', () => {
     ]);
     expect(valid).toBe(false);
     expect(groups.map(({ fingerprint, tests, runs }) => [fingerprint, tests, runs.length])).toEqual([
-      ['redis register: lost', ['a', 'b'], 3],
-      ['redis register: node-crash', ['b'], 1],
+      ['redis: lost', ['a', 'b'], 3],
+      ['redis: node-crash', ['b'], 1],
     ]);
     expect(groups[0]?.rate).toMatchObject({ test: 'a', failed: 2, runs: 9 });
-    expect(summary).toBe(
-      '2 failures: lost in redis register (2 of 9 runs) and node-crash in redis register (1 of 21 runs). 1 test did not run.',
-    );
+    expect(groups.map(({ failedRuns }) => failedRuns)).toEqual([3, 1]);
+    expect(summary).toBe('2 failures in 4 of 30 runs. 1 test did not run.');
+  });
+
+  it('groups across workloads, and describes a group by its shrunk run', () => {
+    const shrunk = { ...failure('b', 2, 'lost'), workload: 'set', folder: 'a', shrunk: 'b', cause: 'n1 acknowledges' };
+    const { groups } = nightlyWith([batch('a', 0, [failure('a', 1, 'lost')]), batch('b', 9, [shrunk])]);
+    expect(groups).toMatchObject([
+      { title: 'redis: lost in 2', cause: 'n1 acknowledges', runs: [shrunk, { seed: 1 }] },
+    ]);
   });
 
   it('names a group after the violated Raft invariant, even if consequences are more frequent', () => {
     const runs = [failure('a', 1, 'lost', 'log-matching'), failure('a', 2, 'lost', 'log-matching', 'commit-majority')];
     const { groups } = nightlyWith([batch('a', 6, runs)]);
-    expect(groups.map(({ fingerprint, runs }) => [fingerprint, runs.length])).toEqual([
-      ['redis register: log-matching', 2],
-    ]);
+    expect(groups.map(({ fingerprint, runs }) => [fingerprint, runs.length])).toEqual([['redis: log-matching', 2]]);
   });
 
   it('separates two violated Raft invariants with the same consequences', () => {
@@ -263,16 +274,30 @@ describe('triage', () => {
     ];
     const { groups } = nightlyWith([batch('a', 7, runs)]);
     expect(groups.map(({ fingerprint, kind, runs }) => [fingerprint, kind, runs.length])).toEqual([
-      ['redis register: commit-majority', 'commit-majority', 1],
-      ['redis register: log-matching', 'log-matching', 1],
-      ['redis register: nonlinearizable', 'nonlinearizable', 1],
+      ['redis: commit-majority', 'commit-majority', 1],
+      ['redis: log-matching', 'log-matching', 1],
+      ['redis: nonlinearizable', 'nonlinearizable', 1],
     ]);
+  });
+
+  it('takes the kinds of one family, and crashes with one error, for the same finding', () => {
+    const nameOf = (kind: string, output = ''): string | undefined => {
+      const findings = [{ kind, title: '', count: 1, anomalies: [0], operations: [], faults: [] }];
+      return summarizeFindings({
+        findings,
+        anomalies: [{ kind, sentence: '', operations: [], details: { output } }],
+      })[0]?.name;
+    };
+    expect(nameOf('G-single-realtime')).toBe(nameOf('incompatible-order'));
+    expect(nameOf('G-single-realtime')).not.toBe(nameOf('lost'));
+    expect(nameOf('node-crash', 'bad entry 7: {"a":[1]}')).toBe(nameOf('node-crash', 'bad entry 12: {"b":[]}'));
+    expect(nameOf('node-crash', 'bad entry 7')).not.toBe(nameOf('node-crash', 'disk is full'));
   });
 
   it('creates a single group for a planted bug', () => {
     const runs = [failure('planted', 1, 'lost'), failure('planted', 2, 'no-recovery')];
     expect(nightlyWith([batch('planted', 0, runs)]).groups.map(({ fingerprint }) => fingerprint)).toEqual([
-      'redis register: lost-ack',
+      'redis: lost-ack',
     ]);
   });
 
@@ -283,10 +308,10 @@ describe('triage', () => {
       commit: `c${id}`,
       groups: fingerprints.map((fingerprint) => ({ fingerprint, failed: 1, runs: 9 })),
     });
-    const past = [earlier('0', []), earlier('1', []), earlier('2', ['redis register: stale-read'])];
+    const past = [earlier('0', []), earlier('1', []), earlier('2', ['redis: stale-read'])];
     const { groups } = nightlyWith([batch('a', 7, [failure('a', 1, 'lost', 'stale-read')])], past);
     expect(groups[0]).toMatchObject({
-      fingerprint: 'redis register: stale-read',
+      fingerprint: 'redis: stale-read',
       firstSeen: { commit: 'c2' },
       lastGood: { commit: 'c1' },
     });
@@ -333,7 +358,7 @@ describe('triage', () => {
 
   it('retests a known failure, and keeps its earlier rate', () => {
     const { failures } = updateKnownFailures([], nightlyWith([batch('a', 10, [failure('a', 1, 'lost')])]), true);
-    const regression = test('known failure redis register: lost, seed 1', { seed: 1 });
+    const regression = test('known failure redis: lost, seed 1', { seed: 1 });
     const runs = [failure(regression.name, 1, 'lost')];
     const nightly = triage(metadata, [regression, test('a')], [batch(regression.name, 0, runs), batch('a', 9, [])], []);
     expect(nightly.groups).toHaveLength(1);

@@ -1,11 +1,21 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { buildOverview } from '../../src/checker/overview.ts';
 import type { Results } from '../../src/checker/verdict.ts';
 import { isReproduced, summarizeReplays, wilsonInterval } from '../../src/controller/store/replay.ts';
 
 function results(valid: Results['valid'], kinds: readonly string[] = []): Results {
   const anomalies = kinds.map((kind) => ({ kind, sentence: '', operations: [] }));
-  return { valid, summary: '', checkers: {}, anomalies, faults: [], stats: {} };
+  return {
+    valid,
+    summary: '',
+    checkers: {},
+    anomalies,
+    findings: [],
+    faults: [],
+    outages: [],
+    stats: buildOverview([]).stats(),
+  };
 }
 
 describe('a reproduced failure', () => {

@@ -15,7 +15,7 @@ const timeLimitMs = 15_000;
 const commands = [
   ...['broadcast', 'register'].map((workload) => specOf({ backend: 'sim', workload, nemeses, timeLimitMs }, 11)),
   ...[1, 2, 3, 4].map((seed) => drawnSpecOf({ backend: 'sim', timeLimitMs: timeLimitMs / 2 }, seed)),
-].map(commandOf);
+].map((spec) => commandOf(spec));
 
 /** Runs the command lines that it is given in one process, because a first run costs as much as the next four. */
 const script = `

@@ -20,6 +20,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'simulator/world/clock.ts': 'lets promise continuations run',
   'raft/checksum.ts': 'computes checksums with node:zlib, which has no other effect',
   'raft/storage/manifest.ts': 'computes SHA-256 with node:crypto, which has no other effect',
+  'simulator/tracing/traffic-explainer.ts': 'decodes URLs with node:querystring, which has no other effect',
   'raft/certificates.ts': 'writes the dates of certificates, which only real networks have',
   'system/definition.ts': 'imports nothing but types',
   'base/real/package-folder.ts': 'finds the folder of this package, once, when it is loaded',

@@ -28,14 +28,14 @@ it.runIf(isLong && (await needsDocker()))('a failing vitest test of Redis report
     const project = userProject(folder, ['examples/redis.test.ts', 'systems/redis.ts']);
     const { status, output } = await runVitest(project);
     const lines = [
-      String.raw`ChaosError: \d+ % of the acknowledged writes were lost \(\d+ of \d+\)\..* Key "k\d+": Element \d+ was acknowledged .*`,
+      String.raw`ChaosError: [\d,]+ of [\d,]+ acknowledged writes (was|were) lost\. Key "k\d+": Element \d+ was acknowledged .*`,
       String.raw`Active faults: partition n1 \| n2 n3 n4 n5`,
       String.raw`Report: ${project}/runs/.*/report\.html`,
       'Reproduce: .*',
       String.raw` . examples/redis\.test\.ts:\d+:\d+`,
     ];
     expect(output).toMatch(new RegExp(lines.join('\n')));
-    expect(output.match(/acknowledged writes were lost/g)).toHaveLength(1);
+    expect(output.match(/acknowledged writes (was|were) lost/g)).toHaveLength(1);
     expect(status).toBe(1);
   });
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import axe from 'axe-core';
 import type { Page } from 'playwright-core';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
 import { renderHistoryReport } from '../../src/report/history-page.ts';
@@ -87,6 +87,9 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
 
   it.each([
     ['invalid', 1280, 'light'],
+    ['invalid', 390, 'dark'],
+    ['valid', 1280, 'dark'],
+    ['valid', 390, 'light'],
     ['stale', 390, 'dark'],
     ['nightly', 390, 'dark'],
     ['nightly', 1440, 'light'],
@@ -119,21 +122,118 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
     }
   });
 
-  it('zooms to an anomaly in charts and lanes on click', async () => {
-    const { page, errors: troubles } = await open('invalid', 1280);
-    await page.click('#A1 a[data-range]');
-    const shown = '(({ min, max }) => [min, max])(raftChaos.charts.latency.scales.x)';
-    const [from, to] = (await page.evaluate(shown)) as [number, number];
-    expect(from).toBeGreaterThan(5);
-    expect(to).toBeLessThan(12);
-    expect(await page.evaluate("document.getElementById('view').selectedOptions[0].label")).toBe('A1 lost');
-    expect(await page.locator('svg.zoom').first().getAttribute('width')).toBe(`${(30 / (to - from)) * 100}%`);
-    await page.click('[data-zoom="2"]');
-    const [earlier] = (await page.evaluate(shown)) as [number, number];
-    expect(earlier).toBeLessThan(from);
-    await page.selectOption('#view', { index: 0 });
-    expect(await page.evaluate(shown)).toEqual([0, 30]);
-    expect(troubles).toEqual([]);
+  describe.each([
+    [1280, 'light'],
+    [390, 'dark'],
+  ] as const)('the time cursor at %d pixels in %s colours', (width, scheme) => {
+    let page: Page;
+    let errors: string[];
+    const selection = () => Object.fromEntries(new URLSearchParams(new URL(page.url()).hash.slice(1)));
+    const shownRange = () =>
+      page.evaluate<[number, number]>('(({ min, max }) => [min, max])(raftChaos.charts.latency.scales.x)');
+    const cursors = () =>
+      page.evaluate<number[]>(
+        "[...document.querySelectorAll('line.cursor')].map((line) => parseFloat(line.getAttribute('x1')) * 0.3)",
+      );
+    const isOnScreen = async (selector: string) => {
+      const { y, height } = await boxOf(page, selector);
+      return y >= 0 && y + height <= (page.viewportSize()?.height ?? 0);
+    };
+
+    beforeEach(async () => {
+      ({ page, errors } = await open('invalid', width, scheme));
+    });
+
+    afterEach(() => expect(errors).toEqual([]));
+
+    it('is on the first screen with the finding, its cause and its fault, and stays in view', async () => {
+      await page.setViewportSize({ width, height: 720 });
+      const { y: timelineY } = await boxOf(page, '#timeline');
+      for (const selector of ['.finding h2', '.cause', '.finding .swatch']) {
+        const { y, height } = await boxOf(page, selector);
+        expect(y + height, selector).toBeLessThan(timelineY);
+      }
+      expect(await isOnScreen('#timeline')).toBe(true);
+      await page.click('#sections >> text=Reproduce');
+      expect(await isOnScreen('#timeline')).toBe(true);
+      expect(await isOnScreen('#command')).toBe(true);
+    });
+
+    it('moves to a fault in the charts and lanes, survives a reload, and goes back', async () => {
+      await page.click('#F2 a');
+      await expect.poll(selection).toMatchObject({ item: 'F2' });
+      const { at, from, to } = selection();
+      await page.click('#sections >> text=Charts');
+      await page.reload();
+      expect(await shownRange()).toEqual([Number(from), Number(to)]);
+      expect(await cursors()).toEqual([expect.closeTo(Number(at)), expect.closeTo(Number(at))]);
+      expect(await page.locator('#F2').getAttribute('class')).toBe('selected');
+      await page.goBack();
+      await expect.poll(shownRange).toEqual([0, 30]);
+    });
+
+    it('zooms to an anomaly from the menu, and out again', async () => {
+      await page.selectOption('#view', { label: 'A1 lost' });
+      const [from, to] = await shownRange();
+      expect(to - from).toBeLessThan(7);
+      expect(await page.locator('svg.zoom').first().getAttribute('width')).toBe(`${3000 / (to - from)}%`);
+      await page.click('[data-zoom="2"]');
+      expect((await shownRange())[0]).toBeLessThan(from);
+      await page.click('text=Whole run');
+      expect(await shownRange()).toEqual([0, 30]);
+    });
+
+    it('follows clicks on the timeline: on an anomaly, a fault, and a moment', async () => {
+      const tick = await boxOf(page, 'path.ticks');
+      await page.mouse.click(tick.x - 3, tick.y + 8);
+      await expect.poll(selection).toMatchObject({ item: 'A1' });
+      await page.locator('[data-link$="F2"]').click();
+      await expect.poll(selection).toMatchObject({ item: 'F2' });
+      await page.click('#overview .axis');
+      await expect.poll(() => Number(selection()['at'])).toBeCloseTo(15, 0);
+      expect(selection()).not.toHaveProperty('item');
+    });
+
+    it.each(['#overview .axis', '#latency', '#lanes .axis'])('selects a range dragged across %s', async (selector) => {
+      await page.locator(selector).evaluate((element) => element.scrollIntoView({ block: 'center' }));
+      const { x, y, width: size, height } = await boxOf(page, selector);
+      await page.mouse.move(x + 0.7 * size, y + height / 2);
+      await page.mouse.down();
+      await page.mouse.move(x + 0.4 * size, y + height / 2, { steps: 3 });
+      await page.mouse.up();
+      const [from, to] = await shownRange();
+      expect(to - from).toBeGreaterThan(8);
+      expect(to - from).toBeLessThan(12);
+    });
+
+    it('starts at the cause, is moved with the keyboard, and takes the range along', async () => {
+      expect(await page.locator('#overview').getAttribute('aria-valuenow')).toBe('8.8');
+      await page.getByLabel('Next anomaly').press('Enter');
+      await expect.poll(selection).toMatchObject({ item: 'A1' });
+      await page.getByLabel('Zoom in').press('Enter');
+      for (const key of ['End', 'ArrowLeft']) await page.locator('#overview').press(key);
+      expect(await page.locator('#overview').getAttribute('aria-valuenow')).toBe('29.85');
+      expect(await shownRange()).toEqual([15, 30]);
+    });
+
+    it('describes the operation of a dot, and selects it on a click', async () => {
+      await page.locator('#latency').evaluate((element) => element.scrollIntoView({ block: 'center' }));
+      const box = await boxOf(page, '#latency');
+      const [x, y] = await page.evaluate<[number, number]>(
+        '(({ x, y }) => [x, y])(raftChaos.charts.latency.getDatasetMeta(2).data[0])',
+      );
+      await page.mouse.click(box.x + x, box.y + y);
+      await expect.poll(() => selection()['item']).toMatch(/^op\d+$/);
+      const tooltip = () => page.evaluate('raftChaos.charts.latency.tooltip.body?.[0].lines[0]');
+      await expect.poll(tooltip).toMatch(new RegExp(`^#${selection()['item']?.slice(2)} broadcast m-\\d+ on n\\d$`));
+    });
+
+    it('tolerates nonsense in the URL', async () => {
+      await page.evaluate(`location.hash = ${JSON.stringify(`at=1e99&from=-5&to=1e99&item=${HOSTILE}`)}`);
+      await page.reload();
+      expect(await shownRange()).toEqual([0, 30]);
+      expect(await page.evaluate('document.images.length')).toBe(0);
+    });
   });
 
   it('shows and hides a series from the keyboard', async () => {
@@ -143,20 +243,6 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
     await page.keyboard.press('Enter');
     expect(await button.getAttribute('aria-pressed')).toBe('false');
     expect(await page.evaluate('raftChaos.charts.throughput.isDatasetVisible(1)')).toBe(false);
-  });
-
-  it('zooms to the range selected with the mouse', async () => {
-    const { page } = await open('invalid', 1280);
-    await page.locator('#latency').scrollIntoViewIfNeeded();
-    const box = await page.locator('#latency').boundingBox();
-    if (box === null) throw new Error('the chart is to be seen');
-    await page.mouse.move(box.x + 300, box.y + 60);
-    await page.mouse.down();
-    await page.mouse.move(box.x + 600, box.y + 60, { steps: 4 });
-    await page.mouse.up();
-    const span = (await page.evaluate('(({ min, max }) => max - min)(raftChaos.charts.quantiles.scales.x)')) as number;
-    expect(span).toBeGreaterThan(7);
-    expect(span).toBeLessThan(11);
   });
 
   it('copies the command', async () => {
@@ -177,13 +263,19 @@ describe.skipIf(!isLong || chromiumPath === false)('the report in a browser', ()
   it('has a well-formed junit.xml', async () => {
     const { page } = await open('empty', 1280);
     const text = `${HOSTILE}\u0000\u001b\ud800 ]]>&`;
-    const ofRuns = [validRun(), lostRun(), emptyRun(), hostileRun(text)].map(renderJunit);
+    const ofRuns = [validRun(), lostRun(), emptyRun(), hostileRun(text)].map((run) => renderJunit(run));
     for (const xml of [...ofRuns, renderNightlyJunit(hostileNightly(text))]) {
       const parse = `new DOMParser().parseFromString(${JSON.stringify(xml)}, 'application/xml')`;
       expect(await page.evaluate(`${parse}.querySelector('parsererror')?.textContent ?? ''`)).toBe('');
     }
   });
 });
+
+async function boxOf(page: Page, selector: string): Promise<Record<'x' | 'y' | 'width' | 'height', number>> {
+  const box = await page.locator(selector).first().boundingBox();
+  if (box === null) throw new Error(`${selector} is not visible`);
+  return box;
+}
 
 function distinctColours(page: Page, id: string): Promise<unknown> {
   return page.evaluate(`(() => {

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
-import type { FaultRecord } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { indexPairs } from '../../src/report/sections/cited-operations.ts';
 import { clientLanes } from '../../src/report/timeline/client-lanes.ts';
@@ -14,20 +13,7 @@ function call(index: number, process: number, f: string, value: unknown): Operat
   ];
 }
 
-function fault(description: string, startTime: number, endTime: number): FaultRecord {
-  return {
-    nemesis: 'partition',
-    description,
-    startTime,
-    endTime,
-    effective: true,
-    leavesQuorum: true,
-    operations: [],
-    evidence: [],
-  };
-}
-
-it('explains a stale read: the old write, the newer write, and the faults in between', () => {
+it('explains a stale read: the old write, the newer write and the read', () => {
   const unrelated = Array.from({ length: 50 }, (_, at) => call(at + 1, at + 10, 'read', 1)).flat();
   const history = [
     ...call(0, 1, 'write', 1),
@@ -38,8 +24,7 @@ it('explains a stale read: the old write, the newer write, and the faults in bet
   ];
   const [anomaly] = checkRegister(history).anomalies;
   if (anomaly === undefined) throw new Error('the read is stale');
-  const faults = [fault('n1 | n2', 1e9, 2e9), fault('n4 | n2', 50e9, 60e9)];
-  const diagram = clientLanes(anomaly, indexPairs(history), faults)?.text ?? '';
+  const diagram = clientLanes(anomaly, indexPairs(history))?.text ?? '';
   const rows = diagram.split('<tr>').map((row) =>
     row
       .replaceAll(/<[^>]*>/g, ' ')
@@ -47,10 +32,9 @@ it('explains a stale read: the old write, the newer write, and the faults in bet
       .trim(),
   );
   expect(rows.slice(1, -1)).toEqual([
-    'partition F2 n4 | n2',
-    'process 1 on n1 1 write(1) the value that was read',
-    'process 2 on n2 2 write(2) the newer value',
-    'process 3 on n3 3 read() → 2',
+    'client 1 on n1 1 write(1) the value that was read',
+    'client 2 on n2 2 write(2) the newer value',
+    'client 3 on n3 3 read() → 2',
   ]);
-  expect(rows.at(-1)).toMatch(/^process 4 on n4 read\(\) → 1 impossible .* The state after it is 2\./);
+  expect(rows.at(-1)).toMatch(/^client 4 on n4 read\(\) → 1 impossible .* The state after it is 2\./);
 });

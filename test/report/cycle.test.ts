@@ -28,9 +28,9 @@ describe('the cycle diagram', () => {
   it('shows the transactions, the reasons for their order, and the edge back to the first', () => {
     expect(diagram(atOnce('ryax1', 'rxay2'))).toBe(
       [
-        'T2 r y null · append x 1 process 0, ok',
+        'T2 r y null · append x 1 client 0, ok',
         "↓ rw T2 read y = [] and so did not see T3's append of 2",
-        'T3 r x null · append y 2 process 1, ok',
+        'T3 r x null · append y 2 client 1, ok',
         "↩ back to T2: rw T3 read x = [] and so did not see T2's append of 1",
         'rw: the next transaction overwrote a value that this one read',
       ].join('\n'),

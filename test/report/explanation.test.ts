@@ -1,21 +1,26 @@
+import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Anomaly } from '../../src/checker/verdict.ts';
-import type { PointOfNoReturn } from '../../src/controller/shrink/no-return.ts';
 import { clientPairs, type Pair } from '../../src/history/operation.ts';
 import { ClusterView } from '../../src/node/explanation/cluster-view.ts';
 import { RaftExplainer } from '../../src/node/explanation/raft-explainer.ts';
 import type { RecoveredTrace, TraceEvent, TraceLine } from '../../src/node/trace.ts';
+import { chooseSteps, maxSteps } from '../../src/report/explanation/choose-steps.ts';
+import type { RunSteps } from '../../src/report/explanation/diagram-data.ts';
 import { ExplanationBuilder } from '../../src/report/explanation/explanation-builder.ts';
-import { explanationSection } from '../../src/report/explanation/explanation-section.ts';
-import { chooseSteps, maxSteps, readExplanation, readSteps } from '../../src/report/explanation/read-explanation.ts';
-import { html } from '../../src/report/html.ts';
+import { describeNoReturn, noReturnNs } from '../../src/report/explanation/no-return.ts';
+import { responseStep } from '../../src/report/explanation/operations.ts';
+import { readDiagram } from '../../src/report/explanation/read-explanation.ts';
+import { StepSampler } from '../../src/report/explanation/run-steps.ts';
 import type { AnomalyFocus, ExplanationStep } from '../../src/system/explanation.ts';
 import { isLong } from '../support/long.ts';
 import { simulate } from '../support/simulate.ts';
 import { drawnSpecOf, specOf } from '../support/spec.ts';
+import { lostRun } from './fixture-run.ts';
 
 type Untimed<T extends TraceLine> = T extends TraceLine ? Omit<T, keyof TraceLine> : never;
 type TimedEvent = readonly [ms: number, node: string, event: Untimed<TraceEvent>];
@@ -43,6 +48,7 @@ function told(
   events: readonly TimedEvent[],
   operation: Pair,
   more: Partial<AnomalyFocus> = {},
+  later: readonly TimedEvent[] = [],
 ): readonly ExplanationStep[] {
   const untilNs = operation.completion?.time ?? 0;
   const focus: AnomalyFocus = {
@@ -56,10 +62,12 @@ function told(
   };
   const builder = builderFor(focus);
   builder.addInvocation(operation);
-  for (const [ms, node, event] of events)
+  const add = ([ms, node, event]: TimedEvent) =>
     builder.addTraceEvent(ms * 1e6, { ...event, time: ms * 1e6, node, boot: 1 } as TraceEvent);
+  events.forEach(add);
   builder.addCompletion(operation);
-  builder.addRuleViolation();
+  builder.reachAnomaly();
+  later.forEach(add);
   return builder.finish();
 }
 
@@ -363,6 +371,64 @@ describe('an explanation', () => {
     ]);
   });
 
+  it('tells when a message arrived after the anomaly, and leaves out what else happened then', () => {
+    const entry = { index: 7, entries: 1 };
+    const sent: TimedEvent = [11, 'n1', message('send', 'append-entries', entry)];
+    const later: TimedEvent[] = [[1511, 'n2', message('receive', 'append-entries', entry)], ...elected(1600, 'n2', 3)];
+    const steps = told([write, sent], writing(9, 500), {}, later);
+    expect(steps.filter(({ from }) => from === 'n1')).toMatchObject([
+      { kind: 'late', timeNs: 11e6, text: expect.stringContaining('(arrives at 1.511 s)') },
+    ]);
+    expect(steps.at(-1)?.timeNs).toBe(500e6);
+  });
+
+  it('does not call a message lost for certain if the traces were not read to their end', () => {
+    const builder = builderFor({ ...emptyFocus, untilNs: 1e9 });
+    for (const ms of [1, 900]) {
+      const event = message('send', 'append-entries', { index: ms });
+      builder.addTraceEvent(ms * 1e6, { ...event, time: ms * 1e6, node: 'n1', boot: 1 } as TraceEvent);
+    }
+    expect(builder.finish(false)).toMatchObject([{ text: expect.stringContaining('unless it arrived after 0.900 s') }]);
+  });
+
+  it('names the node that answered if another was asked', () => {
+    const { invocation } = writing(1, 2);
+    const completion = { ...invocation, type: 'ok', node: 'n3' } as const;
+    expect(responseStep({ invocation, completion }, anomaly)).toMatchObject({
+      nodes: ['n3'],
+      text: 'n3, in place of n1, responds to client 4: ok',
+    });
+  });
+
+  it('shows a crashed node as running again once it sends a message', () => {
+    const builder = builderFor({ ...emptyFocus, untilNs: 1e9 });
+    builder.addCrash({ node: 'n1', exitCode: 1, output: '', restart: 1 }, 5e6);
+    for (const [ms, node, event] of [
+      [8, 'n1', 'send'],
+      [9, 'n2', 'receive'],
+    ] as const)
+      builder.addTraceEvent(ms * 1e6, { ...message(event, 'commit', {}), time: 0, node, boot: 2 } as TraceEvent);
+    expect(builder.finish().map(({ kind }) => kind)).toEqual(['crash', 'start', 'message']);
+  });
+
+  it('flags an entry that holds only part of a transaction', () => {
+    const { invocation, completion } = writing(9, 12);
+    const value = [
+      ['r', 'y', null],
+      ['append', 'x', 5],
+    ];
+    const flagged = (summary: string) => {
+      const append: TimedEvent = [10, 'n1', { event: 'append', index: 7, entries: [{ term: 2, summary }] }];
+      const steps = told([...elected(1, 'n1', 2), append], {
+        invocation: { ...invocation, f: 'txn', value },
+        completion,
+      });
+      return wrongSteps(steps).filter((text) => text.includes('only part of the transaction of client 4'));
+    };
+    expect(flagged('txn append "x" 5')).toHaveLength(1);
+    expect(flagged('txn r "y" null, append "x" 5')).toEqual([]);
+  });
+
   it('ends with the violated invariant', () => {
     const rule = { rule: 'commit-majority', nodes: ['n1'], sentence: 'n1 commits entry 7 alone', entry: 7 } as const;
     const steps = told([write], writing(9, 12), { rule });
@@ -395,7 +461,7 @@ describe('the steps that are shown', () => {
 
   it('are all steps of a short explanation', () => {
     const few = [step(1), step(2, { priority: 6 })];
-    expect(chooseSteps(few, focus)).toEqual({ steps: few, omitted: { messages: 0, others: 0 } });
+    expect(chooseSteps(few, focus)).toEqual({ steps: few, cause: null, omitted: { messages: 0, others: 0 } });
   });
 
   it('are the most important and recent of a long one, with a count of the omitted ones', () => {
@@ -424,7 +490,24 @@ describe('the steps that are shown', () => {
   it('exclude pre-votes before an election, but count them as omitted', () => {
     const asked = step(950, { kind: 'message', election: 'pre-vote' });
     const stands = step(951, { election: 'started' });
-    expect(chooseSteps([asked, stands], focus)).toEqual({ steps: [stands], omitted: { messages: 1, others: 0 } });
+    expect(chooseSteps([asked, stands], focus)).toEqual({
+      steps: [stands],
+      cause: null,
+      omitted: { messages: 1, others: 0 },
+    });
+  });
+
+  it('have the first violation as their cause, however many steps follow', () => {
+    const wrong = { isViolation: true, priority: 1 } as const;
+    const unrelated = [step(1, { ...wrong, kind: 'crash' }), step(2, { ...wrong, operation: 77 })];
+    const first = step(3, wrong);
+    const all = [...unrelated, first, ...Array.from({ length: 99 }, (_, at) => step(at + 4, wrong))];
+    const { steps, cause } = chooseSteps(all, focus);
+    expect(cause).toBe(first);
+    expect(steps).toContain(first);
+    expect(chooseSteps(unrelated, focus).cause).toBeNull();
+    const crash = { ...anomaly, kind: 'node-crash', nodes: ['n1'] };
+    expect(chooseSteps(all, { ...focus, anomaly: crash }).cause).toBe(unrelated[0]);
   });
 
   it('collapse repetitions', () => {
@@ -443,30 +526,57 @@ describe('the point of no return', () => {
     { timeNs: 9e6, kind: 'event', nodes: ['n1'], text: 'a write is lost', priority: 1 },
   ] as const;
   const after = { fromMs: 8, count: 20, failed: 19 };
-  const pageOf = (noReturn: PointOfNoReturn | null): string =>
-    html`${explanationSection({ steps, omitted: { messages: 0, others: 0 } }, ['n1'], 'A1', noReturn)}`.text;
 
-  it('is described with its decisive step, and drawn as a line in the diagram', () => {
-    const page = pageOf({ after, before: { fromMs: 7, count: 20, failed: 3 } });
-    expect(page).toContain(
-      'from 0.008 s on, 19 of 20 continuations fail; from a millisecond earlier, 3 of 20.</b> At that moment: n1 is cut off.',
+  it('has a line, and its decisive step is the cause', () => {
+    const point = { after, before: { fromMs: 7, count: 20, failed: 3 } };
+    expect(describeNoReturn(point)).toContain(
+      'from 0.008 s on, 19 of 20 continuations fail; from a millisecond earlier, 3 of 20.',
     );
-    expect(page).toContain('<line class="no-return"');
-    expect(page.indexOf('class="no-return">')).toBeLessThan(page.lastIndexOf('a write is lost'));
+    expect(noReturnNs(point)).toBe(8e6);
+    expect(chooseSteps(steps, emptyFocus, point).cause?.text).toBe('n1 is cut off');
   });
 
-  it('does not exist if the failure rate rose only slightly', () => {
-    const page = pageOf({ after, before: { fromMs: 7, count: 20, failed: 16 } });
-    expect(page).toContain(
-      'No single event made the failure inevitable: from 0.008 s on, 19 of 20 continuations fail.</b></p>',
-    );
-    expect(page).not.toContain('no-return');
+  it.each([
+    [{ fromMs: 7, count: 20, failed: 16 }, 'No single event made the failure inevitable: from 0.008 s on, 19 of 20'],
+    [null, 'the beginning. From there on, 19 of 20 continuations fail.'],
+  ])('has neither if the failure rate rose only slightly, or was high from the start', (before, sentence) => {
+    expect(describeNoReturn({ after, before })).toContain(sentence);
+    expect(noReturnNs({ after, before })).toBeNull();
+    expect(chooseSteps(steps, emptyFocus, { after, before }).cause).toBeNull();
+  });
+});
+
+function unpacked({ packed }: Pick<RunSteps, 'packed'>): ExplanationStep[] {
+  return JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString());
+}
+
+describe('the steps of a whole run', () => {
+  it('are limited in size, and complete within the stated distance of each fault', () => {
+    const run = lostRun();
+    const all = Array.from({ length: 30_000 }, (_, at): ExplanationStep => {
+      const text = createHash('sha1').update(String(at)).digest('hex');
+      return { timeNs: at * 1e6, kind: 'event', nodes: ['n1'], text, priority: at % 100 === 0 ? 2 : 6 };
+    });
+    const sampler = new StepSampler(run, emptyFocus);
+    sampler.add(all);
+    const { packed, radiusNs, momentsNs } = sampler.finish(0);
+    expect(packed.length).toBeLessThan(250_000);
+    expect(momentsNs).toContain(run.results.faults[0]?.startTime);
+    const isNear = (timeNs: number) => momentsNs.some((moment) => Math.abs(moment - timeNs) < (radiusNs.routine ?? 0));
+    expect(unpacked({ packed })).toEqual(all.filter(({ priority, timeNs }) => priority === 2 || isNear(timeNs)));
+    expect(radiusNs.routine).toBeGreaterThan(1e8);
   });
 
-  it('has no line if it is the beginning, and is absent if it was not computed', () => {
-    expect(pageOf({ after, before: null })).toContain('the beginning. From there on, 19 of 20 continuations fail.');
-    expect(pageOf({ after, before: null })).not.toContain('"no-return"');
-    expect(pageOf(null)).not.toContain('no return');
+  it('come from the history if there are no traces', async () => {
+    const { explanations, runSteps } = await readDiagram('', lostRun(), false);
+    expect(explanations[0]?.steps.filter(({ client }) => client === 'response')).not.toEqual([]);
+    expect(explanations[0]?.cause).toBeNull();
+    const texts = unpacked(runSteps)
+      .map(({ text }) => text)
+      .join('\n');
+    for (const text of ['Fault F1 begins', 'Healing of fault F1', 'sends to n1', 'n1 responds'])
+      expect(texts).toContain(text);
+    expect(runSteps.tracedUntilNs).toBe(0);
   });
 });
 
@@ -474,6 +584,7 @@ describe('the point of no return', () => {
 const causes = [
   ['lost-ack', 1, /responds to client .* although only n\d has entry \d+ on disk/],
   ['stale-read', 1, /although its commit index is \d+ and entry \d+ was committed before the read began/],
+  ['half-applied', 1, /appends entry .* only part of the transaction/],
   ['hasty-membership', 1, /applies a new configuration.* without joint consensus with n1, n2, n3/],
   ['unanimous-quorum', 1, /steps down, although n\d has just responded/],
 ] as const;
@@ -492,10 +603,11 @@ describe('of a simulated run', () => {
         specOf({ backend: 'sim', bug, nodeCount: 3, timeLimitMs: 20_000 }, seed),
         runsDirectory,
       );
-      const explanation = await readExplanation(run.folder, run);
+      const [explanation] = (await readDiagram(run.folder, run)).explanations;
       expect(explanation?.steps.length).toBeLessThanOrEqual(maxSteps);
       const wrong = explanation?.steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
       expect(wrong?.join('\n')).toMatch(cause);
+      expect(explanation?.cause?.isViolation).toBe(true);
     },
   );
 
@@ -508,11 +620,15 @@ describe('of a simulated run', () => {
       const run = await simulate(drawnSpecOf({ backend: 'sim', timeLimitMs }, seed), runsDirectory);
       const pairs = clientPairs(run.operations);
       const operations = pairs.filter((_, at) => at % Math.ceil(pairs.length / 300) === 0);
-      const cited = new Set(operations.map(({ invocation }) => invocation.index));
-      const untilNs = run.operations.at(-1)?.time ?? 0;
-      const steps = await readSteps(run.folder, run, { anomaly, fromNs: 0, untilNs, rule: null, operations, cited });
-      expect(steps?.length).toBeGreaterThan(operations.length);
-      expect(steps?.filter(({ isViolation }) => isViolation)).toEqual([]);
+      // The operations of a finding are checked against the traces.
+      const findings = operations.map(({ invocation }) => {
+        return { kind: 'lost', title: '', count: 1, anomalies: [], operations: [invocation.index], faults: [] };
+      });
+      const steps = unpacked(
+        (await readDiagram(run.folder, { ...run, results: { ...run.results, findings } })).runSteps,
+      );
+      expect(steps.length).toBeGreaterThan(operations.length);
+      expect(steps.filter(({ isViolation }) => isViolation)).toEqual([]);
     },
   );
 });

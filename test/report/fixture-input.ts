@@ -1,23 +1,34 @@
+import { packSteps } from '../../src/report/explanation/run-steps.ts';
 import type { ReportInput, RunData } from '../../src/report/input.ts';
 import type { Explanation } from '../../src/system/explanation.ts';
 import { nodeTraces } from './fixture-traces.ts';
 
-/** Creates an explanation with every kind of step, including malicious strings. Null for a run without an anomaly. */
-function explain({ results, test }: RunData): Explanation | null {
+/** Creates an explanation with every kind of step, including malicious strings. Empty for a run without an anomaly. */
+function explain({ results, test }: RunData): Explanation[] {
   const [anomaly] = results.anomalies;
   const [node = '', other = ''] = test.options.nodes;
-  if (anomaly === undefined) return null;
+  if (anomaly === undefined) return [];
   const at = (seconds: number) => ({ timeNs: seconds * 1e9, nodes: [node], priority: 1 as const });
-  return {
-    steps: [
-      { ...at(8), kind: 'crash', text: `Fault F2 begins: kill ${node}`, fault: 1 },
-      { ...at(8.5), kind: 'start', text: `${node} starts again in term 3` },
-      { ...at(8.6), kind: 'message', from: other, sentNs: 8.1e9, text: `${other} votes for ${node} in term 4` },
-      { ...at(8.7), kind: 'lost', from: other, text: `${other} sends ${node} entry 7: message lost` },
-      { ...at(8.8), kind: 'event', text: anomaly.sentence, isViolation: true, operation: anomaly.operations[0] ?? 0 },
-    ],
-    omitted: { messages: 1234, others: 1 },
-  };
+  const cause = {
+    ...at(8.8),
+    kind: 'event',
+    text: anomaly.sentence,
+    isViolation: true,
+    operation: anomaly.operations[0] ?? 0,
+  } as const;
+  return [
+    {
+      cause,
+      steps: [
+        { ...at(8), kind: 'crash', text: `Fault F2 begins: kill ${node}`, fault: 1 },
+        { ...at(8.5), kind: 'start', text: `${node} starts again in term 3` },
+        { ...at(8.6), kind: 'message', from: other, sentNs: 8.1e9, text: `${other} votes for ${node} in term 4` },
+        { ...at(8.7), kind: 'lost', from: other, text: `${other} sends ${node} entry 7: message lost` },
+        cause,
+      ],
+      omitted: { messages: 1234, others: 1 },
+    },
+  ];
 }
 
 const FILES = [
@@ -32,7 +43,15 @@ export function reportInput(run: RunData, changes: Partial<ReportInput> = {}): R
   return {
     ...run,
     traces: nodeTraces(),
-    explanation: explain(run),
+    explanations: explain(run),
+    runSteps: {
+      packed: packSteps(explain(run)[0]?.steps ?? []),
+      momentsNs: [0],
+      radiusNs: { important: null, routine: null },
+      tracedUntilNs: null,
+      tracesRoles: true,
+    },
+    output: { lines: [], problems: [] },
     files: FILES,
     ...changes,
   };

@@ -1,5 +1,6 @@
 import { present } from '../../src/base/assert.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
+import { buildOverview } from '../../src/checker/overview.ts';
 import type { FaultRecord, Results } from '../../src/checker/verdict.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
@@ -30,7 +31,8 @@ export function validRun(perSecond = 100, durationS = 30): RunData {
 /** A run with an acknowledged message that no node delivered, and a stale read. */
 export function lostRun(perSecond = 100, durationS = 30): RunData {
   const { test, operations, results } = validRun(perSecond, durationS);
-  const ok = operations.find((op) => op.type === 'ok' && op.f === 'broadcast' && (op.time ?? 0) > 8.5 * SECOND);
+  const acks = operations.filter((op) => op.type === 'ok' && op.f === 'broadcast' && (op.time ?? 0) > 8.5 * SECOND);
+  const [ok] = acks;
   const reads = operations.filter((op) => op.type === 'ok' && op.f === 'deliveries').slice(-5);
   const { message } = present(ok, 'an acknowledged message').value as { message: string };
   const lost = {
@@ -61,6 +63,17 @@ export function lostRun(perSecond = 100, durationS = 30): RunData {
       summary: 'An acknowledged message was lost during the partition, and two nodes disagree about their order.',
       checkers: { ...results.checkers, 'total-order': { ...checker, stats: { messages: 2411, acknowledged: 2200 } } },
       anomalies: [lost, split],
+      findings: [
+        {
+          kind: 'lost',
+          title: '4 of 2,200 acknowledged writes were lost',
+          count: 4,
+          related: { 'split-brain': 1 },
+          anomalies: [0, 1],
+          operations: acks.slice(0, 4).map(({ index }) => index),
+          faults: [0, 1],
+        },
+      ],
     },
   };
 }
@@ -78,8 +91,10 @@ export function emptyRun(): RunData {
         'total-order': { valid: 'unknown', reason: 'The checker crashed: TypeError: x is undefined', anomalies: [] },
       },
       anomalies: [],
+      findings: [],
       faults: [],
-      stats: {},
+      outages: [],
+      stats: buildOverview([]).stats(),
     },
   };
 }
@@ -109,7 +124,11 @@ export function hostileRun(hostile: string): RunData {
   });
   return {
     test: { ...(replaceTexts(run.test) as RunData['test']), versions: { [hostile]: hostile } },
-    results: { ...(replaceTexts(run.results) as RunData['results']), valid: false, stats: { [hostile]: hostile } },
+    results: {
+      ...(replaceTexts(run.results) as RunData['results']),
+      valid: false,
+      stats: buildOverview(operations).stats(),
+    },
     operations,
   };
 }
@@ -172,8 +191,10 @@ function validResults(operations: readonly Operation[]): Results {
       recovery: { valid: true, reason: 'The cluster answered 0.8 s after the last fault was undone.', anomalies: [] },
     },
     anomalies: [],
+    findings: [],
     faults: FAULTS,
-    stats: { operations: operations.length / 2, rate: 98.7 },
+    outages: [],
+    stats: buildOverview(operations).stats(),
   };
 }
 

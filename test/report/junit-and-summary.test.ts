@@ -35,8 +35,8 @@ describe('junit.xml', () => {
     const xml = renderJunit(lostRun());
     expect(elements(xml).filter((name) => name === 'failure')).toHaveLength(2);
     expect(xml).toContain('failures="2"');
-    expect(xml).toContain('lost: The broadcast of &quot;m-');
-    expect(xml).toContain('not listed: lost × 3');
+    expect(xml).toContain('A1: The broadcast of &quot;m-');
+    expect(xml).toContain('message="4 of 2,200 acknowledged writes were lost"');
   });
 
   it('reports unknown as an error', () => {
@@ -55,34 +55,24 @@ describe('junit.xml', () => {
 });
 
 describe('summary.md', () => {
-  it('has verdict, facts, anomalies, faults and command', () => {
+  it('has verdict, facts, findings, faults and command', () => {
     const run = lostRun();
     const text = renderSummary(run);
     expect(text).toMatch(/^## ❌ INVALID: broadcast on raft\n\n/);
     expect(text).toContain('seed 42');
-    expect(text).toContain('**A1 lost**');
-    expect(text).toContain('| F5 | pause | n2 | 24.000 s – 24.400 s | **no effect seen** | yes |');
+    expect(text).toContain('### 4 of 2,200 acknowledged writes were lost\n\n- **A1**: The broadcast');
+    expect(text).toContain('| F5 | pause | n2 | 24.000 s – 24.400 s | **no effect seen** | No outage was seen. |');
     expect(text).toContain(`\`\`\`sh\n${run.test.command}\n\`\`\``);
     expect(text.length).toBeLessThan(4000);
   });
 
-  it('shows a few anomalies of every kind', () => {
-    const run = lostRun();
-    const [lost, split] = run.results.anomalies;
-    if (lost === undefined || split === undefined) throw new Error('the fixture has anomalies');
-    const anomalies = [...Array.from({ length: 20 }, () => lost), split];
-    const text = renderSummary({ ...run, results: { ...run.results, anomalies } });
-    expect(text.match(/^- \*\*A\d+ [\w-]+/gm)).toEqual([
-      '- **A1 lost',
-      '- **A2 lost',
-      '- **A3 lost',
-      '- **A21 split-brain',
-    ]);
+  it('gives the faults and the related anomalies of a finding', () => {
+    const text = renderSummary(lostRun());
+    expect(text).toContain('- **Faults then**: F1 \\(partition\\) and F2 \\(kill\\)\n- **Related**: 1 split-brain');
   });
 
   it('gives the reasons of inconclusive checkers', () => {
     expect(renderSummary(emptyRun())).toContain('**total-order**: The checker crashed');
-    expect(renderSummary(validRun())).not.toContain('Inconclusive checkers');
   });
 
   it('escapes Markdown and HTML', () => {
@@ -93,6 +83,7 @@ describe('summary.md', () => {
       expect(row.replaceAll('\\|', '').match(/\|/g)).toHaveLength(7);
     }
     expect(escapeMarkdown('a\n# b')).toBe('a \\# b');
+    expect(escapeMarkdown('by operation #12')).toBe('by operation `#12`');
   });
 
   it('uses a longer fence if a command contains one', () => {

@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { renderReport } from '../../src/report/page.ts';
+import { buildTimeline } from '../../src/report/timeline/timeline.ts';
+import type { NodeTrace } from '../../src/system/node-trace.ts';
 import { isLong } from '../support/long.ts';
 import { reportInput } from './fixture-input.ts';
 import { emptyRun, hostileRun, lostRun, NODES, validRun } from './fixture-run.ts';
@@ -16,41 +18,75 @@ describe('the report of an invalid run', () => {
   const run = lostRun();
   const page = renderReport(reportInput(run));
 
-  it('starts with the verdict, the options and the command', () => {
-    const header = page.slice(page.indexOf('<header'), page.indexOf('</header>'));
-    expect(header).toContain('INVALID');
-    expect(header).toContain(run.results.summary);
-    for (const fact of ['raft', 'broadcast', 'n1 n2 n3 n4 n5', 'docker', '42', '30 s', '3,000', 'ack-before-commit']) {
-      expect(header).toContain(fact);
-    }
-    const command = /<code id="command">(.*?)<\/code>/.exec(header)?.[1]?.replaceAll(/<[^>]*>/g, '');
+  const firstScreen = (text: string): string => text.slice(text.indexOf('<header'), text.indexOf('id="timeline"'));
+
+  it('starts with the verdict, what broke, its cause and its fault, and leaves the settings for later', () => {
+    const start = firstScreen(page).split('<summary>Proof')[0];
+    for (const fact of ['INVALID', 'broadcast on raft', 'in Docker', 'seed 42', '3,000 operations', 'Cause', 'F2 '])
+      expect(start).toContain(fact);
+    expect(start).toContain(run.results.findings[0]?.title);
+    expect(start).not.toContain(run.test.runId);
+    const command = /<code id="command">(.*?)<\/code>/.exec(page)?.[1]?.replaceAll(/<[^>]*>/g, '');
     expect(command).toBe(run.test.command);
   });
 
-  it('shows the anomalies first, with complete operations', () => {
-    expect(page.indexOf('id="anomalies"')).toBeLessThan(page.indexOf('id="timeline"'));
-    const first = page.slice(page.indexOf('id="A1"'), page.indexOf('id="A2"'));
-    for (const index of run.results.anomalies[0]?.operations ?? []) expect(first).toContain(`–${index}</td>`);
-    expect(first).toMatch(/href="#timeline" data-range="[\d.]+,[\d.]+"/);
-    expect(first).toContain('is not among them');
-    expect(page).toContain('lost × 4, split-brain × 1');
+  it('names the source line of the cause', () => {
+    const input = reportInput(run);
+    const explanations = input.explanations.map((explanation) => ({
+      ...explanation,
+      cause: explanation.cause && { ...explanation.cause, source: 'src/server.ts:17' },
+    }));
+    expect(firstScreen(renderReport({ ...input, explanations }))).toContain('src/server.ts:17');
   });
 
-  it('only opens the first anomaly of each kind, and shows the relevant part of a read', () => {
-    const [lost] = run.results.anomalies;
-    if (lost === undefined) throw new Error('the fixture has anomalies');
-    const position = 2820;
-    const anomalies = [{ ...lost, details: { message: 'm', position } }, lost, { ...lost, kind: 'gap' }];
-    const several = renderReport(reportInput({ ...run, results: { ...run.results, anomalies } }));
-    expect([...several.matchAll(/<details class="anomaly" id="(\w+)" open>/g)].map(([, id]) => id)).toEqual([
-      'A1',
-      'A3',
-    ]);
-    expect(several).toMatch(/at position 2820: &quot;m-\d+&quot;/);
+  it('does not blame a fault that was not active', () => {
+    const faults = run.results.faults.filter(({ startTime }) => startTime > 10e9);
+    const start = firstScreen(renderReport(reportInput({ ...run, results: { ...run.results, faults } })));
+    expect(start).toMatch(/None was active at that time.*began [\d.]+ s later/s);
+  });
+
+  it('says if two nodes were leader at the time, unless one of them was down', () => {
+    const leader = (node: string, term: number, gaps: NodeTrace['gaps']): [string, NodeTrace] => {
+      const roles = [{ time: term * 1e9, boot: 1, role: 'leader', term } as const];
+      return [node, { ...flappingTrace(node), roles, gaps, boots: [] }];
+    };
+    const test = { ...run.test, traceOffsetsNs: { n1: 0, n2: 0 } };
+    const start = (gaps: NodeTrace['gaps']): string =>
+      firstScreen(
+        renderReport(reportInput({ ...run, test }, { traces: new Map([leader('n1', 1, gaps), leader('n2', 5, [])]) })),
+      );
+    expect(start([])).toContain('n1 (term 1) and n2 (term 5) both considered themselves leader from 5.000 s');
+    expect(start([{ from: 4e9, to: 20e9, restarted: true }])).not.toContain('both considered');
+  });
+
+  it('shows the proof at once if no cause is known', () => {
+    const start = firstScreen(renderReport(reportInput(run, { explanations: [] }))).split('<details class="cited"')[0];
+    for (const index of run.results.anomalies[0]?.operations ?? []) expect(start).toContain(`, #${index}</a>`);
+    expect(start).toContain('is not among them');
+  });
+
+  it.each([40, 5000])('marks all of %d anomalies on the timeline, listed or not', (count) => {
+    const operations = Array.from({ length: count }, (_, rank) => Math.floor((rank * run.operations.length) / count));
+    const findings = run.results.findings.slice(0, 1).map((finding) => ({ ...finding, count, operations }));
+    const { ticks } = buildTimeline({ ...run, results: { ...run.results, findings } });
+    expect(ticks.reduce((sum, tick) => sum + tick.count, 0)).toBe(count);
+    expect(ticks.length).toBeLessThanOrEqual(1001);
+    expect(ticks.at(-1)?.atNs).toBeGreaterThan(29e9);
+  });
+
+  it('gives a kind of fault the same colour in every report', () => {
+    const colours = (faults: typeof run.results.faults) =>
+      new Map(
+        buildTimeline({ ...run, results: { ...run.results, faults } }).bands.map(({ fault, colour }) => [
+          fault.nemesis,
+          colour,
+        ]),
+      );
+    expect(colours(run.results.faults.toReversed())).toEqual(colours(run.results.faults));
   });
 
   it('lists every fault with its evidence, or says that it had no effect', () => {
-    const faults = page.slice(page.indexOf('<section id="faults"'), page.indexOf('<section id="checkers"'));
+    const faults = page.slice(page.indexOf('<section id="faults"'), page.indexOf('<section id="checks"'));
     for (const fault of run.results.faults) {
       expect(faults).toContain(fault.description);
       for (const sentence of fault.evidence) expect(faults).toContain(sentence);
@@ -78,17 +114,27 @@ describe('the report of an invalid run', () => {
 });
 
 describe('the report of other runs', () => {
-  it('of a valid run has no anomalies', () => {
+  it('of a valid run starts with its checks and what was not tried', () => {
     const page = renderReport(reportInput(validRun()));
     expect(page).toContain('✓ valid');
-    expect(page).not.toContain('id="anomalies"');
+    const start = page.slice(page.indexOf('<header'), page.indexOf('id="timeline"'));
+    for (const name of Object.keys(validRun().results.checkers)) expect(start).toContain(`✓</span> ${name}`);
+    expect(start).toMatch(/Not tried.*disk.*faults/);
+  });
+
+  it('of a few operations on a service without roles has one chart, and no leaders or quorums', () => {
+    const run = validRun();
+    const faults = run.results.faults.map((fault) => ({ ...fault, leader: null }));
+    const input = { ...run, operations: run.operations.slice(0, 46), results: { ...run.results, faults } };
+    const page = body(renderReport(reportInput(input, { traces: new Map() })));
+    expect(page.match(/<canvas/g)).toHaveLength(1);
+    expect(page.slice(page.indexOf('id="charts"'))).not.toMatch(/No leader|quorum left|its role/);
   });
 
   it('of an empty run says what is missing', () => {
     const page = renderReport(reportInput(emptyRun(), { traces: new Map(), files: [] }));
     expect(page).toContain('? unknown');
     expect(page).toContain('The checker crashed: TypeError');
-    expect(page.match(/no trace, and the node never reported its role/g)).toHaveLength(NODES.length);
     expect(page).toContain('there is nothing to chart');
   });
 
@@ -115,7 +161,7 @@ describe('size', () => {
     const run = lostRun(1000);
     const traces = new Map(NODES.map((node) => [node, flappingTrace(node)]));
     const page = renderReport(reportInput(run, { traces }));
-    expect(page).toMatch(/[67],\d{3} of 30,000 operations/);
+    expect(page).toMatch(/a sample of [34],\d{3} of 30,000 operations/);
     expect(Buffer.byteLength(page)).toBeLessThan(2 * MEGABYTE);
   });
 
@@ -128,7 +174,10 @@ describe('size', () => {
       sentence: 'Lost.',
       operations: all.slice(0, 300),
     }));
-    const page = renderReport(reportInput({ ...run, operations, results: { ...run.results, anomalies } }));
+    const findings = run.results.findings
+      .slice(0, 1)
+      .map((finding) => ({ ...finding, anomalies: [...anomalies.keys()] }));
+    const page = renderReport(reportInput({ ...run, operations, results: { ...run.results, anomalies, findings } }));
     expect(page).toContain('And 4,950 further anomalies');
     expect(Buffer.byteLength(page)).toBeLessThan(5 * MEGABYTE);
   });
@@ -151,4 +200,12 @@ describe('escaping', () => {
     const page = renderReport(reportInput(validRun(), { files: [{ path: 'javascript:alert(1)', bytes: 1 }] }));
     expect(page).toContain('href="./javascript%3Aalert(1)"');
   });
+});
+
+it.each(['constructor', '__proto__'])('reports an anomaly of the kind %s', (kind) => {
+  const run = lostRun(5);
+  const anomalies = run.results.anomalies.map((anomaly) => ({ ...anomaly, kind }));
+  const findings = run.results.findings.map((finding) => ({ ...finding, kind }));
+  const page = renderReport(reportInput({ ...run, results: { ...run.results, anomalies, findings } }));
+  expect(body(page)).not.toMatch(/native code|\[object /);
 });

@@ -53,8 +53,8 @@ describe('throughput', () => {
 
   it.each([0.4, 30, 600, 86_400, 10_000_000])('divides a run of %d seconds into at most 80 intervals', (seconds) => {
     const run = emptyRun();
-    const options = { ...run.test.options, timeLimitMs: seconds * 1000 };
-    const { endNs, bucketNs } = buildTimeline({ ...run, test: { ...run.test, options } });
+    const operations = [{ index: 0, time: seconds * SECOND, process: 0, type: 'invoke', f: 'read' } as const];
+    const { endNs, bucketNs } = buildTimeline({ ...run, operations });
     expect(endNs / bucketNs).toBeLessThanOrEqual(80);
     expect(endNs).toBeGreaterThanOrEqual(seconds * SECOND);
     expect(Number.isInteger(endNs / bucketNs)).toBe(true);
@@ -81,13 +81,18 @@ describe('latency', () => {
     const cited = operations.find(({ outcome }) => outcome === 'ok')?.completion?.index ?? -1;
     const scatter = latencyScatter(operations, buildTimeline(run), new Set([cited]));
     expect(scatter.total).toBe(30_000);
-    expect(scatter.plotted).toBeGreaterThan(5000);
-    expect(scatter.plotted).toBeLessThan(8000);
+    expect(scatter.plotted).toBeGreaterThan(3000);
+    expect(scatter.plotted).toBeLessThan(5000);
     const slowest = operations.reduce((most, { latencyNs }) => Math.max(most, latencyNs ?? 0), 0);
     const shown = Object.values(scatter.points).flat();
     expect(shown.reduce((most, [, ms]) => Math.max(most, ms), 0)).toBeCloseTo(slowest / 1e6, 2);
     expect(scatter.points.info.length).toBeGreaterThan(0);
-    expect(scatter.points.ok).toContainEqual([0, expect.any(Number)]);
+    expect(scatter.points.ok).toContainEqual([
+      0,
+      expect.any(Number),
+      expect.any(Number),
+      expect.stringMatching(/ on n\d$/),
+    ]);
   });
 });
 
@@ -109,15 +114,12 @@ describe('timeline', () => {
     expect(bands.map((band) => band.id)).toEqual(['F1', 'F2', 'F3', 'F4', 'F5']);
   });
 
-  it('marks a stale read at the time of the read, and a lost write when it was written', () => {
-    const run = validRun();
-    const [write, read] = [2, 200];
-    const anomalies = [
-      { kind: 'stale-read', sentence: '', operations: [write, read], details: { unplaced: read } },
-      { kind: 'lost', sentence: '', operations: [write, read] },
-    ];
-    const { marks } = buildTimeline({ ...run, results: { ...run.results, anomalies } });
-    expect(marks.map(({ atNs }) => atNs)).toEqual([run.operations[read]?.time, run.operations[write]?.time]);
+  it('marks a listed anomaly where its finding does, and selects the others by their operation', () => {
+    const run = lostRun();
+    const [first = 0, ...others] = run.results.findings[0]?.operations ?? [];
+    const { marks, ticks } = buildTimeline(run);
+    expect(marks[0]?.atNs).toBe(run.operations[first]?.time);
+    expect(ticks.map(({ item }) => item)).toEqual(['A1', ...others.map((index) => `op${index}`)]);
   });
 
   it('draws a fault that was never healed until the end', () => {

@@ -30,9 +30,8 @@ const HOSTILE = `</script></td><img src=x onerror="document.title='broken'">`;
 
 let root: string;
 let server: LoopbackServer;
-/** The paths of two simulated runs, as used in addresses. */
+/** The path of a valid run, as used in URLs. */
 let valid: string;
-let invalid: string;
 
 beforeAll(async () => {
   root = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
@@ -54,7 +53,7 @@ beforeAll(async () => {
   expect((await runInProcess([...common, '--seed', '2', '--workload', 'register', '--bug', 'stale-read'])).status).toBe(
     1,
   );
-  [valid = '', invalid = ''] = findRuns(runs, 2).map((path) => `runs/${path}`);
+  [valid = ''] = findRuns(runs, 2).map((path) => `runs/${path}`);
   const nightly = pastNightlyRuns().slice(-1);
   mkdirSync(join(root, 'nightly', failingNightly().id), { recursive: true });
   writeFileSync(join(root, 'nightly/history.jsonl'), nightly.map((past) => `${JSON.stringify(past)}\n`).join(''));
@@ -67,8 +66,6 @@ afterAll(async () => {
 });
 
 const body = async (path: string): Promise<string> => (await get(server.url + path)).body;
-const json = async (path: string): Promise<{ html: string; version: string; isOver: boolean }> =>
-  JSON.parse(await body(path));
 
 /** The folder of a running test, with the first lines of its history. */
 function begin(name: string, lines = 60): { readonly path: string; readonly folder: string; readonly rest: string } {
@@ -90,28 +87,23 @@ function end({ folder }: { readonly folder: string }): void {
 describe('the list', () => {
   it('starts with the newest run, with verdicts and links to reports', async () => {
     const page = await body('');
-    const rows = page.slice(page.indexOf('id="runs"')).split('<tr').slice(1);
-    expect(rows).toHaveLength(2);
-    expect(rows[0]).toMatch(/✗ INVALID.*register on raft.*stale-read.*partition.*sim.*seed 2/s);
-    expect(rows[1]).toMatch(/✓ valid.*broadcast on raft.*partition.*sim.*seed 1/s);
-    for (const [, link = ''] of page.matchAll(/<a href="\/(runs\/[^"]+)"/g)) {
+    const rows = page.split('<tr').slice(2, 4);
+    expect(rows[0]).toMatch(/INVALID.*raft-register-partition-stale-read/s);
+    expect(rows[1]).toMatch(/valid.*raft-broadcast-partition/s);
+    for (const [, link = ''] of page.matchAll(/<a href="\.\/(runs\/[^"]+)"/g)) {
       expect((await get(server.url + link)).status, link).toBe(200);
     }
   });
 
   it('escapes the texts of runs, and also lists damaged runs', async () => {
-    const { path, folder } = begin('hostile');
+    const { folder } = begin('hostile');
     end({ folder });
     const results = JSON.parse(readFileSync(join(folder, 'results.json'), 'utf8'));
     writeFileSync(join(folder, 'results.json'), JSON.stringify({ ...results, summary: HOSTILE }));
-    const comparison = `compare?run=${encodeURIComponent(path)}&run=${encodeURIComponent(valid)}`;
-    for (const each of ['', comparison, `live/${path}`]) {
-      const page = await body(each);
-      expect(page).toContain('&lt;img src=x');
-      expect(page).not.toContain('<img');
-    }
+    expect(await body('')).toContain('&lt;img src=x');
+    expect(await body('')).not.toContain('<img');
     writeFileSync(join(folder, 'results.json'), '{');
-    expect(await body('')).toMatch(/results\.json is not JSON.*broadcast on raft/s);
+    expect(await body('')).toMatch(/results\.json is not JSON/);
     rmSync(dirname(folder), { recursive: true });
   });
 });
@@ -131,7 +123,7 @@ describe('served files', () => {
     ['another page', { origin: 'http://evil.example' }, 'bad-origin'],
     ['the page of a run', { origin: 'null' }, 'bad-origin'],
   ])('answers nothing to %s', async (_title, headers: Record<string, string>, code) => {
-    for (const path of ['', 'now', 'rows', `${valid}/report.html`]) {
+    for (const path of ['', `${valid}/report.html`]) {
       const reply = await get(server.url + path, headers);
       expect(reply.status).toBe(403);
       expect(JSON.parse(reply.body)).toMatchObject({ error: { code } });
@@ -151,7 +143,7 @@ describe('served files', () => {
       'secret',
       '%',
     ];
-    for (const path of [...paths, 'live/runs/x', 'compare', 'compare?run=a&run=b']) {
+    for (const path of [...paths, 'runs/x/report.html', 'runs/..%2freport.html']) {
       const reply = await get(server.url + path);
       expect(reply.status, path).toBe(404);
       expect(reply.body, path).not.toBe('secret');
@@ -159,63 +151,35 @@ describe('served files', () => {
   });
 });
 
-describe('a comparison', () => {
-  it('shows what differs: options, anomalies, success during faults, recovery and faults', async () => {
-    const page = await body(`compare?run=${encodeURIComponent(valid)}&run=${encodeURIComponent(invalid)}`);
-    const cells = [...page.matchAll(/<tr><th scope="row">(.*?)<\/th><td>(.*?)<\/td><td>(.*?)<\/td><\/tr>/gs)];
-    const rows = Object.fromEntries(cells.map(([, name, a, b]) => [name, [a, b]]));
-    expect(rows).toMatchObject({
-      'workload.name': ['broadcast', 'register'],
-      seed: ['1', '2'],
-      bug: ['–', 'stale-read'],
-    });
-    expect(rows['nodes']).toBeUndefined();
-    expect(rows['stale-read']?.[0]).toBe('0');
-    expect(Number(rows['stale-read']?.[1])).toBeGreaterThan(0);
-    for (const name of ['operations that succeeded', 'during partition']) {
-      expect(rows[name]).toEqual(Array(2).fill(expect.stringMatching(/^\d+(\.\d)? % \([\d,]+ of [\d,]+\)$/)));
-    }
-    expect(rows['recovery after the last fault']).toEqual(Array(2).fill(expect.stringMatching(/ m?s$/)));
-    expect(rows['1']).toEqual(Array(2).fill(expect.stringMatching(/^<b>partition<\/b> .*1\.0\d\d s – /)));
-  });
-});
+describe('the report of a running test', () => {
+  const badgeOf = async (path: string): Promise<string | undefined> =>
+    /class="badge[^>]*>([^<]*)/.exec(await body(`${path}/report.html`))?.[1];
 
-describe('a running test', () => {
-  it('is shown with its current state until its verdict is known', async () => {
+  it('shows the history so far in the sandbox, without a verdict, until the report is stored', async () => {
     const run = begin('live');
-    const before = await json('now');
-    const okIn = ({ html }: { readonly html: string }): number => Number(/(\d+) ok/.exec(html)?.[1]);
-    expect(before.html).toMatch(/broadcast on raft.*0 s of 4 s.*No fault is in force/s);
-    expect(okIn(before)).toBeGreaterThan(20);
-    // The part that was already read may change, because it is not read again.
-    const { length } = readFileSync(join(run.folder, 'history.jsonl'));
-    writeFileSync(join(run.folder, 'history.jsonl'), `${' '.repeat(length - 1)}\n`);
-    expect(okIn(await json('now'))).toBe(okIn(before));
-    const [upToFault = '', fault = ''] = run.rest.split(/(?<=\n)(?=.*"start-partition")/, 2);
-    appendFileSync(join(run.folder, 'history.jsonl'), upToFault + fault.slice(0, 40));
-    expect((await json('now')).html).toContain('No fault is in force');
-    appendFileSync(join(run.folder, 'history.jsonl'), fault.slice(40));
-    const during = await json(`now/${run.path}`);
-    expect(during.html).toMatch(/running.*1 s of 4 s.*<li>partition .*<\/li>/s);
-    expect(okIn(during)).toBeGreaterThan(okIn(before));
-    expect(during.isOver).toBe(false);
+    const report = `${run.path}/report.html`;
+    expect(await body('')).toMatch(/running.*live\/2099/s);
+    expect((await get(server.url + report)).headers['content-security-policy']).toMatch(/^sandbox /);
+    const before = await body(report);
+    // The last line is still being written.
+    appendFileSync(join(run.folder, 'history.jsonl'), run.rest.slice(0, -20));
+    expect((await body(report)).length).toBeGreaterThan(before.length);
+    expect(await badgeOf(run.path)).toBe('running');
     end(run);
-    expect(await json(`now/${run.path}`)).toMatchObject({ html: expect.stringContaining('✓ valid'), isOver: true });
-    const after = await json('now');
-    expect(after).toMatchObject({ html: '' });
-    expect(after.version).not.toBe(before.version);
-    expect((await json('rows')).html).toContain(run.path);
+    expect(await badgeOf(run.path)).toBe('✓ valid');
     rmSync(dirname(run.folder), { recursive: true });
   });
-});
 
-it('shows a run without a history as starting', async () => {
-  const { folder } = begin('starting');
-  rmSync(join(folder, 'history.jsonl'));
-  expect((await json('now')).html).toContain('starting');
-  symlinkSync(join(root, valid, 'history.jsonl'), join(folder, 'history.jsonl'));
-  expect((await json('now')).html).toMatch(/starting.*0 ok/);
-  rmSync(dirname(folder), { recursive: true });
+  it('is shown before its history begins, and is not running once it has gone silent', async () => {
+    const { path, folder } = begin('starting');
+    utimesSync(join(folder, 'history.jsonl'), 0, 0);
+    expect(await badgeOf(path)).toBe('? unknown');
+    writeFileSync(join(folder, 'history.jsonl'), '');
+    expect(await badgeOf(path)).toBe('running');
+    rmSync(join(folder, 'history.jsonl'));
+    expect(await badgeOf(path)).toBe('running');
+    rmSync(dirname(folder), { recursive: true });
+  });
 });
 
 const chromiumPath = needsChromium();
@@ -242,36 +206,23 @@ describe.skipIf(!isLong || chromiumPath === false)('in a browser', () => {
     expect(violations.map(({ impact, id, nodes }) => `${impact} ${id}: ${nodes[0]?.html}`)).toEqual([]);
   }
 
-  it('filters, compares, and shows the verdict of a run when it ends', async () => {
-    const run = begin('live');
-    const page = await open('');
+  it.each([
+    [1280, 'light'],
+    [390, 'dark'],
+  ] as const)('keeps the selection while a running test becomes its report, at %i px', async (width, colorScheme) => {
+    const run = begin('live', 200);
+    const page = await open('', width, colorScheme);
     await expectSound(page);
-    await page.fill('#text', 'register stale');
-    expect(await page.locator('#runs tr:visible').count()).toBe(1);
-    expect(await page.locator('#count').textContent()).toBe('1 of 2 runs');
-    await page.reload();
-    expect(await page.locator('#runs tr:visible').count()).toBe(1);
-    await page.fill('#text', '');
-    for (const box of await page.locator('#runs input').all()) await box.check();
+    await page.click('a[href*="/live/"]');
+    await page.uncheck('#refresh');
+    await expectSound(page);
+    await page.getByRole('button', { name: 'Zoom in' }).click();
+    const selected = await page.evaluate<string>('location.hash');
+    expect(selected).toMatch(/from=.*to=/);
     end(run);
-    await expect.poll(() => page.locator('#runs tr').count()).toBe(3);
-    expect(await page.locator('#now').textContent()).toBe('');
-    expect(await page.locator('#runs input:checked').count()).toBe(2);
-    await page.click('#marked a');
-    expect(await page.locator('h1').textContent()).toBe('Two runs compared');
-    await expectSound(page);
-    rmSync(dirname(run.folder), { recursive: true });
-  });
-
-  it('shows a running test on a phone in dark mode', async () => {
-    const run = begin('live');
-    const page = await open('', 390, 'dark');
-    await expectSound(page);
-    await page.click('#now a');
-    await expectSound(page);
-    end(run);
-    await page.click('#report');
-    await expect.poll(() => page.title()).toContain('valid');
+    await page.check('#refresh');
+    await page.locator('.badge.valid').waitFor();
+    expect(await page.evaluate('location.hash')).toBe(selected);
     rmSync(dirname(run.folder), { recursive: true });
   });
 
@@ -279,7 +230,7 @@ describe.skipIf(!isLong || chromiumPath === false)('in a browser', () => {
     const page = await open(`${valid}/report.html`);
     expect(await page.evaluate('raftChaos.charts.latency !== undefined')).toBe(true);
     expect(await page.evaluate('self.origin')).toBe('null');
-    const asked = `fetch('${server.url}now').then(() => 'read', () => 'refused')`;
+    const asked = `fetch('${server.url}').then(() => 'read', () => 'refused')`;
     expect(await page.evaluate(asked)).toBe('refused');
   });
 });

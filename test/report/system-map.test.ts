@@ -23,7 +23,7 @@ function mapOf(value: readonly unknown[]): string {
   ];
   const operations = recorded.map((each, index) => ({ ...each, index, time: index, process: 'nemesis' as const }));
   const options = { nodes: ['n1', 'n2', 'n3'], system: { dependencies: ['db'] }, timeLimitMs: 1000 };
-  const results = { faults: extractFaults(operations), anomalies: [] };
+  const results = { faults: extractFaults(operations), anomalies: [], findings: [] };
   const run = { test: { options }, operations, results } as unknown as RunData;
   const map = systemMap(run, buildTimeline(run));
   return map instanceof Html ? map.text : '';

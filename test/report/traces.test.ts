@@ -6,13 +6,7 @@ import { present } from '../../src/base/assert.ts';
 import { parseTraceLine } from '../../src/node/parse-trace.ts';
 import { raft } from '../../src/node/raft.ts';
 import { TraceCollector } from '../../src/node/trace-summary.ts';
-import {
-  commitSteps,
-  elections,
-  laneMarks,
-  roleSegments,
-  silentPeriods,
-} from '../../src/report/timeline/lane-segments.ts';
+import { commitSteps, laneMarks, roleSegments, silentPeriods } from '../../src/report/timeline/lane-segments.ts';
 import { readTraces } from '../../src/report/write-report.ts';
 import { NODES, SECOND, traceStart } from './fixture-run.ts';
 import { flappingTrace, nodeTraces, traceEvents } from './fixture-traces.ts';
@@ -109,11 +103,6 @@ describe('lanes', () => {
     expect(seconds('n3')).toEqual([[8, 12]]);
     expect(seconds('n4')).toEqual([[14, 17]]);
     expect(seconds('n1')).toEqual([]);
-  });
-
-  it('finds the elections in the order of the run', () => {
-    const found = elections(traces.values(), (node) => -traceStart(NODES.indexOf(node)));
-    expect(found.map(({ node, term }) => `${node} ${term}`)).toEqual(['n1 1', 'n3 2', 'n4 3', 'n5 4']);
   });
 
   it('shows a constant commit index while a node is cut off', () => {

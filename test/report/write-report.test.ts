@@ -26,7 +26,6 @@ describe('writing a report into a run’s folder', () => {
     const first = await written();
     expect(first[0]).toContain('n1 leader, term 1');
     expect(first[0]).toContain('href="./nodes/n1/trace.jsonl"');
-    expect(first[0]?.match(/no trace, and the node never/g)).toHaveLength(4);
     await writeReport(folder, lostRun());
     expect(await written()).toEqual(first);
   });

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { DiskFault } from '../../src/base/ports/conditions.ts';
 import { seededRandom } from '../../src/base/random.ts';
+import type { CrashOrigin } from '../../src/checker/health/crashes.ts';
 import { Program } from '../../src/simulator/nodejs/program.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 
@@ -21,6 +22,8 @@ export interface SimRunOptions {
   readonly endsMs?: Readonly<Record<string, readonly [atMs: number, how: 'crash' | 'powerLoss']>>;
   /** Receives the lines of the machines' traces. */
   readonly traced?: (line: string) => void;
+  /** Whether the output of a traced run ends each line with its origin, in angle brackets. */
+  readonly showsOrigins?: boolean;
 }
 
 /** Creates a program on its own machine, without starting it. */
@@ -62,8 +65,13 @@ export async function runSimulated(
         log(`ended: ${error.message}`);
         host.crash();
       };
+      const origins = run.showsOrigins && {
+        log: (line: string, source?: string) => log(`${line} <${source}>`),
+        exit: ({ message }: Error, origin?: CrashOrigin) =>
+          exit(new Error(`${message} <${origin?.source ?? origin?.connection}>`)),
+      };
       const program = new Program(
-        { node, cluster, ...host.start(), random, log, exit, trace },
+        { node, cluster, ...host.start(), random, log, exit, trace: trace && { ...trace, ...origins } },
         { file, environment, arguments: [], start, exitsWhenIdle },
       );
       void program.run();

@@ -48,7 +48,6 @@ export async function checkRunOrFile(path: string, options: CheckOptions, contex
   if (report === undefined) return result;
   try {
     writeOutput(report, [await renderPage()]);
-    context.emit({ type: 'log', message: `report: ${report}` });
     return result;
   } catch (thrown) {
     const { code, message } = asChaosError(thrown, report);

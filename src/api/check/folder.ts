@@ -6,7 +6,7 @@ import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { loadWorkload } from '../../controller/spec/user-module.ts';
 import { readRunHistory, readTestRecord, runFiles, writeRunJson } from '../../controller/store/run-folder.ts';
-import { readNodeLogs } from '../../controller/store/stored-logs.ts';
+import { readCrashOrigins, readNodeLogs } from '../../controller/store/stored-logs.ts';
 import { renderRunReport } from '../../report/write-report.ts';
 import { checkerOptions, type checkOptions, checkRequestOf } from './options.ts';
 
@@ -31,7 +31,11 @@ export async function checkFolder(
   const hasCheckerOverride = Object.keys(checkerOptions).some((key) => key in request);
   const results = hasCheckerOverride
     ? checkHistory(operations, { ...request, format, logs: readNodeLogs(folder) })
-    : checkRun(test.options, operations, { ...request, workload: loaded?.definition });
+    : checkRun(test.options, operations, {
+        ...request,
+        workload: loaded?.definition,
+        crashOrigins: readCrashOrigins(folder),
+      });
   // A run has no stored verdict if the harness died before checking it.
   if (!hasCheckerOverride && resolveFile(folder, runFiles.results) === null) {
     try {

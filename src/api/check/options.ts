@@ -8,6 +8,7 @@ import {
   durationType,
   flagOf,
   type InputOf,
+  inGroup,
   integerType,
   listType,
   type OptionTable,
@@ -128,7 +129,11 @@ export const fileOptions = {
   },
 } as const satisfies OptionTable;
 
-export const historyOptions = { ...checkerOptions, ...limitOptions, ...fileOptions };
+export const historyOptions = {
+  ...inGroup('Checker', checkerOptions),
+  ...inGroup('Limits', limitOptions),
+  ...inGroup('History file', fileOptions),
+};
 export type HistoryValues = ValuesOf<typeof historyOptions>;
 
 /** Duplicates the option type of `run`, because importing that would load the whole harness. */

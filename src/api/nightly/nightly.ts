@@ -32,6 +32,7 @@ import { canBeSimulated, canRunInDocker } from '../../system/definition.ts';
 import { executeBatch } from '../batch.ts';
 import { type NightlyOptions, nightlyOptions } from '../options.ts';
 import { type Context, loggerOf } from '../progress.ts';
+import { investigate } from './investigate.ts';
 import { finalizeNightly, type NightlyResult } from './result.ts';
 import { createTestCase, expandTests } from './tests.ts';
 
@@ -187,6 +188,7 @@ async function executeBatches(
     parallel,
     interrupt,
     execute: (options, timeoutMs) => executeBatch(options, { interrupt, timeoutMs }),
+    investigate: (batch) => investigate(batch, { nightly, earlier: batches, deadlineMs, interrupt }),
     onBatch: (batch) => {
       emit({ type: 'batch', batch });
       batches.push(batch);

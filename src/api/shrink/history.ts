@@ -66,6 +66,7 @@ export async function shrinkHistory(
     warnings: [],
     results,
     operations: shrunk.operations,
+    shrunkFrom: { path: test === null ? basename(path) : `../${runFiles.report}`, operations: from },
   };
   write(report, [renderHistoryReport(page)]);
   return { status: exitStatus.invalid, from, isMinimal, to: shrunk.count, history, report, command, ...results };

@@ -1,11 +1,12 @@
+import { existsSync, realpathSync } from 'node:fs';
 import { ChaosError } from '../../base/errors.ts';
 import { formatDuration } from '../../base/format.ts';
 import { Interrupt } from '../../base/interrupt.ts';
-import { pluralize, type Results } from '../../checker/verdict.ts';
+import type { Results } from '../../checker/verdict.ts';
 import { interruptedError } from '../../controller/harness-failure.ts';
 import { findPointOfNoReturn, type PointOfNoReturn } from '../../controller/shrink/no-return.ts';
 import { shrinkScript } from '../../controller/shrink/shrink.ts';
-import { type RunSize, recordScript, sizeOf } from '../../controller/shrink/trial.ts';
+import { describeSize, type RunSize, recordScript, sizeOf } from '../../controller/shrink/trial.ts';
 import type { PoolCode } from '../../controller/simulation-pool.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { definitionsOf } from '../../controller/spec/user-module.ts';
@@ -21,6 +22,8 @@ interface RunShrinkRequest {
   readonly code: PoolCode;
   readonly results: Results;
   readonly operations: readonly Operation[];
+  /** The path of the run's report, to which the smaller run's report links. */
+  readonly report: string;
   readonly budgetMs: number;
   readonly runsDirectory: string;
   /** The advice shown to the user if a replay differs from the original run. */
@@ -94,7 +97,8 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
   // The first interrupt stops only the search: the smallest run must still be stored.
   const forcedInterrupt = new Interrupt();
   interrupt.onForce(() => forcedInterrupt.force());
-  const smallRun = { options: run, ...definitions, runsDirectory, ...(noReturn && { noReturn }) };
+  const shrunkFrom = { report: existsSync(request.report) ? realpathSync(request.report) : null, size: from };
+  const smallRun = { options: run, ...definitions, runsDirectory, shrunkFrom, ...(noReturn && { noReturn }) };
   const { result } = await runAndReport(smallRun, { interrupt: forcedInterrupt, emit });
   return { status: result.status, attempts, isMinimal, from, to: size, noReturn, noReturnSentence, run: result };
 }
@@ -119,9 +123,4 @@ function isSmaller(size: RunSize, other: RunSize): boolean {
   const isShorter =
     size.seconds < other.seconds && formatDuration(size.seconds * 1e9) !== formatDuration(other.seconds * 1e9);
   return isShorter || size.faults < other.faults || size.operations < other.operations || size.nodes < other.nodes;
-}
-
-export function describeSize({ faults, operations, nodes, seconds }: RunSize): string {
-  const parts = [pluralize(faults, 'fault'), pluralize(operations, 'operation'), pluralize(nodes, 'node')];
-  return `${parts.join(', ')} and ${formatDuration(seconds * 1e9)}`;
 }

@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs';
+import { join } from 'node:path';
 import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { parseOptions, type WithDefaults, withDefaults } from '../../base/options.ts';
@@ -6,10 +7,12 @@ import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { formatSemantics, semanticsOf } from '../../controller/check/named-checkers.ts';
+import { simulateRun } from '../../controller/simulation.ts';
 import { workloadOf } from '../../controller/spec/definitions.ts';
-import { loadWorkload } from '../../controller/spec/user-module.ts';
+import { definitionsOf, loadWorkload } from '../../controller/spec/user-module.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
-import { readRunHistory } from '../../controller/store/run-folder.ts';
+import { readEmbeddedRun } from '../../controller/store/report-data.ts';
+import { readRunHistory, runFiles, type TestRecord } from '../../controller/store/run-folder.ts';
 import type { Operation } from '../../history/operation.ts';
 import { readHistory } from '../../history/read-file.ts';
 import { checkCommandOf } from '../check/check.ts';
@@ -32,11 +35,12 @@ export type ShrinkResult = { readonly original: string } & (RunShrinkResult | Hi
 
 type ShrinkValues = WithDefaults<typeof shrinkOptions>;
 
-/** Shrinks a stored run or a history file. Throws a UsageError if it is not invalid. */
+/** Shrinks a stored run, the report of a simulated one, or a history file. Throws a UsageError if it is not invalid. */
 export async function shrinkPath(path: string, options: ShrinkOptions, context: Context): Promise<ShrinkResult> {
   const values = withDefaults(shrinkOptions, parseOptions(shrinkOptions, options));
   const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
   const original = resolveSymlinks(path);
+  if (/\.html?$/i.test(path)) return { original, ...(await shrinkReport(original, values, context)) };
   return { original, ...(await (isFile ? shrinkFile : shrinkFolder)(original, values, context)) };
 }
 
@@ -69,7 +73,7 @@ async function shrinkFolder(
   values: ShrinkValues,
   context: Context,
 ): Promise<RunShrinkResult | HistoryShrinkResult> {
-  const { budgetMs, runsDir: runsDirectory } = values;
+  const { budgetMs } = values;
   const loaded = values.workload && (await loadWorkload(values.workload));
   const { test, results } = readOriginal(folder, { workload: loaded?.definition });
   const workload = workloadOf(test.options, { workload: loaded?.definition });
@@ -83,14 +87,38 @@ async function shrinkFolder(
     const commandOf = (output: string) => `${checkCommandOf(output, withDefaults(limitOptions, values))}${flag}`;
     return shrinkHistory({ path: folder, test, operations, check, commandOf, budgetMs }, context);
   }
-  rejectOptions(limitOptions, values, 'a history that cannot be replayed');
-  const { spec, code } = await loadStoredCode(test, values, context);
-  const version = test.versions['raft-chaos'] ?? 'unknown';
-  const mismatchRemedy = `It was interrupted, or recorded by another version (${version}). Run it again, and shrink that run: ${test.command}`;
-  return shrinkRun({ spec, code, results, operations, budgetMs, runsDirectory, mismatchRemedy }, context);
+  return shrinkSimulated(test, join(folder, runFiles.report), { results, operations }, values, context);
 }
 
-function requireInvalid(path: string, { valid }: Results): void {
+function shrinkReport(path: string, values: ShrinkValues, context: Context): Promise<RunShrinkResult> {
+  const { test, results } = readEmbeddedRun(path);
+  requireInvalid(path, results);
+  rejectOptions({ ...checkerOptions, ...fileOptions }, values, 'a history file');
+  if (test.options.backend === 'sim') return shrinkSimulated(test, path, null, values, context);
+  throw new UsageError('nothing-to-shrink', `${path} does not contain the history of its Docker run`, {
+    remedy: "Pass the run's folder.",
+  });
+}
+
+/** If the history is not `stored`, the run is simulated again to get it. */
+async function shrinkSimulated(
+  test: TestRecord,
+  report: string,
+  stored: { readonly results: Results; readonly operations: readonly Operation[] } | null,
+  values: ShrinkValues,
+  context: Context,
+): Promise<RunShrinkResult> {
+  const { budgetMs, runsDir: runsDirectory } = values;
+  rejectOptions(limitOptions, values, 'a history that cannot be replayed');
+  const { spec, code } = await loadStoredCode(test, values, context);
+  const { results, operations } = stored ?? (await simulateRun(spec, definitionsOf(code)));
+  requireInvalid(`the replay of ${report}`, results);
+  const version = test.versions['raft-chaos'] ?? 'unknown';
+  const mismatchRemedy = `It was interrupted, or recorded by another version (${version}). Run it again, and shrink that run: ${test.command}`;
+  return shrinkRun({ spec, code, results, operations, report, budgetMs, runsDirectory, mismatchRemedy }, context);
+}
+
+function requireInvalid(path: string, { valid }: Pick<Results, 'valid'>): void {
   if (valid === false) return;
   throw new UsageError('nothing-to-shrink', `${path} is not invalid, so there is no failure to shrink`, {
     remedy: '`raft-chaos list runs` shows which runs are invalid.',

@@ -30,9 +30,15 @@ const maxHeaderBytes = 64 * 1024;
  * Serves pages to a browser on this machine. `handler` receives the raw, undecoded request target and must not throw. Port 0 selects a free port.
  * Rejects with code `port-taken` if the port is in use.
  */
-export function serveOnLoopback(port: number, handler: (target: string) => LoopbackResponse): Promise<LoopbackServer> {
-  const server = createServer({ maxHeaderSize: maxHeaderBytes }, (request, response) => {
-    send(response, validateRequest(request) ?? handler(present(request.url, 'an incoming request must have a URL')));
+export function serveOnLoopback(
+  port: number,
+  handler: (target: string) => LoopbackResponse | Promise<LoopbackResponse>,
+): Promise<LoopbackServer> {
+  const server = createServer({ maxHeaderSize: maxHeaderBytes }, async (request, response) => {
+    send(
+      response,
+      validateRequest(request) ?? (await handler(present(request.url, 'an incoming request must have a URL'))),
+    );
   });
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => reject(listenError(error, port)));

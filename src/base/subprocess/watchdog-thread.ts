@@ -1,4 +1,4 @@
-import { url as debuggerUrl, Session } from 'node:inspector/promises';
+import { Session } from 'node:inspector/promises';
 import { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getHeapStatistics } from 'node:v8';
@@ -60,7 +60,7 @@ for (;;) {
   const rss = process.memoryUsage.rss();
   const currentHeartbeats = Atomics.load(counters, 0);
   // Do not watch while the inspector is open, because a debugger's breakpoint also blocks the thread.
-  const isWatching = Atomics.load(counters, 1) > 0 && debuggerUrl() === undefined;
+  const isWatching = Atomics.load(counters, 1) > 0 && Atomics.load(counters, 2) === 0;
   const isCompiling = isWatching && sinceHeartbeat.ticks % 5 === 4 && (await inspect()).isCompiling;
   sinceHeartbeat =
     currentHeartbeats !== heartbeats || isCompiling

@@ -1,4 +1,5 @@
 import { writeSync } from 'node:fs';
+import { url as debuggerUrl } from 'node:inspector';
 import { isAbsolute } from 'node:path';
 import process from 'node:process';
 import { isMainThread, Worker } from 'node:worker_threads';
@@ -13,7 +14,7 @@ import { callStack, isUserCode } from './call-stack.ts';
  */
 
 export interface WatchdogData {
-  /** Counters shared with the watchdog thread: `[0]` counts heartbeats, and `[1]` the pending calls of `withWatchdog`. */
+  /** Counters shared with the watchdog thread: `[0]` counts heartbeats, `[1]` the pending calls of `withWatchdog`, and `[2]` open inspectors. */
   readonly counters: Int32Array;
   readonly timeoutMs: number;
   /** The socket to the parent process (subprocess.ts), or null if this is not a subprocess. */
@@ -31,7 +32,7 @@ export interface Activity {
   readonly isCompiling: boolean;
 }
 
-const counters = new Int32Array(new SharedArrayBuffer(8));
+const counters = new Int32Array(new SharedArrayBuffer(12));
 const nodeLocators: (() => string | undefined)[] = [];
 let config: WatchdogData | null = null;
 
@@ -58,7 +59,13 @@ export function startWatchdog(parentFd: number | null): void {
   if (config !== null) return;
   config = { counters, timeoutMs: yieldTimeoutMs(), parentFd, canInspect: isMainThread };
   Reflect.set(globalThis, Symbol.for('raft-chaos.activity'), activity);
-  setInterval(heartbeat, 50).unref();
+  const tick = (): void => {
+    heartbeat();
+    // Only this thread can tell whether its inspector is open.
+    Atomics.store(counters, 2, debuggerUrl() === undefined ? 0 : 1);
+  };
+  tick();
+  setInterval(tick, 50).unref();
   const module = new URL('./watchdog-thread.js', builtModule(import.meta.url));
   new Worker(module, { workerData: config, execArgv: [], trackUnmanagedFds: false }).unref();
 }

@@ -1,54 +1,37 @@
-import type { Plugin } from 'chart.js';
-import type { ChartKind, PageChart } from '../charts.ts';
-import { cssVariable } from '../colours.ts';
-import { data } from './data.ts';
+import { roundTime, select } from './selection.ts';
 
-/** The range being selected with the mouse, in chart pixels. */
-let dragged: { readonly chart: PageChart; readonly from: number; to: number } | null = null;
+/** An element with a time axis. */
+export interface TimeSurface {
+  readonly element: HTMLElement;
+  /** Converts a horizontal position in the window to seconds. */
+  timeAt(clientX: number): number;
+  click(event: MouseEvent): void;
+}
 
-/** Highlights the range that is being selected. */
-export const selection: Plugin<ChartKind> = {
-  id: 'selection',
-  afterDatasetsDraw({ canvas, ctx, chartArea: { top, height } }) {
-    if (dragged?.chart.canvas !== canvas) return;
-    ctx.save();
-    ctx.globalAlpha = 0.2;
-    ctx.fillStyle = cssVariable('link');
-    ctx.fillRect(dragged.from, top, dragged.to - dragged.from, height);
-    ctx.restore();
-  },
-};
+/** A shorter movement, in pixels, is a click. */
+const minDragPx = 5;
 
-/**
- * Lets the user drag across a chart with the mouse to select a range, which is passed to `onSelect` in seconds. Touch input is ignored because it
- * scrolls the page.
- */
-export function dragToZoom(chart: PageChart, onSelect: (from: number, to: number) => void): void {
-  const { canvas } = chart;
-  const pointerX = ({ clientX }: PointerEvent): number => {
-    const { left, right } = chart.chartArea;
-    return Math.min(right, Math.max(left, clientX - canvas.getBoundingClientRect().left));
-  };
-  canvas.addEventListener('pointerdown', (event) => {
-    if (event.pointerType !== 'mouse' || event.button !== 0) return;
-    canvas.setPointerCapture(event.pointerId);
-    dragged = { chart, from: pointerX(event), to: pointerX(event) };
+/** Lets the user click on a time axis, or drag across it with the mouse to select a range. A finger does not drag, because it scrolls the page. */
+export function enablePointer({ element, timeAt, click }: TimeSurface): void {
+  const band = document.createElement('div');
+  band.className = 'dragged';
+  let startX: number | null = null;
+  element.addEventListener('pointerdown', (event) => {
+    startX = event.pointerType === 'mouse' && event.button === 0 ? event.clientX : null;
   });
-  canvas.addEventListener('pointermove', (event) => {
-    if (dragged === null) return;
-    dragged.to = pointerX(event);
-    chart.draw();
+  element.addEventListener('pointermove', ({ clientX, pointerId, buttons }) => {
+    if (startX === null || buttons === 0 || Math.abs(clientX - startX) < minDragPx) return;
+    element.setPointerCapture(pointerId);
+    band.style.left = `${Math.min(startX, clientX) - element.getBoundingClientRect().left}px`;
+    band.style.width = `${Math.abs(clientX - startX)}px`;
+    (element instanceof HTMLCanvasElement ? element.parentElement : element)?.append(band);
   });
-  canvas.addEventListener('pointercancel', () => {
-    dragged = null;
-    chart.draw();
-  });
-  canvas.addEventListener('pointerup', () => {
-    if (dragged === null) return;
-    const [from, to] = [Math.min(dragged.from, dragged.to), Math.max(dragged.from, dragged.to)];
-    dragged = null;
-    const time = chart.scales['x'];
-    if (time === undefined || to - from < 5) chart.draw();
-    else onSelect(time.getValueForPixel(from) ?? 0, time.getValueForPixel(to) ?? data.end);
+  element.addEventListener('lostpointercapture', () => band.remove());
+  element.addEventListener('click', (event) => {
+    const ends = [startX ?? event.clientX, event.clientX];
+    startX = null;
+    if (Math.max(...ends) - Math.min(...ends) < minDragPx) return click(event);
+    const [from, to] = [roundTime(timeAt(Math.min(...ends))), roundTime(timeAt(Math.max(...ends)))];
+    if (from < to) select({ at: from, range: [from, to], item: null });
   });
 }

@@ -1,12 +1,21 @@
 import { charts, enableRedraw } from '../charts.ts';
 import { enableCopying } from '../clipboard.ts';
+import { enableDiagram } from './diagram.ts';
+import { enableNavigation } from './navigation.ts';
+import { enableRefresh } from './refresh.ts';
+import { enableRows } from './rows.ts';
 import { drawRunCharts } from './run-charts.ts';
-import { enableZoom } from './view.ts';
+import { enableTimeline } from './view.ts';
 
 enableCopying();
-if (document.getElementById('throughput') !== null) drawRunCharts();
+// An imported history has no diagram.
+if (document.getElementById('diagram') !== null) void enableDiagram();
+drawRunCharts();
 enableRedraw();
-enableZoom();
+enableRefresh();
+enableRows();
+enableTimeline();
+enableNavigation();
 
 /** The page's charts, exposed as `raftChaos.charts` for tests and for ad hoc analysis in the browser console. */
 export { charts };

@@ -1,18 +1,55 @@
 import type { Plugin, TooltipItem } from 'chart.js';
 import { formatDuration } from '../../base/format.ts';
-import { type ChartKind, type ChartSpec, drawChart, logarithmicAxis, type Series } from '../charts.ts';
+import { type LatencyPoint, outcomes, quantileNames } from '../../report/page-data.ts';
+import {
+  type ChartKind,
+  type ChartSpec,
+  charts,
+  drawChart,
+  logarithmicAxis,
+  type PageChart,
+  type Series,
+} from '../charts.ts';
+import { onClick } from '../dom.ts';
 import { data, formatSeconds } from './data.ts';
-import { selection } from './drag.ts';
+import { enablePointer } from './drag.ts';
 import { overlay } from './overlay.ts';
+import { roundTime, select } from './selection.ts';
 
 /** Draws a run's charts, which share the same time axis. */
 export function drawRunCharts(): void {
   drawThroughput();
   drawLatency();
   drawQuantiles();
+  for (const chart of Object.values(charts)) enableSelecting(chart);
+  onClick('data-series', (series, button) => {
+    const isVisible = button.getAttribute('aria-pressed') !== 'true';
+    button.setAttribute('aria-pressed', String(isVisible));
+    const chart = charts[button.dataset['chart'] ?? ''];
+    chart?.setDatasetVisibility(Number(series), isVisible);
+    chart?.update('none');
+  });
 }
 
-const outcomes = ['ok', 'fail', 'info'] as const;
+/** A click on an operation's dot selects it. Any other click only moves the cursor. */
+function enableSelecting(chart: PageChart): void {
+  const timeAt = (clientX: number): number => {
+    const { left, right } = chart.chartArea;
+    const x = Math.min(right, Math.max(left, clientX - chart.canvas.getBoundingClientRect().left));
+    return chart.scales['x']?.getValueForPixel(x) ?? 0;
+  };
+  const click = (event: MouseEvent): void => {
+    const [dot] = chart.getElementsAtEventForMode(event, 'nearest', { intersect: true, axis: 'xy' }, false);
+    const point =
+      chart === charts['latency'] && dot !== undefined ? latencyPoint(dot.datasetIndex, dot.index) : undefined;
+    select(point ? { at: point[0], item: `op${point[2]}` } : { at: roundTime(timeAt(event.clientX)), item: null });
+  };
+  enablePointer({ element: chart.canvas, timeAt, click });
+}
+
+function latencyPoint(series: number, index: number): LatencyPoint | undefined {
+  return data.latency[outcomes[series] ?? 'ok'][index];
+}
 
 function drawThroughput(): void {
   const series = outcomes.map((name): Series => {
@@ -49,7 +86,8 @@ function drawLatency(): void {
       colour: name,
       data: data.latency[name].map(([x, y]) => ({ x, y })),
       pointStyle: shapes[name],
-      pointRadius: name === 'ok' ? 1.5 : 3.5,
+      pointRadius: name === 'ok' && data.latency.ok.length > 300 ? 1.5 : 3.5,
+      pointHitRadius: 3,
       borderWidth: name === 'fail' ? 1.5 : 0,
       order: name === 'ok' ? 1 : 0,
     };
@@ -59,8 +97,13 @@ function drawLatency(): void {
     series,
     y: logarithmicAxis(outcomes.flatMap((name) => data.latency[name].map(([, ms]) => ms))),
     tooltip: {
-      label: ({ dataset, parsed }) =>
-        `${dataset.label} after ${formatLatency(parsed.y)}, invoked at ${formatSeconds(parsed.x ?? 0)}`,
+      label: ({ dataset, datasetIndex, dataIndex }) => {
+        const [time = 0, ms = 0, index, description] = latencyPoint(datasetIndex, dataIndex) ?? [];
+        return [
+          `#${index} ${description}`,
+          `${dataset.label} after ${formatLatency(ms)}, invoked at ${formatSeconds(time)}`,
+        ];
+      },
     },
   });
 }
@@ -68,8 +111,7 @@ function drawLatency(): void {
 const dashes = { p50: [], p95: [6, 3], p99: [], max: [2, 3] };
 
 function drawQuantiles(): void {
-  const names = ['p50', 'p95', 'p99', 'max'] as const;
-  const series = names.map((name): Series => {
+  const series = quantileNames.map((name): Series => {
     return {
       label: name,
       colour: name,
@@ -83,12 +125,14 @@ function drawQuantiles(): void {
   drawOverTime('quantiles', {
     type: 'line',
     series,
-    y: logarithmicAxis(names.flatMap((name) => data.quantiles[name])),
+    y: logarithmicAxis(quantileNames.flatMap((name) => data.quantiles[name])),
     tooltip: { title: formatBucket, label: ({ dataset, parsed }) => `${dataset.label}: ${formatLatency(parsed.y)}` },
   });
 }
 
 function drawOverTime(id: string, spec: Omit<ChartSpec, 'x' | 'options' | 'top'>): void {
+  // A run with few operations has fewer charts.
+  if (document.getElementById(id) === null) return;
   const isScatter = spec.type === 'scatter';
   drawChart(id, {
     ...spec,
@@ -108,10 +152,10 @@ function drawOverTime(id: string, spec: Omit<ChartSpec, 'x' | 'options' | 'top'>
     options: {
       parsing: false,
       normalized: true,
-      interaction: { mode: isScatter ? 'nearest' : 'x', intersect: isScatter, axis: 'x' },
+      interaction: { mode: isScatter ? 'nearest' : 'x', intersect: isScatter, axis: isScatter ? 'xy' : 'x' },
     },
-    top: data.marks.length > 0 ? 14 : 4,
-    plugins: [overlay, selection, ...(spec.plugins ?? [])],
+    top: 8,
+    plugins: [overlay, ...(spec.plugins ?? [])],
   });
 }
 

@@ -1,82 +1,150 @@
+import { html } from '../../report/html.ts';
 import { charts } from '../charts.ts';
 import { byId, onClick } from '../dom.ts';
 import { linearTicks } from '../ticks.ts';
 import { data, formatSeconds } from './data.ts';
-import { dragToZoom } from './drag.ts';
+import { enablePointer } from './drag.ts';
+import { selectLink } from './navigation.ts';
+import { currentSelection, onSelect, roundTime, type Selection, select } from './selection.ts';
 
-/** The visible part of the run, in seconds. */
-let range: readonly [from: number, to: number] = [0, data.end];
+type Range = readonly [from: number, to: number];
 
-const rangeSelect = byId('view', HTMLSelectElement);
+const wholeRun: Range = [0, data.end];
+const menu = byId('view', HTMLSelectElement);
+const overview = byId('overview');
+/** The lanes of the nodes' roles. Null if the nodes have none. */
+const lanes = document.getElementById('lanes');
 
-/** Enables the controls for zooming and for hiding series. */
-export function enableZoom(): void {
-  rangeSelect.addEventListener('change', () => showRange(rangeSelect.value));
-  onClick('data-range', showRange);
-  onClick('data-move', (quarters) => {
-    const [from, to] = range;
-    const step = ((to - from) * Number(quarters)) / 4;
-    zoomTo(from + step, to + step);
-  });
-  onClick('data-zoom', (factor) => {
-    const [from, to] = range;
-    const middle = (from + to) / 2;
-    const half = ((to - from) / 2) * Number(factor);
-    zoomTo(middle - half, middle + half);
-  });
-  onClick('data-series', (series, button) => {
-    const isVisible = button.getAttribute('aria-pressed') !== 'true';
-    button.setAttribute('aria-pressed', String(isVisible));
-    const chart = charts[button.dataset['chart'] ?? ''];
-    chart?.setDatasetVisibility(Number(series), isVisible);
-    chart?.update('none');
-  });
-  addEventListener('resize', drawLabels);
-  for (const chart of Object.values(charts)) dragToZoom(chart, zoomTo);
-  zoomTo(0, data.end);
+/** Enables the controls of the time cursor, and makes the timeline, the charts and the lanes follow it. */
+export function enableTimeline(): void {
+  menu.addEventListener('change', () => selectLink(menu.value));
+  onClick('data-step', (direction) => stepToAnomaly(Number(direction)));
+  onClick('data-zoom', (factor) => zoom(Number(factor)));
+  overview.addEventListener('keydown', moveByKey);
+  enableLanes(overview, () => wholeRun);
+  if (lanes !== null) enableLanes(lanes, visibleRange);
+  addEventListener('resize', () => show(currentSelection()));
+  onSelect(show);
 }
 
-/** Shows a range given as a `start,end` string, in seconds. */
-function showRange(text: string): void {
-  const [from = 0, to = data.end] = text.split(',').map(Number);
-  zoomTo(from, to);
+/** The selected range, kept within the run, because a URL may contain anything. */
+function visibleRange(): Range {
+  const [from, to] = currentSelection().range ?? wholeRun;
+  return fitRange(from, to - from);
 }
 
-/**
- * Zooms the page to the time range from `from` to `to`, in seconds. This covers the charts and the timeline rows of nodes and clients. The rows are
- * zoomed by scaling and shifting their inner SVG element.
- */
-function zoomTo(from: number, to: number): void {
-  const width = Math.min(data.end, Math.max(data.end / 2000, to - from));
+function fitRange(from: number, requestedWidth: number): Range {
+  const width = Math.min(data.end, Math.max(minWidth, requestedWidth));
   const start = Math.min(Math.max(0, from), data.end - width);
-  range = [start, start + width];
+  return [roundTime(start), roundTime(start + width)];
+}
+
+/** The narrowest range, in seconds. */
+const minWidth = Math.max(0.001, data.end / 10_000);
+
+function zoom(factor: number): void {
+  const [from, to] = visibleRange();
+  const width = (to - from) * factor;
+  const middle = currentSelection().at ?? (from + to) / 2;
+  select({ range: width >= data.end ? null : fitRange(middle - width / 2, width) });
+}
+
+function stepToAnomaly(direction: number): void {
+  const at = currentSelection().at ?? -1;
+  const { ticks } = data;
+  const tick =
+    direction > 0
+      ? (ticks.find(({ time }) => time > at) ?? ticks[0])
+      : (ticks.findLast(({ time }) => time < at) ?? ticks.at(-1));
+  if (tick !== undefined) select({ at: tick.time, item: tick.item });
+}
+
+/** The keys of a slider. The steps are fractions of the visible range, so zooming in makes them finer. */
+function moveByKey(event: KeyboardEvent): void {
+  const steps = { ArrowLeft: -0.01, ArrowRight: 0.01, PageDown: -0.1, PageUp: 0.1, Home: -Infinity, End: Infinity };
+  const step = new Map(Object.entries(steps)).get(event.key);
+  if (step === undefined || event.altKey) return;
+  event.preventDefault();
+  const [from, to] = visibleRange();
+  const at = (currentSelection().at ?? from) + step * (to - from);
+  select({ at: roundTime(Math.min(data.end, Math.max(0, at))), item: null });
+}
+
+/** A click this close to an anomaly's tick, in pixels, selects it. */
+const snapPx = 12;
+
+function enableLanes(element: HTMLElement, range: () => Range): void {
+  const timeAt = (clientX: number): number => {
+    const { left, width } = (element.querySelector('.axis') ?? element).getBoundingClientRect();
+    const [from, to] = range();
+    return from + Math.min(1, Math.max(0, (clientX - left) / width)) * (to - from);
+  };
+  const click = ({ target, clientX }: MouseEvent): void => {
+    const link = target instanceof Element ? target.getAttribute('data-link') : null;
+    if (link !== null) {
+      selectLink(link);
+      return;
+    }
+    const at = timeAt(clientX);
+    const isOnTicks = target instanceof Element && target.closest('[data-lane="anomalies"]') !== null;
+    const [nearest] = data.ticks
+      .filter(({ time }) => isOnTicks && time >= timeAt(clientX - snapPx) && time <= timeAt(clientX + snapPx))
+      .sort((a, b) => Math.abs(a.time - at) - Math.abs(b.time - at));
+    select({ at: nearest?.time ?? roundTime(at), item: nearest?.item ?? null });
+  };
+  enablePointer({ element, timeAt, click });
+}
+
+function show({ at, range, item }: Selection): void {
+  const [from, to] = visibleRange();
+  const percent = (seconds: number): string => `${(100 * seconds) / data.end}%`;
   for (const chart of Object.values(charts)) {
-    Object.assign(chart.options.scales?.['x'] ?? {}, { min: start, max: start + width });
-    chart.update('none');
+    const axis = chart.options.scales?.['x'] ?? {};
+    const isSameRange = axis.min === from && axis.max === to;
+    Object.assign(axis, { min: from, max: to });
+    if (isSameRange) chart.draw();
+    else chart.update('none');
   }
-  for (const inner of document.querySelectorAll('svg.zoom')) {
-    inner.setAttribute('width', `${(data.end / width) * 100}%`);
-    inner.setAttribute('x', `${-(start / width) * 100}%`);
+  // The lanes are zoomed by scaling and shifting their inner SVG elements.
+  setAll('svg.zoom', { width: `${(100 * data.end) / (to - from)}%`, x: `${(-100 * from) / (to - from)}%` });
+  setAll('line.cursor', { x1: percent(at ?? -data.end), x2: percent(at ?? -data.end) });
+  setAll('rect.range', { x: percent(from), width: percent(range === null ? 0 : to - from) });
+  drawLabels(overview, wholeRun);
+  if (lanes !== null) drawLabels(lanes, [from, to]);
+  const description = describeCursor(at, item);
+  setAll('#overview', { 'aria-valuenow': String(at ?? 0), 'aria-valuetext': description });
+  byId('shown').textContent = description;
+  menu.value = [...menu.options].find(({ value }) => value.endsWith(`&item=${item}`))?.value ?? '';
+}
+
+function describeCursor(at: number | null, item: string | null): string {
+  if (at === null) return 'click or drag below';
+  const tick = data.ticks.find((candidate) => candidate.item === item && candidate.time === at);
+  const operation = /^op\d+$/.test(item ?? '') ? ` #${item?.slice(2)}` : '';
+  // The menu already names a listed anomaly.
+  const kind = tick === undefined || operation === '' ? '' : ` ${tick.kind}`;
+  const count = tick === undefined || tick.count === 1 ? '' : `, first of ${tick.count}`;
+  return `${formatSeconds(at)}${operation}${kind}${count}`;
+}
+
+function setAll(selector: string, attributes: Readonly<Record<string, string>>): void {
+  for (const element of document.querySelectorAll(selector)) {
+    for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
   }
-  byId('shown').textContent = `${formatSeconds(start)} – ${formatSeconds(start + width)}`;
-  const value = `${from},${to}`;
-  rangeSelect.value = [...rangeSelect.options].some((option) => option.value === value) ? value : '';
-  drawLabels();
 }
 
 /**
  * Keeps the label of each timeline bar within the part of the bar that is visible at the current zoom. Labels that do not fit are shortened or
  * hidden. Also draws the time axis.
  */
-function drawLabels(): void {
-  const axis = document.querySelector('svg.axis');
+function drawLabels(container: HTMLElement, [from, to]: Range): void {
+  const axis = container.querySelector('svg.axis');
   if (axis === null) return;
-  const [from, to] = range;
   const runWidthPx = (axis.clientWidth * data.end) / (to - from);
-  for (const label of document.querySelectorAll<SVGTextElement>('svg text[data-share]')) {
+  for (const label of container.querySelectorAll<SVGTextElement>('svg text[data-share]')) {
     const { at, share, long = '', short = '' } = label.dataset;
-    const begin = Math.max(Number(at), from / data.end);
-    const end = Math.min(Number(at) + Number(share), to / data.end);
+    const begin = Math.max(Number(at) / 100, from / data.end);
+    const end = Math.min((Number(at) + Number(share)) / 100, to / data.end);
     const availableWidth = (end - begin) * runWidthPx - 8;
     const text = [long, short].find(({ length }) => length * 6.4 <= availableWidth);
     label.setAttribute('x', `${begin * 100}%`);
@@ -84,13 +152,9 @@ function drawLabels(): void {
     if (text !== undefined) label.textContent = text;
   }
   const ticks = linearTicks(from, to, axis.clientWidth / 60);
-  axis.replaceChildren(...ticks.map((tick) => axisLabel(tick, (tick - from) / (to - from))));
-}
-
-function axisLabel(tick: number, share: number): SVGTextElement {
-  const label = document.createElementNS('http://www.w3.org/2000/svg', 'text');
-  const attributes = { x: `${share * 100}%`, y: '14', class: 'axis-label', 'text-anchor': 'middle' };
-  for (const [name, value] of Object.entries(attributes)) label.setAttribute(name, value);
-  label.textContent = String(tick);
-  return label;
+  const x = (tick: number): number => (100 * (tick - from)) / (to - from);
+  const labels = ticks.map(
+    (tick) => html`<text x="${x(tick)}%" y="14" class="axis-label" text-anchor="middle">${tick}</text>`,
+  );
+  axis.innerHTML = html`${labels}`.text;
 }

@@ -6,7 +6,7 @@ import type { ResolvedOptions } from './request.ts';
 import { outcomes, type Transactions } from './transactions.ts';
 
 /** Adds an anomaly to the result. `describe` is called only if the anomaly will be listed rather than merely counted. */
-export type ReportAnomaly = (kind: string, describe: () => Omit<Anomaly, 'kind'>) => void;
+export type ReportAnomaly = (kind: string, transaction: number, describe: () => Omit<Anomaly, 'kind'>) => void;
 
 /** The result of searching for an order of the transactions that explains every read and satisfies all requested consistency models. */
 export type OrderVerdict =
@@ -92,6 +92,11 @@ export function operationIndices(
   return [...new Set(operations)].sort((a, b) => a - b);
 }
 
+/** Returns the history index of a transaction's completion, or of its invocation if it never completed. */
+export function completionIndex(transactions: Transactions, transaction: number): number | undefined {
+  return operationIndices(transactions, [transaction]).at(-1);
+}
+
 /** Returns the transaction that wrote a version, or `none` if the version was never written or was written only by a failed transaction. */
 export function writerOf({ versions, owners }: Transactions, version: number): number {
   const mop = versions.writers.at(version);
@@ -133,5 +138,5 @@ export function explainTimeEdge(transactions: Transactions, from: number, to: nu
   if (kind === 'process') return `process ${process} had completed ${first} before it began ${second}`;
   const [completed, invoked] = [indices[completions[from] as number], indices[invocations[to] as number]];
   const suffix = processes[from] === processes[to] ? `, both by process ${process}` : '';
-  return `${first} had completed (operation ${completed}) before ${second} began (operation ${invoked})${suffix}`;
+  return `${first} had completed (operation #${completed}) before ${second} began (operation #${invoked})${suffix}`;
 }

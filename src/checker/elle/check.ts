@@ -1,7 +1,7 @@
 import type { Operation } from '../../history/operation.ts';
 import { describeLimit } from '../budget.ts';
 import { AnomalyCollector, type CheckerResult, pluralize } from '../verdict.ts';
-import type { Analysis, OrderVerdict, ReportAnomaly } from './analysis.ts';
+import { type Analysis, completionIndex, type OrderVerdict, operationIndices, type ReportAnomaly } from './analysis.ts';
 import { type Cycle, type Cycles, describeCycle, findCycles, isRedundant, noCycles } from './cycles/cycles.ts';
 import { checkDurability } from './durability.ts';
 import { analyzeLists } from './lists/list-append.ts';
@@ -39,9 +39,10 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
   const violations = new AnomalyCollector();
   const unrequested = new AnomalyCollector();
   const findingsOf = (kind: string): AnomalyCollector => (request.forbidden.has(kind) ? violations : unrequested);
-  const report: ReportAnomaly = (kind, describe) => {
+  const report: ReportAnomaly = (kind, transaction, describe) => {
     // Skip G-cursor if G-single is also being checked, because the G-single cycle shows the same problem.
-    if (kind !== 'G-cursor' || !request.targets.has('G-single')) findingsOf(kind).add(kind, describe);
+    if (kind !== 'G-cursor' || !request.targets.has('G-single'))
+      findingsOf(kind).add(kind, completionIndex(analysis.transactions, transaction), describe);
   };
   analysis.report(report);
   if (request.checksSessions) analysis.reportSessions(report);
@@ -54,19 +55,23 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
     modelsRuledOutBy([...violations.kinds, ...unrequested.kinds, ...cycles.found.map(({ kind }) => kind)]),
   );
   for (const cycle of dropRedundant(analysis, request, cycles.found, [...violations.kinds, ...unrequested.kinds])) {
-    findingsOf(cycle.kind).add(cycle.kind, () => describeCycle(analysis, cycle));
+    const members = cycle.steps.map(({ from }) => from);
+    findingsOf(cycle.kind).add(cycle.kind, operationIndices(analysis.transactions, members).at(-1), () =>
+      describeCycle(analysis, cycle),
+    );
   }
   const needsFullSearch = violations.total === 0 && quickVerdict?.kind === 'undecided';
   const orderVerdict = needsFullSearch ? (analysis.searchOrder?.(request, false) ?? null) : quickVerdict;
   if (violations.total === 0 && orderVerdict?.kind === 'violated' && orderVerdict.anomaly !== null) {
     const { kind, ...described } = orderVerdict.anomaly;
-    violations.add(kind, () => described);
+    violations.add(kind, described.operations.at(-1), () => described);
   }
   const boundary = boundaryOf([...violations.kinds, ...unrequested.kinds]);
   const ruledOut = boundary.not.length === 0 ? '' : `; so it is not ${boundary.not.join(', not ')}`;
   const durability = request.hasModel ? checkDurability(analysis) : null;
   const lost = durability?.findings.total ?? 0;
   const suffix = `${unrequested.total === 0 ? '' : `; other anomalies (not requested): ${unrequested.formatCounts()}`}${ruledOut}`;
+  const { marks: _, ...unrequestedAnomalies } = unrequested.result();
   const stats = {
     requested: request.description,
     not: boundary.not,
@@ -77,7 +82,7 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
     components: cycles.components,
     largestComponent: cycles.largest,
     ...(durability === null ? {} : { acknowledgedWrites: durability.acknowledged }),
-    ...(unrequested.total === 0 ? {} : { unrequested: unrequested.result() }),
+    ...(unrequested.total === 0 ? {} : { unrequested: unrequestedAnomalies }),
   };
   if (violations.total + lost > 0) {
     // List lost writes first: they are the most severe anomalies and often cause others.

@@ -1,6 +1,6 @@
 import { addToList } from '../../base/multimap.ts';
 import { AnomalyCollector, pluralize } from '../verdict.ts';
-import { type Analysis, isCommitted, operationIndices, txnName } from './analysis.ts';
+import { type Analysis, completionIndex, isCommitted, operationIndices, txnName } from './analysis.ts';
 import { markWriters } from './cycles/cycles.ts';
 import { none } from './registers/versions.ts';
 import type { Transactions } from './transactions.ts';
@@ -43,7 +43,7 @@ export function checkDurability(analysis: Analysis): Durability {
     }
     checked++;
     if (survives(version)) continue;
-    findings.add('lost', () => {
+    findings.add('lost', completionIndex(transactions, writer), () => {
       const read = readsOf.get(key)?.at(-1) as number;
       const reader = owners[read] as number;
       const labels = versions.labels(version);

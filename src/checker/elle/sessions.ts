@@ -68,5 +68,7 @@ function reportViolation(order: ListOrder, report: ReportAnomaly, kind: string, 
     return `appended ${versions.format(operands[mop] as number)} to ${versions.formatKey(keys[mop] as number)}`;
   };
   const suffix = writes[second] === 1 ? ', which is ordered earlier in the list' : '';
-  report(kind, () => describeSession(transactions, [first, second], describeOp, suffix));
+  report(kind, transactions.owners[second] as number, () =>
+    describeSession(transactions, [first, second], describeOp, suffix),
+  );
 }

@@ -38,9 +38,10 @@ export function checkAvailability(history: readonly Operation[], options: Availa
     return invoked.filter(wasSent).length >= invoked.length / 2;
   };
   const longOutages = outages.filter((outage) => lengthNs(outage) > maxOutageMs * 1e6);
-  for (const outage of longOutages.filter(isObserved)) findings.add('outage', () => outageAnomaly(outage, maxOutageMs));
+  for (const outage of longOutages.filter(isObserved))
+    findings.add('outage', outage.operations[0], () => outageAnomaly(outage, maxOutageMs));
   if (okShare < minOkRate)
-    findings.add('unavailable', () => unavailableAnomaly(successes.length, pairs.length, minOkRate));
+    findings.add('unavailable', undefined, () => unavailableAnomaly(successes.length, pairs.length, minOkRate));
   const stats = {
     operations: pairs.length,
     ok: successes.length,
@@ -54,7 +55,7 @@ export function checkAvailability(history: readonly Operation[], options: Availa
   return findings.verdict(stats, () => {
     if (successes.length === 0) return ['unknown', 'no operation succeeded'];
     if (longOutages.length > 0) return ['unknown', 'clients were disconnected for longer than the outage limit'];
-    const summary = `${pluralize(successes.length, 'operation')} of ${pairs.length} succeeded`;
+    const summary = `${pluralize(successes.length, 'operation')} of ${pairs.length}${pairs.length < all.length ? ' sent' : ''} succeeded`;
     return [true, `${summary}, and the longest outage took ${Math.round(stats.longestOutageMs)} ms`];
   });
 }

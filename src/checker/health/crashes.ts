@@ -23,17 +23,31 @@ export interface NodeCrashValue {
   readonly restart?: number;
 }
 
+/** The place where a simulated program crashed. It is not part of the history, which must be the same whether or not a run is traced. */
+export interface CrashOrigin {
+  /** The innermost line of the user's code in the error's stack, such as `src/db.ts:12`. */
+  readonly source?: string | undefined;
+  /** If there is no such line, the connection whose event was being handled, such as `pg's connection to db:5432, opened at src/db.ts:12`. */
+  readonly connection?: string | undefined;
+}
+
+/** The origins of each node's crashes, in the order of the history. */
+export type CrashOrigins = ReadonlyMap<string, readonly CrashOrigin[]>;
+
 /**
  * Checks that no node exited except as a result of a fault. A node that crashes or exceeds its memory limit makes the run invalid, even if the
  * cluster keeps working. An exit is tolerated if the node was then restarted, which is done only for systems that are meant to run under a
  * supervisor. If the node was killed from outside, by a person or because the machine ran out of memory, the verdict is `unknown`.
  */
-export function checkCrashes(history: readonly Operation[]): CheckerResult {
+export function checkCrashes(history: readonly Operation[], origins?: CrashOrigins): CheckerResult {
   const anomalies: Anomaly[] = [];
   const externalKills: string[] = [];
   const restarted: string[] = [];
+  const counts = new Map<string, number>();
   for (const { index, value } of nemesisEvents(history, 'node-crash')) {
     const crash = value as NodeCrashValue;
+    const earlier = counts.get(crash.node) ?? 0;
+    counts.set(crash.node, earlier + 1);
     if (crash.restart !== undefined) {
       restarted.push(crash.node);
       continue;
@@ -43,8 +57,15 @@ export function checkCrashes(history: readonly Operation[]): CheckerResult {
     if (externalReason === null) {
       const times = restarted.filter((other) => other === node).length;
       const restartNote = times === 0 ? '' : ` It had been restarted ${times === 1 ? 'once' : `${times} times`}.`;
-      const sentence = `${describeCrash(crash)}${restartNote}`;
-      anomalies.push({ kind: 'node-crash', sentence, operations: [index], nodes: [node], details: { output } });
+      const origin = origins?.get(node)?.[earlier] ?? {};
+      const sentence = `${describeCrash(crash)}${describeOrigin(origin)}${restartNote}`;
+      anomalies.push({
+        kind: 'node-crash',
+        sentence,
+        operations: [index],
+        nodes: [node],
+        details: { output, ...origin },
+      });
     } else {
       externalKills.push(`${node} was killed externally: ${externalReason}`);
     }
@@ -84,6 +105,11 @@ function describeCrash({ node, cause, exitCode, output }: NodeCrashValue): strin
   const code = exitCode === null ? '' : ` with exit code ${exitCode}`;
   const line = lastOutputLine(output);
   return `The process of ${node} crashed${code}${line === null ? '. It printed nothing' : `: ${line}`}.`;
+}
+
+function describeOrigin({ source, connection }: CrashOrigin): string {
+  if (source !== undefined) return ` That happened at ${source}.`;
+  return connection === undefined ? '' : ` That happened on ${connection}.`;
 }
 
 /** Describes each external cause of a process exit. The entry is null if the node itself is to blame. */

@@ -1,5 +1,5 @@
 import { addToSet } from '../../base/multimap.ts';
-import { isBoolean, isNumber, isText, isTexts, recordOf } from '../../base/value-checks.ts';
+import { isBoolean, isNumber, isText, isTexts, ownValue, recordOf } from '../../base/value-checks.ts';
 import { nemesisEvents, type Operation } from '../../history/operation.ts';
 import { type FaultRecord, formatList } from '../verdict.ts';
 
@@ -10,6 +10,10 @@ const faultVerbs: Readonly<Record<string, string>> = {
   kill: 'killed',
   membership: 'left out',
 };
+
+/** The pause between two polls of a node's role, and how long a poll may take. */
+export const rolePollMs = 500;
+export const roleTimeoutMs = 1000;
 
 /** The completion value of the `node-role` nemesis operation, which is recorded whenever a node's reported role changes. */
 export interface NodeRole {
@@ -80,7 +84,7 @@ export function coverageWarnings(
     const neverTargeted = [...(isLeaderKnown && !effective.some(hitLeader) ? ['the leader'] : []), ...missed];
     if (neverTargeted.length === 0) return [];
     const verb = neverTargeted.length === 1 ? 'was' : 'were';
-    return [`${formatList(neverTargeted)} ${verb} never ${faultVerbs[nemesis] ?? `hit by ${nemesis}`}`];
+    return [`${formatList(neverTargeted)} ${verb} never ${ownValue(faultVerbs, nemesis) ?? `hit by ${nemesis}`}`];
   });
   const leaderWarning =
     nodes.length > 1 && wasLeaderQueried && !isLeaderKnown

@@ -35,6 +35,11 @@ export function describeEffect({ effective, endTime }: FaultRecord): string {
   return endTime === undefined ? 'the run ended before its effect could be measured' : 'no effect seen';
 }
 
+/** Whether a fault can explain an anomaly: it took effect, or the run ended before its effect could be measured. */
+export function mayHaveEffect({ effective, endTime }: FaultRecord): boolean {
+  return effective || endTime === undefined;
+}
+
 function toFaultRecord(start: Pair, lastStop: Pair | null): FaultRecord {
   const { description, leavesQuorum, hit, hub, leader, nodeCount } = recordOf(start.invocation.value);
   const nemesis = start.invocation.f.slice('start-'.length);

@@ -78,7 +78,7 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
  * combination. Together they may affect too many nodes. Or a partition may leave a single node (the hub) connecting the others, and another fault may
  * hit that node.
  */
-function preserveQuorum(faults: readonly FaultRecord[]): boolean {
+export function preserveQuorum(faults: readonly FaultRecord[]): boolean {
   const hit = affectedNodes(faults);
   const hubs = new Set(faults.flatMap((fault) => fault.hub ?? []));
   const nodeCount = Math.max(0, ...faults.map((fault) => fault.nodeCount ?? 0));
@@ -91,6 +91,6 @@ function preserveQuorum(faults: readonly FaultRecord[]): boolean {
   return nodeCount === 0 || nodeCount - hit.size > nodeCount / 2;
 }
 
-function affectedNodes(faults: readonly FaultRecord[]): Set<string> {
+export function affectedNodes(faults: readonly FaultRecord[]): Set<string> {
   return new Set(faults.flatMap((fault) => fault.hit ?? []));
 }

@@ -79,7 +79,7 @@ export function searchLogs(
     except: except === undefined ? null : toRegExp(except),
   }));
   const failing: LogMatch[] = [];
-  const unlisted: Record<string, number> = {};
+  const unlisted = new Map<string, number>();
   const total = { logs: 0, lines: 0 };
   for (const { node, source, lines } of logs) {
     total.logs++;
@@ -95,11 +95,11 @@ export function searchLogs(
       const { kind } = match;
       const isListed = failing.filter((found) => found.kind === kind).length < maxListedPerKind;
       if (isListed) failing.push({ kind, node, source, line: lineNumber, text: truncateLine(line.trim()) });
-      else unlisted[kind] = (unlisted[kind] ?? 0) + 1;
+      else unlisted.set(kind, (unlisted.get(kind) ?? 0) + 1);
     }
     total.lines += lineNumber;
   }
-  return { ...total, failing, unlisted };
+  return { ...total, failing, unlisted: Object.fromEntries(unlisted) };
 }
 
 /** Checks logs on their own, without a history. The verdict is `unknown` if the logs are empty. */

@@ -33,7 +33,7 @@ export function requireMinSuccesses(
   const needed = Math.max(minSuccessRatio * attempted, isMachineTooBusy ? target : Math.min(target, attempted / 2));
   if (progress.valid !== true || answered >= needed) return progress;
   const duration = seconds < 0.5 ? '' : ` in ${Math.round(seconds)} s`;
-  const reason = `only ${answered} of ${attempted} operations succeeded${duration}, too few for a verdict`;
+  const reason = `only ${answered} of ${attempted} operations sent under load succeeded${duration}, too few for a verdict`;
   return { ...progress, valid: 'unknown', reason };
 }
 

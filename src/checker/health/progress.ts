@@ -1,3 +1,4 @@
+import { formatElapsed } from '../../base/format.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
 import { isLocal } from '../overview.ts';
 import { AnomalyCollector, type CheckerResult, formatList, pluralize } from '../verdict.ts';
@@ -38,7 +39,9 @@ export function checkProgress(
   const findings = new AnomalyCollector();
   for (const window of windows) {
     const outage = longestOutage(window, attempts, maxOutageMs * 1e6, machine);
-    if (outage !== null) findings.add('no-progress', () => describeOutage(outage, window));
+    if (outage === null) continue;
+    const anomaly = describeOutage(outage, window);
+    findings.add('no-progress', anomaly.operations[0], () => anomaly);
   }
   const answered = attempts.filter(({ outcome }) => outcome !== 'denied').length;
   const servedUnderFault = attempts.filter((attempt) => underFault.some((window) => isServedIn(window, attempt)));
@@ -71,6 +74,8 @@ export function checkProgress(
   }
   const neverSucceeded = describeAlwaysFailing(attempts);
   if (neverSucceeded !== null) return result('unknown', neverSucceeded);
+  // A failed compare-and-set shows progress too, but is not among the operations that other figures count as successes.
+  const verb = attempts.some(({ outcome }) => outcome === 'refused') ? 'got a result' : 'succeeded';
   const formatWindows = (times: number) => `${pluralize(times, 'window')} in which faults left a majority healthy`;
   if (underFault.length > 0 && servedUnderFault.length === 0) {
     return result('unknown', `no operation succeeded in ${formatWindows(underFault.length)}`);
@@ -78,7 +83,7 @@ export function checkProgress(
   if (underFault.length > 0) {
     return result(
       true,
-      `${pluralize(servedUnderFault.length, 'operation')} succeeded in ${formatWindows(underFault.length)}`,
+      `${pluralize(servedUnderFault.length, 'operation')} ${verb} in ${formatWindows(underFault.length)}`,
     );
   }
   // No fault left a majority healthy for long enough to detect an outage. Fall back to shorter periods, which can still show that clients were served
@@ -87,10 +92,13 @@ export function checkProgress(
     .map((window) => countServed(window, attempts))
     .filter((count) => count > 0);
   if (served.length === 0) {
-    return result(true, 'availability was not tested, since no fault left a majority healthy for long enough');
+    return result(
+      true,
+      'availability was not tested, since no fault was both mild and long enough to require progress',
+    );
   }
   const total = served.reduce((sum, count) => sum + count, 0);
-  return result(true, `${pluralize(total, 'operation')} succeeded in ${formatWindows(served.length)}`);
+  return result(true, `${pluralize(total, 'operation')} ${verb} in ${formatWindows(served.length)}`);
 }
 
 /** If this many operations of one kind fail and none succeed, the likely cause is a client bug rather than a fault. */
@@ -255,14 +263,13 @@ function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Gap, maxOut
 }
 
 function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: HealthyWindow) {
-  const seconds = (ns: number): string => (ns / 1e9).toFixed(1);
   const nodes = [...new Set(denied.flatMap(({ invocation }) => invocation.node ?? []))].sort();
   const activeFaults = faults.map(({ nemesis, description }) => `${nemesis} (${description})`);
   const faultContext =
     faults.length === 0 ? 'without any fault' : `while ${formatList(activeFaults)} left a majority healthy`;
   return {
     sentence:
-      `No ${f} succeeded for ${seconds(endNs - beginNs)} s, from ${seconds(beginNs)} s to ${seconds(endNs)} s, ${faultContext}: ` +
+      `No ${f} succeeded for ${formatElapsed(endNs - beginNs)}, from ${formatElapsed(beginNs)} to ${formatElapsed(endNs)}, ${faultContext}: ` +
       `${pluralize(denied.length, 'operation')} at ${formatList(nodes)} failed or got no response.`,
     operations: denied.slice(0, 10).map(({ invocation }) => invocation.index),
     nodes,

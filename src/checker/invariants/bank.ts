@@ -86,7 +86,8 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
   const problems = wrongBalances(checked, filterCalls(calls, 'transfer'), first, new Set(convergence.reads));
   if (findings.total === 0) convergence.checkStates((read) => problems.get(read), stateOf);
   if (findings.total === 0 && linearizable) {
-    for (const { sentence, operations } of problems.values()) findings.add('stale', () => ({ sentence, operations }));
+    for (const { sentence, operations } of problems.values())
+      findings.add('stale', operations.at(-1), () => ({ sentence, operations }));
   }
   const stats = {
     reads: reads.length,
@@ -146,22 +147,22 @@ function checkBalances({ read, balances, total }: Balances, expected: Expected, 
   const nilAccounts = accountsWhere(balances, (balance) => balance === null);
   const negative = accountsWhere(balances, (balance) => balance !== null && balance < 0);
   if (unknownAccounts.length > 0) {
-    findings.add('unexpected-account', () => ({
-      sentence: `A read shows ${formatAccounts(unknownAccounts)}, which should not exist (operation ${index}).`,
+    findings.add('unexpected-account', index, () => ({
+      sentence: `A read shows ${formatAccounts(unknownAccounts)}, which should not exist (operation #${index}).`,
       operations: sortedIndices(index, ...(expected.first === read ? [] : [expected.first.completion.index])),
       details: { accounts: unknownAccounts },
     }));
   } else if (nilAccounts.length > 0) {
-    findings.add('nil-balance', () => ({
-      sentence: `A read shows no balance for ${formatAccounts(nilAccounts)} (operation ${index}).`,
+    findings.add('nil-balance', index, () => ({
+      sentence: `A read shows no balance for ${formatAccounts(nilAccounts)} (operation #${index}).`,
       operations: [index],
       details: { accounts: nilAccounts },
     }));
   } else if (total !== expected.total) {
-    findings.add('wrong-total', () => wrongTotal(read, total, expected));
+    findings.add('wrong-total', index, () => wrongTotal(read, total, expected));
   } else if (negative.length > 0 && !expected.negativeBalances) {
-    findings.add('negative-balance', () => ({
-      sentence: `A read shows a negative balance for ${formatAccounts(negative)} (operation ${index}).`,
+    findings.add('negative-balance', index, () => ({
+      sentence: `A read shows a negative balance for ${formatAccounts(negative)} (operation #${index}).`,
       operations: [index],
       details: { balances: Object.fromEntries(negative.map((account) => [account, balances.get(account)])) },
     }));
@@ -224,7 +225,7 @@ function wrongBalances(
       found < lower || found > upper
         ? `According to the acknowledged transfers, account ${account} has ${expected} ${when}, but ${readLabel} shows ${found}`
         : `The balances of a final read do not match the acknowledged transfers plus any subset of the ${pluralize(possible.length, 'indeterminate one')}`;
-    const sentence = `${problem} (operation ${index}): some are missing, or were applied twice.`;
+    const sentence = `${problem} (operation #${index}): some are missing, or were applied twice.`;
     const gapOf = (name: string): number => Math.abs(Number(balances.get(name) ?? 0) - Number(observed.get(name) ?? 0));
     const missing = accounts.reduce((sum, name) => sum + gapOf(name), 0);
     anomalies.set(read, { kind: 'wrong-balance', sentence, operations: [index], details: { accounts, missing } });
@@ -301,9 +302,9 @@ function wrongTotal(read: Success, total: Numeric, { first, total: expected, isE
   const { index } = read.completion;
   const source = isExplicit
     ? `and it should be ${expected}`
-    : `and that of the first read is ${expected} (operation ${first.completion.index})`;
+    : `and that of the first read is ${expected} (operation #${first.completion.index})`;
   return {
-    sentence: `The total of a read is ${total} (operation ${index}), ${source}.`,
+    sentence: `The total of a read is ${total} (operation #${index}), ${source}.`,
     operations: sortedIndices(index, ...(isExplicit ? [] : [first.completion.index])),
     details: { total, expected },
   };

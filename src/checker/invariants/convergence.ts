@@ -66,10 +66,10 @@ export class Convergence {
   }
 
   /** Reports missing data as an anomaly. If the replicas had too little time to converge, the verdict becomes `unknown` instead. */
-  report(kind: string, describe: () => Omit<Anomaly, 'kind'>, missing = 1): void {
+  report(kind: string, mark: number | undefined, describe: () => Omit<Anomaly, 'kind'>, missing = 1): void {
     this.missing += missing;
     const isProven = this.#inconclusiveReason === undefined || (this.#isLinearizable && kind !== 'not-converged');
-    if (isProven) this.#findings.add(kind, describe);
+    if (isProven) this.#findings.add(kind, mark, describe);
     else this.#isInconclusive = true;
   }
 
@@ -79,7 +79,7 @@ export class Convergence {
     const when = time - this.#startNs < 1e6 ? '' : ` ${formatDuration(time - this.#startNs)} into the final reads`;
     const sentence = `No convergence on ${readerOf(read)}${when}: ${problem.sentence.replace(/^./, (first) => first.toLowerCase())}`;
     const anomaly = { ...problem, kind: 'not-converged', sentence, ...(node === undefined ? {} : { nodes: [node] }) };
-    this.report(anomaly.kind, () => anomaly, Number(problem.details?.['missing']) || 1);
+    this.report(anomaly.kind, read.completion.index, () => anomaly, Number(problem.details?.['missing']) || 1);
   }
 
   /** Checks each node's last read of a single value, such as a counter. If only some nodes return a wrong value, they are `not-converged`. */
@@ -89,7 +89,8 @@ export class Convergence {
     for (const [index, read] of this.last.entries()) {
       const problem = problems[index];
       if (correct === undefined) {
-        if (problem && index === 0) this.report(problem.kind, () => problem, Number(problem.details?.['missing']) || 1);
+        if (problem && index === 0)
+          this.report(problem.kind, read.completion.index, () => problem, Number(problem.details?.['missing']) || 1);
       } else if (problem !== undefined) this.reportNode(read, problem);
       else if (this.mustAgree && stateOf(read) !== stateOf(correct)) {
         const sentence = `It returned ${stateOf(read)}, but ${readerOf(correct)} returned ${stateOf(correct)}.`;

@@ -65,7 +65,7 @@ export function checkCounter(history: readonly Operation[], { initial, eventual 
     if (last.includes(read) && countOf(read) < lower) convergence.missing++;
     const isLate = last.length > 0 && countOf(read) < lower && last.every(isComplete);
     const late = isLate ? ' The final reads include all additions, so this read may only be stale.' : '';
-    findings.add(problem.kind, () => ({ ...problem, sentence: `${problem.sentence}${late}` }));
+    findings.add(problem.kind, read.completion.index, () => ({ ...problem, sentence: `${problem.sentence}${late}` }));
   }
   if (findings.total === 0) convergence.checkStates(problemOf, (read) => `${countOf(read)}`);
   const stats = {
@@ -118,7 +118,7 @@ function impossibleSums(reads: readonly Success[], calls: readonly Pair[], initi
     // The order of floating-point additions changes their sum slightly, so only integers are compared exactly.
     if (sums.has(found) || sums.size > max || ![...sums].every(isInteger)) continue;
     const { index } = read.completion;
-    const sentence = `A read returned ${found} (operation ${index}), but ${certain} had definitely been added, and no subset of ${pluralize(possible.length, 'other addition')} makes up the difference.`;
+    const sentence = `A read returned ${found} (operation #${index}), but ${certain} had definitely been added, and no subset of ${pluralize(possible.length, 'other addition')} makes up the difference.`;
     anomalies.set(read, { kind: 'impossible-sum', sentence, operations: [index] });
   }
   return anomalies;
@@ -218,7 +218,7 @@ function outOfBounds(
   const isTooHigh = found > upper;
   const limit = isTooHigh
     ? `at most ${upper} was possible, because no more had been requested before it ended`
-    : `at least ${lower} was expected, because ${certain} had definitely been added before it began (operation ${invocation.index})`;
+    : `at least ${lower} was expected, because ${certain} had definitely been added before it began (operation #${invocation.index})`;
   const explanation =
     failed.length > 0
       ? 'The read includes an addition that had failed.'
@@ -229,7 +229,7 @@ function outOfBounds(
           : 'An acknowledged addition is missing.';
   return {
     kind: 'out-of-bounds',
-    sentence: `A read returned ${found} (operation ${completion.index}), but ${limit}. ${explanation}`,
+    sentence: `A read returned ${found} (operation #${completion.index}), but ${limit}. ${explanation}`,
     operations: sortedIndices(invocation.index, completion.index, ...failed),
     details: { found, lower, upper, ...(found < lower ? { missing: Number(lower) - Number(found) } : {}) },
   };

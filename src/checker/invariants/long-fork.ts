@@ -52,7 +52,7 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
     reads++;
     if (groupSize !== undefined && read.keys.length !== groupSize) {
       problems.push(
-        `operation ${pair.completion.index} reads ${pluralize(read.keys.length, 'key')}, but the group size is ${groupSize}`,
+        `operation #${pair.completion.index} reads ${pluralize(read.keys.length, 'key')}, but the group size is ${groupSize}`,
       );
     }
     checkValues(read, writes, firstValues, findings, problems);
@@ -110,7 +110,7 @@ function collectWrites(transactions: readonly Pair[]): Writes {
       const failed = outcome === 'fail';
       const known = keys.get(id);
       if (known !== undefined && !known.failed && !failed) {
-        duplicates.push(`key ${displayValue(key)} is written more than once (operation ${pair.invocation.index})`);
+        duplicates.push(`key ${displayValue(key)} is written more than once (operation #${pair.invocation.index})`);
       }
       if (known === undefined || known.failed) {
         const { index } = pair.completion ?? pair.invocation;
@@ -144,22 +144,22 @@ function checkValues(
       const other = firstValues.get(id);
       if (other === undefined) firstValues.set(id, identityOf(value));
       else if (other !== identityOf(value))
-        problems.push(`reads show two values of key ${displayValue(key)} (operation ${index})`);
+        problems.push(`reads show two values of key ${displayValue(key)} (operation #${index})`);
       continue;
     }
     const write = writes.keys.get(id);
     if (write?.value === identityOf(value) && !write.failed) continue;
     if (write !== undefined && writes.duplicates.length > 0) {
       problems.push(
-        `operation ${index} reads ${displayValue(value)} of key ${displayValue(key)}, which is written more than once`,
+        `operation #${index} reads ${displayValue(value)} of key ${displayValue(key)}, which is written more than once`,
       );
       continue;
     }
     const failed = write?.value === identityOf(value) ? write.index : null;
     const reason =
-      failed === null ? 'which was never written to it' : `whose write had definitely failed (operation ${failed})`;
-    findings.add('garbage-read', () => ({
-      sentence: `A read returned ${displayValue(value)} for key ${displayValue(key)}, ${reason} (operation ${index}).`,
+      failed === null ? 'which was never written to it' : `whose write had definitely failed (operation #${failed})`;
+    findings.add('garbage-read', index, () => ({
+      sentence: `A read returned ${displayValue(value)} for key ${displayValue(key)}, ${reason} (operation #${index}).`,
       operations: sortedIndices(index, failed ?? index),
       details: { key, value },
     }));
@@ -195,8 +195,8 @@ function checkLostWrites(
   for (const [id, { pair, key, isSeen }] of found) {
     const write = writes.keys.get(id);
     if (isSeen || write?.acknowledged !== true) continue;
-    findings.add('lost', () => ({
-      sentence: `The write of key ${displayValue(key)} was acknowledged (operation ${write.index}), but no final read shows it (operation ${pair.completion.index}).`,
+    findings.add('lost', write.index, () => ({
+      sentence: `The write of key ${displayValue(key)} was acknowledged (operation #${write.index}), but no final read shows it (operation #${pair.completion.index}).`,
       operations: sortedIndices(write.index, pair.completion.index),
       details: { key },
     }));
@@ -222,15 +222,15 @@ function checkForks(
       // Report at most one fork per read, because all of the read's keys reveal the same fork.
       if (reverse === undefined || isReported) continue;
       isReported = true;
-      findings.add('long-fork', () => longFork(pair, { key, value }, reverse, other));
+      findings.add('long-fork', pair.completion.index, () => longFork(pair, { key, value }, reverse, other));
     }
   }
 }
 
 function longFork(pair: Success, seen: { key: unknown; value: unknown }, reverse: PartialRead, other: unknown) {
   const [x, y] = [displayValue(seen.key), displayValue(other)];
-  const firstRead = `Operation ${pair.completion.index} read ${displayValue(seen.value)} of key ${x} and nothing of key ${y}`;
-  const secondRead = `operation ${reverse.pair.completion.index} read ${displayValue(reverse.value)} of key ${y} and nothing of key ${x}`;
+  const firstRead = `Operation #${pair.completion.index} read ${displayValue(seen.value)} of key ${x} and nothing of key ${y}`;
+  const secondRead = `operation #${reverse.pair.completion.index} read ${displayValue(reverse.value)} of key ${y} and nothing of key ${x}`;
   return {
     sentence: `${firstRead}, but ${secondRead}: they disagree on the order of the two writes.`,
     operations: sortedIndices(pair.completion.index, reverse.pair.completion.index),

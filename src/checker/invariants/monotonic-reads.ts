@@ -36,7 +36,7 @@ export function checkMonotonicReads(history: readonly Operation[]): CheckerResul
       highest.set(sessionOf(invocation), { read, value });
       continue;
     }
-    findings.add('non-monotonic-read', () => nonMonotonic(previous.read, read));
+    findings.add('non-monotonic-read', read.completion.index, () => nonMonotonic(previous.read, read));
   }
   const stats = { reads: reads.length, processes: highest.size, ...findings.counts() };
   return findings.verdict(stats, () => {
@@ -49,7 +49,7 @@ export function checkMonotonicReads(history: readonly Operation[]): CheckerResul
 function nonMonotonic(previous: Success, read: Success) {
   const [first, second] = [previous.completion, read.completion];
   return {
-    sentence: `Process ${sessionOf(second)} read ${first.value} (operation ${first.index}) and later ${second.value ?? 'nothing'} (operation ${second.index}).`,
+    sentence: `Process ${sessionOf(second)} read ${first.value} (operation #${first.index}) and later ${second.value ?? 'nothing'} (operation #${second.index}).`,
     operations: sortedIndices(first.index, second.index),
     details: { process: sessionOf(second), values: [first.value, second.value ?? null] },
   };

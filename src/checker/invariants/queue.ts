@@ -60,7 +60,8 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
   const count = missing.reduce((sum, element) => sum + element.acknowledged.length - element.dequeued.length, 0);
   const convergence = new Convergence(history, queue.dequeues, findings, options);
   if (count > queue.uncertain)
-    for (const element of missing) convergence.report('lost', () => lost(element, count, queue.uncertain));
+    for (const element of missing)
+      convergence.report('lost', element.acknowledged.at(-1), () => lost(element, count, queue.uncertain));
   // Keep the run waiting for all missing elements, even those that a dequeue with an unknown outcome may have taken: they may be redelivered.
   convergence.missing = count;
   let lastArrival = initialIndex;
@@ -148,21 +149,21 @@ function checkDequeues({ elements }: Queue, { atLeastOnce = false }: QueueOption
     element.dequeued.forEach((index, taken) => {
       while ((element.enqueued[available] ?? Number.POSITIVE_INFINITY) < index) available++;
       if (taken < available) return;
-      if (available === 0) findings.add('unexpected', () => unexpected(element, index));
-      else if (!atLeastOnce) findings.add('duplicated', () => duplicated(element, index, available));
+      if (available === 0) findings.add('unexpected', index, () => unexpected(element, index));
+      else if (!atLeastOnce) findings.add('duplicated', index, () => duplicated(element, index, available));
     });
   }
 }
 
 function unexpected({ value, enqueued, failed }: Element, index: number) {
-  const taken = `Element ${displayValue(value)} was dequeued (operation ${index})`;
+  const taken = `Element ${displayValue(value)} was dequeued (operation #${index})`;
   const [later] = enqueued;
   const reason =
     later !== undefined
-      ? `before it was enqueued (operation ${later})`
+      ? `before it was enqueued (operation #${later})`
       : failed === null
         ? 'but it was never enqueued'
-        : `although its enqueue had definitely failed (operation ${failed})`;
+        : `although its enqueue had definitely failed (operation #${failed})`;
   return {
     sentence: `${taken}, ${reason}.`,
     operations: sortedIndices(index, later ?? index, failed ?? index),
@@ -174,7 +175,7 @@ function duplicated({ value, enqueued, dequeued }: Element, index: number, avail
   const earlier = dequeued.slice(0, available);
   const times = available === 1 ? 'once' : `${available} times`;
   return {
-    sentence: `Element ${displayValue(value)} was dequeued again (operation ${index}), though it had been enqueued only ${times} and was dequeued before (operation ${earlier.at(-1)}).`,
+    sentence: `Element ${displayValue(value)} was dequeued again (operation #${index}), though it had been enqueued only ${times} and was dequeued before (operation #${earlier.at(-1)}).`,
     operations: sortedIndices(...enqueued.slice(0, available), ...earlier, index),
     details: { element: value },
   };

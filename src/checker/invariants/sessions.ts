@@ -176,8 +176,8 @@ function checkLostWrites(
   const isReplaced = followsAll(new Set(finalReads.map(({ version }) => version)), null, edges);
   for (const [version, { outcome, index }] of register.writes) {
     if (outcome !== 'ok' || !isReplaced(version)) continue;
-    findings.add('lost', () => ({
-      sentence: `The write of ${displayValue(version)} to ${registerName(register)} was acknowledged (operation ${index}), but the final reads show only an older value: ${displayValue(last.value)} (operation ${last.index}).`,
+    findings.add('lost', index, () => ({
+      sentence: `The write of ${displayValue(version)} to ${registerName(register)} was acknowledged (operation #${index}), but the final reads show only an older value: ${displayValue(last.value)} (operation #${last.index}).`,
       operations: sortedIndices(index, last.index),
       details: { key: register.key, value: version },
     }));
@@ -191,9 +191,9 @@ function checkRead(register: Register, { version, value, index }: Access, findin
   const write = register.writes.get(version);
   if (write !== undefined && write.outcome !== 'fail') return;
   const reason =
-    write === undefined ? 'which was never written' : `whose write definitely failed (operation ${write.index})`;
-  findings.add('garbage-read', () => ({
-    sentence: `A read of ${registerName(register)} returned ${displayValue(value)}, ${reason} (operation ${index}).`,
+    write === undefined ? 'which was never written' : `whose write definitely failed (operation #${write.index})`;
+  findings.add('garbage-read', index, () => ({
+    sentence: `A read of ${registerName(register)} returned ${displayValue(value)}, ${reason} (operation #${index}).`,
     operations: sortedIndices(index, write?.index ?? index),
     details: { key: register.key, value },
   }));
@@ -204,7 +204,8 @@ function reportCycle(register: Register, cycle: readonly VersionEdge[], findings
     cycle.some(({ accesses: [from, to] }) => guaranteeOf(from, to) === guarantee),
   );
   const [kind = 'monotonic-reads'] = violated;
-  findings.add(kind, () => {
+  const last = cycle.reduce((index, { accesses: [, to] }) => Math.max(index, to.index), 0);
+  findings.add(kind, last, () => {
     const steps = cycle.map(
       ({ accesses: [from, to] }) => `process ${from.process} ${describeAccess(from)} and then ${describeAccess(to)}`,
     );
@@ -223,7 +224,7 @@ function guaranteeOf(from: Access, to: Access): Guarantee {
 }
 
 function describeAccess({ kind, value, index }: Access): string {
-  return `${kind === 'read' ? 'read' : 'wrote'} ${displayValue(value)} (operation ${index})`;
+  return `${kind === 'read' ? 'read' : 'wrote'} ${displayValue(value)} (operation #${index})`;
 }
 
 function registerName({ key }: Register): string {

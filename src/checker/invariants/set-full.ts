@@ -69,11 +69,13 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
         neverRead++;
         break;
       case 'lost':
-        convergence.report('lost', () => lost(element, labels));
+        convergence.report('lost', element.attempt.acknowledged ?? element.attempt.invoked, () =>
+          lost(element, labels),
+        );
         break;
       case 'vanished':
         vanished++;
-        if (!dirtyReads) convergence.report('vanished', () => lost(element, labels));
+        if (!dirtyReads) convergence.report('vanished', element.absent?.completion.index, () => lost(element, labels));
         break;
       case 'stable': {
         stable++;
@@ -82,7 +84,7 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
         if (delayNs !== null) delaysNs.push(delayNs);
         if (!isStale(element)) break;
         stale++;
-        if (linearizable) findings.add('stale', () => staleRead(element, labels));
+        if (linearizable) findings.add('stale', element.absent?.completion.index, () => staleRead(element, labels));
       }
     }
   }
@@ -161,12 +163,14 @@ function trackElements(
       }
       if (isPossible(attempts.get(id), read) || reported.has(id)) continue;
       reported.add(id);
-      findings.add('unexpected', () => unexpected(value, attempts.get(id), read, labels));
+      findings.add('unexpected', read.completion.index, () => unexpected(value, attempts.get(id), read, labels));
     }
     unresolved.markAbsent(read, readNumber);
   });
   for (const [id, { value, read }] of [...repeated].reverse())
-    findings.add('duplicated', () => duplicated(value, read, labels, attempts.get(id)));
+    findings.add('duplicated', attempts.get(id)?.invoked ?? read.completion.index, () =>
+      duplicated(value, read, labels, attempts.get(id)),
+    );
   return elements;
 }
 
@@ -250,7 +254,7 @@ function describeMissing({ completion }: Success, missing: readonly TrackedEleme
   const elements = missing.slice(0, 5).map(({ attempt }) => attempt.element);
   const listed = abbreviate(missing, 5, ({ attempt }) => displayValue(attempt.element));
   const presentIndex = missing[0]?.present?.completion.index ?? completion.index;
-  const sentence = `It is missing ${pluralize(missing.length, noun)} (operation ${completion.index}) that other reads returned (operation ${presentIndex}): ${formatList(listed)}.`;
+  const sentence = `It is missing ${pluralize(missing.length, noun)} (operation #${completion.index}) that other reads returned (operation #${presentIndex}): ${formatList(listed)}.`;
   return {
     sentence,
     operations: sortedIndices(presentIndex, completion.index),
@@ -280,13 +284,13 @@ function lost({ attempt, known, present, absent }: TrackedElement, labels: SetLa
   const evidence =
     index === attempt.acknowledged
       ? describeAck(index)
-      : `had been read (operation ${index})${attempt.acknowledged === null ? ', though it was never acknowledged' : ''}`;
+      : `had been read (operation #${index})${attempt.acknowledged === null ? ', though it was never acknowledged' : ''}`;
   const last =
     present === null || present.completion.index === index
       ? ''
-      : `, and the last read to have it was operation ${present.completion.index}`;
+      : `, and the last read to have it was operation #${present.completion.index}`;
   return {
-    sentence: `${element} ${evidence}${last}, but a later read does not have it (operation ${missing}), and none after that does.`,
+    sentence: `${element} ${evidence}${last}, but a later read does not have it (operation #${missing}), and none after that does.`,
     operations: sortedIndices(attempt.invoked, index, missing, ...(present === null ? [] : [present.completion.index])),
     details: { element: attempt.element },
   };
@@ -298,10 +302,10 @@ function staleRead({ attempt, known, absent, present }: TrackedElement, labels: 
   const presentAtIndex = present?.completion.index ?? attempt.invoked;
   const other =
     presentAtIndex < missing
-      ? `Another final read has it (operation ${presentAtIndex}).`
-      : `It reappeared in operation ${presentAtIndex}.`;
+      ? `Another final read has it (operation #${presentAtIndex}).`
+      : `It reappeared in operation #${presentAtIndex}.`;
   return {
-    sentence: `${elementName(attempt, labels)} was known to ${labels.present} (operation ${index}), but a read that began later does not have it (operation ${missing}). ${other}`,
+    sentence: `${elementName(attempt, labels)} was known to ${labels.present} (operation #${index}), but a read that began later does not have it (operation #${missing}). ${other}`,
     operations: sortedIndices(attempt.invoked, index, missing, presentAtIndex),
     details: { element: attempt.element },
   };

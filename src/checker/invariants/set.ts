@@ -47,7 +47,8 @@ export function checkSet(history: readonly Operation[], { initial }: SetOptions 
     if (seen.has(id)) {
       if (attempt.acknowledged === null && isPossible(attempt, read)) recovered++;
     } else if (attempt.acknowledged !== null) {
-      if (attempt.acknowledged < read.invocation.index) findings.add('lost', () => lost(attempt, read));
+      if (attempt.acknowledged < read.invocation.index)
+        findings.add('lost', attempt.acknowledged, () => lost(attempt, read));
       else concurrent++;
     }
   }
@@ -67,9 +68,10 @@ function checkRead(read: Success, attempts: ReadonlyMap<Identity, Attempt>, find
   const seen = new Set<Identity>();
   for (const element of readElements(read.completion)) {
     const id = identityOf(element);
-    if (seen.has(id)) findings.add('duplicated', () => duplicated(element, read));
+    if (seen.has(id))
+      findings.add('duplicated', attempts.get(id)?.invoked ?? read.completion.index, () => duplicated(element, read));
     else if (!isPossible(attempts.get(id), read))
-      findings.add('unexpected', () => unexpected(element, attempts.get(id), read));
+      findings.add('unexpected', read.completion.index, () => unexpected(element, attempts.get(id), read));
     seen.add(id);
   }
   return seen;
@@ -77,7 +79,7 @@ function checkRead(read: Success, attempts: ReadonlyMap<Identity, Attempt>, find
 
 function lost({ element, acknowledged, invoked }: Attempt, { invocation, completion }: Success) {
   return {
-    sentence: `Element ${displayValue(element)} ${describeAck(acknowledged)}, but the last read does not have it (operation ${completion.index}).`,
+    sentence: `Element ${displayValue(element)} ${describeAck(acknowledged)}, but the last read does not have it (operation #${completion.index}).`,
     operations: sortedIndices(invoked, acknowledged ?? invoked, invocation.index, completion.index),
     details: { element },
   };
@@ -87,7 +89,7 @@ function lost({ element, acknowledged, invoked }: Attempt, { invocation, complet
 export function duplicated(element: unknown, { completion }: Success, labels = defaultLabels, attempt?: Attempt) {
   const added = attempt === undefined ? [] : [attempt.invoked, attempt.acknowledged ?? attempt.invoked];
   return {
-    sentence: `${labels.repeated(displayValue(element))} (operation ${completion.index}).`,
+    sentence: `${labels.repeated(displayValue(element))} (operation #${completion.index}).`,
     operations: sortedIndices(...added, completion.index),
     details: { element },
   };
@@ -99,7 +101,7 @@ export function unexpected(
   { completion }: Success,
   { noun, verb } = defaultLabels,
 ) {
-  const read = `A read returned ${noun} ${displayValue(element)} (operation ${completion.index})`;
+  const read = `A read returned ${noun} ${displayValue(element)} (operation #${completion.index})`;
   const details = { element };
   if (attempt === undefined) {
     return { sentence: `${read}, which was never ${verb}.`, operations: [completion.index], details };
@@ -107,8 +109,8 @@ export function unexpected(
   const { invoked, failed } = attempt;
   const reason =
     invoked > completion.index
-      ? `before it was ${verb} (operation ${invoked})`
-      : `although its operation had definitely failed (operation ${failed})`;
+      ? `before it was ${verb} (operation #${invoked})`
+      : `although its operation had definitely failed (operation #${failed})`;
   return {
     sentence: `${read}, ${reason}.`,
     operations: sortedIndices(invoked, failed ?? invoked, completion.index),

@@ -24,8 +24,8 @@ export function checkUniqueIds(history: readonly Operation[]): CheckerResult {
       firstIndexById.set(id, index);
       continue;
     }
-    findings.add('duplicated', () => ({
-      sentence: `Id ${displayValue(value)} was generated twice: by operation ${first} and by operation ${index}.`,
+    findings.add('duplicated', index, () => ({
+      sentence: `Id ${displayValue(value)} was generated twice: by operation #${first} and by operation #${index}.`,
       operations: sortedIndices(first, index),
       details: { id: value },
     }));

@@ -64,7 +64,7 @@ export const initialIndex = -1;
  * element.
  */
 export function describeAck(index: number | null | undefined): string {
-  return index === initialIndex ? 'was in the initial state' : `was acknowledged (operation ${index})`;
+  return index === initialIndex ? 'was in the initial state' : `was acknowledged (operation #${index})`;
 }
 
 /** The initial elements of a set or queue. */

@@ -1,11 +1,11 @@
 import { unknownNameError } from '../../base/errors.ts';
-import type { Operation } from '../../history/operation.ts';
+import type { Operation, Pair } from '../../history/operation.ts';
 import { type Budget, describeLimit, unlimited, withDeadline, withinBudget, withPollLimit } from '../budget.ts';
-import { type Anomaly, type CheckerResult, pluralize } from '../verdict.ts';
+import { type Anomaly, AnomalyCollector, type CheckerResult, pluralize } from '../verdict.ts';
 import { type ObjectCalls, partitionHistory } from './calls.ts';
 import { decide } from './decide.ts';
 import { findDoubleAcquire } from './double-acquire.ts';
-import { describeProgress, describeViolation, formatKeySuffix } from './explain.ts';
+import { describeProgress, describeViolation, formatKeySuffix, violationKind } from './explain.ts';
 import { defaultSemantics, type Semantics, type SequentialModel } from './model.ts';
 import { fifoQueue, priorityQueue, stack } from './models/containers.ts';
 import { counter } from './models/counter.ts';
@@ -17,8 +17,9 @@ import { mutex } from './models/mutex.ts';
 import { casRegister, register } from './models/register.ts';
 import { set } from './models/set.ts';
 import { withRecordedOrder } from './recorded-order.ts';
+import { operationIndex } from './search/reported-order.ts';
 import { verifyLinearization } from './verify.ts';
-import { findWitness, type Refutation, type Witness } from './witness.ts';
+import { findUnplaced, findWitness, type Refutation, type Witness } from './witness.ts';
 
 /** The default budget: 1 GB of memory and no time limit. This is enough to decide most histories, and most machines can spare it. */
 const defaultBudget: Budget = { ...unlimited, memoryBytes: 1 << 30 };
@@ -75,10 +76,13 @@ function check(
   const stats = { model: model.name, operations, checked: required, keys, undecided: undecided.length };
   if (invalid.length > 0) {
     const subject = parts.length === 1 ? 'the history is' : `${invalid.length} of ${pluralize(parts.length, noun)} are`;
-    const unlisted = invalid.length > maxListed ? { unlisted: { nonlinearizable: invalid.length - maxListed } } : {};
-    const anomalies = invalid.flatMap(({ anomaly }) => anomaly ?? []).slice(0, maxListed);
+    const found = new AnomalyCollector();
+    for (const { anomaly } of invalid) {
+      if (anomaly !== undefined) found.add(anomaly.kind, Number(anomaly.details?.['unplaced']), () => anomaly);
+    }
+    for (const { unlisted } of invalid) if (unlisted !== undefined) found.add(unlisted.kind, unlisted.mark);
     const suffix = undecided.length === 0 ? '' : `; the search stopped early for ${pluralize(undecided.length, noun)}`;
-    return { valid: false, reason: `${subject} not linearizable${suffix}`, anomalies, ...unlisted, stats };
+    return { valid: false, reason: `${subject} not linearizable${suffix}`, ...found.result(), stats };
   }
   const [first] = undecided;
   if (first !== undefined) {
@@ -98,8 +102,12 @@ function check(
 /** The verdict for the calls on one key. */
 type PartVerdict =
   | { readonly kind: 'linearizable' }
-  /** The calls are not linearizable. Only the first few such keys are explained; `anomaly` is null for the rest. */
-  | { readonly kind: 'invalid'; readonly anomaly: Anomaly | null }
+  /** The calls are not linearizable. Only the first few such keys are explained; the rest are only located. */
+  | {
+      readonly kind: 'invalid';
+      readonly anomaly?: Anomaly;
+      readonly unlisted?: { readonly kind: string; readonly mark: number };
+    }
   | { readonly kind: 'undecided'; readonly reason: () => string };
 
 /**
@@ -129,11 +137,15 @@ function checkParts(
         return respectsOrder ? result : checkPart(part, workLimit, recorded);
       }
       case 'not-linearizable': {
-        const isListed = listedCount++ < maxListed;
-        return {
-          kind: 'invalid',
-          anomaly: isListed ? describeViolation(part, buildWitness({ ...part, problem }, result, budget)) : null,
-        };
+        if (listedCount++ < maxListed) {
+          return {
+            kind: 'invalid',
+            anomaly: describeViolation(part, buildWitness({ ...part, problem }, result, budget)),
+          };
+        }
+        const unplaced = findUnplaced(problem, result, budget);
+        const mark = operationIndex(part.pairs[unplaced] as Pair);
+        return { kind: 'invalid', unlisted: { kind: violationKind(part, unplaced), mark } };
       }
       case 'gave-up': {
         const exhausted = describeLimit(result.reason, budget);

@@ -51,8 +51,9 @@ export function describeDoubleAcquire(
     node === undefined ? `${key ?? 'The lock'} went to ${next}` : `${node} granted ${key ?? 'the lock'} to ${next}`;
   const [heldSince, acquiredAt] = [first.completion?.time, second.completion?.time];
   if (heldSince === undefined || acquiredAt === undefined) return `${grant}, while ${holder} held it.`;
-  // Formats a time in seconds. Uses millisecond precision if the two times would otherwise look equal.
-  const seconds = (ns: number): string => `${(ns / 1e9).toFixed(acquiredAt - heldSince < 1e8 ? 3 : 1)} s`;
+  // The times get enough digits to tell them apart.
+  const digits = [1, 3, 6].find((count) => acquiredAt - heldSince >= Number(`1e${9 - count}`)) ?? 9;
+  const seconds = (ns: number): string => `${(ns / 1e9).toFixed(digits)} s`;
   return `${grant} at ${seconds(acquiredAt)}, while ${holder} had held it since ${seconds(heldSince)}.`;
 }
 

@@ -28,7 +28,7 @@ export function describeViolation(part: ObjectCalls, witness: Witness): Anomaly 
   const sentence = `${summarize(part, witness, required, origin)}${witness.isTruncated ? truncationNote : ''}`;
   const sources = [failed, origin?.pair].flatMap((pair) => (pair == null ? [] : indicesOf(pair)));
   return {
-    kind: origin === null ? 'nonlinearizable' : origin.isKnown ? 'stale-read' : 'thin-air-read',
+    kind: violationKind(part, witness.ids[witness.unplaced] as number),
     sentence: failed === undefined ? sentence : `${sentence} ${describeFailedWrite(failed)}`,
     operations: [...new Set([...operations, ...sources])].sort((a, b) => a - b),
     ...(node === undefined ? {} : { nodes: [node] }),
@@ -44,6 +44,13 @@ export function describeViolation(part: ObjectCalls, witness: Witness): Anomaly 
       indeterminate: optionalCalls.map(({ invocation }) => invocation.index),
     },
   };
+}
+
+/** Returns the kind of a violation, given the index of the call that cannot be explained. */
+export function violationKind(part: ObjectCalls, unplaced: number): string {
+  const origin = findSource(part, unplaced);
+  if (origin === null) return 'nonlinearizable';
+  return origin.isKnown ? 'stale-read' : 'thin-air-read';
 }
 
 const truncationNote = ' (This counterexample may not be minimal: shrinking ran out of budget.)';
@@ -70,7 +77,7 @@ function findFailedWrite(part: ObjectCalls, call: Pair): Pair | undefined {
 
 function describeFailedWrite(pair: Pair): string {
   const { f, process } = pair.invocation;
-  return `The ${f} of ${stringify(writtenValue(pair.invocation))} by process ${process} had failed (operation ${operationIndex(pair)}).`;
+  return `The ${f} of ${stringify(writtenValue(pair.invocation))} by process ${process} had failed (operation #${operationIndex(pair)}).`;
 }
 
 /** The maximum number of operations listed in a message. If there are more, the message only gives a count. */
@@ -143,7 +150,7 @@ function summarize(
   if (call === undefined || pair === undefined) return '';
   const { name, outcome } = model.describe(call.action);
   const keySuffix = part.key === undefined ? '' : ` of ${stringify(part.key)}`;
-  const read = `${name[0]?.toUpperCase()}${name.slice(1)}${keySuffix} by ${clientOf(pair)} ${outcome} (operation ${operationIndex(pair)})`;
+  const read = `${name[0]?.toUpperCase()}${name.slice(1)}${keySuffix} by ${clientOf(pair)} ${outcome} (operation #${operationIndex(pair)})`;
   if (origin?.isKnown === false) return `${read}, but that value was never written.`;
   const subject = `${read}${describeSource(origin, pair)}`;
   const pairOf = (index: number): Pair => part.pairs[ids[index] as number] as Pair;
@@ -154,15 +161,15 @@ function summarize(
   const earlier = others.length === 1 && other !== undefined ? pairOf(other) : null;
   if (earlier !== null && other !== undefined && isBefore(earlier, pair)) {
     const { brief } = model.describe((calls[other] as Call).action);
-    const [end, begin] = [formatTime(earlier.completion), formatTime(pair.invocation)];
-    return `${subject}, but ${brief} by ${clientOf(earlier)} (operation ${operationIndex(earlier)}) had completed${end && `${end},`} before it began${begin}.`;
+    const [end, begin] = formatInOrder(earlier.completion, pair.invocation);
+    return `${subject}, but ${brief} by ${clientOf(earlier)} (operation #${operationIndex(earlier)}) had completed${end && `${end},`} before it began${begin}.`;
   }
   if (others.length === 0 && witness.states === null) return `${subject}, which no other operation explains.`;
   const indices = others.map((index) => operationIndex(pairOf(index)));
   const context =
     descriptions.length <= maxListed
       ? formatList(descriptions)
-      : `the ${descriptions.length} related operations (from ${indices[0]} to ${indices.at(-1)})`;
+      : `the ${descriptions.length} related operations (from #${indices[0]} to #${indices.at(-1)})`;
   // The reported call is legal at some point in the order, but placing it there makes another call impossible. The message therefore blames the calls
   // together.
   if (witness.isLegalAlone)
@@ -172,7 +179,7 @@ function summarize(
   return `${subject}, but given ${context}, only ${possibleStates} was possible then.`;
 }
 
-/** Describes the source of a value that was read, such as `, which n1 had written at 68.612 s (operation 30)`. */
+/** Describes the source of a value that was read, such as `, which n1 had written at 68.612 s (operation #30)`. */
 function describeSource(origin: Provenance | null, reader: Pair): string {
   if (origin === null) return '';
   const { pair, isUnique } = origin;
@@ -180,12 +187,18 @@ function describeSource(origin: Provenance | null, reader: Pair): string {
   const { completion } = pair;
   const isDone = completion?.type === 'ok' && completion.index < operationIndex(reader);
   const verb = isDone ? `had written${formatTime(completion)}` : `had begun to write${formatTime(pair.invocation)}`;
-  return `, which ${clientOf(pair)}${isUnique ? '' : ', among others,'} ${verb} (operation ${operationIndex(pair)})`;
+  return `, which ${clientOf(pair)}${isUnique ? '' : ', among others,'} ${verb} (operation #${operationIndex(pair)})`;
 }
 
 /** Formats an operation's time for use in a message, such as ` at 68.612 s`. Returns an empty string if there is no timestamp. */
-function formatTime(operation: Operation | null): string {
-  return operation?.time === undefined ? '' : ` at ${(operation.time / 1e9).toFixed(3)} s`;
+function formatTime(operation: Operation | null, digits = 3): string {
+  return operation?.time === undefined ? '' : ` at ${(operation.time / 1e9).toFixed(digits)} s`;
+}
+
+/** Formats the times of two events with enough digits to tell them apart. Omits equal times, where only the history's order shows which was first. */
+function formatInOrder(earlier: Operation | null, later: Operation): readonly [string, string] {
+  const digits = [3, 6, 9].find((count) => formatTime(earlier, count) !== formatTime(later, count));
+  return digits === undefined ? ['', ''] : [formatTime(earlier, digits), formatTime(later, digits)];
 }
 
 function describeStates({ states, problem }: Witness): string {
@@ -195,10 +208,10 @@ function describeStates({ states, problem }: Witness): string {
   return all.length < 2 ? (all[0] ?? 'nothing') : `${all.slice(0, -1).join(', ')} or ${all.at(-1)}`;
 }
 
-/** Describes a call, such as `write of 2 (operation 30)`. */
+/** Describes a call, such as `write of 2 (operation #30)`. */
 function describeCall(part: ObjectCalls, { model, calls }: Problem, index: number, id: number): string {
   const { brief } = model.describe((calls[index] as Call).action);
-  return `${brief} (operation ${operationIndex(part.pairs[id] as Pair)})`;
+  return `${brief} (operation #${operationIndex(part.pairs[id] as Pair)})`;
 }
 
 function isBefore({ completion }: Pair, { invocation }: Pair): boolean {

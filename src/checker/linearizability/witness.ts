@@ -106,32 +106,46 @@ function idAt(items: readonly CallRef[], index: number): number {
   return present(items[index], 'the call with this ID').id;
 }
 
-function minimize(
-  { model, initial: first }: Problem,
+/** Returns the index of a call that cannot be explained. Much cheaper than `findWitness`, which also finds the calls that prove it. */
+export function findUnplaced(problem: Problem, { explained, contradiction }: Refutation, budget: Budget): number {
+  const all = contradiction ?? problem.calls.map((call, id) => ({ id, call }));
+  const { time } = firstUnexplained(problem, all, contradiction ? 0 : explained, new BoundedSearch(budget));
+  return all.find(({ call }) => call.completed === time)?.id ?? 0;
+}
+
+/** Finds the first completion that no order explains, and how many completions are known to have an order. */
+function firstUnexplained(
+  { model, initial }: Problem,
   all: readonly CallRef[],
   explained: number,
   searcher: BoundedSearch,
-): Witness {
+) {
   const ends = all.map(({ call }) => call.completed).filter(Number.isFinite);
   ends.sort((a, b) => a - b);
   const timeOf = (end: number): number => present(ends[end], 'a completion');
   let validPrefix = explained;
   const lastEnd = gallopingSearch(explained, ends.length - 1, (end) => {
-    const result = searcher.run(toProblem(model, first, problemUpTo(model, all, timeOf(end))), prefixWorkLimit).kind;
+    const result = searcher.run(toProblem(model, initial, problemUpTo(model, all, timeOf(end))), prefixWorkLimit).kind;
     if (result === 'linearizable') validPrefix = Math.max(validPrefix, end + 1);
     return result === 'not-linearizable';
   });
+  return { time: timeOf(lastEnd), validPrefix };
+}
+
+function minimize(problem: Problem, all: readonly CallRef[], explained: number, searcher: BoundedSearch): Witness {
+  const { model, initial: first } = problem;
+  const { time, validPrefix } = firstUnexplained(problem, all, explained, searcher);
   const isContradiction = (items: readonly CallRef[], initial: unknown): boolean =>
     searcher.run(toProblem(model, initial, items), attemptWorkLimit).kind === 'not-linearizable';
-  const prefix = problemUpTo(model, all, timeOf(lastEnd));
-  const window = searcher.isExhausted ? null : findWindow(model, prefix, timeOf(lastEnd), isContradiction);
+  const prefix = problemUpTo(model, all, time);
+  const window = searcher.isExhausted ? null : findWindow(model, prefix, time, isContradiction);
   const initial = window === null ? first : model.anyState;
   const items = shrinkWitness(model, window ?? prefix, initial, {
     isContradiction: (smaller) => isContradiction(smaller, initial),
     isExhausted: () => searcher.isExhausted,
   });
   const small = toProblem(model, initial, items);
-  const unplaced = items.findIndex(({ call }) => call.completed === timeOf(lastEnd));
+  const unplaced = items.findIndex(({ call }) => call.completed === time);
   const ids = items.map(({ id }) => id);
   const witness = { problem: small, ids, unplaced, explained: validPrefix };
   const isTruncated = searcher.isExhausted;

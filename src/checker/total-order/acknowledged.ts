@@ -54,7 +54,7 @@ export function checkAcksDelivered(observations: Observations, log: Log, finding
     }
     if (gaps) uncheckedNodes.push(node);
   }
-  for (const [ack, found] of losses) findings.add('lost', () => lost(observations, log, ack, found));
+  for (const [ack, found] of losses) findings.add('lost', ack.completed, () => lost(observations, log, ack, found));
   checkAckPositions(observations, log, findings);
   const example = acks.find((ack) => unchecked.has(ack)) ?? null;
   return { unchecked: unchecked.size, uncheckedNodes, example, restored };
@@ -176,11 +176,11 @@ function lost({ reads }: Observations, log: Log, ack: Ack, losses: readonly Loss
   const delivery = log.firstDelivery(ack.id);
   const seen = delivery === null ? null : (reads[delivery.read] as Read);
   const nodeList = formatList(losses.map((loss) => loss.node));
-  const acknowledged = `Message ${JSON.stringify(message)} was acknowledged${formatAckNode(ack)} at position ${position} (operation ${ack.completed})`;
+  const acknowledged = `Message ${JSON.stringify(message)} was acknowledged${formatAckNode(ack)} at position ${position} (operation #${ack.completed})`;
   const outcome =
     seen === null || delivery === null
       ? 'but no node was seen to deliver it'
-      : `but ${nodeList} ${losses.length === 1 ? 'does' : 'do'} not have it in the end, though ${seen.node} delivered it at position ${delivery.position} (operation ${seen.completed})`;
+      : `but ${nodeList} ${losses.length === 1 ? 'does' : 'do'} not have it in the end, though ${seen.node} delivered it at position ${delivery.position} (operation #${seen.completed})`;
   return {
     sentence: `${acknowledged}, ${outcome}: ${describeLosses(losses, position)}.`,
     operations: sortedIndices(
@@ -215,8 +215,8 @@ function checkAckPositions(observations: Observations, log: Log, findings: Anoma
   const { acks, mismatchedAcks, reads, messages } = observations;
   for (const { broadcast, acknowledged } of mismatchedAcks) {
     const { message, invoked, completed } = broadcast;
-    findings.add('wrong-ack', () => ({
-      sentence: `The broadcast of ${JSON.stringify(message)} was acknowledged with a different message, ${JSON.stringify(acknowledged)} (operation ${completed}).`,
+    findings.add('wrong-ack', completed ?? invoked, () => ({
+      sentence: `The broadcast of ${JSON.stringify(message)} was acknowledged with a different message, ${JSON.stringify(acknowledged)} (operation #${completed}).`,
       operations: sortedIndices(invoked, completed ?? invoked),
       details: { message, acknowledged },
     }));
@@ -227,7 +227,8 @@ function checkAckPositions(observations: Observations, log: Log, findings: Anoma
     positions[ack.id] = ack.position;
     const other = ackAt.get(ack.position);
     if (other < 0) ackAt.set(ack.position, index);
-    else if (!log.hasConflict(ack.position)) findings.add('split-brain', () => sharedPosition(acks[other] as Ack, ack));
+    else if (!log.hasConflict(ack.position))
+      findings.add('split-brain', ack.completed, () => sharedPosition(acks[other] as Ack, ack));
   });
   const confirmed = confirmedBy(reads, positions);
   for (const ack of acks) {
@@ -235,8 +236,8 @@ function checkAckPositions(observations: Observations, log: Log, findings: Anoma
     const delivery = log.firstDelivery(ack.id);
     if (delivery === null) continue;
     const read = reads[delivery.read] as Read;
-    findings.add('wrong-ack', () => ({
-      sentence: `Message ${JSON.stringify(ack.message)} was acknowledged${formatAckNode(ack)} at position ${ack.position} (operation ${ack.completed}), but ${read.node} delivered it at position ${delivery.position} (operation ${read.completed}).`,
+    findings.add('wrong-ack', ack.completed, () => ({
+      sentence: `Message ${JSON.stringify(ack.message)} was acknowledged${formatAckNode(ack)} at position ${ack.position} (operation #${ack.completed}), but ${read.node} delivered it at position ${delivery.position} (operation #${read.completed}).`,
       operations: sortedIndices(ack.completed, read.completed),
       nodes: [read.node],
       details: { message: ack.message, position: ack.position, delivered: delivery.position },
@@ -258,7 +259,7 @@ function confirmedBy(reads: readonly Read[], positions: Float64Array): Uint8Arra
 
 function sharedPosition(first: Ack, second: Ack) {
   const describe = (ack: Ack): string =>
-    `${JSON.stringify(ack.message)}${formatAckNode(ack)} (operation ${ack.completed})`;
+    `${JSON.stringify(ack.message)}${formatAckNode(ack)} (operation #${ack.completed})`;
   return {
     sentence: `Two messages were acknowledged at position ${first.position}: ${describe(first)} and ${describe(second)}.`,
     operations: sortedIndices(first.completed, second.completed),

@@ -88,7 +88,9 @@ interface FirstDelivery {
 /** Checks agreement (`split-brain`) and integrity (`phantom`, `failed-but-delivered`). */
 export function checkLog(observations: Observations, log: Log, findings: AnomalyCollector): void {
   for (const [first, last] of toRanges(log.conflictPositions())) {
-    findings.add('split-brain', () => splitBrain(observations, log, first, last));
+    findings.add('split-brain', observations.reads[log.conflictingReadAt(first)]?.completed, () =>
+      splitBrain(observations, log, first, last),
+    );
   }
   for (let id = 0; id < observations.messages.length; id++) {
     const delivery = log.firstDelivery(id);
@@ -107,18 +109,18 @@ function checkIntegrity(
   const describe = (problem: string, operations: number[]) => {
     const message = observations.messages[id] as string;
     const { position } = delivery;
-    const delivered = `${read.node} delivered ${JSON.stringify(message)} at position ${position} (operation ${read.completed})`;
+    const delivered = `${read.node} delivered ${JSON.stringify(message)} at position ${position} (operation #${read.completed})`;
     return { sentence: `${delivered}, ${problem}.`, operations, nodes: [read.node], details: { message, position } };
   };
   if (broadcast === undefined) {
-    findings.add('phantom', () => describe('which was never broadcast', [read.completed]));
+    findings.add('phantom', read.completed, () => describe('which was never broadcast', [read.completed]));
   } else if (broadcast.invoked > read.completed) {
-    const problem = `before it was broadcast (operation ${broadcast.invoked})`;
-    findings.add('phantom', () => describe(problem, sortedIndices(read.completed, broadcast.invoked)));
+    const problem = `before it was broadcast (operation #${broadcast.invoked})`;
+    findings.add('phantom', read.completed, () => describe(problem, sortedIndices(read.completed, broadcast.invoked)));
   } else if (broadcast.outcome === 'fail' && broadcast.completed !== null) {
     const failed = broadcast.completed;
-    const problem = `although its broadcast had definitely failed (operation ${failed})`;
-    findings.add('failed-but-delivered', () =>
+    const problem = `although its broadcast had definitely failed (operation #${failed})`;
+    findings.add('failed-but-delivered', failed, () =>
       describe(problem, sortedIndices(broadcast.invoked, failed, read.completed)),
     );
   }
@@ -151,7 +153,7 @@ function splitBrain({ reads, messages }: Observations, log: Log, position: numbe
   const other = reads[log.conflictingReadAt(position)] as Read;
   const messageOf = (read: Read): string => messages[read.ids[position - read.from] as number] as string;
   const describe = (read: Read): string =>
-    `${JSON.stringify(messageOf(read))} (boot ${read.boot}, operation ${read.completed})`;
+    `${JSON.stringify(messageOf(read))} (boot ${read.boot}, operation #${read.completed})`;
   const second =
     first.node === other.node ? `and then ${describe(other)}` : `but ${other.node} delivered ${describe(other)}`;
   const more = last === position ? '' : `; nodes differ at every position from there to ${last}`;

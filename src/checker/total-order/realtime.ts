@@ -114,11 +114,11 @@ export function checkRealtimeOrder(
     const before = claims.claim(highest);
     const earlier =
       before.deliveredBy === null
-        ? `${JSON.stringify(before.message)} had been acknowledged at position ${before.position} (operation ${before.completed})`
-        : `${before.deliveredBy} had delivered ${JSON.stringify(before.message)} at position ${before.position} (operation ${before.completed})`;
+        ? `${JSON.stringify(before.message)} had been acknowledged at position ${before.position} (operation #${before.completed})`
+        : `${before.deliveredBy} had delivered ${JSON.stringify(before.message)} at position ${before.position} (operation #${before.completed})`;
     const operation = proofs[id] as number;
-    findings.add('realtime', () => ({
-      sentence: `Message ${JSON.stringify(message)} was broadcast (operation ${invoked}) after ${earlier}, but it is at position ${position} (operation ${operation}).`,
+    findings.add('realtime', operation, () => ({
+      sentence: `Message ${JSON.stringify(message)} was broadcast (operation #${invoked}) after ${earlier}, but it is at position ${position} (operation #${operation}).`,
       operations: sortedIndices(before.completed, invoked, operation),
       details: { message, position, before: before.message },
     }));
@@ -143,7 +143,7 @@ export function checkPositionGaps(
     if (claims.position(index) <= invokedCount) continue;
     const claim = claims.claim(index);
     const count = invokedCount;
-    findings.add('gap', () => ({
+    findings.add('gap', claim.completed, () => ({
       sentence: `${describeClaim(claim)}, when only ${count} messages had been broadcast, so the log has a gap before that position.`,
       operations: sortedIndices(claim.completed),
       ...(claim.deliveredBy === null ? {} : { nodes: [claim.deliveredBy] }),
@@ -153,7 +153,7 @@ export function checkPositionGaps(
 }
 
 function describeClaim({ message, position, completed, deliveredBy }: PositionClaim): string {
-  const location = `at position ${position} (operation ${completed})`;
+  const location = `at position ${position} (operation #${completed})`;
   return deliveredBy === null
     ? `Message ${JSON.stringify(message)} was acknowledged ${location}`
     : `${deliveredBy} delivered ${JSON.stringify(message)} ${location}`;

@@ -33,8 +33,8 @@ export function checkViews(observations: Observations, log: Log, findings: Anoma
 function checkResponseGap(read: Read, findings: AnomalyCollector): void {
   const { requestedFrom, from, node } = read;
   if (requestedFrom === null || from <= requestedFrom || read.ids.length === 0 || from - 1 <= read.restored) return;
-  findings.add('gap', () => ({
-    sentence: `${node} was queried for deliveries from position ${requestedFrom}, but its response starts at position ${from} (operation ${read.completed}).`,
+  findings.add('gap', read.completed, () => ({
+    sentence: `${node} was queried for deliveries from position ${requestedFrom}, but its response starts at position ${from} (operation #${read.completed}).`,
     operations: sortedIndices(read.invoked, read.completed),
     nodes: [node],
     details: { position: requestedFrom, from },
@@ -70,7 +70,9 @@ function checkDuplicates(
   const report = (id: number, first: Delivery, second: Delivery): void => {
     if (found.has(id)) return;
     found.add(id);
-    findings.add('duplicated', () => duplicate(observations.messages[id] as string, first, second));
+    findings.add('duplicated', observations.broadcasts[id]?.invoked ?? second.read.completed, () =>
+      duplicate(observations.messages[id] as string, first, second),
+    );
   };
   duplicatesInViews(observations, views, report);
   duplicatesInLog(observations, log, report);
@@ -127,7 +129,7 @@ function deliveryOf(reads: readonly Read[], log: Log, entry: number): Delivery {
 function duplicate(message: string, first: Delivery, second: Delivery) {
   const [low, high] = first.position < second.position ? [first, second] : [second, first];
   const describe = ({ position, read }: Delivery): string =>
-    `position ${position} by ${read.node} (operation ${read.completed})`;
+    `position ${position} by ${read.node} (operation #${read.completed})`;
   return {
     sentence: `Message ${JSON.stringify(message)} was delivered twice: at ${describe(low)} and at ${describe(high)}.`,
     operations: sortedIndices(low.read.completed, high.read.completed),
@@ -235,7 +237,9 @@ function checkOrder(
       last = next;
     } else if (inThisView.position(last) < inThisView.position(next)) {
       const previous = last;
-      findings.add('reordered', () => reordered(view, conflictingView, sharedOf(previous), sharedOf(next)));
+      findings.add('reordered', inThisView.delivery(next).read.completed, () =>
+        reordered(view, conflictingView, sharedOf(previous), sharedOf(next)),
+      );
     }
   }
 }

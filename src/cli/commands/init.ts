@@ -2,9 +2,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import { UsageError, writeError } from '../../base/errors.ts';
+import { configFiles } from '../../base/options.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
 import { composeFiles, generateSystemSource } from '../compose-system.ts';
-import { configFiles } from '../config.ts';
 import { Terminal } from '../terminal.ts';
 
 const systemFile = 'system.ts';

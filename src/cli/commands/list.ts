@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { Argument, type Command } from 'commander';
+import { unknownNameError } from '../../base/errors.ts';
 import type { Validity } from '../../checker/verdict.ts';
 import { checkerNames, modelNames } from '../../controller/check/named-checkers.ts';
 import { builtInSystems } from '../../controller/spec/definitions.ts';
@@ -45,27 +46,59 @@ const lists: Readonly<Record<string, (runsDirectory: string) => readonly ListIte
   runs: listRuns,
 };
 
+/** The number of runs that fit a screen. */
+const maxRuns = 36;
+
 export function configure(command: Command): void {
   command
-    .addArgument(new Argument('[category]', 'what to list (default: everything)').choices(Object.keys(lists)))
+    .addArgument(new Argument('[topic]', 'what to list (default: the names in all topics)').choices(Object.keys(lists)))
+    .argument('[name]', 'the item to show in full, with its options')
     .option('--runs-dir <directory>', 'directory of stored runs', 'runs')
     .option('--json', 'print one JSON document instead of text')
-    .action((category: string | undefined, args: { runsDir: string; json?: boolean }) => {
+    .action((topic: string | undefined, name: string | undefined, args: { runsDir: string; json?: boolean }) => {
       const terminal = new Terminal();
-      const selected = Object.entries(lists).filter(([name]) => category === undefined || name === category);
-      const results = Object.fromEntries(selected.map(([name, list]) => [name, list(args.runsDir)]));
-      if (args.json) terminal.printJson(results);
-      else for (const [name, items] of Object.entries(results)) printList(terminal, name, items);
+      const selected = Object.entries(lists)
+        .filter(([title]) => topic === undefined || title === topic)
+        .map(([title, list]) => [title, select(list(args.runsDir), title, name)] as const);
+      if (args.json) return terminal.printJson(Object.fromEntries(selected));
+      const print = topic === undefined ? printNames : name === undefined ? printList : printDetails;
+      for (const [title, items] of selected) print(terminal, title, items);
+      if (topic === undefined) terminal.print('More: raft-chaos list TOPIC [NAME]');
     });
 }
 
-function printList(terminal: Terminal, title: string, items: readonly ListItem[]): void {
-  terminal.print(`${title}:${items.length === 0 ? ' none' : ''}`);
-  for (const { name, summary, options, valid } of items) {
-    if (valid === undefined) terminal.print(`  ${name}  ${summary}`);
-    else terminal.printRow(valid, `${name}  ${summary}`);
-    for (const [option, description] of Object.entries(options ?? {}))
-      terminal.print(`      ${option}=  ${description}`);
+function select(items: readonly ListItem[], topic: string, name: string | undefined): readonly ListItem[] {
+  const names = items.map((item) => item.name);
+  if (name === undefined) return items;
+  if (!names.includes(name))
+    throw unknownNameError('bad-option', `name among the ${topic}`, name, names.slice(-maxRuns));
+  return items.filter((item) => item.name === name);
+}
+
+function printNames(terminal: Terminal, topic: string, items: readonly ListItem[]): void {
+  const names = topic === 'runs' ? `${items.length} stored` : items.map(({ name }) => name).join(', ');
+  terminal.printText(`${topic}:`.padEnd(12), names);
+}
+
+function printList(terminal: Terminal, topic: string, items: readonly ListItem[]): void {
+  terminal.print(`${topic}:${items.length === 0 ? ' none' : ''}`);
+  if (topic === 'runs') {
+    for (const { valid = null, name, summary } of items.slice(-maxRuns)) terminal.printRow(valid, name, summary);
+    if (items.length > maxRuns) terminal.print(`These are the newest ${maxRuns}. --json lists all ${items.length}.`);
+    return;
+  }
+  const width = Math.max(...items.map(({ name }) => name.length));
+  for (const { name, summary } of items) terminal.printText(`  ${name.padEnd(width)}  `, summary);
+  if (items.some(({ options }) => options !== undefined)) terminal.print(`Options: raft-chaos list ${topic} NAME`);
+}
+
+function printDetails(terminal: Terminal, _topic: string, items: readonly ListItem[]): void {
+  for (const { name, summary, options = {} } of items) {
+    terminal.print(name);
+    terminal.printText('  ', summary);
+    const width = Math.max(...Object.keys(options).map((option) => option.length)) + 1;
+    for (const [option, description] of Object.entries(options))
+      terminal.printText(`    ${`${option}=`.padEnd(width)}  `, description);
   }
 }
 

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { parseDurationMs } from '../../base/duration.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { serveExplorer } from '../../model/explorer/server.ts';
+import { helpText } from '../help.ts';
 import { addModelOptions, type ModelArguments, resolveModel } from '../model-options.ts';
 import { parseIntegerOption, parseMemoryBytes } from '../option-values.ts';
 import { serveUntilInterrupted } from '../terminal.ts';
@@ -20,7 +21,7 @@ export function addExploreCommand(model: Command): void {
     .option('--depth <count>', 'maximum path length of the background search, in states', '12')
     .option('--time <duration>', 'time limit of the background search', '60')
     .option('--memory <bytes>', 'memory limit of the background search, such as 2G', '1G')
-    .addHelpText('after', help)
+    .addHelpText('after', helpText(help))
     .action((args: ExploreArguments) => exploreModel(args, formatExploreCommand(explore)));
 }
 

@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { strategies } from '../../model/search.ts';
+import { examplesOf, helpText } from '../help.ts';
 import { type CheckArguments, checkModel } from '../model-check.ts';
 import { addModelOptions } from '../model-options.ts';
 import type { Exit } from '../options.ts';
@@ -7,7 +8,8 @@ import { addExploreCommand } from './model-explore.ts';
 
 export function configure(command: Command, exit: Exit): void {
   const check = command.command('check').description('search the states of a model, and check its properties');
-  addModelOptions(check)
+  addModelOptions(check.optionsGroup('Model:'))
+    .optionsGroup('Search:')
     .option('--depth <count>', 'maximum path length in states, or none (default: 10 for Raft)')
     .addOption(new Option('--search <strategy>', 'search strategy').choices(strategies).default('bfs'))
     .option('--workers <count>', 'number of search threads (default: one per core)')
@@ -15,9 +17,11 @@ export function configure(command: Command, exit: Exit): void {
     .option('--memory <bytes>', 'memory limit, such as 2G (default: 75 % of free memory)')
     .option('--walks <count>', 'number of random walks for --search simulation', '10000')
     .option('--seed <number>', 'seed of the random walks', '0')
+    .optionsGroup('Options:')
     .option('--diagram <file>', 'draw the counterexample, or else the last example, as a sequence diagram (SVG)')
     .option('--json', 'print one JSON document instead of text')
-    .addHelpText('after', statusHelp)
+    .addHelpText('after', examplesOf('model'))
+    .addHelpText('after', helpText(statusHelp))
     .action(async (args: CheckArguments) => exit(await checkModel(args)));
   addExploreCommand(command);
 }

@@ -14,6 +14,7 @@ import { optionsOfSpec } from '../../controller/spec/command.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
 import { reportFailures } from '../../report/nightly/issues.ts';
 import { callAndPrint } from '../call-api.ts';
+import { helpText } from '../help.ts';
 import { parseIntegerOption } from '../option-values.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printNightly } from '../print-results.ts';
@@ -30,7 +31,7 @@ const recordOf = ({ record }: NightlyResult) => record;
 
 export function configure(command: Command, exit: Exit): void {
   addOptions(command, nightlyOptions)
-    .addHelpText('after', help)
+    .addHelpText('after', helpText(help))
     .action(async ({ json, ...options }: WithJsonFlag<NightlyOptions>) => {
       const entries = Object.entries(options);
       const optionsFrom = (isConfig: boolean): NightlyOptions =>
@@ -56,7 +57,7 @@ export function configure(command: Command, exit: Exit): void {
     .argument('<folder>', 'the folder of the nightly run')
     .addHelpText(
       'after',
-      '\nGITHUB_REPOSITORY names the repository (owner/name), and GITHUB_TOKEN allows writing its issues.',
+      helpText('\nGITHUB_REPOSITORY names the repository (owner/name), and GITHUB_TOKEN allows writing its issues.'),
     )
     .action(openIssues);
   addOptions(command.command('bisect'), {})

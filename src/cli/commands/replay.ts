@@ -2,7 +2,9 @@ import type { Command } from 'commander';
 import { type ReplayOptions, replayOptions } from '../../api/options.ts';
 import { type ReplayResult, replayRun } from '../../api/replay.ts';
 import { callAndPrint } from '../call-api.ts';
+import { helpText } from '../help.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
+import { printSeries } from '../print-results.ts';
 import type { Terminal } from '../terminal.ts';
 
 const help = `
@@ -12,10 +14,11 @@ output says whether the failure recurred, which confirms a fix.
 Exit status: that of the new verdict, or 255 if unchanged code produced a different history.`;
 
 export function configure(command: Command, exit: Exit): void {
-  const print = (terminal: Terminal, { summary }: ReplayResult): void => terminal.print(`  ${summary}`);
-  addOptions(command.argument('<folder>', 'a run folder'), replayOptions)
-    .addHelpText('after', help)
-    .action(async (folder: string, { json, ...options }: WithJsonFlag<ReplayOptions>) =>
-      exit(await callAndPrint(json, (context) => replayRun(folder, options, context), print)),
+  const print = (terminal: Terminal, result: ReplayResult): void =>
+    printSeries(terminal, result, [['outcome', result.summary]]);
+  addOptions(command.argument('<run>', "a run's folder or its report.html"), replayOptions)
+    .addHelpText('after', helpText(help))
+    .action(async (path: string, { json, ...options }: WithJsonFlag<ReplayOptions>) =>
+      exit(await callAndPrint(json, (context) => replayRun(path, options, context), print)),
     );
 }

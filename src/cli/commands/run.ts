@@ -3,6 +3,8 @@ import { type ChaosOptions, runCommandOptions, runsDirOption } from '../../api/o
 import { executeRuns } from '../../api/run.ts';
 import { runOptions } from '../../controller/spec/run-options.ts';
 import { callAndPrint } from '../call-api.ts';
+import { folderOptions } from '../config.ts';
+import { helpText } from '../help.ts';
 import { parseIntegerOption } from '../option-values.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printRuns } from '../print-results.ts';
@@ -20,15 +22,22 @@ workloads set, append and broadcast detect that best, and --nodes 1 keeps replic
 const secondsPerPoint = 30;
 
 export function configure(command: Command, exit: Exit): void {
-  const run = async ({ json, backend = 'auto', ...options }: WithJsonFlag<ChaosOptions>): Promise<void> =>
-    exit(await callAndPrint(json, (context) => executeRuns({ backend, ...options }, context), printRuns));
+  const run = async (
+    { json, backend = 'auto', ...options }: WithJsonFlag<ChaosOptions>,
+    from: Command,
+  ): Promise<void> => {
+    const configured = folderOptions.get(from);
+    exit(
+      await callAndPrint(json, (context) => executeRuns({ backend, ...options }, context, { configured }), printRuns),
+    );
+  };
   addOptions(command, runCommandOptions)
-    .addHelpText('after', help)
+    .addHelpText('after', helpText(help))
     .action((options: WithJsonFlag<ChaosOptions>) => {
       // `shrink` from the configuration or the environment applies only to swarms.
       const isFromConfig = command.getOptionValueSource('shrink') !== 'cli';
       const isSwarm = Number(options.seeds ?? 1) > 1 && options.backend !== 'docker';
-      return run(isFromConfig && !isSwarm ? { ...options, shrink: undefined } : options);
+      return run(isFromConfig && !isSwarm ? { ...options, shrink: undefined } : options, command);
     });
   const { nemeses: _, timeLimitMs, ...commonOptions } = runOptions;
   const timeLimit = { ...timeLimitMs, defaultDescription: `${secondsPerPoint} for each point` };
@@ -37,13 +46,13 @@ export function configure(command: Command, exit: Exit): void {
     .description('cut the power before each write and sync in turn, and check that no acknowledged write is lost')
     .option('--points <count>', 'number of crash points to test, one per disk call', '30')
     .option('--cut <nodes>', 'the nodes that lose power, such as db or n2+n3 (default: all)')
-    .addHelpText('after', crashPointsHelp)
+    .addHelpText('after', helpText(crashPointsHelp))
     .action(({ points, cut, ...options }: WithJsonFlag<ChaosOptions> & { points: string; cut?: string }) => {
       const times = parseIntegerOption('--points', points, 1, 10_000);
       const target = cut === undefined ? { target: 'all' } : { nodes: cut };
       const nemesis = { nemesis: 'power', ...target, call: 1, every: 'write', for: '10ms', times };
       // A time limit from the configuration or the environment does not apply to crash points.
       const hasLimit = crashPoints.getOptionValueSource('timeLimit') === 'cli';
-      return run({ ...options, nemesis, ...(!hasLimit && { timeLimit: times * secondsPerPoint }) });
+      return run({ ...options, nemesis, ...(!hasLimit && { timeLimit: times * secondsPerPoint }) }, crashPoints);
     });
 }

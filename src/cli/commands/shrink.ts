@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { type ShrinkOptions, shrinkOptions } from '../../api/options.ts';
 import { shrinkPath } from '../../api/shrink/shrink.ts';
 import { callAndPrint } from '../call-api.ts';
+import { helpText } from '../help.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printShrinkResult } from '../print-results.ts';
 
@@ -13,8 +14,11 @@ them, as long as the rest prove the same anomaly. Ctrl-C stops the search and ke
 Exit status: 1 if a smaller failing run or history was found, otherwise 2.`;
 
 export function configure(command: Command, exit: Exit): void {
-  addOptions(command.argument('<path>', 'a run folder or a history file'), shrinkOptions)
-    .addHelpText('after', help)
+  addOptions(
+    command.argument('<path>', "a run's folder, the report.html of a simulated run, or a history file"),
+    shrinkOptions,
+  )
+    .addHelpText('after', helpText(help))
     .action(async (path: string, { json, ...options }: WithJsonFlag<ShrinkOptions>) =>
       exit(await callAndPrint(json, (context) => shrinkPath(path, options, context), printShrinkResult)),
     );

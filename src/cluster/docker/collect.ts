@@ -14,6 +14,7 @@ const traceName = 'trace.jsonl';
 /**
  * Copies a node's output and files to `directory`, even if the node is dead:
  * - Output printed since `sinceS` (Unix time in seconds) goes to `stdout.log` and `stderr.log`.
+ * - The time at which the engine received each line, counted from `originMs` (Unix time), goes to their `.origins.jsonl` files.
  * - The trace goes to `trace.jsonl`.
  * - Files in the node's data directory whose paths match `keep` go to `data/`.
  *
@@ -22,18 +23,19 @@ const traceName = 'trace.jsonl';
 export async function collectNode(
   containers: readonly Docker.Container[],
   directory: string,
-  { keep, sinceS }: { readonly keep: RegExp | null; readonly sinceS: number },
+  { keep, sinceS, originMs }: { readonly keep: RegExp | null; readonly sinceS: number; readonly originMs: number },
 ): Promise<void> {
   try {
     await withWriteError(directory, mkdir(directory, { recursive: true }));
-    const logs = await Promise.all(containers.map((container) => readLogs(container, { since: sinceS })));
-    const streams = {
-      'stdout.log': logs.flatMap(({ stdout }) => stdout),
-      'stderr.log': logs.flatMap(({ stderr }) => stderr),
-    };
-    for (const [name, chunks] of Object.entries(streams)) {
-      const path = join(directory, name);
-      await withWriteError(path, writeFile(path, chunks));
+    const logs = await Promise.all(
+      containers.map((container) => readLogs(container, { since: sinceS, timestamps: true })),
+    );
+    for (const stream of ['stdout', 'stderr'] as const) {
+      const frames = logs.flatMap((output) => output[stream]);
+      for (const [extension, content] of Object.entries(splitTimestamps(frames, originMs))) {
+        const path = join(directory, `${stream}.${extension}`);
+        await withWriteError(path, writeFile(path, content));
+      }
     }
     if (keep === null) return;
     // After an upgrade, the last container has the current data.
@@ -59,6 +61,27 @@ export async function collectNode(
       `cannot collect logs and files from container ${containers.at(-1)?.id.slice(0, 12)}: ${engineMessage(thrown)}`,
     );
   }
+}
+
+/** Separates the engine's timestamps from the output. A long line spans several frames, each with a timestamp, and gets the time of the first. */
+function splitTimestamps(frames: readonly Buffer[], originMs: number): { log: Buffer; 'origins.jsonl': string } {
+  const chunks: Buffer[] = [];
+  let origins = '';
+  let isLineStart = true;
+  for (const frame of frames) {
+    const [prefix = '', submilliseconds = ''] =
+      /^[\d-]+T[\d:]+(?:\.\d{1,3}(\d*))?\S+ /.exec(frame.toString('latin1', 0, 40)) ?? [];
+    const timeMs = Date.parse(prefix.trim()) - originMs + Number(`0.${submilliseconds}`);
+    const text = frame.subarray(prefix.length);
+    chunks.push(text);
+    for (let start = 0; start < text.length; ) {
+      if (isLineStart) origins += `${JSON.stringify({ time: Math.round(timeMs * 1e6) })}\n`;
+      const end = text.indexOf('\n', start);
+      isLineStart = end >= 0;
+      start = isLineStart ? end + 1 : text.length;
+    }
+  }
+  return { log: Buffer.concat(chunks), 'origins.jsonl': origins };
 }
 
 export async function hasDataDirectory(container: Docker.Container): Promise<boolean> {
@@ -106,7 +129,10 @@ export async function oomCause(container: Docker.Container): Promise<'memory-lim
   return (HostConfig.Memory ?? 0) > 0 ? 'memory-limit' : 'machine-memory';
 }
 
-async function readLogs(container: Docker.Container, options: { tail?: number; since?: number } = {}): Promise<Output> {
+async function readLogs(
+  container: Docker.Container,
+  options: { tail?: number; since?: number; timestamps?: boolean } = {},
+): Promise<Output> {
   const log = await container.logs({ stdout: true, stderr: true, follow: false, ...options });
   const streams: Output = { stdout: [], stderr: [] };
   // The engine returns the log as a series of frames. Each frame consists of a stream byte (1 for stdout, 2 for stderr), three unused bytes, a

@@ -290,7 +290,8 @@ export class DockerCluster implements Cluster {
     this.#nodeSet.crashListeners.push(listener);
   }
 
-  async collect(directory: string): Promise<void> {
+  async collect(directory: string, originNs = 0): Promise<void> {
+    const originMs = this.clock.wallMs() - (this.clock.nowNs() - originNs) / 1e6;
     const isCreatedByHarness = this.#services === null;
     await settleAll(
       this.#nodeSet.pods.map(async (pod) => {
@@ -300,6 +301,7 @@ export class DockerCluster implements Cluster {
         await collectNode(pod.process.containers, join(directory, pod.node), {
           keep: programOf(this.system, pod.node).keepFiles ?? (isCreatedByHarness ? /^/ : null),
           sinceS: isCreatedByHarness ? 0 : this.#createdAtS,
+          originMs,
         });
       }),
     );

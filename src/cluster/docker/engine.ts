@@ -5,6 +5,7 @@ import { stripVTControlCharacters } from 'node:util';
 import type Docker from 'dockerode';
 import { ChaosError, errorCode } from '../../base/errors.ts';
 import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
+import { tryParseJson } from '../../base/value-checks.ts';
 import { parseStat } from './agent/process-stat.ts';
 import { readOrEmpty } from './agent/processes.ts';
 
@@ -266,11 +267,7 @@ export function describeOwner(label: string | undefined): string {
 }
 
 function parseOwner(label: string | undefined): Owner | null {
-  try {
-    return label === undefined ? null : (JSON.parse(label) as Owner);
-  } catch {
-    return null;
-  }
+  return label === undefined ? null : (tryParseJson(label) as Owner | null);
 }
 
 function thisProcess(): Owner {

@@ -5,17 +5,24 @@ import type { SimNode } from './sim-node.ts';
 /**
  * Writes a node's output and trace to `directory/<node>/`, and the files in `/data` that match `keepPattern` to `data/` below it. This is the only part of a
  * simulation that writes real files.
+ *
+ * `stdout.log` has only what the node printed. Line n of `stdout.origins.jsonl` has the history time of its line n and, if known, the line of the user's
+ * code that printed it: `{"time":1200000,"source":"src/db.ts:12"}`. `crashes.json` has a `CrashOrigin` for each of the node's crashes.
  */
 export function collectSimNode(
-  { name, log, trace, host }: SimNode,
+  { name, log, logOrigins, crashOrigins, trace, host }: SimNode,
   directory: string,
   keepPattern: RegExp | undefined,
+  originNs: number,
 ): void {
   const write = (path: string, content: string | Uint8Array): void => {
     mkdirSync(dirname(join(directory, name, path)), { recursive: true });
     writeFileSync(join(directory, name, path), content);
   };
   write('stdout.log', log);
+  const origins = logOrigins.map(({ time, source }) => `${JSON.stringify({ time: time - originNs, source })}\n`);
+  write('stdout.origins.jsonl', origins.join(''));
+  if (crashOrigins.length > 0) write('crashes.json', JSON.stringify(crashOrigins));
   write('trace.jsonl', trace);
   if (keepPattern === undefined || keepPattern.source === '^$') return;
   const copy = (path: string): void => {

@@ -338,9 +338,9 @@ export class SimCluster implements Cluster {
     this.#ruleListeners.push(listener);
   }
 
-  async collect(directory: string): Promise<void> {
+  async collect(directory: string, originNs = 0): Promise<void> {
     for (const node of this.#nodes.values())
-      collectSimNode(node, directory, programOf(this.system, node.name).keepFiles);
+      collectSimNode(node, directory, programOf(this.system, node.name).keepFiles, originNs);
   }
 
   output(node: string): string {

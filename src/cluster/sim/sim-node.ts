@@ -3,6 +3,7 @@ import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';
 import { type Clock, sleep } from '../../base/ports/clock.ts';
 import type { Network } from '../../base/ports/network.ts';
 import type { Random } from '../../base/random.ts';
+import type { CrashOrigin } from '../../checker/health/crashes.ts';
 import type { MemoryHost } from '../../simulator/world/world.ts';
 import type { ClusterInfo, SimulatedMachine, SystemDefinition } from '../../system/definition.ts';
 import type { ClusterMonitor, CorruptionObserver, FlippedBit } from '../../system/observer.ts';
@@ -45,7 +46,11 @@ export class SimNode {
   exitReason = 'not started';
   startCount = 0;
   log = '';
+  /** The true time and the source of each line of `log`. Empty if tracing is off. */
+  readonly logOrigins: { readonly time: number; readonly source: string | undefined }[] = [];
   trace = '';
+  /** The origin of each crash that was reported. */
+  readonly crashOrigins: CrashOrigin[] = [];
   /** The active disk faults, and the bits on the disk that are currently flipped. */
   readonly impairments = new Set<string>();
   readonly flippedBits = new Set<FlippedBit>();
@@ -106,7 +111,7 @@ export class SimNode {
    */
   async start(): Promise<void> {
     const { requestServer, requestClient, ...ports } = this.host.start((error) => {
-      this.log += `uncaught ${error}\n`;
+      this.#print(`uncaught ${error}`);
       this.exitWithError(error instanceof Error ? error : new Error(String(error)));
     });
     const { clock } = ports;
@@ -118,8 +123,8 @@ export class SimNode {
     this.state = 'running';
     this.#flippedAtStart = [...this.flippedBits];
     this.onFaultsChanged();
-    const onError = (error: Error): void => {
-      if (this.startCount === start) this.exitWithError(error);
+    const onError = (error: Error, origin?: CrashOrigin): void => {
+      if (this.startCount === start) this.exitWithError(error, origin);
     };
     const { traceTime, monitor, onRareState } = this.#observers;
     const { node, system, plan, random } = this.#program;
@@ -144,12 +149,10 @@ export class SimNode {
         this.#runResource = { value, discard: () => discard(value) };
         return value;
       },
-      log: (line: string) => {
-        this.log += `${line}\n`;
-      },
-      trace: traceTime === null ? null : { nowNs: traceTime, append },
+      log: (line) => this.#print(line),
+      trace: traceTime === null ? null : { nowNs: traceTime, append, log: this.#print.bind(this), exit: onError },
       nodeObserver: monitor?.onNodeStart(this.name, clock, this.host.disk) ?? null,
-      exit: onError,
+      exit: (error) => onError(error),
       onTerminate: (handler) => {
         this.#shutdownHandler = handler;
       },
@@ -157,11 +160,17 @@ export class SimNode {
     try {
       await system.simulate?.(machine);
     } catch (error) {
-      this.log += `cannot start: ${(error as Error).message}\n`;
+      this.#print(`cannot start: ${(error as Error).message}`);
       onError(error as Error);
       if (this.#pendingRestart === null) throw error;
       await this.#pendingRestart;
     }
+  }
+
+  #print(text: string, source?: string): void {
+    this.log += `${text}\n`;
+    const time = this.#observers.traceTime?.();
+    if (time !== undefined) for (const _line of text.split('\n')) this.logOrigins.push({ time, source });
   }
 
   /** Stops the program. Does nothing if the node is dead. */
@@ -217,7 +226,7 @@ export class SimNode {
    * Handles the program exiting with an error. Reports a crash, unless an injected disk fault caused the error. If such a fault caused it but has
    * already been healed, restarts the node, because nothing else would.
    */
-  exitWithError(error: Error): void {
+  exitWithError(error: Error, origin: CrashOrigin = {}): void {
     if (this.state === 'dead') return;
     // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support. That is not a bug in the system under test, so end
     // the simulation with a usage error. The same goes for a simulated database that cannot be used on this machine.
@@ -234,6 +243,7 @@ export class SimNode {
     if (!isExpected) {
       const restart = this.#scheduleRestart(exitCode);
       const output = lastLines(this.log);
+      this.crashOrigins.push(origin);
       this.#onCrash({ node: this.name, cause: 'itself', exitCode, output, ...(restart !== null && { restart }) });
     } else if (!isShuttingDown && this.impairments.size === 0 && this.flippedBits.size === 0) {
       this.start().catch(() => undefined);

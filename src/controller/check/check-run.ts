@@ -1,6 +1,7 @@
+import { formatElapsed } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
-import { checkCrashes, restartWarnings } from '../../checker/health/crashes.ts';
+import { type CrashOrigins, checkCrashes, restartWarnings } from '../../checker/health/crashes.ts';
 import { checkDriverErrors } from '../../checker/health/driver-errors.ts';
 import { coverageWarnings, skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { extractFaults } from '../../checker/health/faults.ts';
@@ -9,6 +10,7 @@ import { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
 import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import { checkRecovery } from '../../checker/health/recovery.ts';
+import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { checkedTraces, checkProtocol } from '../../checker/protocol.ts';
 import { type CheckerResult, pluralize, type Results } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -29,7 +31,11 @@ export const stoppedOpName = 'stopped';
 export function checkRun(
   options: RunSpec,
   history: readonly Operation[],
-  { workload, ...limits }: Pick<Definitions, 'workload'> & ResourceLimits = {},
+  {
+    workload,
+    crashOrigins,
+    ...limits
+  }: Pick<Definitions, 'workload'> & ResourceLimits & { readonly crashOrigins?: CrashOrigins } = {},
 ): Results {
   const machine = new MachineLoad(history, delayToleranceOf(options));
   const driverErrors = checkDriverErrors(history);
@@ -40,7 +46,7 @@ export function checkRun(
     ...(options.watched || checkedTraces(history) !== undefined ? { protocol: checkProtocol } : {}),
     ...workloadCheckers(workloadOf(options, { workload }), { ...timeLimit, ...limits }, options.system.guarantee),
     // Check for crashes first, because a crash may explain a lack of progress or a failed recovery.
-    crashes: checkCrashes,
+    crashes: (operations: readonly Operation[]) => checkCrashes(operations, crashOrigins),
     progress: (operations: readonly Operation[]) => {
       // Simulated nodes start at once. A real process needs seconds on a busy machine, so its start gets the recovery timeout.
       const startMs = options.backend === 'docker' ? options.recoveryTimeoutMs : 0;
@@ -77,7 +83,12 @@ export function checkRun(
   return {
     ...results,
     summary: `${results.summary}${warning}`,
-    warnings: [...restartWarnings(history), ...coverageNotes, ...skippedFeatures(history)],
+    warnings: [
+      ...twoLeaderWarnings(history),
+      ...restartWarnings(history),
+      ...coverageNotes,
+      ...skippedFeatures(history),
+    ],
   };
 }
 
@@ -88,7 +99,7 @@ function progressTimeoutMs({ system: { failoverMs, timing } }: RunSpec): number 
 
 /** An interrupted run is incomplete, so it is never valid. */
 function stoppedResult({ timeLimitMs }: RunSpec, { time = 0 }: Operation): CheckerResult {
-  const reason = `the run was stopped by a signal after ${(time / 1e9).toFixed(1)} s of ${timeLimitMs / 1000} s`;
+  const reason = `the run was stopped by a signal after ${formatElapsed(time)} of ${timeLimitMs / 1000} s`;
   return { valid: 'unknown', reason, anomalies: [] };
 }
 

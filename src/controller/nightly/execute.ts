@@ -13,6 +13,8 @@ export interface NightlyExecution {
   readonly interrupt: Interrupt;
   /** Executes runs in another process, so that a crash does not affect this one. Stops them after `timeoutMs`. */
   readonly execute: (options: BatchOptions, timeoutMs: number) => Promise<BatchResult>;
+  /** Adds the causes of a batch's failures, and shrinks them. */
+  readonly investigate: (record: BatchRecord) => Promise<BatchRecord>;
   readonly onBatch: (record: BatchRecord) => void;
 }
 
@@ -45,13 +47,13 @@ export async function executeSchedule(execution: NightlyExecution): Promise<void
       });
       return batch === null
         ? null
-        : runBatch(execution, batch).then((record) => {
+        : runBatch(execution, batch).then(async (record) => {
             // Do not record an interrupted batch that has no results. It is repeated when the nightly run is resumed.
             if (execution.interrupt.requested && record.valid + record.invalid === 0) return;
             execution.scheduler.recordResult(record);
             maxBatchMs[backend] = Math.max(maxBatchMs[backend], record.seconds * 1000);
             limiters[backend].adjust(record);
-            execution.onBatch(record);
+            execution.onBatch(await investigate(execution, record));
           });
     });
     usedMs[backend] += Date.now() - startMs;
@@ -103,6 +105,12 @@ class AdaptiveLimiter {
     if (wasOverloaded) this.limit = Math.max(1, this.limit - 1);
     else if (hasSpareCapacity) this.limit++;
   }
+}
+
+/** The time that this takes counts towards the nightly run's budget, but says nothing about how long the next batch takes. */
+async function investigate(execution: NightlyExecution, record: BatchRecord): Promise<BatchRecord> {
+  const investigated = await execution.investigate(record);
+  return { ...investigated, seconds: (Date.now() - Date.parse(record.startedAt)) / 1000 };
 }
 
 async function runBatch(execution: NightlyExecution, batch: Batch): Promise<BatchRecord> {

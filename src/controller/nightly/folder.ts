@@ -156,7 +156,10 @@ export function copyShards(shards: readonly StoredNightly[], folder: string): re
     });
     const relocate = (path: string | null): string | null => path?.replace(nightlyFiles.runs, shardPath) ?? null;
     return batches.map((batch) => {
-      const merged = { ...batch, runs: batch.runs.map((run) => ({ ...run, folder: relocate(run.folder) })) };
+      const runs = batch.runs.map((run) => {
+        return { ...run, folder: relocate(run.folder), ...(run.shrunk && { shrunk: relocate(run.shrunk) }) };
+      });
+      const merged = { ...batch, runs };
       appendBatch(folder, merged);
       return merged;
     });

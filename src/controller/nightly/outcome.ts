@@ -1,7 +1,8 @@
 import { relative, sep } from 'node:path';
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { recoveredAfterMs } from '../../checker/health/recovery.ts';
-import { type Anomaly, asSentence, firstOfEachKind, type Results, type Validity } from '../../checker/verdict.ts';
+import { asSentence, firstOfEachKind, type Results, type Validity } from '../../checker/verdict.ts';
+import { summarizeFindings } from '../shrink/trial.ts';
 import type { RunOptions } from '../spec/run-options.ts';
 import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally } from './record.ts';
 
@@ -52,17 +53,10 @@ export interface SwarmJson {
   readonly warnings?: readonly { readonly sentence: string; readonly ineffectiveFault?: string }[];
 }
 
-interface SwarmRunJson {
-  readonly seed: number;
-  readonly workload: string;
+interface SwarmRunJson extends Omit<RunSummary, 'test' | 'valid'> {
   /** The verdict. Null if the harness failed. */
   readonly valid: Validity | null;
   readonly abortCode?: string | undefined;
-  readonly summary: string;
-  readonly anomalies: readonly Pick<Anomaly, 'kind' | 'sentence'>[];
-  readonly command: string;
-  /** The run's folder. Null if it was not kept. */
-  readonly folder: string | null;
 }
 
 type Outcome = Omit<BatchRecord, 'test' | 'index' | 'startedAt' | 'seconds'>;
@@ -92,9 +86,9 @@ function summarizeRun(
   { name: test, workload }: Pick<NightlyTest, 'name' | 'workload'>,
   nightlyFolder: string,
 ): Outcome {
-  const { valid, stats = {}, checkers = {} } = result;
+  const { valid, stats, checkers = {} } = result;
   const wasOverloaded = isOverloaded(result);
-  const { seed = 0, command = '', summary = '', anomalies = [], folder } = result;
+  const { seed = 0, command = '', summary = '', anomalies = [], findings = [], folder } = result;
   const run = {
     test,
     workload: workload ?? '',
@@ -103,6 +97,7 @@ function summarizeRun(
     summary,
     command,
     anomalies: firstOfEachKind(anomalies),
+    findings: summarizeFindings({ findings, anomalies }),
     folder: folder === undefined ? null : relativePath(nightlyFolder, folder),
   };
   // An interrupted run is repeated, unless it has already found an anomaly.
@@ -119,7 +114,7 @@ function summarizeRun(
     runs: [run],
     ...(hasRestarts({ checkers }) && { warnings: [restartsWarning] }),
     recoveryMs: recoveryMs === null ? [] : [recoveryMs],
-    duringFaults: (stats['duringFaults'] ?? {}) as Outcome['duringFaults'],
+    duringFaults: stats?.duringFaults ?? {},
     wasOverloaded,
   };
 }
@@ -140,7 +135,7 @@ function summarizeSwarm(
     valid: completed - notValid.length,
     invalid: invalid.length,
     runs: [...invalid, ...inconclusive.filter(({ folder }) => folder !== null)].map(
-      ({ seed, workload, valid, summary, anomalies, command, folder }) => ({
+      ({ seed, workload, valid, summary, anomalies, findings, command, folder }) => ({
         test,
         workload,
         seed,
@@ -148,6 +143,7 @@ function summarizeSwarm(
         summary,
         command,
         anomalies,
+        findings,
         folder: folder === null ? null : relativePath(nightlyFolder, folder),
       }),
     ),
@@ -163,13 +159,13 @@ function summarizeSwarm(
 }
 
 function inconclusiveReasonOf(result: RunJson): Outcome['inconclusive'][number] {
-  const { error, summary = '', stats = {} } = result;
+  const { error, summary = '', stats } = result;
   if (error !== undefined) {
     return { code: error.code, sentence: asSentence(error.message), remedy: error.remedy ?? null, runs: 1 };
   }
   if (!isOverloaded(result)) return { code: 'no-verdict', sentence: summary, remedy: null, runs: 1 };
   // Round up to whole seconds. The exact value is in the run's report.
-  const seconds = Math.ceil(Number(stats['machineTooBusyNs']) / 1e9);
+  const seconds = Math.ceil((stats?.machineTooBusyNs ?? 0) / 1e9);
   return {
     code: 'busy-machine',
     sentence: `The machine was overloaded for ${seconds} s during a run.`,
@@ -178,8 +174,8 @@ function inconclusiveReasonOf(result: RunJson): Outcome['inconclusive'][number] 
   };
 }
 
-function isOverloaded({ stats = {} }: RunJson): boolean {
-  return Number(stats['machineTooBusyNs'] ?? 0) > 0;
+function isOverloaded({ stats }: RunJson): boolean {
+  return (stats?.machineTooBusyNs ?? 0) > 0;
 }
 
 function relativePath(nightlyFolder: string, folder: string): string {

@@ -78,19 +78,24 @@ export interface ReportLink {
 /** Runs with the same failure. */
 export interface FailureGroup {
   /**
-   * Identifies the failure across nightly runs. Consists of the system, the workload and the anomaly kind. If a bug was deliberately enabled with
-   * `--bug`, its name replaces the anomaly kind.
+   * Identifies the failure across nightly runs. Consists of the system and the name of a violated invariant or a finding. If a bug was deliberately
+   * enabled with `--bug`, its name is used instead.
    */
   readonly fingerprint: string;
+  /** The system and what broke in the first of `runs`, such as `redis: 196 of 2,595 acknowledged writes were lost`. */
+  readonly title: string;
+  /** The step that caused the failure in the first of `runs`. Null if its report shows none. */
+  readonly cause: string | null;
+  /** The number of runs with this failure, in all tests. Every invalid run is in exactly one group. */
+  readonly failedRuns: number;
   readonly system: string;
-  readonly workload: string;
   /** The name of the bug that was deliberately enabled with `--bug`. Null if there is none. */
   readonly bug: string | null;
   /** The anomaly kind that points most directly at the cause, such as `lost`. */
   readonly kind: string;
   /** Every anomaly kind seen in these runs. */
   readonly kinds: readonly string[];
-  /** A description of the failure, taken from one of the runs. */
+  /** A description of the failure, taken from the first of `runs`. */
   readonly sentence: string;
   readonly rate: FailureRate;
   /** The names of the tests that had this failure. */
@@ -99,7 +104,7 @@ export interface FailureGroup {
   readonly firstSeen: NightlyRef;
   /** The last nightly run before the failure first appeared. Null if unknown. */
   readonly lastGood: NightlyRef | null;
-  /** Up to ten of the runs that failed. */
+  /** Up to ten of the runs that failed, beginning with the best example. */
   readonly runs: readonly RunSummary[];
 }
 
@@ -135,10 +140,21 @@ export interface RunSummary {
   readonly summary: string;
   /** The first anomaly of each kind. */
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
+  readonly findings: readonly FindingSummary[];
+  /** The step that caused the first finding. Absent if the run has no report, or that shows none. */
+  readonly cause?: string;
+  /** The folder of the run that this one was shrunk to, relative like `folder`. Null if shrinking found none, and absent if it was not tried. */
+  readonly shrunk?: string | null;
   /** The command that repeats the run. */
   readonly command: string;
   /** The slash-separated path to the run's folder, relative to the nightly run's folder. Null if the folder was not kept. */
   readonly folder: string | null;
+}
+
+export interface FindingSummary {
+  /** The name that runs with the same bug share: the family of the finding's kind, such as `isolation`, or the error of a crash. */
+  readonly name: string;
+  readonly title: string;
 }
 
 /** A reason why runs had no verdict. */

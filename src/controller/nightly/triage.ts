@@ -1,6 +1,7 @@
 import { present } from '../../base/assert.ts';
+import { formatCount, plural } from '../../base/format.ts';
 import { quantile } from '../../base/quantile.ts';
-import { isProtocolRule } from '../../checker/protocol.ts';
+import { isProtocolRule, nodeRules } from '../../checker/protocol.ts';
 import { formatList, pluralize, type Validity } from '../../checker/verdict.ts';
 import { wilsonInterval } from '../store/replay.ts';
 import type { BatchRecord } from './outcome.ts';
@@ -43,12 +44,12 @@ export function triage(
   const tests = testCases
     .map((test) => summarizeTest(test, batches))
     .filter(({ counts }) => counts.valid + counts.invalid + counts.inconclusive > 0);
-  const failures = batches.flatMap(({ runs }) => runs).filter(({ valid }) => valid === false);
+  const listedRuns = batches.flatMap(({ runs }) => runs);
   // The names of the tests that rerun known failures. These tests reuse the failing seed, so they say nothing about the failure rate.
   const regressionTests = new Set(testCases.filter(({ seed }) => seed !== undefined).map(({ name }) => name));
-  const groups = groupByCause(failures, testCases)
+  const groups = groupByCause(listedRuns, testCases)
     .map((runs) => toFailureGroup(runs, tests, regressionTests, metadata, pastRuns))
-    .sort((a, b) => b.rate.interval[0] - a.rate.interval[0]);
+    .sort((a, b) => b.failedRuns - a.failedRuns);
   const names = new Set(tests.map(({ name }) => name));
   const skippedTests = testCases.map(({ name }) => name).filter((name) => !names.has(name));
   const inconclusive = groupInconclusive(batches);
@@ -107,34 +108,21 @@ function summarizeTest(test: TestCase, allBatches: readonly BatchRecord[]): Nigh
 }
 
 /**
- * Anomaly kinds that are symptoms of many different bugs. They are ignored when grouping failed runs by cause, unless a run has no other anomalies.
+ * Groups the failed runs by probable cause, across the workloads and faults of a system. Runs with a planted bug (`--bug`) are grouped by that bug.
+ * Other runs are grouped if they share a finding, even indirectly: runs with the findings {A}, {A, B} and {B} form one group.
  */
-const symptomKinds: ReadonlySet<string> = new Set(['no-progress', 'no-recovery']);
-
-/**
- * Groups failed runs by probable cause. Only runs with the same system and workload can share a group. Runs with a planted bug (`--bug`) are grouped
- * by that bug. Other runs are grouped if they share an anomaly kind, even indirectly: runs with the kinds {A}, {A, B} and {B} form one group.
- */
-function groupByCause(
-  failures: readonly RunSummary[],
+export function groupByCause(
+  allRuns: readonly RunSummary[],
   testCases: readonly TestCase[],
 ): readonly (readonly RunSummary[])[] {
-  const groups: {
-    readonly subject: string;
-    readonly kinds: ReadonlySet<string>;
-    readonly runs: readonly RunSummary[];
-  }[] = [];
-  for (const run of failures) {
+  const groups: { readonly causes: readonly string[]; readonly runs: readonly RunSummary[] }[] = [];
+  for (const run of allRuns.filter(({ valid }) => valid === false)) {
     const { system = '', bug = null } = testCases.find(({ name }) => name === run.test) ?? {};
-    const subject = JSON.stringify([system, run.workload, bug]);
-    const kinds = new Set(bug === null ? rootCauseKinds(run) : [bug]);
-    const overlapping = groups.filter(
-      (group) => group.subject === subject && [...kinds].some((kind) => group.kinds.has(kind)),
-    );
+    const causes = (bug === null ? rootCauseKinds(run) : [bug]).map((kind) => JSON.stringify([system, bug, kind]));
+    const overlapping = groups.filter((group) => causes.some((cause) => group.causes.includes(cause)));
     for (const group of overlapping) groups.splice(groups.indexOf(group), 1);
     groups.push({
-      subject,
-      kinds: new Set([...overlapping.flatMap((group) => [...group.kinds]), ...kinds]),
+      causes: [...new Set([...overlapping.flatMap((group) => group.causes), ...causes])],
       runs: [...overlapping.flatMap(({ runs }) => runs), run],
     });
   }
@@ -142,14 +130,21 @@ function groupByCause(
 }
 
 /**
- * The anomaly kinds that identify why a run failed. If a Raft rule was violated, all other anomalies are treated as consequences of that violation.
+ * The names that identify why a run failed. Violations of Raft's invariants explain all findings, and one inside a node also explains later
+ * violations. A lack of progress is a symptom of many bugs, so it counts only if there is nothing else.
  */
-function rootCauseKinds({ anomalies }: RunSummary): readonly string[] {
-  const kinds = anomalies.map(({ kind }) => kind);
-  const rule = kinds.find(isProtocolRule);
-  if (rule !== undefined) return [rule];
-  const causes = kinds.filter((kind) => !symptomKinds.has(kind));
-  return causes.length > 0 ? causes : kinds;
+function rootCauseKinds({ anomalies, findings }: RunSummary): readonly string[] {
+  const rules = anomalies.map(({ kind }) => kind).filter(isProtocolRule);
+  const nodeRule = rules.find((rule) => (nodeRules as readonly string[]).includes(rule));
+  if (rules.length > 0) return nodeRule === undefined ? rules : [nodeRule];
+  const names = findings.map(({ name }) => name);
+  const causes = names.filter((name) => name !== 'liveness');
+  return causes.length > 0 ? causes : names;
+}
+
+/** How well a run shows its failure. */
+function exampleRank({ shrunk, cause, folder }: RunSummary): number {
+  return [shrunk, cause, folder, true].findIndex(Boolean);
 }
 
 function toFailureGroup(
@@ -162,13 +157,11 @@ function toFailureGroup(
   const names = [...new Set(runs.map(({ test }) => test))];
   const affected = tests.filter(({ name }) => names.includes(name));
   const { system = '', bug = null } = affected[0] ?? {};
-  const workload = runs[0]?.workload ?? '';
-  const causes = new Set(runs.flatMap(rootCauseKinds));
-  const kinds = kindsByFrequency(runs, causes);
-  const prefix = `${system} ${workload}: `;
+  const causes = byFrequency(runs.flatMap(rootCauseKinds));
+  const prefix = `${system}: `;
   // One bug may show different anomaly kinds from run to run. So build a candidate fingerprint from each kind that may be the cause, and prefer
   // one that an earlier nightly run has used. This keeps the failure from being reported as new.
-  const candidates = (bug === null ? kinds.filter((kind) => causes.has(kind)) : [bug]).map((name) => prefix + name);
+  const candidates = (bug === null ? causes : [bug]).map((name) => prefix + name);
   const known = pastRuns
     .flatMap(({ groups }) => groups)
     .findLast(({ fingerprint }) => candidates.includes(fingerprint));
@@ -179,31 +172,33 @@ function toFailureGroup(
   const randomized = affected.filter(({ name }) => !regressionTests.has(name));
   const rate = highestRate(runs, randomized.length > 0 ? randomized : affected);
   const sampled = runs.filter(({ test }) => test === rate.test);
+  const examples = [...sampled, ...runs.filter((run) => !sampled.includes(run))].sort(
+    (a, b) => exampleRank(a) - exampleRank(b),
+  );
+  const { findings, anomalies, summary, cause = null } = present(examples[0], 'a failure has no runs');
   return {
     fingerprint,
+    title: `${prefix}${findings[0]?.title ?? summary}${bug === null ? '' : ` (planted bug ${bug})`}`,
+    cause,
+    failedRuns: runs.length,
     system,
-    workload,
     bug,
-    kinds,
+    kinds: byFrequency(runs.flatMap((run) => run.anomalies.map(({ kind }) => kind))),
     rate,
     tests: names,
-    kind: kinds[0] ?? '',
-    sentence: runs.flatMap(({ anomalies }) => anomalies).find(({ kind }) => kind === kinds[0])?.sentence ?? '',
+    kind: anomalies[0]?.kind ?? '',
+    sentence: anomalies[0]?.sentence ?? '',
     firstSeen: refOf(earlier[firstIndex] ?? current),
     lastGood: lastGood === undefined ? null : refOf(lastGood),
-    runs: [...sampled, ...runs.filter((run) => !sampled.includes(run))].slice(0, maxExamples),
+    runs: examples.slice(0, maxExamples),
   };
 }
 
-/** All anomaly kinds in the runs. The kinds in `causes` come before the others, and more frequent kinds come before rarer ones. */
-function kindsByFrequency(runs: readonly RunSummary[], causes: ReadonlySet<string>): readonly string[] {
+/** The distinct names, the most frequent first. */
+function byFrequency(names: readonly string[]): readonly string[] {
   const counts = new Map<string, number>();
-  for (const { kind } of runs.flatMap(({ anomalies }) => anomalies)) counts.set(kind, (counts.get(kind) ?? 0) + 1);
-  const weight = (kind: string): number => {
-    if (causes.has(kind)) return runs.length + (counts.get(kind) ?? 0);
-    return symptomKinds.has(kind) ? 0 : (counts.get(kind) ?? 0);
-  };
-  return [...counts.keys()].sort((a, b) => weight(b) - weight(a) || (a < b ? -1 : 1));
+  for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1);
+  return [...counts].sort(([a, countA], [b, countB]) => countB - countA || (a < b ? -1 : 1)).map(([name]) => name);
 }
 
 function highestRate(runs: readonly RunSummary[], tests: readonly NightlyTest[]): FailureRate {
@@ -267,19 +262,18 @@ function summaryOf(
   unknownCount: number,
   [reason]: readonly InconclusiveReason[],
 ): string {
-  const checked = tests.reduce((sum, { counts }) => sum + counts.valid + counts.invalid, 0);
+  const counts = sumCounts(tests);
+  const checked = counts.valid + counts.invalid;
   if (valid === true && checked === 1 && reason === undefined) return 'The only run passed.';
-  const unknown = tests.reduce((sum, { counts }) => sum + counts.inconclusive, 0);
+  const unknown = counts.inconclusive;
   const others = unknown === 0 ? '' : ` ${pluralize(unknown, 'other run has', 'other runs have')} no verdict.`;
   if (valid === true) return `All ${checked} runs of ${pluralize(tests.length, 'test')} passed.${others}`;
   if (tests.length === 0) return 'No runs were executed.';
   if (valid === 'unknown') {
     return `${pluralize(unknownCount, 'test')} had no verdict. ${reason?.sentence ?? ''}`.trim();
   }
-  const failures = groups.slice(0, 3).map(({ bug, kind, system, workload, rate }) => {
-    return `${bug ?? kind} in ${system} ${workload} (${rate.failed} of ${pluralize(rate.runs, 'run')})`;
-  });
-  return `${pluralize(groups.length, 'failure')}: ${formatList(failures)}.`;
+  const failed = groups.reduce((sum, { failedRuns }) => sum + failedRuns, 0);
+  return `${pluralize(groups.length, 'failure')} in ${formatCount(failed)} of ${plural(checked, 'run')}.${others}`;
 }
 
 /** Lists everything that was planned but not done, so that an incomplete nightly run is not mistaken for a complete one. */
@@ -299,11 +293,13 @@ export function toPastNightly(nightly: NightlyRecord): PastNightly {
   const { valid, tests, groups } = nightly;
   const recoveryMs = tests.flatMap((test) => test.recoveryMs).toSorted((a, b) => a - b);
   const [median, max] = [quantile(recoveryMs, 0.5), recoveryMs.at(-1)];
+  const counts = sumCounts(tests);
+  const runs = counts.valid + counts.invalid;
   return {
     ...refOf(nightly),
     valid,
-    counts: sumCounts(tests),
-    groups: groups.map(({ fingerprint, rate: { failed, runs } }) => ({ fingerprint, failed, runs })),
+    counts,
+    groups: groups.map(({ fingerprint, failedRuns }) => ({ fingerprint, failed: failedRuns, runs })),
     recoveryMs: median === null || max === undefined ? null : { median, max },
     duringFaults: sumTallies(tests),
   };
@@ -315,10 +311,10 @@ export function sumCounts(tests: readonly NightlyTest[]): RunCounts {
 }
 
 function sumTallies(parts: readonly Pick<NightlyTest, 'duringFaults'>[]): Readonly<Record<string, SuccessTally>> {
-  const sum: Record<string, SuccessTally> = {};
+  const sum = new Map<string, SuccessTally>();
   for (const [kind, { ok, all }] of parts.flatMap(({ duringFaults }) => Object.entries(duringFaults))) {
-    const previous = sum[kind] ?? { ok: 0, all: 0 };
-    sum[kind] = { ok: previous.ok + ok, all: previous.all + all };
+    const previous = sum.get(kind) ?? { ok: 0, all: 0 };
+    sum.set(kind, { ok: previous.ok + ok, all: previous.all + all });
   }
-  return sum;
+  return Object.fromEntries(sum);
 }

@@ -86,7 +86,7 @@ interface AnomalySignature {
 function signatureOf({ kind, sentence, operations }: Anomaly, originals: readonly Operation[]): AnomalySignature {
   return {
     kind,
-    reason: sentence.replaceAll(/\boperations? \d+(?:(?:, | and )\d+)*|\bT\d+/g, ''),
+    reason: sentence.replaceAll(/\boperations? #?\d+(?:(?:, | and )#?\d+)*|\bT\d+/g, ''),
     operations: operations.map((index) => originals[index]?.index ?? -1),
   };
 }

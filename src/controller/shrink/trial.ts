@@ -1,3 +1,5 @@
+import { formatDuration, plural } from '../../base/format.ts';
+import { familyOf } from '../../checker/findings.ts';
 import { firstOperations } from '../../checker/health/healthy-windows.ts';
 import { convergenceOpName } from '../../checker/invariants/convergence.ts';
 import { type Anomaly, lastOutputLine, type Results } from '../../checker/verdict.ts';
@@ -5,6 +7,7 @@ import { clientPairs, type Operation, pairOperations } from '../../history/opera
 import { formatOperation } from '../../history/writer.ts';
 import { extractFaultPlan } from '../../nemesis/plan.ts';
 import { convergenceTimeoutMsOf } from '../convergence.ts';
+import type { FindingSummary } from '../nightly/record.ts';
 import { fullEnding, type ScriptedOperation } from '../script.ts';
 import { type Reseed, simulateRun, simulateUnchecked } from '../simulation.ts';
 import type { Definitions } from '../spec/definitions.ts';
@@ -77,7 +80,7 @@ export default async function runTrial(task: TrialTask, definitions: Definitions
 }
 
 /** A run's main anomaly, or null if there are no anomalies. */
-export function failureOf({ anomalies }: Results): Anomaly | null {
+export function failureOf({ anomalies }: Pick<Results, 'anomalies'>): Anomaly | null {
   return anomalies[0] ?? null;
 }
 
@@ -85,6 +88,16 @@ export function failureOf({ anomalies }: Results): Anomaly | null {
 export function failureName({ kind, details }: Anomaly): string {
   if (kind !== 'node-crash') return kind;
   return `${kind}: ${lastOutputLine(String(details?.output ?? ''))?.replaceAll(/\w*\d\w*/g, '#')}`;
+}
+
+/** Names a run's findings so that they can be compared with those of other runs. */
+export function summarizeFindings({ findings, anomalies }: Pick<Results, 'findings' | 'anomalies'>): FindingSummary[] {
+  return findings.map(({ kind, title, anomalies: [index = -1] }) => {
+    const example = anomalies[index];
+    if (example?.kind !== 'node-crash') return { name: familyOf(kind) ?? kind, title };
+    // The data that an error quotes differs from run to run.
+    return { name: failureName(example).replace(/(: .*?): [[{].*/, '$1'), title };
+  });
 }
 
 /**
@@ -99,6 +112,11 @@ export function detectionTimeMs(failure: string, results: Results, history: read
     .filter(({ invocation, completion }) => witnesses.has(invocation.index) || witnesses.has(completion?.index ?? -1))
     .map(({ invocation, completion }) => (completion ?? invocation).time ?? 0);
   return Math.max(0, ...times) / 1e6;
+}
+
+export function describeSize({ faults, operations, nodes, seconds }: RunSize): string {
+  const parts = [plural(faults, 'fault'), plural(operations, 'operation'), plural(nodes, 'node')];
+  return `${parts.join(', ')} and ${formatDuration(seconds * 1e9)}`;
 }
 
 export function sizeOf(

@@ -1,12 +1,12 @@
 import { inspect } from 'node:util';
 import { unknownNameError } from '../../base/errors.ts';
 import { shellQuote, shellSplit } from '../../base/escape.ts';
-import { argsOf, flagOf, formatOptions, optionNames, type ValuesOf } from '../../base/options.ts';
+import { argsOf, flagOf, formatOptions, type OptionTable, optionNames, type ValuesOf } from '../../base/options.ts';
 import { type RunOptions, runOptions } from './run-options.ts';
 import type { RunSpec } from './run-spec.ts';
 
 /** Converts a run spec back to parsed option values that would produce the same spec. */
-function valuesOfSpec({ system, workload, latencyUs, bug, ...others }: RunSpec): ValuesOf<typeof runOptions> {
+export function valuesOfSpec({ system, workload, latencyUs, bug, ...others }: RunSpec): ValuesOf<typeof runOptions> {
   const isSet = (name: string): boolean => system.overridden.includes(name) && (name !== 'bug' || bug === null);
   return {
     ...others,
@@ -22,15 +22,37 @@ function valuesOfSpec({ system, workload, latencyUs, bug, ...others }: RunSpec):
 }
 
 /** Converts a run spec back to API options that would produce the same spec. */
-export function optionsOfSpec(spec: RunSpec): RunOptions {
-  const { systemOptions: option, ...others } = valuesOfSpec(spec);
-  return { ...formatOptions(runOptions, others), option };
+export function optionsOfSpec(spec: RunSpec, values = valuesOfSpec(spec)): RunOptions {
+  const { systemOptions: option, ...others } = values;
+  return { ...formatOptions(runOptions, others), ...(option && { option }) };
 }
 
-/** The command that repeats a run. If a test has defined some of the run's code inline, this is a call for that test. */
-export function commandOf(spec: RunSpec): string {
-  if (hasInlineCode(spec)) return `runChaos(${inspect(optionsOfSpec(spec), { breakLength: Infinity, compact: true })})`;
-  return ['raft-chaos run', ...argsOf(runOptions, valuesOfSpec(spec)).map(shellQuote)].join(' ');
+const noConfig = ' --config none';
+
+/** The command that repeats a run, by default with all its options. If a test has defined some of the run's code inline, this is a call for that test. */
+export function commandOf(spec: RunSpec, values = valuesOfSpec(spec), ignoresConfig = false): string {
+  if (hasInlineCode(spec))
+    return `runChaos(${inspect(optionsOfSpec(spec, values), { breakLength: Infinity, compact: true })})`;
+  return `raft-chaos run ${argsOf(runOptions, values).map(shellQuote).join(' ')}${ignoresConfig ? noConfig : ''}`;
+}
+
+/**
+ * Rebuilds a stored command, which may be untrusted, from the run's spec. The stored text only selects the options, because without the system's module
+ * their defaults are unknown. If the result differs from it, the command has all options.
+ */
+export function restoreCommand(spec: RunSpec, stored: string): string {
+  const words = shellSplit(stored);
+  const all = valuesOfSpec(spec);
+  const items = [...words, ...words.flatMap((word) => word.split(','))];
+  const mentioned = (pairs: object = {}) =>
+    Object.fromEntries(Object.entries(pairs).filter(([name]) => items.some((item) => item.startsWith(`${name}=`))));
+  const selected = Object.entries({
+    ...all,
+    systemOptions: mentioned(all.systemOptions),
+    latencyUs: mentioned(all.latencyUs),
+  }).filter(([key]) => words.includes(flagOf((runOptions as OptionTable)[key]?.name ?? key)));
+  const command = commandOf(spec, Object.fromEntries(selected), stored.endsWith(noConfig));
+  return command === stored ? command : commandOf(spec);
 }
 
 export function hasInlineCode({ system, workload, nemeses }: RunSpec): boolean {
@@ -39,7 +61,7 @@ export function hasInlineCode({ system, workload, nemeses }: RunSpec): boolean {
 
 /** The inverse of `commandOf`. Throws a UsageError for an unknown flag. */
 export function optionsOfCommand(command: string): RunOptions {
-  const args = shellSplit(command).slice(2);
+  const args = shellSplit(command.endsWith(noConfig) ? command.slice(0, -noConfig.length) : command).slice(2);
   const names = optionNames(runOptions);
   const options: Record<string, string | string[]> = {};
   for (const [index, flag] of args.entries()) {

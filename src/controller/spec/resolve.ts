@@ -76,7 +76,9 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
     backend,
     system: {
       ...systemSpec(loaded, options, workload),
-      overridden: Object.keys(options).filter((name) => name in overrides),
+      overridden: Object.keys(options).filter(
+        (name) => options[name] !== system.options?.[name]?.default || name in (bug?.options ?? {}),
+      ),
     },
     nodes,
     workload: {

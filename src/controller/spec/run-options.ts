@@ -164,18 +164,21 @@ const latencyType: OptionType<
 export const codeOptions = {
   system: {
     name: 'system',
+    group: 'System',
     type: systemType,
     description: 'the system under test: the module that defines it, or raft for the built-in node',
     defaultDescription: 'raft',
   },
   workload: {
     name: 'workload',
+    group: 'Load',
     type: workloadType,
     description: 'the workload or its module, with options after colons',
     defaultDescription: "the system's first",
   },
   nemeses: {
     name: 'nemesis',
+    group: 'Faults and checks',
     type: nemesisType,
     description:
       'the faults, separated by commas, with options after colons; or the file of a schedule or a nemesis; or none',
@@ -188,44 +191,61 @@ export const codeOptions = {
 export const derivedOptions = {
   backend: {
     name: 'backend',
+    group: 'System',
     type: choiceType(['auto', 'docker', 'sim']),
     description: 'where the nodes run; auto uses Docker if an engine responds',
     defaultDescription: 'auto',
   },
-  systemOptions: { name: 'option', type: systemOptionsType, description: 'an option of the system; can be repeated' },
-  bug: { name: 'bug', type: stringType('name'), description: 'enable a planted bug; see `raft-chaos list bugs`' },
+  systemOptions: {
+    name: 'option',
+    group: 'System',
+    type: systemOptionsType,
+    description: 'an option of the system; can be repeated',
+  },
+  bug: {
+    name: 'bug',
+    group: 'System',
+    type: stringType('name'),
+    description: 'enable a planted bug; see `raft-chaos list bugs`',
+  },
   nodeCount: {
     name: 'nodes',
+    group: 'System',
     type: integerType(1, maxNodes),
     description: 'the number of nodes',
     defaultDescription: "the system's, or 5",
   },
   concurrency: {
     name: 'concurrency',
+    group: 'Load',
     type: clientCountType(1),
     description: 'the number of clients; 2n is two per node',
     defaultDescription: 'two per node; at least 10 for a user-defined system',
   },
   readers: {
     name: 'readers',
+    group: 'Load',
     type: clientCountType(0),
     description: 'the number of additional clients that only read',
     defaultDescription: 'one per node; 0 if there are fewer clients than nodes',
   },
   opTimeoutMs: {
     name: 'opTimeout',
+    group: 'Load',
     type: durationRangeType,
     description: 'the timeout of an operation; with 2..15, half of the clients get the longer one',
     defaultDescription: '2; 5 for raft',
   },
   recoveryTimeoutMs: {
     name: 'recoveryTimeout',
+    group: 'Faults and checks',
     type: durationType(1),
     description: 'how long the cluster may take to recover after the last fault',
     defaultDescription: '30 s; 60 s for a user-defined system in Docker',
   },
   latencyUs: {
     name: 'latency',
+    group: 'System',
     type: latencyType,
     description: 'the latencies of simulated links, disk syncs and disk reads',
     defaultDescription: latencyType.format(defaultLatencyUs),
@@ -233,6 +253,7 @@ export const derivedOptions = {
   },
   seed: {
     name: 'seed',
+    group: 'Runs',
     type: integerType(0, 0xffffffff),
     description: 'the seed of all random choices',
     defaultDescription: 'random',
@@ -243,30 +264,35 @@ export const derivedOptions = {
 export const plainOptions = {
   timeLimitMs: {
     name: 'timeLimit',
+    group: 'Load',
     type: durationType(1),
     description: 'how long clients and nemeses run',
     default: 30_000,
   },
   rate: {
     name: 'rate',
+    group: 'Load',
     type: numberType(0.001, 100_000),
     description: 'operations per second, of all clients together',
     default: 100,
   },
   quietTimeMs: {
     name: 'quietTime',
+    group: 'Faults and checks',
     type: durationType(0),
     description: 'how long the recovered cluster is idle before the final reads',
     defaultDescription: '0',
   },
   checkTimeoutMs: {
     name: 'checkTimeout',
+    group: 'Faults and checks',
     type: durationType(0),
     description: "the time limit of the checkers' search, after which the verdict is unknown",
     defaultDescription: 'none',
   },
   engines: {
     name: 'engines',
+    group: 'System',
     type: listType,
     description: 'the engines of a Docker Swarm to spread the nodes over, a manager first: unix:///a.sock,ssh://user@b',
     defaultDescription: 'DOCKER_HOST',

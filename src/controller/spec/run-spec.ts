@@ -40,7 +40,7 @@ export interface SystemSpec {
   readonly module: string | null;
   /** The system's options, with their defaults. */
   readonly options: SystemOptions;
-  /** The names of the options that were set. */
+  /** The names of the options that differ from their defaults, or that the planted bug presets. */
   readonly overridden: readonly string[];
   /** The consistency model that the system guarantees for the workload. Null if the workload has no models. */
   readonly guarantee: string | null;
@@ -69,8 +69,8 @@ export function machinesOf({ nodes, system }: Pick<RunSpec, 'nodes' | 'system'>)
 const positive = v.pipe(v.number(), v.finite(), v.gtValue(0));
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const strings = v.record(v.string(), v.string());
-/** Node names are restricted to safe characters, because they are used in file paths. */
-const nodeName = v.pipe(v.string(), v.regex(/^\w[\w.-]*$/));
+/** The names of nodes and bugs are restricted to safe characters, because they are used in file paths. */
+const safeName = v.pipe(v.string(), v.regex(/^\w[\w.-]*$/));
 
 const plainEntries = Object.entries<OptionDefinition>(plainOptions).map(([key, option]) => [
   key,
@@ -91,9 +91,9 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
       failoverMs: v.nullable(positive),
       convergenceMs: v.exactOptional(positive),
       timing: v.nullable(v.object({ electionTimeoutMs: rangeSchema(1), heartbeatIntervalMs: positive })),
-      dependencies: v.array(nodeName),
+      dependencies: v.array(safeName),
     }),
-    nodes: v.pipe(v.array(nodeName), v.minLength(1), v.maxLength(maxNodes)),
+    nodes: v.pipe(v.array(safeName), v.minLength(1), v.maxLength(maxNodes)),
     workload: v.object({ name: v.string(), module: v.nullable(v.string()), options: v.record(v.string(), positive) }),
     nemeses: v.array(v.object({ name: v.string(), options: strings })),
     profile: v.exactOptional(v.string()),
@@ -102,7 +102,7 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
     opTimeoutMs: derivedOptions.opTimeoutMs.type.value,
     recoveryTimeoutMs: derivedOptions.recoveryTimeoutMs.type.value,
     seed: derivedOptions.seed.type.value,
-    bug: v.nullable(v.string()),
+    bug: v.nullable(safeName),
     latencyUs: v.nullable(v.object({ link: rangeSchema(1), sync: rangeSchema(1), read: rangeSchema(1) })),
     watched: v.boolean(),
     script: v.nullable(scriptSchema),

@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { resolveFile } from '../../base/real/folder-files.ts';
+import { ownValue } from '../../base/value-checks.ts';
 import type { TracedEvent, TraceObserver } from '../../system/observer.ts';
 import { machinesOf } from '../spec/run-spec.ts';
 import { runFiles, type TestRecord } from './run-folder.ts';
@@ -30,7 +31,7 @@ export class MergedTraces {
   ) {
     this.#readers = machinesOf(options).flatMap((node) => {
       const path = resolveFile(folder, `${runFiles.nodes}/${node}/trace.jsonl`);
-      const offsetNs = traceOffsetsNs[node];
+      const offsetNs = ownValue(traceOffsetsNs, node);
       return path === null || offsetNs === undefined ? [] : [new TraceReader(path, node, offsetNs, parse)];
     });
     this.nodes = this.#readers.map(({ node }) => node);

@@ -8,6 +8,7 @@ import { extractFaultPlan, type PlannedFault } from '../../nemesis/plan.ts';
 import { checkRun } from '../check/check-run.ts';
 import { failureName, failureOf } from '../shrink/trial.ts';
 import type { Definitions } from '../spec/definitions.ts';
+import { type EmbeddedRun, isReportPath, readEmbeddedRun } from './report-data.ts';
 import { readResults, readRunHistory, readTestRecord, runFiles, type TestRecord } from './run-folder.ts';
 import type { StoredRun } from './stored-run.ts';
 
@@ -49,39 +50,63 @@ function remedyWithoutHistory({ command, options }: TestRecord): string {
     : `Run the test again: ${command}`;
 }
 
+export type OriginalResults = EmbeddedRun['results'];
+
+/** A Docker run to replay, with the same faults at the same times. */
+export interface DockerOriginal extends Pick<OriginalRun, 'test' | 'faults'> {
+  readonly results: OriginalResults;
+}
+
 /** A simulated run to replay. The options fully determine the run, so the history is not required. */
 export interface SimulatedOriginal {
   readonly test: TestRecord;
   /** The run's results. Null if the history was lost before the run was checked. */
-  readonly results: Results | null;
+  readonly results: OriginalResults | null;
   /** The hash of the original history. Null if unknown. */
   readonly historySha256: string | null;
-  /** The error from reading the history, or null if the history is readable. */
-  readonly historyError: UsageError | null;
+  /** Whether the history can be compared line by line, or the error from reading it. */
+  readonly history: 'readable' | 'absent' | UsageError;
 }
 
-/** Reads a simulated run for replay. Returns null for a Docker run. Throws a UsageError if `test.json` is missing or malformed. */
-export function readSimulated(folder: string, definitions: Definitions = {}): SimulatedOriginal | null {
-  const test = readTestRecord(folder);
-  if (test.options.backend !== 'sim') return null;
+/** Reads the options of the run whose folder or report is at `path`. */
+export function readTestToReplay(path: string): TestRecord {
+  return isReportPath(path) ? readEmbeddedRun(path).test : readTestRecord(path);
+}
+
+/** Reads the run whose folder or report is at `path`. Throws a UsageError if it cannot be replayed. */
+export function readRunToReplay(path: string, definitions: Definitions): DockerOriginal | SimulatedOriginal {
+  if (isReportPath(path)) return readReportToReplay(path);
+  const test = readTestRecord(path);
+  if (test.options.backend !== 'sim') return readOriginal(path, definitions);
   try {
-    return { ...readOriginal(folder, definitions), historyError: null };
+    return { ...readOriginal(path, definitions), history: 'readable' };
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    return {
-      test,
-      results: readResults(folder),
-      historySha256: test.ending?.historySha256 ?? null,
-      historyError: error,
-    };
+    return { test, results: readResults(path), historySha256: test.ending?.historySha256 ?? null, history: error };
   }
+}
+
+function readReportToReplay(path: string): DockerOriginal | SimulatedOriginal {
+  const { test, results, faults } = readEmbeddedRun(path);
+  // A replay would send the system's image to these addresses.
+  if (test.options.engines?.length) {
+    throw new UsageError('no-replay', `${path} names other Docker engines, and a report is not trusted to do so`, {
+      remedy: "Replay the run's folder, or use the command that the report shows.",
+    });
+  }
+  if (test.options.backend === 'sim')
+    return { test, results, historySha256: test.ending?.historySha256 ?? null, history: 'absent' };
+  if (faults !== null) return { test, results, faults };
+  throw new UsageError('no-replay', `${path} does not describe the run's faults`, {
+    remedy: remedyWithoutHistory(test),
+  });
 }
 
 /**
  * Whether a replay reproduced the original run. If the original was invalid, the replay must show the same failure as the original's first anomaly.
  * Otherwise, the verdicts must match.
  */
-export function isReproduced(original: Results, replayed: Results): boolean {
+export function isReproduced(original: OriginalResults, replayed: Results): boolean {
   const failure = failureOf(original);
   if (original.valid !== false || failure === null) return replayed.valid === original.valid;
   return replayed.anomalies.some((anomaly) => failureName(anomaly) === failureName(failure));
@@ -96,7 +121,7 @@ export interface ReplaySummary {
 }
 
 /** Counts how many replays had the same result as the original. */
-export function summarizeReplays(original: Results, replayed: readonly Results[]): ReplaySummary {
+export function summarizeReplays(original: OriginalResults, replayed: readonly Results[]): ReplaySummary {
   const times = replayed.length;
   const reproduced = replayed.filter((results) => isReproduced(original, results)).length;
   if (times === 0) return { times, reproduced, rate: null, interval: null };

@@ -22,7 +22,8 @@ import { type HistoryFile, readHistory } from '../../history/read-file.ts';
 import { isModule } from '../../nemesis/spec.ts';
 import type { StoredEnvironment } from '../../system/module-environment.ts';
 import type { PointOfNoReturn } from '../shrink/no-return.ts';
-import { commandOf, isInline } from '../spec/command.ts';
+import type { RunSize } from '../shrink/trial.ts';
+import { isInline, restoreCommand } from '../spec/command.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { invalidFields, resultsSchema, testRecordSchema } from './schemas.ts';
 
@@ -52,6 +53,8 @@ export interface TestRecord {
   readonly traceOffsetsNs: Readonly<Record<string, number>>;
   /** The time in the run after which its failure was all but inevitable. Only present for some runs that were produced by shrinking a failed run. */
   readonly noReturn?: PointOfNoReturn;
+  /** The run that was shrunk to this one. `report` is the path of its report relative to this run's folder, or null if it is not known. */
+  readonly shrunkFrom?: { readonly report: string | null; readonly size: RunSize };
   /** The environment variables that the module of a simulated system has read. */
   readonly environment?: StoredEnvironment;
   /** How the run ended. Absent if the controller died before the run finished. */
@@ -157,26 +160,32 @@ export function writeRunJson(folder: string, name: string, document: TestRecord 
   writeRunFile(folder, name, `${JSON.stringify(document, bigintReplacer, 2)}\n`);
 }
 
-/**
- * Reads `test.json`. The stored `command` is replaced with one rebuilt from the options, because users paste it into a shell and the file may be
- * untrusted. Throws a UsageError if the folder does not contain a valid run.
- */
+/** Reads `test.json`. Throws a UsageError if the folder does not contain a valid run. */
 export function readTestRecord(folder: string): TestRecord {
   const remedy = 'Restore it, or check the history alone with `raft-chaos check`.';
-  const test = readRunJson(folder, runFiles.test, testRecordSchema, remedy) as TestRecord;
+  return withSafeCommand(readRunJson(folder, runFiles.test, testRecordSchema, remedy) as TestRecord, folder);
+}
+
+/** Rebuilds the command of the run at `path` from its options, because users paste it into a shell and the stored one may be untrusted. */
+export function withSafeCommand(test: TestRecord, path: string): TestRecord {
   // Repeat a replayed or scripted run with `raft-chaos replay`, because its faults cannot be expressed as options.
   const isReplay = test.options.script !== null || test.command.startsWith('raft-chaos replay ');
-  const command = isReplay ? replayCommandOf(folder, test.options) : commandOf(test.options);
+  const command = isReplay ? replayCommandOf(path, test.options) : restoreCommand(test.options, test.command);
   // If the command is a JavaScript API call, comment it out, because it is not safe to paste into a shell.
   return { ...test, command: command.startsWith('raft-chaos ') ? command : `# ${command}` };
 }
 
-export function replayCommandOf(folder: string, { system, workload, nemeses }: RunSpec): string {
-  const modules = {
+/** The user's modules that a run needs, by the name of their option. */
+export function modulesOf({ system, workload, nemeses }: RunSpec): Readonly<Record<string, string | null>> {
+  return {
     system: system.module,
     workload: workload.module,
     nemesis: nemeses.flatMap(({ name }) => (isModule(name) ? name : [])).join(',') || null,
   };
+}
+
+export function replayCommandOf(folder: string, spec: RunSpec): string {
+  const modules = modulesOf(spec);
   if (Object.values(modules).some(isInline)) {
     const names = Object.entries(modules).flatMap(([name, path]) => (path === null ? [] : name));
     return `replay(${JSON.stringify(folder)}, { ${names.join(', ')} })`;
@@ -191,25 +200,19 @@ export function replayCommandOf(folder: string, { system, workload, nemeses }: R
 export function readResults(folder: string): Results | null {
   if (resolveFile(folder, runFiles.results) === null) return null;
   const remedy = `Remove it, then check the run again: \`raft-chaos check ${shellQuote(folder)}\`.`;
-  const results = readRunJson(folder, runFiles.results, resultsSchema, remedy) as Results;
-  return { ...results, stats: results.stats ?? {} };
+  return readRunJson(folder, runFiles.results, resultsSchema, remedy) as Results;
 }
 
 /**
  * The maximum size of a JSON file that is read from a run's folder, in bytes. This is far more than any run produces. Parsing holds several copies of
  * the text in memory, so a huge file could exhaust it.
  */
-const maxJsonBytes = 1 << 28;
+export const maxJsonBytes = 1 << 28;
 
 /** Reads and validates one of a run's JSON files. `remedy` says what to do if the file is invalid. */
 function readRunJson(folder: string, name: string, schema: GenericSchema, remedy: string): unknown {
   const path = join(folder, name);
-  const invalid = (problem: string) =>
-    new UsageError('bad-run', `${path} ${problem}`, {
-      remedy: `The file is corrupt or from another version. ${remedy}`,
-    });
   let json: string;
-  let document: unknown;
   try {
     json = readFileSync(resolveFile(folder, name, maxJsonBytes) ?? path, 'utf8');
   } catch (error) {
@@ -218,6 +221,16 @@ function readRunJson(folder: string, name: string, schema: GenericSchema, remedy
       remedy: 'Pass a run folder, such as runs/latest. `raft-chaos list runs` lists them.',
     });
   }
+  return parseDocument(path, json, schema, remedy);
+}
+
+/** Parses and validates untrusted JSON. `source` names it in errors. */
+export function parseDocument(source: string, json: string, schema: GenericSchema, remedy: string): unknown {
+  const invalid = (problem: string) =>
+    new UsageError('bad-run', `${source} ${problem}`, {
+      remedy: `The file is corrupt or from another version. ${remedy}`,
+    });
+  let document: unknown;
   try {
     document = parseJson(json);
   } catch (error) {

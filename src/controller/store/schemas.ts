@@ -1,6 +1,7 @@
 import * as v from 'valibot';
 import { isRecord } from '../../base/value-checks.ts';
 import { validateAnomaly, validateResult } from '../../checker/result-shape.ts';
+import { faultPlanSchema } from '../script.ts';
 import { runSpecSchema } from '../spec/run-spec.ts';
 
 /* Schemas of stored JSON files. The files may be damaged, or come from another version of this program or from another person. */
@@ -16,6 +17,7 @@ export function invalidFields(schema: v.GenericSchema, document: unknown): reado
 const number = v.pipe(v.number(), v.finite());
 const strings = v.array(v.string());
 const validity = v.union([v.boolean(), v.literal('unknown')]);
+const anomalies = v.array(v.custom((anomaly) => validateAnomaly(anomaly) === null));
 const continuations = v.object({ fromMs: number, count: number, failed: number });
 
 export const testRecordSchema = v.object({
@@ -29,6 +31,20 @@ export const testRecordSchema = v.object({
   traceOffsetsNs: v.record(v.string(), number),
   environment: v.optional(v.record(v.string(), v.nullable(v.union([v.literal(true), v.string()])))),
   noReturn: v.optional(v.object({ after: continuations, before: v.nullable(continuations) })),
+  shrunkFrom: v.optional(
+    v.object({
+      report: v.nullable(v.string()),
+      size: v.object({ faults: number, operations: number, nodes: number, seconds: number }),
+    }),
+  ),
+  ending: v.optional(v.object({ historySha256: v.string(), interrupted: v.boolean() })),
+});
+
+export const embeddedRunSchema = v.object({
+  test: testRecordSchema,
+  results: v.object({ valid: validity, anomalies }),
+  faults: v.nullable(faultPlanSchema),
+  cause: v.nullable(v.string()),
 });
 
 const checkerResult = v.pipe(
@@ -36,12 +52,14 @@ const checkerResult = v.pipe(
   v.check((result) => validateResult(result) === null),
 );
 
+const outcomeCounts = v.object({ ok: number, fail: number, info: number });
+
 export const resultsSchema = v.object({
   valid: validity,
   summary: v.string(),
   // `v.record` alone accepts an array.
   checkers: v.pipe(v.custom(isRecord), v.record(v.string(), checkerResult)),
-  anomalies: v.array(v.custom((anomaly) => validateAnomaly(anomaly) === null)),
+  anomalies,
   faults: v.array(
     v.object({
       nemesis: v.string(),
@@ -50,11 +68,37 @@ export const resultsSchema = v.object({
       endTime: v.optional(number),
       effective: v.boolean(),
       leavesQuorum: v.boolean(),
+      longestPauseNs: v.optional(number),
       evidence: strings,
       operations: v.array(number),
     }),
   ),
+  findings: v.array(
+    v.object({
+      kind: v.string(),
+      title: v.string(),
+      count: number,
+      related: v.optional(v.record(v.string(), number)),
+      nearby: v.optional(v.object({ when: v.picklist(['between', 'before']), faults: v.array(number) })),
+      precedesFaults: v.optional(v.boolean()),
+      anomalies: v.array(number),
+      operations: v.array(number),
+      faults: v.array(number),
+    }),
+  ),
+  outages: v.array(
+    v.object({ fromNs: number, toNs: number, served: number, hasEnded: v.boolean(), faults: v.array(number) }),
+  ),
   warnings: v.optional(strings),
+  stats: v.object({
+    operations: number,
+    ...outcomeCounts.entries,
+    acknowledged: number,
+    throughput: v.nullable(number),
+    latencyNs: v.nullable(v.object({ p50: number, p95: number, p99: number, max: number })),
+    byFunction: v.record(v.string(), outcomeCounts),
+    duringFaults: v.record(v.string(), v.object({ ok: number, all: number })),
+  }),
 });
 
 const nightlyRunRef = v.object({ id: v.string(), startedAt: v.string(), commit: v.nullish(v.string()) });

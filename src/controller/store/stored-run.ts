@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { existsSync, realpathSync } from 'node:fs';
+import { join, relative, sep } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AbortedError, asChaosError, ChaosError, UsageError, writeError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
@@ -36,7 +36,7 @@ import {
   updateLatestLink,
   writeRunJson,
 } from './run-folder.ts';
-import { readNodeLogs } from './stored-logs.ts';
+import { readCrashOrigins, readNodeLogs } from './stored-logs.ts';
 
 export interface StoredRunRequest extends Definitions {
   readonly options: RunSpec;
@@ -44,6 +44,8 @@ export interface StoredRunRequest extends Definitions {
   readonly scriptedFaults?: readonly PlannedFault[];
   /** The time in the run after which its failure is all but inevitable, if an earlier analysis of the same run has determined it. */
   readonly noReturn?: PointOfNoReturn;
+  /** The run that was shrunk to this one. The path of its report is absolute here. */
+  readonly shrunkFrom?: TestRecord['shrunkFrom'];
   readonly command: string;
   /** Whether the run replays an earlier one. A replay does not update the `latest` symlink. */
   readonly isReplay?: boolean;
@@ -137,7 +139,7 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
   // Check the history even if the harness failed. A harness error must not mask a failure in the system under test.
   recorder.setPhase('checking');
   const wasStopped = interrupt.requested;
-  const checked = checkRun(options, operations, { workload: request.workload });
+  const checked = checkRun(options, operations, { workload: request.workload, crashOrigins: readCrashOrigins(folder) });
   // Checking blocks the thread, so yield to handle any signal that arrived in the meantime.
   await sleep(1);
   const finalFailure =
@@ -203,7 +205,7 @@ async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: st
   const logs = join(folder, runFiles.nodes);
   try {
     recorder.setPhase('collecting logs');
-    await cluster.collect(logs);
+    await cluster.collect(logs, recorder.originNs);
     // The output and traces of simulated nodes have already been checked during the run.
     if (cluster.backend === 'sim') return null;
     // Record the findings in the history, so that the run can be checked from its history alone.
@@ -243,6 +245,10 @@ function environmentOf({ backend, system }: RunSpec): Pick<TestRecord, 'environm
   return backend === 'sim' && system.module !== null ? { environment: recordedEnvironment() } : {};
 }
 
+function linkFrom(folder: string, path: string | null): string | null {
+  return path && relative(realpathSync(folder), path).replaceAll(sep, '/');
+}
+
 const maxDriverErrors = 1000;
 
 /** Writes a run's history and reports its progress. */
@@ -268,7 +274,7 @@ class Recorder {
     this.#folder = folder;
     this.#request = request;
     this.#originNs = cluster.clock.nowNs();
-    const { options, noReturn } = request;
+    const { options, noReturn, shrunkFrom } = request;
     // A script cannot be passed on the command line, so a scripted run is replayed from its folder.
     const command =
       options.script === null ? request.command : replayCommandOf(relative(process.cwd(), folder), options);
@@ -283,8 +289,14 @@ class Recorder {
       cluster: {},
       traceOffsetsNs: {},
       ...(noReturn && { noReturn }),
+      ...(shrunkFrom && { shrunkFrom: { ...shrunkFrom, report: linkFrom(folder, shrunkFrom.report) } }),
     };
     writeRunJson(folder, runFiles.test, this.test);
+  }
+
+  /** The time on the cluster's clock at which the history begins. */
+  get originNs(): number {
+    return this.#originNs;
   }
 
   /** The recorded operations. Null until the history begins. */

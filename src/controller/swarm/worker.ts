@@ -2,6 +2,8 @@ import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
+import type { FindingSummary } from '../nightly/record.ts';
+import { summarizeFindings } from '../shrink/trial.ts';
 import { simulateRun } from '../simulation.ts';
 import type { Definitions } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
@@ -28,6 +30,8 @@ export interface SwarmRun {
   readonly faultKinds?: Readonly<Record<string, boolean>>;
   /** The first anomaly of each kind. */
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
+  /** Absent if the harness failed. */
+  readonly findings?: readonly FindingSummary[];
   /** The hash of the run's history. Empty if the harness failed. */
   readonly historySha256: string;
   /** The number of faults that left a healthy majority for long enough that the checker required the system to make progress. */
@@ -56,5 +60,6 @@ export default async function executeSwarmTask(
     faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
     livenessWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),
     anomalies: firstOfEachKind(results.anomalies),
+    findings: summarizeFindings(results),
   };
 }

@@ -1,4 +1,5 @@
 import { truncateText } from '../../base/format.ts';
+import type { Pair } from '../../history/operation.ts';
 import type { TracedEntry } from '../trace.ts';
 
 const maxEntryLength = 80;
@@ -11,4 +12,14 @@ export function formatEntryRange(from: number, to: number): string {
 /** Describes a log entry, such as `entry 7 of term 2 (write "x" 5)`. */
 export function formatTracedEntry(index: number, { term, summary }: TracedEntry): string {
   return `entry ${index} of term ${term} (${truncateText(summary, maxEntryLength)})`;
+}
+
+/** Returns a clause saying that an entry holds some, but not all, of a client's transaction, which is then not atomic. Otherwise, returns an empty string. */
+export function describeSplit({ summary }: TracedEntry, operation: Pair | null): string {
+  const { f, value, process } = operation?.invocation ?? {};
+  if (f !== 'txn' || !Array.isArray(value) || !value.every(Array.isArray)) return '';
+  const parts = value.map(([name, ...rest]) => [name, ...rest.map((item) => JSON.stringify(item))].join(' '));
+  const stored = summary.replace(/^txn /, '').split(', ');
+  const isSplit = stored.length < parts.length && stored.every((part) => parts.includes(part));
+  return isSplit ? `, although that is only part of the transaction of client ${process}` : '';
 }

@@ -13,7 +13,7 @@ interface InFlight {
   description: MessageDescription;
 }
 
-/** The delay after which a message counts as slow, in nanoseconds. A slow message that has not arrived by the end of the explanation counts as lost. */
+/** The delay after which a message counts as slow, in nanoseconds. A slow message that has not arrived by the end of the traces counts as lost. */
 const slowAfterNs = 200e6;
 
 /** Follows each message from its sender to its receiver. */
@@ -82,7 +82,8 @@ function deliveredStep(
 ): ExplanationStep {
   const delayNs = timeNs - sentNs;
   const text = delayNs > slowAfterNs ? `${description.text}: delayed by ${formatDuration(delayNs)}` : description.text;
-  return { ...description, timeNs, sentNs, kind: 'message', nodes: [to], from, text };
+  // This runs for every message. V8 is many times slower if the spread comes first.
+  return { timeNs, sentNs, kind: 'message', nodes: [to], from, ...description, text };
 }
 
 /**

@@ -13,7 +13,7 @@ import {
 import { CitedEntries } from './cited-entries.ts';
 import { type ClusterView, type NodeView, votingMembers } from './cluster-view.ts';
 import { ExplanationContext } from './context.ts';
-import { formatEntryRange, formatTracedEntry } from './format.ts';
+import { describeSplit, formatEntryRange, formatTracedEntry } from './format.ts';
 import { MessageTracker } from './messages.ts';
 
 /**
@@ -227,13 +227,16 @@ export class RaftExplainer implements TraceExplainer {
   }
 
   #explainAppend(node: NodeView, from: number, to: number): void {
-    for (const { index, term } of this.#context.cited.all) {
+    const { cited } = this.#context;
+    for (const citedEntry of cited.all.filter(({ index }) => index >= from && index <= to)) {
+      const { index, term } = citedEntry;
       const entry = node.log.get(index);
-      if (index < from || index > to || entry?.term !== term) continue;
-      const priority = node.role === 'leader' ? 1 : 4;
-      this.#emitEvent(node.name, priority, `${node.name} appends ${formatTracedEntry(index, entry)}`, {
-        isCited: true,
-      });
+      if (entry?.term !== term) continue;
+      const isLeader = node.role === 'leader';
+      const violation =
+        isLeader && cited.primary.includes(citedEntry) ? describeSplit(entry, citedEntry.operation) : '';
+      const text = `${node.name} appends ${formatTracedEntry(index, entry)}${violation}`;
+      this.#emitEvent(node.name, isLeader ? 1 : 4, text, { isCited: true, isViolation: violation !== '' });
     }
   }
 
@@ -247,9 +250,10 @@ export class RaftExplainer implements TraceExplainer {
 
   #explainCommit(node: NodeView, upTo: number): void {
     const { cited, committedNs } = this.#context;
-    for (const index of new Set(cited.all.map((entry) => entry.index))) {
+    const committed = cited.all.filter(({ index }) => index > node.commit && index <= upTo);
+    for (const index of new Set(committed.map((entry) => entry.index))) {
       const entry = node.log.get(index);
-      if (index <= node.commit || index > upTo || entry === undefined) continue;
+      if (entry === undefined) continue;
       const isFirst = !committedNs.has(index);
       if (isFirst) committedNs.set(index, this.#nowNs);
       // Flag the commit as a violation if the entry is not durable on a majority. Do so only when all timestamps come from a single clock. With clock

@@ -1,108 +1,158 @@
 import { truncateText } from '../../base/format.ts';
 import { externalCauses, type NodeCrashValue } from '../../checker/health/crashes.ts';
+import type { NodeRole } from '../../checker/health/fault-coverage.ts';
 import { type FaultRecord, lastOutputLine } from '../../checker/verdict.ts';
-import { nodeOf, type Pair } from '../../history/operation.ts';
-import { type AnomalyFocus, type ExplanationStep, isRead } from '../../system/explanation.ts';
+import { indicesOf, type Pair } from '../../history/operation.ts';
+import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer } from '../../system/observer.ts';
+import { formatTime } from '../format.ts';
 import { faultId } from '../timeline/timeline.ts';
-import { describeRequest, describeResponse, maxValueLength } from './operations.ts';
+import { maxValueLength, requestStep, responseStep } from './operations.ts';
 
-/** The threshold for a slow read, in nanoseconds. The explanation shows a read's invocation only if the read is slow. */
-const slowReadNs = 200e6;
 /** How many of a node's last received messages the explanation shows before a crash. One of them is often the cause. */
 const messagesBeforeCrash = 3;
+const stoppingFaults = ['kill', 'power'];
 
 /** Builds an anomaly's explanation one step at a time. Callers pass in all history events and node trace events in chronological order. */
 export class ExplanationBuilder {
   readonly #steps: ExplanationStep[] = [];
   readonly #focus: AnomalyFocus;
-  readonly #traces: TraceExplainer;
+  readonly #traces: TraceExplainer | undefined;
+  readonly #activeFaults = new Map<number, FaultRecord>();
+  /** The time of each crash that no sign of life has followed, by node. */
+  readonly #crashedNs = new Map<string, number>();
+  readonly #roles = new Map<string, NodeRole['role']>();
   #nowNs = 0;
+  #isPastAnomaly = false;
 
-  constructor(focus: AnomalyFocus, explain: (addStep: (step: ExplanationStep) => void) => TraceExplainer) {
+  /** `explain` returns undefined if the run has no traces. */
+  constructor(focus: AnomalyFocus, explain: (addStep: (step: ExplanationStep) => void) => TraceExplainer | undefined) {
     this.#focus = focus;
-    this.#traces = explain((step) => this.#addStep(step));
+    this.#traces = explain((step) => (this.#isPastAnomaly ? this.#addOutstanding(step) : this.#addStep(step)));
   }
 
   addTraceEvent(timeNs: number, event: TracedEvent): void {
     this.#nowNs = timeNs;
-    this.#traces.addEvent(timeNs, event);
+    this.#traces?.addEvent(timeNs, event);
   }
 
-  /** Adds the start of a fault to the explanation. `faultIndex` is the fault's index in the results. */
-  addFaultStart({ nemesis, description, hit = [], startTime }: FaultRecord, faultIndex: number): void {
-    this.#nowNs = startTime;
-    const kind = ['kill', 'power'].includes(nemesis) ? 'crash' : 'event';
-    const caption = `Fault ${faultId(faultIndex)} begins: ${nemesis} ${description}`;
-    this.#addStep({ timeNs: startTime, kind, nodes: hit, text: caption, priority: 2, fault: faultIndex });
+  /** Adds the start of a fault to the explanation. `index` is the fault's index in the results. */
+  addFaultStart(fault: FaultRecord, index: number): void {
+    const { nemesis, description, hit = [], startTime, effective } = fault;
+    if (effective) this.#activeFaults.set(index, fault);
+    const kind = stoppingFaults.includes(nemesis) ? 'crash' : 'event';
+    const text = `Fault ${faultId(index)} begins: ${nemesis} ${description}`;
+    this.#addStep({ timeNs: startTime, kind, nodes: hit, text, priority: 2, fault: index });
   }
 
-  addFaultEnd({ nemesis, description, hit = [] }: FaultRecord, faultIndex: number, timeNs: number): void {
-    const caption = `Fault ${faultId(faultIndex)} ends: ${nemesis} ${description}`;
-    this.#addStep({ timeNs, kind: 'event', nodes: hit, text: caption, priority: 3, fault: faultIndex });
+  addFaultEnd({ nemesis, description, hit = [] }: FaultRecord, index: number, timeNs: number): void {
+    this.#activeFaults.delete(index);
+    if (nemesis === 'power') for (const node of hit) this.#traces?.addPowerLoss?.(node);
+    const kind = stoppingFaults.includes(nemesis) ? 'start' : 'event';
+    const text = `Healing of fault ${faultId(index)} begins: ${nemesis} ${description}`;
+    this.#addStep({ timeNs, kind, nodes: hit, text, priority: 2, fault: index });
   }
 
   /** Adds a node's unexpected exit to the explanation. */
   addCrash({ node, cause = 'itself', output }: NodeCrashValue, timeNs: number): void {
-    this.#nowNs = timeNs;
     const externalCause = externalCauses[cause];
     const nodeReason = cause === 'itself' ? lastOutputLine(output) : 'it exceeded the memory limit of its container';
     const reason = externalCause ?? nodeReason;
     const description = `${node} crashes${reason === null ? '' : `: ${truncateText(reason, 2 * maxValueLength)}`}`;
     this.#emphasizeMessages(node, messagesBeforeCrash, Number.NEGATIVE_INFINITY);
     const isViolation = externalCause === null;
-    this.#addStep({ timeNs, kind: 'crash', nodes: [node], text: description, priority: 1, isViolation, isCited: true });
+    const { anomaly, untilNs } = this.#focus;
+    const source = timeNs === untilNs && anomaly.nodes?.[0] === node ? anomaly.details?.['source'] : undefined;
+    const step = { timeNs, kind: 'crash', nodes: [node], text: description, priority: 1, isCited: true } as const;
+    this.#addStep({ ...step, isViolation, ...(typeof source === 'string' && { source }) });
+    this.#crashedNs.set(node, timeNs);
   }
 
-  /** Adds the invocation of a client operation to the explanation. Fast reads are omitted, because their response step already describes the request. */
-  addInvocation({ invocation, completion }: Pair): void {
-    const { index, node, time = 0 } = invocation;
-    this.#nowNs = time;
-    const isFast = completion?.time !== undefined && completion.time - time < slowReadNs;
-    if (!isFast || !isRead(invocation)) this.#addEvent(node, describeRequest(invocation), this.#linkTo(index));
+  /** Notes that a node was running at this time. The history does not record when a crashed node is restarted. */
+  addSignOfLife(node: string, timeNs: number): void {
+    if (timeNs <= (this.#crashedNs.get(node) ?? Number.POSITIVE_INFINITY)) return;
+    this.#addStep({
+      timeNs,
+      kind: 'start',
+      nodes: [node],
+      text: `${node} is running again`,
+      priority: 1,
+      isCited: true,
+    });
+  }
+
+  /** Adds a change in a node's responses to status requests. */
+  addRole({ node, role, term }: NodeRole, timeNs: number): void {
+    const step = { timeNs, kind: 'event', nodes: [node] } as const;
+    const text = `${node} reports that it is ${role}${term === null ? '' : ` in term ${term}`}`;
+    this.#roles.set(node, role);
+    if (role === 'silent') this.#addStep({ ...step, text: `${node} does not answer status requests`, priority: 3 });
+    else if (role === 'leader') this.#addStep({ ...step, text, priority: 2, election: 'won' });
+    else this.#addStep({ ...step, text, priority: 3 });
+  }
+
+  addInvocation(pair: Pair): void {
+    const step = requestStep(pair);
+    if (step !== null) this.#addStep({ ...step, priority: 1, isCited: true });
   }
 
   addCompletion(pair: Pair): void {
     const { invocation, completion } = pair;
-    this.#nowNs = completion?.time ?? 0;
-    const conflictNote = completion?.type === 'ok' ? this.#traces.describeConflict(pair) : '';
-    const description = describeResponse(pair, this.#focus.anomaly) + conflictNote;
-    const overrides = { ...this.#linkTo(invocation.index), isViolation: conflictNote !== '' };
-    this.#addEvent(nodeOf(pair), description, overrides);
+    const node = completion?.type === 'ok' ? this.#traces?.findResponder?.(pair) : undefined;
+    const answered = completion && node !== undefined ? { invocation, completion: { ...completion, node } } : pair;
+    const step = responseStep(answered, this.#focus.anomaly);
+    this.#nowNs = Math.max(this.#nowNs, step.timeNs);
+    const isOk = pair.completion?.type === 'ok';
+    const conflict = isOk ? this.#traces?.describeConflict(pair) || this.#describeStaleRead(pair, step) : '';
+    this.#addStep({ ...step, text: step.text + conflict, priority: 1, isCited: true, isViolation: conflict !== '' });
   }
 
-  addRuleViolation(): void {
+  /** Ends the explanation at the anomaly, with the violated protocol rule if there is one. Later trace events only tell which messages still arrived. */
+  reachAnomaly(): void {
     const { rule, untilNs } = this.#focus;
-    if (rule === null) return;
-    this.#nowNs = untilNs;
-    this.#addEvent(rule.nodes[0], `Protocol invariant violated: ${rule.sentence}`, { isViolation: true });
+    if (rule !== null) {
+      const text = `Protocol invariant violated: ${rule.sentence}`;
+      const nodes = rule.nodes.slice(0, 1);
+      this.#addStep({ timeNs: untilNs, kind: 'event', nodes, text, priority: 1, isCited: true, isViolation: true });
+    }
+    this.#isPastAnomaly = true;
   }
 
-  /** Returns all of the explanation's steps in chronological order. */
-  finish(): readonly ExplanationStep[] {
-    this.#traces.finish(this.#nowNs);
-    return this.#steps.sort((a, b) => a.timeNs - b.timeNs);
+  /** Removes and returns the steps so far, so that a long run need not be held in memory. */
+  takeSteps(): readonly ExplanationStep[] {
+    return this.#steps.splice(0);
   }
 
-  /**
-   * Returns the link from an explanation step to an operation. The link is empty if the anomaly does not cite the operation, because the page shows only
-   * cited operations.
-   */
-  #linkTo(operation: number): Pick<ExplanationStep, 'operation'> {
-    return this.#focus.cited.has(operation) ? { operation } : {};
+  /** Returns the steps in chronological order. `isComplete` is false if the traces were not read to their end, so that a missing message may yet arrive. */
+  finish(isComplete = true): readonly ExplanationStep[] {
+    const known = this.#steps.length;
+    this.#traces?.finish(this.#nowNs);
+    const caveat = isComplete ? '' : `, unless it arrived after ${formatTime(this.#nowNs)}`;
+    return this.#steps
+      .map((step, index) => (index >= known && step.kind === 'lost' ? { ...step, text: step.text + caveat } : step))
+      .sort((a, b) => a.timeNs - b.timeNs);
   }
 
-  #addEvent(node: string | undefined, description: string, overrides: Partial<ExplanationStep>): void {
-    const nodes = node === undefined ? [] : [node];
-    this.#addStep({
-      timeNs: this.#nowNs,
-      kind: 'event',
-      nodes,
-      text: description,
-      priority: 1,
-      isCited: true,
-      ...overrides,
-    });
+  /** Describes the read that the checker proved stale, with its node's role and faults. Returns an empty string for any other operation. */
+  #describeStaleRead(pair: Pair, { nodes: [node = ''] }: ExplanationStep): string {
+    const { kind, details } = this.#focus.anomaly;
+    if (kind !== 'stale-read' || !indicesOf(pair).some((index) => index === details?.['unplaced'])) return '';
+    const faults = [...this.#activeFaults].filter(([, { hit }]) => hit?.includes(node));
+    const names = faults.map(([index, { nemesis }]) => `${faultId(index)} (${nemesis})`).join(' and ');
+    const role = this.#roles.get(node) ?? 'silent';
+    const notLeader = role === 'leader' ? '' : ', not leader';
+    const state = role === 'silent' ? '' : `; ${node} last reported that it is ${role}${notLeader}`;
+    return `, although that value had been replaced${state}${names === '' ? '' : `; ${node} is affected by fault ${names}`}`;
+  }
+
+  /** Of the steps that are reported after the anomaly, keeps those that began before it. */
+  #addOutstanding(step: ExplanationStep): void {
+    const { timeNs, sentNs = timeNs, kind, text } = step;
+    if (sentNs > this.#focus.untilNs) return;
+    const isLate = kind === 'message' && timeNs > this.#focus.untilNs;
+    if (!isLate) this.#steps.push(step);
+    else
+      this.#steps.push({ ...step, kind: 'late', timeNs: sentNs, text: `${text} (arrives at ${formatTime(timeNs)})` });
   }
 
   /**
@@ -110,7 +160,9 @@ export class ExplanationBuilder {
    * often the cause.
    */
   #addStep(step: ExplanationStep): void {
-    const { kind, isViolation, nodes, timeNs } = step;
+    const { kind, isViolation, nodes, timeNs, from, sentNs = timeNs } = step;
+    if (kind === 'start') for (const node of nodes) this.#crashedNs.delete(node);
+    if (from !== undefined) this.addSignOfLife(from, sentNs);
     if (kind === 'event' && isViolation === true) this.#emphasizeMessages(nodes[0] ?? '', 1, timeNs - 1e6);
     this.#steps.push(step);
   }

@@ -1,24 +1,23 @@
 import { isRecord } from '../../base/value-checks.ts';
 import { isProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
-import type { Anomaly } from '../../checker/verdict.ts';
-import { indicesOf, type Operation, type Pair, pairOperations, writtenValue } from '../../history/operation.ts';
+import type { Anomaly, Finding } from '../../checker/verdict.ts';
+import { indicesOf, type Operation, type Pair, writtenValue } from '../../history/operation.ts';
 import { type AnomalyFocus, isRead } from '../../system/explanation.ts';
-import type { RunData } from '../input.ts';
 
 /** The maximum number of an anomaly's operations in the explanation. An anomaly may cite hundreds, but the first few prove it. */
 const maxOperations = 8;
 /** The number of earlier writes that are shown to explain a read. */
 const maxRelatedWrites = 6;
+/** The number of a finding's operations that the diagram of the whole run follows. */
+const maxSampled = 16;
 
-/**
- * Chooses the subject of the report's explanation, which is the step-by-step account of how an anomaly came about. Returns the run's first anomaly with its
- * operations and time range, or null if the run has no anomaly.
- */
-export function chooseFocus({ results, operations }: RunData): AnomalyFocus | null {
-  const [anomaly] = results.anomalies;
-  if (results.valid !== false || anomaly === undefined) return null;
+/** Returns the operations and the time range that an anomaly's explanation is about. `allPairs` are all of the run's operations. */
+export function chooseFocus(
+  anomaly: Anomaly,
+  operations: readonly Operation[],
+  allPairs: readonly Pair[],
+): AnomalyFocus {
   const cited = new Set(anomaly.operations);
-  const allPairs = pairOperations(operations);
   const pairs = allPairs.filter((pair) => indicesOf(pair).some((index) => cited.has(index)));
   const clientPairs = pairs.filter(({ invocation }) => invocation.process !== 'nemesis').slice(0, maxOperations);
   const rule = parseRuleViolation(anomaly, pairs);
@@ -34,8 +33,23 @@ export function chooseFocus({ results, operations }: RunData): AnomalyFocus | nu
     untilNs: timestamps.length === 0 ? lastNs : Math.max(...timestamps),
     rule,
     operations: [...relatedWrites(anomaly, allPairs, clientPairs), ...clientPairs],
-    cited: new Set(clientPairs.map(({ invocation }) => invocation.index)),
+    cited: new Set(clientPairs.flatMap(indicesOf)),
   };
+}
+
+/** Returns the focus for the diagram of the whole run. It follows a sample of each finding's operations as closely as an explanation would. */
+export function wholeRunFocus(findings: readonly Finding[], allPairs: readonly Pair[]): AnomalyFocus {
+  const sampled = new Set(
+    findings.flatMap(({ operations }) =>
+      operations.filter((_, at) => at % Math.ceil(operations.length / maxSampled) === 0),
+    ),
+  );
+  const operations = allPairs.filter(
+    (pair) => pair.invocation.process !== 'nemesis' && indicesOf(pair).some((index) => sampled.has(index)),
+  );
+  const cited = new Set(operations.map(({ invocation }) => invocation.index));
+  const anomaly = { kind: '', sentence: '', operations: [] };
+  return { anomaly, fromNs: 0, untilNs: Number.POSITIVE_INFINITY, rule: null, operations, cited };
 }
 
 /**
@@ -45,8 +59,8 @@ export function chooseFocus({ results, operations }: RunData): AnomalyFocus | nu
 function relatedWrites({ details }: Anomaly, allPairs: readonly Pair[], cited: readonly Pair[]): Pair[] {
   const key = details?.['key'] ?? cited.find(({ invocation }) => invocation.key !== undefined)?.invocation.key;
   const writes = cited.filter(({ invocation }) => !isRead(invocation));
-  if (key === undefined) return [];
-  const citesWrites = writes.length > 1 || writes[0]?.invocation.key !== undefined;
+  // Without keys, only its value relates a write to a read.
+  const needsValue = key === undefined || writes.length > 1 || writes[0]?.invocation.key !== undefined;
   const valuesRead = new Set(
     cited.filter(({ invocation }) => isRead(invocation)).map(({ completion }) => completion?.value),
   );
@@ -54,8 +68,9 @@ function relatedWrites({ details }: Anomaly, allPairs: readonly Pair[], cited: r
   const related = allPairs.filter(
     (pair) =>
       !cited.includes(pair) &&
+      pair.invocation.process !== 'nemesis' &&
       keysWritten(pair.invocation).includes(key) &&
-      (!citesWrites || valuesRead.has(writtenValue(pair.invocation))) &&
+      (!needsValue || valuesRead.has(writtenValue(pair.invocation))) &&
       pair.completion?.type !== 'fail' &&
       (pair.invocation.time ?? 0) <= untilNs,
   );

@@ -39,12 +39,7 @@ export function decisiveStep(steps: readonly ExplanationStep[], noReturn: PointO
   return mostImportant !== null && mostImportant.priority <= 3 ? mostImportant : null;
 }
 
-/**
- * Returns the index of the first step after the point of no return, which is where the explanation draws a dividing line. Returns -1 if there is no line to
- * draw, because the failure was inevitable from the start or became likely only gradually.
- */
-export function firstStepAfter(steps: readonly ExplanationStep[], noReturn: PointOfNoReturn): number {
-  const { after, before } = noReturn;
-  const isShown = before !== null && isDecisive(noReturn);
-  return isShown ? steps.findIndex(({ timeNs }) => timeNs >= after.fromMs * 1e6) : -1;
+/** The time at which the diagram draws a dividing line. Null if the failure was inevitable from the start, or became likely only gradually. */
+export function noReturnNs(noReturn: PointOfNoReturn): number | null {
+  return noReturn.before !== null && isDecisive(noReturn) ? noReturn.after.fromMs * 1e6 : null;
 }

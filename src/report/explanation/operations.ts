@@ -1,16 +1,43 @@
 import { plural, truncateText } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
-import type { Operation, Pair } from '../../history/operation.ts';
-import { isRead } from '../../system/explanation.ts';
+import { nodeOf, type Operation, type Pair } from '../../history/operation.ts';
+import { type ExplanationStep, isRead } from '../../system/explanation.ts';
 import { isDeliveries, previewValue } from '../format.ts';
 import { formatTransaction } from '../micro-operations.ts';
 import { resultHighlights } from '../sections/cited-operations.ts';
 
 export const maxValueLength = 80;
 
+/** The threshold for a slow read, in nanoseconds. A faster read has no step for its request, because its response already describes it. */
+const slowReadNs = 200e6;
+
+/** Returns the step in which a client sends its request, or null for a fast read. */
+export function requestStep({ invocation, completion }: Pair): ExplanationStep | null {
+  const { index, node, time = 0 } = invocation;
+  if (isRead(invocation) && completion?.type === 'ok' && (completion.time ?? 0) - time < slowReadNs) return null;
+  return { ...operationStep(index, time, node), client: 'request', text: describeRequest(invocation) };
+}
+
+/** Returns the step in which an operation completes. Only a success proves that a node responded. */
+export function responseStep(pair: Pair, anomaly: Anomaly): ExplanationStep {
+  const { invocation, completion } = pair;
+  const step = operationStep((completion ?? invocation).index, completion?.time ?? 0, responderOf(pair));
+  return { ...step, ...(completion?.type === 'ok' && { client: 'response' }), text: describeResponse(pair, anomaly) };
+}
+
+function operationStep(operation: number, timeNs: number, node: string | undefined): Omit<ExplanationStep, 'text'> {
+  return { timeNs, kind: 'event', nodes: node === undefined ? [] : [node], priority: 5, operation };
+}
+
+/** The node that answered, if the response names it, and otherwise the node that was asked. */
+function responderOf(pair: Pair): string | undefined {
+  const value = pair.completion?.value;
+  return isDeliveries(value) ? value.node : nodeOf(pair);
+}
+
 /** Describes a request, such as `Client 3 sends to n1: write x 5`. */
-export function describeRequest({ process, node, f, key, value }: Operation): string {
+function describeRequest({ process, node, f, key, value }: Operation): string {
   const name = key === undefined ? f : `${f} ${key}`;
   const argument = value === null || value === undefined ? '' : ` ${previewValue(value, maxValueLength)}`;
   const request = f === 'txn' ? formatTransaction(value) : `${name}${argument}`;
@@ -18,13 +45,15 @@ export function describeRequest({ process, node, f, key, value }: Operation): st
 }
 
 /** Describes the response to a request, such as `n1 responds to client 3: ok`. For a read, also explains how the response relates to the anomaly. */
-export function describeResponse({ invocation, completion }: Pair, anomaly: Anomaly): string {
-  const { process, key } = invocation;
-  const node = completion?.node ?? invocation.node ?? 'the node';
+function describeResponse(pair: Pair, anomaly: Anomaly): string {
+  const { invocation, completion } = pair;
+  const { process, key, node: asked } = invocation;
+  const responder = responderOf(pair) ?? 'the node';
+  const node = asked === undefined || asked === responder ? responder : `${responder}, in place of ${asked},`;
   const error = completion?.error?.code ?? 'no response';
   if (completion === null || completion.type === 'info')
     return `The outcome for client ${process} is unknown: ${error}`;
-  if (completion.type === 'fail') return `${node} rejects the request of client ${process}: ${error}`;
+  if (completion.type === 'fail') return `The request of client ${process} fails: ${error}`;
   const result = formatResult({ invocation, completion });
   if (!isRead(invocation)) return `${node} responds to client ${process}: ${result}`;
   const subject = key === undefined ? '' : `, who reads ${key}`;

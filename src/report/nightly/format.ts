@@ -1,14 +1,14 @@
 import { formatCount, plural } from '../../base/format.ts';
-import type { FailureRate, NightlyRef, RunCounts } from '../../controller/nightly/record.ts';
+import type { FailureGroup, FailureRate, NightlyRef, RunCounts } from '../../controller/nightly/record.ts';
 
-/** Formats how often a failure occurred, such as `7 of 20 runs`. */
-export function formatRate({ failed, runs }: FailureRate): string {
-  return `${formatCount(failed)} of ${plural(runs, 'run')}`;
+/** The rate in the test that fails most often, such as `7 of 20 runs (95 % confidence interval 18 to 57 %) of redis register, 3 nodes`. */
+export function formatRate({ failed, runs, test, interval: [low, high] }: FailureRate): string {
+  return `${formatCount(failed)} of ${plural(runs, 'run')} (95 % confidence interval ${percent(low)} to ${percent(high)} %) of ${test}`;
 }
 
-/** The confidence interval, such as `95 % confidence interval 18 to 57 %`. */
-export function formatInterval({ interval: [low, high] }: FailureRate): string {
-  return `95 % confidence interval ${percent(low)} to ${percent(high)} %`;
+/** How many runs had a failure, such as `9 runs in 2 tests`. */
+export function formatFailedRuns({ failedRuns, tests }: FailureGroup): string {
+  return `${plural(failedRuns, 'run')} in ${plural(tests.length, 'test')}`;
 }
 
 /** Formats a percentage with two significant digits, so that 0.1 % does not become 0 %. */

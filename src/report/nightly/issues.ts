@@ -51,7 +51,7 @@ export async function reportFailures(
     const body = issueBody(group, nightly, reportUrl);
     const issue = issues.find(({ body: text, pull_request }) => !pull_request && text?.includes(issueMarker(group)));
     if (issue === undefined) {
-      const newIssue = { title: truncateText(fingerprint, 200), body, labels: [label] };
+      const newIssue = { title: truncateText(group.title, 200), body, labels: [label] };
       const { html_url } = (await request(repository, 'POST', 'issues', newIssue)).content as Issue;
       reported.push({ fingerprint, done: 'opened', issue: html_url });
     } else {

@@ -20,10 +20,10 @@ function toJunitCase(test: NightlyTest, { groups, inconclusive }: NightlyRecord)
   const identity = { group: `${system} ${backend}`, name };
   const failures = groups.filter(({ tests }) => tests.includes(name));
   if (counts.invalid > 0) {
-    const message = `${failures.map(({ fingerprint }) => fingerprint).join('; ')} (${formatRunCounts(counts)})`;
-    const text = failures.map(({ fingerprint, sentence, runs }) => {
+    const message = `${failures.map(({ title }) => title).join('; ')} (${formatRunCounts(counts)})`;
+    const text = failures.map(({ title, sentence, runs }) => {
       const { command = '' } = runs.find(({ test }) => test === name) ?? runs[0] ?? {};
-      return `${fingerprint}: ${sentence}\n${command}`;
+      return `${title}\n${sentence}\n${command}`;
     });
     return { ...identity, valid: false, message, text: text.join('\n\n') };
   }

@@ -21,7 +21,7 @@ import { fact, verdictBadge, verdictClass, verdictSymbol } from '../sections/hea
 import {
   commitSuffix,
   dateOf,
-  formatInterval,
+  formatFailedRuns,
   formatNightlyRun,
   formatRate,
   formatRunCounts,
@@ -161,8 +161,6 @@ function reportLink({ seed, valid, path }: ReportLink): Html {
   return html`<a href="${linkTo(path)}">${verdictSymbol(valid)} seed ${seed}</a>`;
 }
 
-/** The number of failures shown expanded on the page. The rest are collapsed. */
-const maxExpandedFailures = 5;
 const maxListedTests = 10;
 
 /**
@@ -172,7 +170,7 @@ const maxListedTests = 10;
 function failuresSection(nightly: NightlyRecord, nightlyRuns: readonly PastNightly[], folder: string): Content {
   const { groups } = nightly;
   if (groups.length === 0) return null;
-  return html`<section id="failures" aria-labelledby="failures-title"><h2 id="failures-title">${groups.length === 1 ? 'Failure' : `${formatCount(groups.length)} failures`}</h2>
+  return html`<section id="failures" aria-labelledby="failures-title"><h2 id="failures-title" class="small">${groups.length === 1 ? 'Failure' : `${formatCount(groups.length)} failures`}</h2>
 ${groups.map((group, index) => failureEntry(group, index, nightly, nightlyRuns, folder))}</section>`;
 }
 
@@ -183,31 +181,38 @@ function failureEntry(
   nightlyRuns: readonly PastNightly[],
   folder: string,
 ): Html {
-  const { fingerprint, kind, kinds, sentence, rate, runs, tests, bug } = group;
+  const { title, cause, kind, kinds, sentence, rate, runs, bug } = group;
   const id = `failure-${index + 1}`;
   const kindDescription = describeAnomalyKind(kind);
   const others = kinds.filter((other) => other !== kind);
   const isNew = group.firstSeen.id === nightly.id;
   const [example] = runs;
-  const runFolder = runs.find(({ folder }) => folder !== null)?.folder ?? null;
+  const { folder: runFolder = null, shrunk = null } = example ?? {};
   const goodCommit = group.lastGood?.commit ?? null;
-  return html`<details class="anomaly failure" id="${id}"${index < maxExpandedFailures && html` open`}>
-<summary><b>${fingerprint}</b> <span class="rate">${formatRate(rate)}</span>${isNew && html` <span class="new">new</span>`}</summary>
-<p class="sentence">${sentence}</p>
+  return html`<article class="failure" id="${id}">
+<h3>${title} <span class="rate">${formatFailedRuns(group)}</span>${isNew && html` <span class="new">new</span>`}</h3>
+${!cause?.includes(sentence.slice(0, -1)) && html`<p>${sentence}</p>`}
+${cause !== null && html`<p class="failure-cause"><b>Cause:</b> ${cause}</p>`}
+<p class="report-links">${shrunk !== null && reportButton(shrunk, 'Open the shrunk report')}
+${runFolder !== null && reportButton(runFolder, shrunk === null ? 'Open the report' : 'Original report')}</p>
+<details><summary>Commands, history and all reports</summary>
 ${kindDescription !== null && html`<p class="note"><b>${kind}</b>: ${kindDescription}.</p>`}
-${bug !== null && html`<p class="note">The bug ${bug} was planted.</p>`}
 <dl class="facts">
-${fact('Failure rate', html`<b>${formatRate(rate)}</b>, ${formatInterval(rate)}${tests.length > 1 && html`<br>in the worst test`}`)}
+${fact('Highest failure rate', formatRate(rate))}
 ${fact('First seen', html`<b>${isNew ? `this nightly run${commitSuffix(group.firstSeen)}` : formatNightlyRun(group.firstSeen)}</b>${recurrence(group, nightlyRuns)}`)}
 ${fact('Last nightly run without it', group.lastGood === null ? 'none is known' : formatNightlyRun(group.lastGood))}
 ${fact('A fix is 99 % certain after', `${plural(rate.cleanRunsNeeded, 'clean run')} in a row`)}
 </dl>
 ${example !== undefined && command(`${id}-again`, 'Run it again', example.command)}
-${runFolder !== null && command(`${id}-shrink`, 'Shrink it to a minimal reproduction', `raft-chaos shrink ${shellQuote(`${folder}/${runFolder}`)}`)}
+${runFolder !== null && shrunk === null && command(`${id}-shrink`, 'Shrink it to a minimal reproduction', `raft-chaos shrink ${shellQuote(`${folder}/${runFolder}`)}`)}
 ${runFolder !== null && goodCommit !== null && bug === null && command(`${id}-bisect`, 'Find the commit that broke it', bisectCommand(`${folder}/${runFolder}`, goodCommit))}
 ${testsWithReports(group)}
-${others.length > 0 && html`<p class="note">Other anomalies in these runs: ${others.join(', ')}</p>`}</details>
+${others.length > 0 && html`<p class="note">Other anomalies in these runs: ${others.join(', ')}</p>`}</details></article>
 `;
+}
+
+function reportButton(folder: string, label: string): Html {
+  return html`<a href="${linkTo(`${folder}/${runFiles.report}`)}">${label}</a>`;
 }
 
 /** Reports how many nightly runs have had this failure since it was first seen. */
@@ -218,7 +223,7 @@ function recurrence({ firstSeen: first, fingerprint }: FailureGroup, nightlyRuns
 }
 
 function command(id: string, title: string, text: string): Html {
-  return html`<h3 class="small" id="${id}">${title}</h3>
+  return html`<h4 id="${id}">${title}</h4>
 ${copyableCommand(`${id}-command`, id, text)}
 `;
 }
@@ -239,7 +244,7 @@ function testsWithReports({ tests, runs }: FailureGroup): Html {
     return html`<li>${test}${links.length > 0 && html`: reports of${links}`}</li>`;
   });
   const rest = tests.length - items.length;
-  return html`<h3 class="small">Seen in</h3>
+  return html`<h4>Seen in</h4>
 <ul class="tests">${items}${rest > 0 && html`<li>and ${plural(rest, 'more test')}</li>`}</ul>`;
 }
 

@@ -1,9 +1,10 @@
 import { plural, truncateText } from '../../base/format.ts';
 import type { FailureGroup, InconclusiveReason, NightlyRecord } from '../../controller/nightly/record.ts';
 import { sumCounts } from '../../controller/nightly/triage.ts';
+import { runFiles } from '../../controller/store/run-folder.ts';
 import { formatTimestamp } from '../format.ts';
 import { codeBlock, escapeMarkdown, verdictHeading } from '../markdown.ts';
-import { commitSuffix, formatInterval, formatNightlyRun, formatRate, formatRunCounts } from './format.ts';
+import { commitSuffix, formatFailedRuns, formatNightlyRun, formatRate, formatRunCounts } from './format.ts';
 
 const maxFailureGroups = 10;
 const maxInconclusiveReasons = 10;
@@ -24,20 +25,24 @@ export function renderNightlySummary(nightly: NightlyRecord): string {
 }
 
 function failureSection(failure: FailureGroup): string {
-  return `### ${escapeMarkdown(failure.fingerprint)}\n\n${renderFailure(failure)}`;
+  return `### ${escapeMarkdown(truncateText(failure.title, 300))}\n\n${renderFailure(failure)}`;
 }
 
 /** Describes a failure: how often it occurs, when it first appeared and how to reproduce it. */
-export function renderFailure({ sentence, rate, firstSeen, lastGood, runs }: FailureGroup): string {
+export function renderFailure(group: FailureGroup): string {
+  const { sentence, cause, rate, firstSeen, lastGood, runs } = group;
+  const [example] = runs;
   const facts = [
-    `**${formatRate(rate)}**, ${formatInterval(rate)}`,
+    `Failed: **${formatFailedRuns(group)}**`,
+    `Highest rate: ${escapeMarkdown(formatRate(rate))}`,
     `First seen: ${escapeMarkdown(formatNightlyRun(firstSeen))}`,
     ...(lastGood === null ? [] : [`Last nightly run without it: ${escapeMarkdown(formatNightlyRun(lastGood))}`]),
     `${plural(rate.cleanRunsNeeded, 'clean run')} in a row make a fix 99 % certain`,
+    ...(example?.shrunk ? [`Shrunk report: ${escapeMarkdown(`${example.shrunk}/${runFiles.report}`)}`] : []),
   ];
-  const [example] = runs;
   const parts = [
     escapeMarkdown(truncateText(sentence, 400)),
+    ...(cause === null ? [] : [`**Cause:** ${escapeMarkdown(truncateText(cause, 400))}`]),
     facts.map((fact) => `- ${fact}`).join('\n'),
     ...(example === undefined ? [] : [codeBlock(example.command)]),
   ];

@@ -1,4 +1,5 @@
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
+import { ownValue } from '../../base/value-checks.ts';
 import type { PastNightly, SuccessTally } from '../../controller/nightly/record.ts';
 import { verdictLabel } from '../format.ts';
 import { type Html, html } from '../html.ts';
@@ -28,7 +29,7 @@ function chart(id: string, title: string, description: string, series: readonly 
 /** Draws one small chart for each kind of fault, because a single chart would have too many lines. */
 function successRateCharts(kinds: readonly string[], nightlyRuns: readonly PastNightly[]): Html {
   const charts = kinds.map((kind, index) => {
-    const rates = nightlyRuns.map(({ duringFaults }) => successPercent(duringFaults[kind]));
+    const rates = nightlyRuns.map(({ duringFaults }) => successPercent(ownValue(duringFaults, kind)));
     const latest = rates.at(-1) ?? null;
     const knownRates = rates.filter((rate) => rate !== null);
     const description = `${kind}: from ${Math.min(...knownRates)} to ${Math.max(...knownRates)} % in these nightly runs`;
@@ -74,7 +75,7 @@ export function trendsData(nightlyRuns: readonly PastNightly[]): TrendsData {
       max: nightly.recoveryMs?.max ?? null,
     })),
     kinds: faultKinds(nightlyRuns).map((kind) =>
-      nightlyRuns.map(({ duringFaults }) => successPercent(duringFaults[kind])),
+      nightlyRuns.map(({ duringFaults }) => successPercent(ownValue(duringFaults, kind))),
     ),
   };
 }
@@ -84,6 +85,6 @@ function faultKinds(nightlyRuns: readonly PastNightly[]): readonly string[] {
 }
 
 /** Returns the percentage of operations that succeeded, or null if there were no operations. */
-export function successPercent(counts: SuccessTally | undefined): number | null {
+function successPercent(counts: SuccessTally | undefined): number | null {
   return counts === undefined || counts.all === 0 ? null : Math.round((1000 * counts.ok) / counts.all) / 10;
 }

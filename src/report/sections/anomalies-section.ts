@@ -1,126 +1,158 @@
-import { plural } from '../../base/format.ts';
+import { formatDuration, plural } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
-import type { Anomaly, FaultRecord, Results } from '../../checker/verdict.ts';
+import { describeRelated } from '../../checker/findings.ts';
+import { mayHaveEffect } from '../../checker/health/faults.ts';
+import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import type { Pair } from '../../history/operation.ts';
+import type { Explanation, ExplanationStep } from '../../system/explanation.ts';
 import { describeAnomalyKind, describeEdgeKind } from '../anomaly-descriptions.ts';
-import { formatCounts, previewValue } from '../format.ts';
+import { faultPeriod, formatTime, isBlank, previewValue } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { AnalyzedHistory } from '../input.ts';
 import { formatTransaction } from '../micro-operations.ts';
 import { clientLanes } from '../timeline/client-lanes.ts';
+import type { TwoLeaders } from '../timeline/lanes.ts';
 import { TimeBars } from '../timeline/time-bars.ts';
 import {
-  type AnomalyMark,
   anomalyId,
-  anomalyZoomRange,
-  maxListedAnomalies,
+  anomalyLink,
+  type FaultSpan,
+  faultLink,
+  listedAnomalies,
+  momentLink,
   type Timeline,
 } from '../timeline/timeline.ts';
-import {
-  citedOperations,
-  describeClient,
-  indexPairs,
-  type PairLookup,
-  surroundingOperations,
-} from './cited-operations.ts';
+import { citedOperations, describeClient, indexPairs, type PairLookup } from './cited-operations.ts';
+import { faultName } from './faults-section.ts';
 
 /** The data needed to describe an anomaly, apart from the anomaly itself. */
 interface AnomalyContext {
+  readonly results: Results;
   readonly pairOf: PairLookup;
-  readonly faults: readonly FaultRecord[];
-  readonly marks: ReadonlyMap<string, AnomalyMark>;
-  readonly endNs: number;
-  /** The events that led to the first anomaly. */
-  readonly explanation: Content;
+  readonly timeline: Timeline;
+  readonly twoLeaders: readonly TwoLeaders[];
 }
 
 /**
- * Lists the anomalies, each with a one-sentence description, a diagram of the contradiction and the operations that prove it. Renders nothing if
- * there are no anomalies. `timeline` is the page's timeline, if any. `explanation` shows the events that led to the first anomaly.
+ * Renders the findings: what broke, its cause, the faults at the time, and the proof. The first finding is open. `explanations` are in the order of
+ * the findings.
  */
-export function anomaliesSection(
+export function findingsSection(
   { results, operations }: AnalyzedHistory,
-  timeline: Timeline | null,
-  explanation: Content = null,
+  timeline: Timeline,
+  explanations: readonly Explanation[] = [],
+  twoLeaders: readonly TwoLeaders[] = [],
 ): Content {
-  const { anomalies } = results;
-  if (anomalies.length === 0) return null;
-  const marks = new Map(timeline?.marks.map((mark) => [mark.id, mark]));
-  const context = {
-    pairOf: indexPairs(operations),
-    faults: results.faults,
-    marks,
-    endNs: timeline?.endNs ?? 0,
-    explanation,
+  if (results.findings.length === 0) return null;
+  const context = { results, pairOf: indexPairs(operations), timeline, twoLeaders };
+  const listed = listedAnomalies(results);
+  const entries = results.findings.slice(0, listed.length).map((finding, index) => {
+    const [first, ...others] = listed[index] ?? [];
+    const cause = explanations[index]?.cause ?? null;
+    return html`<details class="finding" data-kind="${finding.kind}"${index === 0 && html` open`}><summary><h2>${finding.title}</h2> <span class="note">${describeAnomalyKind(finding.kind)}</span></summary>
+${first !== undefined && example(finding, first, cause, context)}${moreExamples(finding, others, context)}</details>`;
+  });
+  const rest = results.findings.length - entries.length;
+  return html`<section id="findings" aria-label="Findings">${entries}
+${rest > 0 && html`<p class="note">And ${plural(rest, 'more finding')}: see results.json.</p>`}</section>`;
+}
+
+/** Explains a finding by its best example. If no cause is known, the proof is all there is, so it is shown at once. */
+function example(finding: Finding, index: number, cause: ExplanationStep | null, context: AnomalyContext): Content {
+  const anomaly = context.results.anomalies[index];
+  if (anomaly === undefined) return null;
+  const id = anomalyId(index);
+  const mark = context.timeline.marks.find((candidate) => candidate.id === id);
+  const atNs = cause?.timeNs ?? mark?.atNs;
+  const isRepeated =
+    [finding.title, cause?.text].some((text) => text?.includes(anomaly.sentence.replace(/\.$/, ''))) ||
+    (cause === null && cycleDiagram(anomaly, context.pairOf) !== null);
+  const seen = html`${!isRepeated && anomaly.sentence} ${timeLink(id, context)}`;
+  const leaders = context.twoLeaders.find(({ fromNs, toNs }) => atNs !== undefined && fromNs <= atNs && atNs <= toNs);
+  const evidence = proof(anomaly, id, context.pairOf);
+  return html`<div id="${id}"${atNs !== undefined && html` data-moment="${momentLink(atNs, id)}"`}><dl class="lines">
+${cause !== null && html`<dt>Cause</dt><dd class="cause">${describeCause(cause, id)}</dd>`}
+${(!isRepeated || (cause === null && mark !== undefined)) && html`<dt>${finding.count > 1 ? 'Example' : 'Anomaly'}</dt><dd>${seen}</dd>`}
+${atNs !== undefined && context.timeline.bands.length > 0 && html`<dt>Faults</dt><dd>${faultsAt(atNs, mark?.lastNs ?? atNs, finding, context.timeline)}</dd>`}
+${leaders !== undefined && html`<dt>Leaders</dt><dd>${leaders.sentence}</dd>`}</dl>
+${cause === null ? evidence : html`<details class="cited"><summary>Proof</summary>${evidence}</details>`}</div>`;
+}
+
+function describeCause({ text, source, timeNs }: ExplanationStep, id: string): Html {
+  return html`<b>${text}</b> <a class="nowrap" href="${momentLink(timeNs, id)}">at ${formatTime(timeNs)}</a>${source !== undefined && html`<code class="source">${source}</code>`}`;
+}
+
+function timeLink(id: string, { timeline }: AnomalyContext): Content {
+  const mark = timeline.marks.find((candidate) => candidate.id === id);
+  if (mark === undefined) return null;
+  return html`<a class="nowrap" href="${anomalyLink(mark, timeline.endNs)}">${id} at ${formatTime(mark.atNs)}</a>`;
+}
+
+const maxLinkedFaults = 12;
+
+/**
+ * Names the faults that were active at `atNs`. If there were none, it names the finding's nearby faults, or else the one before, and the next one if it began by `provenNs`, because a
+ * later crash can lose an earlier write. The finding's other faults get a link each.
+ */
+function faultsAt(
+  atNs: number,
+  provenNs: number,
+  { faults, nearby, precedesFaults }: Finding,
+  { bands, endNs }: Timeline,
+): Html {
+  const isActive = ({ fromNs, toNs }: FaultSpan): boolean => fromNs <= atNs && atNs <= toNs;
+  const effective = bands.filter(({ fault }) => mayHaveEffect(fault));
+  const active = effective.filter(isActive);
+  const before = effective.filter(({ toNs }) => toNs < atNs).sort((a, b) => b.toNs - a.toNs);
+  const after = effective
+    .filter(({ fromNs }) => fromNs > atNs && fromNs <= provenNs)
+    .sort((a, b) => a.fromNs - b.fromNs);
+  const near = nearby?.faults.slice(0, maxLinkedFaults).flatMap((index) => bands[index] ?? []);
+  const named = active.length > 0 ? active : (near ?? [...before.slice(0, 1), ...after.slice(0, 1)]);
+  const when = (band: FaultSpan): string => {
+    if (band.toNs < atNs) return `ended ${formatDuration(atNs - band.toNs)} earlier`;
+    return band.fromNs > atNs ? `began ${formatDuration(band.fromNs - atNs)} later` : faultPeriod(band.fault);
   };
-  const listed = anomalies.slice(0, maxListedAnomalies).map((anomaly, index) => ({ anomaly, id: anomalyId(index) }));
-  return html`<section id="anomalies" aria-labelledby="anomalies-title"><h2 id="anomalies-title">Anomalies</h2>
-${anomalies.length > 1 && html`<p>${formatCounts(kinds(results))}</p>`}
-${[...new Set(listed.map(({ anomaly }) => anomaly.kind))].map((kind) => anomaliesOfKind(kind, listed, context))}
-${omittedNote(anomalies.slice(maxListedAnomalies))}</section>`;
+  const others = faults.flatMap((index) => bands[index] ?? []).filter((band) => !named.includes(band));
+  const links = others
+    .slice(0, maxLinkedFaults)
+    .map((band) => html` <a href="${faultLink(band, endNs)}">${band.id}</a>`);
+  const rest = others.length > links.length && ` and ${others.length - links.length} more`;
+  return html`${active.length === 0 && `None ${bands.some(isActive) ? 'with a proven effect ' : ''}was active at that time.`}
+${named.map((band) => html`<div>${faultName(band, endNs)} <span class="note nowrap">${when(band)}</span></div>`)}
+${others.length > 0 && html`<div class="note">Also seen during or just after${links}${rest}</div>`}
+${precedesFaults === true && html`<div><b>${named.length + others.length > 0 ? 'Also seen' : 'Seen'} without a fault</b>, before the first one began.</div>`}`;
 }
 
-interface ListedAnomaly {
-  readonly anomaly: Anomaly;
-  /** The anomaly's id as shown on the timeline: `A1`, `A2` and so on. */
-  readonly id: string;
+/** The other anomalies are folded away, because they have the same cause. */
+function moreExamples(finding: Finding, indices: readonly number[], context: AnomalyContext): Content {
+  const entries = indices.flatMap((index) => {
+    const anomaly = context.results.anomalies[index];
+    if (anomaly === undefined) return [];
+    const id = anomalyId(index);
+    return html`<details class="anomaly" data-kind="${anomaly.kind}" id="${id}"><summary><span class="id">${id}</span> <b class="kind">${anomaly.kind}</b> ${anomaly.sentence}</summary>
+<p>${timeLink(id, context)} <span class="note">${describeAnomalyKind(anomaly.kind)}</span></p>${proof(anomaly, id, context.pairOf)}</details>`;
+  });
+  const rest = finding.anomalies.length - 1 - entries.length;
+  const related = describeRelated(finding);
+  if (entries.length === 0) return null;
+  return html`<details class="cited"><summary>More examples${related !== null && `, and related anomalies: ${related}`}</summary>${entries}
+${rest > 0 && html`<p class="note">And ${plural(rest, 'further anomaly', 'further anomalies')}: see results.json.</p>`}</details>`;
 }
 
-/** Shows the first anomaly of a given kind in full. The others are collapsed, because they usually have the same cause. */
-function anomaliesOfKind(kind: string, listed: readonly ListedAnomaly[], context: AnomalyContext): Content {
-  const entries = listed
-    .filter(({ anomaly }) => anomaly.kind === kind)
-    .map(({ anomaly, id }, index) => anomalyEntry(anomaly, id, index === 0, context));
-  const [first = null, ...others] = entries;
-  if (others.length === 0) return first;
-  return html`${first}<details class="others"><summary>${others.length} more of the kind <b>${kind}</b></summary>${others}</details>`;
-}
-
-/** Counts the anomalies of each kind, including those that a checker counted but did not list. */
-export function kinds(results: Results): Map<string, number> {
-  const counts = new Map<string, number>();
-  const count = (kind: string, amount: number): void => void counts.set(kind, (counts.get(kind) ?? 0) + amount);
-  for (const anomaly of results.anomalies) count(anomaly.kind, 1);
-  for (const checker of Object.values(results.checkers)) {
-    for (const [kind, amount] of Object.entries(checker.unlisted ?? {})) count(kind, amount);
-  }
-  return counts;
-}
-
-function omittedNote(rest: readonly Anomaly[]): Content {
-  if (rest.length === 0) return null;
-  return html`<p class="note">And ${plural(rest.length, 'further anomaly', 'further anomalies')}: see results.json.</p>`;
-}
-
-function anomalyEntry(anomaly: Anomaly, id: string, open: boolean, context: AnomalyContext): Html {
-  const mark = context.marks.get(id);
-  const diagram = clientLanes(anomaly, context.pairOf, context.faults) ?? cycleDiagram(anomaly, context.pairOf);
-  const related = diagram === null ? null : surroundingOperations(anomaly, context.pairOf);
-  const cited = citedOperations({ ...anomaly, operations: related ?? anomaly.operations }, id, context.pairOf);
-  const summary = related === null ? 'Cited operations' : 'All operations in this interval';
-  const description = describeAnomalyKind(anomaly.kind);
-  const links = html`${mark !== undefined && showLink(mark, context.endNs)}${nodesNote(anomaly)}`;
-  return html`<details class="anomaly" id="${id}"${open && html` open`}>
-<summary><span class="id">${id}</span> <b class="kind">${anomaly.kind}</b> <span>${anomaly.sentence}</span></summary>
-${description !== null && html`<p class="note"><b>${anomaly.kind}</b>: ${description}.</p>`}
-${links.text !== '' && html`<p class="links">${links}</p>`}
-${diagram}${id === anomalyId(0) && context.explanation}${diagram === null ? cited : html`<details class="cited"><summary>${summary}</summary>${cited}</details>`}
-${details(anomaly, diagram !== null)}</details>
-`;
-}
-
-function showLink(mark: AnomalyMark, endNs: number): Html {
-  const [from, to] = anomalyZoomRange(mark, endNs);
-  return html`<a href="#timeline" data-range="${from / 1e9},${to / 1e9}">Show ${mark.id} on the timeline</a>`;
-}
-
-function nodesNote({ nodes }: Anomaly): Content {
-  return nodes !== undefined && nodes.length > 0 && html` <span class="note">Seen on ${nodes.join(', ')}</span>`;
+/** Renders a diagram of the contradiction, and the operations that prove it. */
+function proof(anomaly: Anomaly, id: string, pairOf: PairLookup): Html {
+  const diagram = clientLanes(anomaly, pairOf) ?? cycleDiagram(anomaly, pairOf);
+  const cited = citedOperations(anomaly, id, pairOf);
+  return html`${diagram ?? cited}
+${diagram !== null && html`<details class="cited"><summary>Cited operations</summary>${cited}</details>`}${details(anomaly, diagram !== null)}`;
 }
 
 /** Renders an anomaly's remaining facts in a collapsed section, omitting those already shown in its diagram. */
 function details({ details: facts = {} }: Anomaly, hasDiagram: boolean): Content {
-  const extra = Object.entries(facts).filter(([name]) => !hasDiagram || !detailsInDiagram.includes(name));
+  const extra = Object.entries(facts).filter(
+    ([name, value]) => !isBlank(value) && !(hasDiagram && detailsInDiagram.includes(name)),
+  );
   if (extra.length === 0) return null;
   const entries = extra.map(([name, value]) => html`<div><dt>${name}</dt><dd>${previewValue(value, 2000)}</dd></div>`);
   return html`<details class="cited"><summary>Raw details</summary><dl class="facts code">${entries}</dl></details>`;

@@ -1,15 +1,22 @@
+import { isDeepStrictEqual } from 'node:util';
 import { plural, truncateText } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
-import type { Anomaly } from '../../checker/verdict.ts';
+import type { Anomaly, Results } from '../../checker/verdict.ts';
 import { indicesOf, nodeOf, type Operation, type Pair, pairOperations, sessionOf } from '../../history/operation.ts';
 import { formatTime, isDeliveries, previewValue } from '../format.ts';
-import { type Content, type Html, html } from '../html.ts';
+import { type Html, html } from '../html.ts';
 import { formatTransaction } from '../micro-operations.ts';
 import { TimeBars } from '../timeline/time-bars.ts';
-import { operationId } from '../timeline/timeline.ts';
+import { listedAnomalies, momentLink } from '../timeline/timeline.ts';
 
 /** The maximum number of operations shown for one anomaly. */
-export const maxCitedOperations = 24;
+const maxCitedOperations = 24;
+
+/** The history indices of the operations that the page shows as proof of its anomalies. */
+export function citedIndices(results: Results): number[] {
+  const listed = listedAnomalies(results).flat();
+  return listed.flatMap((index) => results.anomalies[index]?.operations.slice(0, maxCitedOperations) ?? []);
+}
 
 /** Looks up an operation by its invocation index or completion index. */
 export type PairLookup = (index: number) => Pair | undefined;
@@ -25,35 +32,17 @@ export function indexPairs(operations: readonly Operation[]): PairLookup {
   };
 }
 
-/** Describes the client that issued an operation, such as `process 3 on n1`. */
+/** Describes the client that issued an operation, such as `client 3 on n1`. */
 export function describeClient(pair: Pair): string {
   const node = nodeOf(pair);
   const process = sessionOf(pair.invocation);
-  const client = process === 'nemesis' ? 'nemesis' : `process ${process}`;
+  const client = process === 'nemesis' ? 'nemesis' : `client ${process}`;
   return `${client}${node === undefined ? '' : ` on ${node}`}`;
 }
 
-/**
- * Returns the operations to draw for an anomaly: the cited operations, plus any faults and same-key operations that fall between them. Returns null
- * if there are too many.
- */
-export function surroundingOperations({ operations, details }: Anomaly, pairOf: PairLookup): readonly number[] | null {
-  const [first = 0, last = 0] = [operations[0], operations.at(-1)];
-  if (last - first > 8 * maxCitedOperations) return null;
-  const indexes = new Set<number>(operations);
-  for (let index = first; index <= last; index++) {
-    const invocation = pairOf(index)?.invocation;
-    if (invocation === undefined) continue;
-    const isRelated = invocation.process === 'nemesis' || invocation.key === details?.['key'];
-    if (isRelated) indexes.add(invocation.index);
-    if (indexes.size > maxCitedOperations) return null;
-  }
-  return [...indexes];
-}
-
 /** Renders a table of the operations that an anomaly cites, showing each one's client, request and outcome, and how they overlapped. */
-export function citedOperations(anomaly: Anomaly, id: string, pairOf: PairLookup): Html {
-  if (anomaly.operations.length === 0) return html`<p class="note">This anomaly cites no operations.</p>`;
+export function citedOperations(anomaly: Anomaly, id: string, pairOf: PairLookup): Html | null {
+  if (anomaly.operations.length === 0) return null;
   const cited = anomaly.operations.slice(0, maxCitedOperations);
   const pairs = new Set(cited.flatMap((index) => pairOf(index) ?? []));
   const missing = cited.filter((index) => pairOf(index) === undefined);
@@ -61,22 +50,26 @@ export function citedOperations(anomaly: Anomaly, id: string, pairOf: PairLookup
   const bars = new TimeBars([...pairs]);
   const rows = [...pairs]
     .sort((a, b) => a.invocation.index - b.invocation.index)
-    .map((pair) => row(pair, bars, anomaly, operationId(id, pair.invocation.index)));
+    .map((pair) => row(pair, bars, anomaly));
   return html`<div class="scroll" role="group" aria-label="Operations of ${id}" tabindex="0"><table class="stack operations">
 <thead><tr><th class="num">operation</th><th>client</th><th>request and result</th><th>outcome</th><th class="num">time</th><th class="when">when (not to scale)</th></tr></thead>
 <tbody>${rows}${missing.map((index) => html`<tr><td class="num">${index}</td><td colspan="5">missing in the stored history</td></tr>`)}</tbody></table></div>
 ${rest > 0 && html`<p class="note">And ${plural(rest, 'more operation')}: see results.json.</p>`}`;
 }
 
-function row(pair: Pair, bars: TimeBars, anomaly: Anomaly, id: string): Html {
+function row(pair: Pair, bars: TimeBars, anomaly: Anomaly): Html {
   const { invocation, completion } = pair;
   const outcome = completion?.type ?? 'open';
   const error = completion?.error;
-  const numbers = completion === null ? `${invocation.index}` : `${invocation.index}–${completion.index}`;
+  const number = `#${invocation.index}${completion === null ? '' : `, #${completion.index}`}`;
+  const link =
+    invocation.time === undefined
+      ? number
+      : html`<a href="${momentLink(invocation.time, `op${invocation.index}`)}">${number}</a>`;
   const times =
     invocation.time !== undefined &&
     html`${formatTime(invocation.time)}${completion !== null && html` – <br>${formatTime(completion.time)}`}`;
-  return html`<tr id="${id}"><td class="num" data-label="operation">${numbers}</td><td>${describeClient(pair)}</td>
+  return html`<tr><td class="num" data-label="operation">${link}</td><td>${describeClient(pair)}</td>
 <td class="code value">${describeOperation(pair)}${resultHighlights(completion?.value, anomaly).map((sentence) => html`<br><em>${sentence}</em>`)}</td>
 <td><span class="type ${outcome}">${outcome}</span>${error !== undefined && html` <span class="code">${error.code}: ${truncateText(error.message, 160)}</span>`}</td>
 <td class="num">${times}</td><td class="when">${bars.draw(pair)}</td></tr>
@@ -84,14 +77,20 @@ function row(pair: Pair, bars: TimeBars, anomaly: Anomaly, id: string): Html {
 }
 
 /** Describes an operation, for example as `write x 1` or `read x → 2`. For a transaction, lists its parts. */
-function describeOperation({ invocation, completion }: Pair): Content {
-  const { f, key, value: input } = invocation;
+export function describeOperation(pair: Pair): string {
+  const { f, key } = pair.invocation;
+  if (f === 'txn') return describeValues(pair);
+  return `${key === undefined ? f : `${f} ${key}`} ${describeValues(pair)}`.trimEnd();
+}
+
+/** Describes an operation's request and result, such as `[1,2]` or `→ 2`. A result that only repeats the request is left out. */
+export function describeValues({ invocation, completion }: Pair, maxLength?: number): string {
+  const { f, value: input } = invocation;
   const returned = completion?.type === 'ok' ? completion.value : undefined;
   if (f === 'txn') return formatTransaction(returned ?? input);
-  const name = key === undefined ? f : `${f} ${key}`;
-  const argument = input === null || input === undefined ? '' : ` ${previewValue(input)}`;
-  const hasResult = returned !== undefined && JSON.stringify(returned) !== JSON.stringify(input);
-  return `${name}${argument}${hasResult ? ` → ${previewValue(returned)}` : ''}`;
+  const argument = previewValue(input ?? undefined, maxLength);
+  if (returned === undefined || isDeepStrictEqual(returned, input ?? undefined)) return argument;
+  return `${argument} → ${previewValue(returned, maxLength)}`.trimStart();
 }
 
 /**
@@ -101,8 +100,8 @@ export function resultHighlights(value: unknown, { details: facts }: Anomaly): s
   if (!isRecord(facts)) return [];
   const { element } = facts;
   if (Array.isArray(value) && (typeof element === 'number' || typeof element === 'string')) {
-    const description = value.includes(element) ? 'is among them' : 'is not among them';
-    return [`${quoted(element)} ${description}`];
+    const count = value.filter((each) => each === element).length;
+    return [`${quoted(element)} is ${count === 0 ? 'not ' : ''}among them${count > 1 ? ` ${count} times` : ''}`];
   }
   if (!isDeliveries(value)) return [];
   const { message, position } = facts;

@@ -50,8 +50,7 @@ export function systemMap({ test, operations }: RunData, timeline: Timeline): Co
   const last = right[0] ?? left[0];
   const width = (last?.x ?? 0) + (last?.width ?? 0) + 1;
   const outsideNote = outside.length === 0 ? '' : ', and cannot reach the dashed ones';
-  return html`<figure><figcaption><h3>The system</h3><p>which nodes connect to which; faults affected the coloured connections${outsideNote}</p>
-${legend(timeline)}</figcaption>
+  return html`<figure><figcaption><h3>The system</h3><p>which nodes connect to which; faults affected the coloured connections${outsideNote}</p></figcaption>
 <svg class="map" viewBox="0 0 ${width} ${height}" width="${width}" role="img" aria-label="${describeConnections(connections)}">
 ${uniqueLinks(connections).map((pair) => drawConnection(pair, boxes, linkFaults))}
 ${[...boxes.values()].map((box) => drawBox(box, timeline.bands))}</svg></figure>`;
@@ -136,10 +135,4 @@ function drawBox({ name, x, y, width, isOutside }: Box, bands: readonly FaultSpa
 <text x="${x + width / 2}" y="${y + 18}" text-anchor="middle">${name}</text>
 ${marks.map(({ colour, fault }, index) => html`<rect class="fault c${colour}" x="${x + 4 + 9 * index}" y="${y - 3}" width="7" height="7"><title>${`${name} was hit by ${fault.nemesis}`}</title></rect>`)}</g>
 `;
-}
-
-function legend({ bands, bandRows }: Timeline): Content {
-  if (bands.length === 0) return null;
-  const kinds = new Map(bandRows.map(({ nemesis, colour }) => [nemesis, colour]));
-  return html`<p>${[...kinds].map(([nemesis, colour]) => html`<span class="swatch c${colour}"></span>${nemesis} `)}</p>`;
 }

@@ -1,12 +1,11 @@
 import { isRecord } from '../../base/value-checks.ts';
 import { truncateMiddle } from '../../checker/linearizability/values.ts';
-import type { Anomaly, FaultRecord } from '../../checker/verdict.ts';
+import type { Anomaly } from '../../checker/verdict.ts';
 import { type Operation, type Pair, recordedPosition } from '../../history/operation.ts';
 import { formatTime, previewValue } from '../format.ts';
 import { type Html, html } from '../html.ts';
 import { formatTransaction } from '../micro-operations.ts';
 import { describeClient, type PairLookup } from '../sections/cited-operations.ts';
-import { faultId } from './timeline.ts';
 
 /**
  * An operation's role in the diagram of a linearizability violation:
@@ -35,18 +34,18 @@ interface LaneOperation {
 }
 
 /**
- * Draws a linearizability violation, with one lane of operations per client and the faults that were active at the time. The numbers on the
+ * Draws a linearizability violation, with one lane of operations per client. The numbers on the
  * operations show the longest valid linearization that the checker found before it got stuck. Returns null for other anomalies.
  *
  * The diagram is an HTML table, so that its columns resize to fit their text.
  */
-export function clientLanes(anomaly: Anomaly, pairOf: PairLookup, faults: readonly FaultRecord[]): Html | null {
+export function clientLanes(anomaly: Anomaly, pairOf: PairLookup): Html | null {
   const linearization = parseLinearization(anomaly.details ?? {});
   if (linearization === null) return null;
   const operations = laneOperations(linearization, pairOf);
   const axis = new Axis(operations.map(({ pair }) => pair));
   return html`<div class="scroll from-end" role="group" aria-label="Operations by client" tabindex="0"><table class="client-lanes"><tbody>
-${faultRows(faults, operations, axis)}${assignLanes(operations, axis).map((lane) => laneRow(lane, axis))}${axis.row()}</tbody></table></div>
+${assignLanes(operations, axis).map((lane) => axis.laneRow(lane))}${axis.row()}</tbody></table></div>
 <p class="note">${legend(linearization)}</p>
 `;
 }
@@ -118,27 +117,18 @@ class Axis {
     return [from, end === undefined ? this.#events.length : Math.max(from + 1, this.#events.indexOf(end))];
   }
 
-  spanOfTime(fromNs: number, toNs: number): readonly [from: number, to: number] {
-    const times = this.#events.map(({ time = 0 }) => time);
-    const before = times.findLastIndex((time) => time <= fromNs);
-    const after = times.findIndex((time) => time >= toNs);
-    return [Math.max(0, before), after < 0 ? times.length : after];
-  }
-
-  /** Builds a table row by placing the given cells in their columns and filling the gaps with empty cells. */
-  fill(cells: readonly { readonly span: readonly [number, number]; cell(columns: number): Html }[]): Html[] {
+  /** Places a lane's operations in their columns, and fills the gaps with empty cells. */
+  laneRow(lane: readonly LaneOperation[]): Html {
     let column = 0;
-    const filled: Html[] = [];
-    const gap = (to: number): void => {
-      if (to > column) filled.push(html`<td colspan="${to - column}"></td>`);
-    };
-    for (const { span, cell } of cells) {
-      gap(span[0]);
-      filled.push(cell(span[1] - span[0]));
-      column = span[1];
-    }
-    gap(this.#events.length);
-    return filled;
+    const gapUntil = (to: number) => to > column && html`<td colspan="${to - column}"></td>`;
+    const cells = lane.map((operation) => {
+      const [from, to] = this.span(operation.pair);
+      const gap = gapUntil(from);
+      column = to;
+      return [gap, operationCell(operation, to - from)];
+    });
+    return html`<tr><th scope="row">${describeClient((lane[0] as LaneOperation).pair)}</th>${cells}${gapUntil(this.#events.length)}</tr>
+`;
   }
 
   /** An invisible row that gives each column a minimum width. */
@@ -168,15 +158,6 @@ function assignLanes(operations: readonly LaneOperation[], axis: Axis): LaneOper
   return lanes;
 }
 
-function laneRow(lane: readonly LaneOperation[], axis: Axis): Html {
-  const cells = lane.map((operation) => ({
-    span: axis.span(operation.pair),
-    cell: (columns: number) => operationCell(operation, columns),
-  }));
-  return html`<tr><th scope="row">${describeClient((lane[0] as LaneOperation).pair)}</th>${axis.fill(cells)}</tr>
-`;
-}
-
 function operationCell({ pair, role, step }: LaneOperation, columns: number): Html {
   const { invocation, completion } = pair;
   const times =
@@ -198,20 +179,4 @@ function formatCall({ invocation: { f, value: input }, completion }: Pair): stri
   if (completion === null || completion.type === 'info') return `${call} → ?`;
   if (completion.type === 'fail') return `${call} → ${completion.error?.code ?? 'failed'}`;
   return completion.value !== undefined && (isRead || !isSame) ? `${call} → ${format(completion.value)}` : call;
-}
-
-/** Rows for the faults that were active during the contradicting operations. */
-function faultRows(faults: readonly FaultRecord[], operations: readonly LaneOperation[], axis: Axis): Html[] {
-  const times = operations
-    .filter(({ role }) => role !== 'source')
-    .flatMap(({ pair }) => [pair.invocation.time, pair.completion?.time].filter((time) => time !== undefined));
-  const [first, last] = [Math.min(...times), Math.max(...times)];
-  return faults.flatMap((fault, index) => {
-    const { startTime, endTime = Number.POSITIVE_INFINITY, nemesis, description } = fault;
-    if (!(startTime < last && endTime > first)) return [];
-    const cell = (columns: number): Html =>
-      html`<td colspan="${columns}"><div class="call fault">${faultId(index)} ${description}</div></td>`;
-    return html`<tr><th scope="row">${nemesis}</th>${axis.fill([{ span: axis.spanOfTime(startTime, endTime), cell }])}</tr>
-`;
-  });
 }

@@ -1,11 +1,9 @@
 import type { Milestone, NodeTrace, RoleChange } from '../../system/node-trace.ts';
 
 /** A period during which a node's role and term did not change. Times are in nanoseconds since the start of the run. */
-export interface RoleSegment {
+export interface RoleSegment extends TimeRange {
   readonly role: RoleChange['role'] | 'mixed';
   readonly term: number | null;
-  readonly fromNs: number;
-  readonly toNs: number;
   /**
    * The number of role or term changes that this period represents. It is 1, except in a `mixed` period, which merges several periods that are too
    * short to draw separately.
@@ -25,13 +23,6 @@ export interface LaneMark {
   /** A description of the last event that this mark represents. */
   readonly description: string;
   readonly count: number;
-}
-
-/** The moment at which a node became leader for a term. */
-export interface Election {
-  readonly node: string;
-  readonly term: number | null;
-  readonly atNs: number;
 }
 
 /** The shortest period that is drawn separately, as a fraction of the time axis. Shorter periods are merged into one `mixed` period. */
@@ -71,13 +62,7 @@ function mergeShort(segments: readonly RoleSegment[], endNs: number): RoleSegmen
     const last = merged.at(-1);
     if (last !== undefined && durationNs(segment) < endNs * minSegmentFraction && canGrow(last)) {
       const changes = last.changes + segment.changes;
-      merged[merged.length - 1] = {
-        role: 'mixed',
-        term: segment.term,
-        fromNs: last.fromNs,
-        toNs: segment.toNs,
-        changes,
-      };
+      merged[merged.length - 1] = { ...segment, role: 'mixed', fromNs: last.fromNs, changes };
     } else {
       merged.push(segment);
     }
@@ -133,20 +118,4 @@ export function laneMarks(trace: NodeTrace, offsetNs: number, endNs: number): La
     marks.set(slice, { kind, atNs, description, count: (marks.get(slice)?.count ?? 0) + 1 });
   }
   return [...marks.values()];
-}
-
-export function elections(traces: Iterable<NodeTrace>, offsetOf: (node: string) => number | undefined): Election[] {
-  const results: Election[] = [];
-  for (const { node, roles } of traces) {
-    const offsetNs = offsetOf(node);
-    if (offsetNs === undefined) continue;
-    let previous: RoleChange | undefined;
-    for (const change of roles) {
-      const isContinuation = previous !== undefined && previous.role === 'leader' && previous.term === change.term;
-      if (change.role === 'leader' && !isContinuation)
-        results.push({ node, term: change.term, atNs: change.time + offsetNs });
-      previous = change;
-    }
-  }
-  return results.sort((a, b) => a.atNs - b.atNs || (a.node < b.node ? -1 : 1));
 }

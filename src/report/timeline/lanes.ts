@@ -1,13 +1,11 @@
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
-import { describeEffect } from '../../checker/health/faults.ts';
+import { ownValue } from '../../base/value-checks.ts';
 import type { NodeTrace } from '../../system/node-trace.ts';
 import { formatTime } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
 import {
   commitSteps,
-  type Election,
-  elections,
   type LaneMark,
   laneMarks,
   type RoleSegment,
@@ -15,13 +13,11 @@ import {
   silentPeriods,
   type TimeRange,
 } from './lane-segments.ts';
-import type { FaultSpan, Timeline } from './timeline.ts';
+import type { Timeline } from './timeline.ts';
 
 const roleHeight = 20;
 const commitHeight = 20;
 const laneHeight = roleHeight + commitHeight + 4;
-const stripHeight = 18;
-const maxElections = 200;
 
 /*
  * All drawings in this file are SVGs that fill the available width. Their content is in an inner SVG with the class `zoom`, which the
@@ -29,59 +25,33 @@ const maxElections = 200;
  * the charts.
  */
 
-/** Draws the faults above the charts. Each nemesis gets one row, or several if its faults overlap. */
-export function faultStrip(timeline: Timeline): Html {
-  if (timeline.bands.length === 0) return html`<p class="note">No fault was recorded in this run.</p>`;
-  const rows = timeline.bandRows.map((row, index) => {
-    const bands = timeline.bands.filter((band) => band.row === index);
-    return html`<div class="lane"><div class="lane-name">${row.nemesis}</div>
-<svg class="plot" height="${stripHeight}" role="img" aria-label="${row.nemesis}: ${plural(bands.length, 'fault')}"><svg class="zoom" x="0%" width="100%">
-${bands.map((band) => stripBand(band, timeline.endNs))}</svg></svg></div>`;
-  });
-  return html`<div class="strip">${rows}</div>`;
-}
-
-function stripBand(band: FaultSpan, endNs: number): Html {
-  const { fault, id } = band;
-  const effect = fault.effective ? '' : `, ${describeEffect(fault)}`;
-  const until = fault.endTime === undefined ? 'never healed' : formatTime(fault.endTime);
-  const title = `${id} ${fault.nemesis} ${fault.description}: ${formatTime(fault.startTime)} to ${until}${effect}`;
-  const style = fault.effective ? 'fault' : 'fault idle';
-  return html`<rect class="${style} c${band.colour}" ${span(band.fromNs, band.toNs, endNs)} y="1" height="${stripHeight - 2}" rx="2"><title>${title}</title></rect>
-${label(`${id} ${fault.description}`, id, band.fromNs, band.toNs, endNs, stripHeight - 5)}`;
-}
-
-/**
- * Draws one lane per node, with the node's role and term on top and its commit index below. `noDataMessage` is the explanation shown for a node that has no
- * trace.
- */
-export function nodeLanes(input: ReportInput, timeline: Timeline, noDataMessage: string): Html {
+/** Draws one lane per node, with the node's role and term on top and its commit index below. */
+export function nodeLanes(input: ReportInput, timeline: Timeline): Html {
   const { nodes } = input.test.options;
-  const maxCommit = findMaxCommitIndex(input);
-  const lanes = nodes.map((node) => lane(node, input, timeline, maxCommit, noDataMessage));
+  const maxCommit = [...input.traces.values()]
+    .flatMap(({ commits }) => commits)
+    .reduce((max, { commitIndex }) => Math.max(max, commitIndex), 0);
+  const lanes = nodes.map((node) => lane(node, input, timeline, maxCommit));
   const bands = timeline.bands.map(
     (band) =>
       html`<rect class="shade c${band.colour}" ${span(band.fromNs, band.toNs, timeline.endNs)} y="0" height="100%"/>`,
   );
-  return html`<div class="lanes">
+  return html`<div class="lanes" id="lanes">
 <svg class="plot backdrop" aria-hidden="true"><svg class="zoom" x="0%" width="100%" height="100%">${bands}</svg></svg>
 ${lanes}
-<svg class="plot marks" aria-hidden="true"><svg class="zoom" x="0%" width="100%" height="100%">${anomalyLines(timeline)}</svg></svg>
-<div class="lane axis-row"><div class="lane-name">seconds</div><svg class="plot axis" height="20" aria-hidden="true"></svg></div>
+<svg class="plot marks" aria-hidden="true"><svg class="zoom" x="0%" width="100%" height="100%">${cursorLine}</svg></svg>
+${axisRow}
 </div>`;
 }
 
-function anomalyLines(timeline: Timeline): Html[] {
-  return timeline.marks.map((mark) => {
-    const x = percent(mark.atNs, timeline.endNs);
-    return html`<line x1="${x}%" x2="${x}%" y1="0" y2="100%"/>`;
-  });
-}
+export const axisRow = html`<div class="lane axis-row"><div class="lane-name">seconds</div><svg class="plot axis" height="20" aria-hidden="true"></svg></div>`;
+/** The time cursor, which the page's script moves. */
+export const cursorLine = html`<line class="cursor" x1="-100%" x2="-100%" y1="0" y2="100%"/>`;
 
-function lane(node: string, input: ReportInput, timeline: Timeline, maxCommit: number, noDataMessage: string): Html {
+function lane(node: string, input: ReportInput, timeline: Timeline, maxCommit: number): Html {
   const trace = input.traces.get(node);
-  const offsetNs = input.test.traceOffsetsNs[node];
-  if (trace === undefined) return emptyLane(node, noDataMessage);
+  const offsetNs = ownValue(input.test.traceOffsetsNs, node);
+  if (trace === undefined) return emptyLane(node, 'the node never reported its role');
   if (offsetNs === undefined) return emptyLane(node, 'its clock offset was not measured, so its roles cannot be drawn');
   if (trace.roles.length === 0) return emptyLane(node, 'its trace records no Raft role');
   const segments = roleSegments(trace, offsetNs, timeline.endNs);
@@ -123,19 +93,15 @@ function termLabel(segment: RoleSegment, silentRanges: readonly TimeRange[], end
   const silentRange = silentRanges.find((range) => range.toNs > fromNs && range.fromNs < toNs);
   const until = silentRange === undefined ? toNs : silentRange.fromNs;
   if (until <= fromNs) return null;
-  return label(`term ${term}`, String(term), fromNs, until, endNs, 14, role);
+  return label([`term ${term}`, String(term)], { fromNs, toNs: until }, endNs, 14, role);
 }
 
-function laneMark(node: string, mark: LaneMark, endNs: number): Html {
-  const x = percent(mark.atNs, endNs);
-  const title = `${node}, ${formatTime(mark.atNs)}: ${describeMark(mark)}`;
-  return html`<line class="mark ${mark.kind}" x1="${x}%" x2="${x}%" y1="${roleHeight - 5}" y2="${roleHeight + 3}"><title>${title}</title></line>
-`;
-}
-
-function describeMark({ kind, description, count }: LaneMark): string {
+function laneMark(node: string, { kind, atNs, description, count }: LaneMark, endNs: number): Html {
+  const x = percent(atNs, endNs);
   const last = count > 1 ? `, the last of ${count} in quick succession` : '';
-  return `${markPrefixes[kind]} ${description}${last}`;
+  const title = `${node}, ${formatTime(atNs)}: ${markPrefixes[kind]} ${description}${last}`;
+  return html`<line class="mark ${kind}" x1="${x}%" x2="${x}%" y1="${roleHeight - 5}" y2="${roleHeight + 3}"><title>${title}</title></line>
+`;
 }
 
 const markPrefixes: Readonly<Record<LaneMark['kind'], string>> = {
@@ -169,28 +135,41 @@ function commitLine(steps: readonly (readonly [number, number])[], endNs: number
   return html`<svg y="${y}" width="100%" height="${commitHeight}" viewBox="0 -3 1000 106" preserveAspectRatio="none"><polyline class="commit" points="${points}1000,${previousY}"/></svg>`;
 }
 
-function findMaxCommitIndex(input: ReportInput): number {
-  let maxCommit = 0;
-  for (const trace of input.traces.values()) {
-    for (const { commitIndex } of trace.commits) maxCommit = Math.max(maxCommit, commitIndex);
-  }
-  return maxCommit;
+/** A period in which two nodes considered themselves leader. That is no anomaly by itself: a leader that is cut off does not know of its successor. */
+export interface TwoLeaders extends TimeRange {
+  readonly sentence: string;
 }
 
-export function electionSummary(input: ReportInput): Html {
-  const allElections = elections(input.traces.values(), (node) => input.test.traceOffsetsNs[node]);
-  if (allElections.length === 0) return html`<p class="note">No leader was observed.</p>`;
-  const listed = allElections.slice(0, maxElections);
-  const rest = allElections.length - listed.length;
-  return html`<details><summary>${plural(allElections.length, 'election')}</summary>
-<div class="scroll" role="group" aria-label="Elections" tabindex="0"><table class="compact"><thead><tr><th class="num">time</th><th>leader</th><th class="num">term</th></tr></thead>
-<tbody>${listed.map(electionRow)}</tbody></table></div>
-${rest > 0 && html`<p class="note">And ${formatCount(rest)} more.</p>`}</details>`;
-}
+/** Shorter overlaps are ordinary handovers, or an effect of the nodes' clocks and of the intervals between status requests. */
+const minOverlapNs = 300e6;
 
-function electionRow({ node, term, atNs }: Election): Html {
-  const time = atNs < 0 ? 'before the run' : formatTime(atNs);
-  return html`<tr><td class="num">${time}</td><td>${node}</td><td class="num">${term}</td></tr>`;
+export function findTwoLeaders({ traces, test }: ReportInput, { endNs }: Timeline): TwoLeaders[] {
+  const terms = [...traces].flatMap(([node, trace]) => {
+    const offsetNs = ownValue(test.traceOffsetsNs, node);
+    if (offsetNs === undefined) return [];
+    const silences = silentPeriods(trace, offsetNs, endNs);
+    return roleSegments(trace, offsetNs, endNs)
+      .filter(({ role }) => role === 'leader')
+      .map(({ term, fromNs, toNs }) => ({
+        name: term === null ? node : `${node} (term ${term})`,
+        fromNs,
+        // A node that is down claims nothing.
+        toNs: Math.min(toNs, silences.find((silence) => silence.toNs > fromNs)?.fromNs ?? toNs),
+      }));
+  });
+  terms.sort((a, b) => a.fromNs - b.fromNs);
+  return terms.flatMap((later, index) =>
+    terms.slice(0, index).flatMap((earlier) => {
+      const [fromNs, toNs] = [later.fromNs, Math.min(earlier.toNs, later.toNs)];
+      if (toNs - fromNs < minOverlapNs) return [];
+      const period = `from ${formatTime(fromNs)} to ${formatTime(toNs)}`;
+      return {
+        fromNs,
+        toNs,
+        sentence: `${earlier.name} and ${later.name} both considered themselves leader ${period}.`,
+      };
+    }),
+  );
 }
 
 /** Returns warnings about damaged or oversized traces, which leave gaps in their nodes' lanes. */
@@ -207,26 +186,24 @@ export function traceNotes(input: ReportInput): string[] {
   return notes;
 }
 
-function span(fromNs: number, toNs: number, endNs: number): Html {
+export function span(fromNs: number, toNs: number, endNs: number): Html {
   const from = percent(fromNs, endNs);
   return html`x="${from}%" width="${Math.max(0.02, Math.round((percent(toNs, endNs) - from) * 1000) / 1000)}%"`;
 }
 
-function percent(ns: number, endNs: number): number {
+export function percent(ns: number, endNs: number): number {
   return Math.round((ns / endNs) * 100_000) / 1000;
 }
 
 /** A label inside a bar. The page's script shows the long text, the short text or nothing, depending on the available space. */
-function label(
-  longText: string,
-  shortText: string,
-  fromNs: number,
-  toNs: number,
+export function label(
+  [long, short]: readonly [string, string],
+  bar: TimeRange,
   endNs: number,
-  baseline: number,
+  y: number,
   style = 'plain',
 ): Html {
-  const [start, widthFraction] = [fromNs, toNs - fromNs].map((ns) => Math.round((ns / endNs) * 100_000) / 100_000);
-  const fits = (widthFraction ?? 0) * 600 > 7 * longText.length;
-  return html`<text class="${style}${fits ? '' : ' hidden'}" x="${percent(fromNs, endNs)}%" dx="4" y="${baseline}" data-at="${start ?? 0}" data-share="${widthFraction ?? 0}" data-long="${longText}" data-short="${shortText}">${longText}</text>`;
+  const [start, width] = [percent(bar.fromNs, endNs), percent(bar.toNs - bar.fromNs, endNs)];
+  const fits = width * 6 > 7 * long.length;
+  return html`<text class="${style}${!fits && ' hidden'}" x="${start}%" dx="4" y="${y}" data-at="${start}" data-share="${width}" data-long="${long}" data-short="${short}">${long}</text>`;
 }

@@ -1,8 +1,10 @@
+import { truncateText } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import { quantile } from '../../base/quantile.ts';
-import { indicesOf } from '../../history/operation.ts';
+import { indicesOf, nodeOf } from '../../history/operation.ts';
 import type { ClientOperation, OperationOutcome } from '../outcomes.ts';
-import type { LatencyPoints, LatencySeries, Throughput } from '../page-data.ts';
+import type { LatencyPoint, LatencyPoints, LatencySeries, Throughput } from '../page-data.ts';
+import { describeOperation } from '../sections/cited-operations.ts';
 import type { Timeline } from './timeline.ts';
 
 /** Operations to plot as points. `plotted` is the number of points, and `total` is the number of operations before sampling. */
@@ -13,7 +15,7 @@ export interface Scatter {
 }
 
 /** The maximum number of points in a chart. Additional points would be indistinguishable and would bloat the page. */
-const maxPoints = 6000;
+const maxPoints = 3500;
 const scatterSlices = 300;
 
 export function sortedLatencies(pairs: Iterable<ClientOperation>, outcome: OperationOutcome): Float64Array {
@@ -68,10 +70,14 @@ export function latencyScatter(
 ): Scatter {
   const timed = pairs.filter((pair) => pair.latencyNs !== null);
   const sampled = timed.length <= maxPoints ? timed : sample(timed, timeline, cited);
-  const points: Record<keyof LatencyPoints, (readonly [number, number])[]> = { ok: [], fail: [], info: [] };
-  for (const { invocation, outcome, latencyNs } of sampled) {
+  const points: Record<keyof LatencyPoints, LatencyPoint[]> = { ok: [], fail: [], info: [] };
+  for (const pair of sampled) {
+    const { invocation, outcome, latencyNs } = pair;
     if (outcome === 'open' || latencyNs === null) continue;
-    points[outcome].push([Math.round((invocation.time ?? 0) / 1e5) / 1e4, milliseconds(latencyNs)]);
+    const node = nodeOf(pair);
+    const description = `${truncateText(describeOperation(pair), 44)}${node === undefined ? '' : ` on ${node}`}`;
+    const time = Math.round((invocation.time ?? 0) / 1e5) / 1e4;
+    points[outcome].push([time, milliseconds(latencyNs), invocation.index, description]);
   }
   return { points, plotted: sampled.length, total: timed.length };
 }

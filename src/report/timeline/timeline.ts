@@ -1,5 +1,6 @@
-import type { Anomaly, FaultRecord } from '../../checker/verdict.ts';
-import type { RunData } from '../input.ts';
+import { markKind } from '../../checker/findings.ts';
+import type { Anomaly, FaultRecord, Results } from '../../checker/verdict.ts';
+import type { AnalyzedHistory } from '../input.ts';
 
 /** The time axis shared by the charts and lanes, along with its marks. Times are in nanoseconds since the start of the run. */
 export interface Timeline {
@@ -7,8 +8,10 @@ export interface Timeline {
   /** The length of the intervals in which operations are counted. */
   readonly bucketNs: number;
   readonly bands: readonly FaultSpan[];
-  readonly bandRows: readonly BandRow[];
+  /** The listed anomalies. */
   readonly marks: readonly AnomalyMark[];
+  /** All anomalies that the findings count, listed or not, in order of time. */
+  readonly ticks: readonly AnomalyTick[];
 }
 
 /** A fault on the time axis. */
@@ -24,9 +27,13 @@ export interface FaultSpan {
   readonly colour: number;
 }
 
-interface BandRow {
-  readonly nemesis: string;
-  readonly colour: number;
+/** One anomaly, or several that are too close together to tell apart. */
+export interface AnomalyTick {
+  /** The item that a click selects: a listed anomaly such as `A1`, or else an operation such as `op417`. */
+  readonly item: string;
+  readonly kind: string;
+  readonly atNs: number;
+  readonly count: number;
 }
 
 /** An anomaly on the time axis, from the first to the last operation that proves it. */
@@ -36,18 +43,18 @@ export interface AnomalyMark {
   readonly anomaly: Anomaly;
   readonly firstNs: number;
   readonly lastNs: number;
-  /**
-   * The time at which the anomaly is marked. That is the operation that cannot be linearized, such as a stale read, whose value may have been written
-   * long before. For other anomalies it is the first operation, such as the write that was lost.
-   */
+  /** The time of the operation that went wrong, such as the stale read or the write that was lost. */
   readonly atNs: number;
 }
 
-/** The number of fault colours in the stylesheet. Colours are reused if there are more nemeses than this. */
-const faultColours = 6;
+/** Each of these kinds of fault has the same colour in every report: `--fault-0` in the stylesheet, and so on. All others share the last one. */
+const colouredKinds = 'partition kill pause network clock power disk membership transfer restart upgrade'.split(' ');
+
+/** If there are more anomalies than this, the run is divided into as many intervals, each with at most one tick. */
+const maxTicks = 1000;
 
 /** The maximum number of anomalies shown in full. */
-export const maxListedAnomalies = 50;
+const maxListedAnomalies = 50;
 
 const nsPerSecond = 1e9;
 const bucketsS = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200, 14_400];
@@ -61,25 +68,26 @@ export function anomalyId(index: number): string {
   return `A${index + 1}`;
 }
 
-/** Returns the HTML id of an operation's row in an anomaly's table, such as `A1-42`. `index` is the history index of the operation's invocation. */
-export function operationId(anomaly: string, index: number): string {
-  return `${anomaly}-${index}`;
-}
-
-export function buildTimeline(run: RunData): Timeline {
+export function buildTimeline(run: AnalyzedHistory): Timeline {
   const lastNs = lastTime(run);
   const bucketNs = bucketFor(lastNs);
   const endNs = Math.max(1, Math.ceil(lastNs / bucketNs)) * bucketNs;
-  const { bands, rows } = placeFaults(run.results.faults, endNs);
-  return { endNs, bucketNs, bands, bandRows: rows, marks: placeAnomalies(run) };
+  const marks = placeAnomalies(run);
+  return {
+    endNs,
+    bucketNs,
+    bands: placeFaults(run.results.faults, endNs),
+    marks,
+    ticks: placeTicks(run, marks, endNs),
+  };
 }
 
-/** Returns the latest timestamp in a run's data, in nanoseconds. Falls back to the run's time limit if there are no timestamps. */
-function lastTime({ operations, results, test }: RunData): number {
+/** Returns the latest timestamp in a run's data, in nanoseconds. Falls back to one second if there are no timestamps. */
+function lastTime({ operations, results }: AnalyzedHistory): number {
   let last = 0;
   for (const operation of operations) last = Math.max(last, operation.time ?? 0);
   for (const fault of results.faults) last = Math.max(last, fault.startTime, fault.endTime ?? 0);
-  return last > 0 ? last : test.options.timeLimitMs * 1e6;
+  return last > 0 ? last : nsPerSecond;
 }
 
 function bucketFor(endNs: number): number {
@@ -89,61 +97,90 @@ function bucketFor(endNs: number): number {
   return Math.ceil(endNs / maxBuckets / day) * day;
 }
 
-/** Assigns faults to rows. Each nemesis gets as many rows as it needs to keep its faults from overlapping. */
-function placeFaults(faults: readonly FaultRecord[], endNs: number): { bands: FaultSpan[]; rows: BandRow[] } {
-  const nemeses = [...new Set(faults.map((fault) => fault.nemesis))];
-  const bands: (FaultSpan | undefined)[] = faults.map(() => undefined);
-  const rows: BandRow[] = [];
-  for (const [colour, nemesis] of nemeses.entries()) {
-    const rowEnds: number[] = [];
-    const firstRow = rows.length;
-    for (const { fault, index } of byStart(faults, nemesis)) {
-      const toNs = fault.endTime ?? endNs;
-      const freeRow = rowEnds.findIndex((end) => end <= fault.startTime);
-      const row = freeRow >= 0 ? freeRow : rowEnds.length;
-      if (freeRow < 0) rows.push({ nemesis, colour: colour % faultColours });
-      rowEnds[row] = toNs;
-      const layout = { row: firstRow + row, colour: colour % faultColours };
-      bands[index] = { id: faultId(index), fault, fromNs: fault.startTime, toNs, ...layout };
-    }
+/** Assigns each fault to the first row in which it overlaps no other. */
+function placeFaults(faults: readonly FaultRecord[], endNs: number): FaultSpan[] {
+  const bands: FaultSpan[] = [];
+  const rowEnds: number[] = [];
+  for (const [index, fault] of [...faults.entries()].sort(([, a], [, b]) => a.startTime - b.startTime)) {
+    const toNs = fault.endTime ?? endNs;
+    const freeRow = rowEnds.findIndex((end) => end <= fault.startTime);
+    const row = freeRow >= 0 ? freeRow : rowEnds.length;
+    rowEnds[row] = toNs;
+    const kind = colouredKinds.indexOf(fault.nemesis);
+    const colour = kind >= 0 ? kind : colouredKinds.length;
+    bands[index] = { id: faultId(index), fault, fromNs: fault.startTime, toNs, row, colour };
   }
-  return { bands: bands.filter((band) => band !== undefined), rows };
+  return bands;
 }
 
-function byStart(faults: readonly FaultRecord[], nemesis: string): { fault: FaultRecord; index: number }[] {
-  const matching = faults.map((fault, index) => ({ fault, index })).filter(({ fault }) => fault.nemesis === nemesis);
-  return matching.sort((a, b) => a.fault.startTime - b.fault.startTime || a.index - b.index);
+/** Returns the indices of the anomalies that the page shows in full. Every finding gets an equal share. */
+export function listedAnomalies({ findings }: Results): readonly (readonly number[])[] {
+  const share = Math.ceil(maxListedAnomalies / findings.length);
+  return findings.slice(0, maxListedAnomalies).map(({ anomalies }) => anomalies.slice(0, share));
 }
 
-function placeAnomalies({ operations, results }: RunData): AnomalyMark[] {
-  const marks: AnomalyMark[] = [];
-  for (const [index, anomaly] of results.anomalies.slice(0, maxListedAnomalies).entries()) {
-    const times = anomaly.operations.map((index) => operations[index]?.time).filter((time) => time !== undefined);
-    if (times.length === 0) continue;
-    let [firstNs, lastNs] = [Number.POSITIVE_INFINITY, 0];
-    for (const time of times) [firstNs, lastNs] = [Math.min(firstNs, time), Math.max(lastNs, time)];
-    const unplaced = anomaly.details?.['unplaced'];
-    const atNs = (typeof unplaced === 'number' ? operations[unplaced]?.time : undefined) ?? firstNs;
-    marks.push({ id: anomalyId(index), anomaly, firstNs, lastNs, atNs });
+function placeAnomalies({ operations, results }: AnalyzedHistory): AnomalyMark[] {
+  return listedAnomalies(results).flatMap((indices, finding) =>
+    indices.flatMap((index, rank) => {
+      const anomaly = results.anomalies[index];
+      const times = (anomaly?.operations ?? []).flatMap((cited) => operations[cited]?.time ?? []).sort((a, b) => a - b);
+      const [firstNs, lastNs] = [times[0], times.at(-1)];
+      if (anomaly === undefined || firstNs === undefined || lastNs === undefined) return [];
+      const { kind, operations: marked = [] } = results.findings[finding] ?? {};
+      const at = anomaly.kind === kind ? marked[rank] : anomaly.operations.at(-1);
+      return [{ id: anomalyId(index), anomaly, firstNs, lastNs, atNs: operations[at ?? -1]?.time ?? firstNs }];
+    }),
+  );
+}
+
+function placeTicks(
+  { operations, results }: AnalyzedHistory,
+  marks: readonly AnomalyMark[],
+  endNs: number,
+): AnomalyTick[] {
+  const listed = new Map(marks.toReversed().map(({ id, anomaly, atNs }) => [`${anomaly.kind} ${atNs}`, id]));
+  const all = results.findings.flatMap((finding) =>
+    finding.operations.flatMap((index) => {
+      const atNs = operations[index]?.time;
+      const item = listed.get(`${finding.kind} ${atNs}`) ?? `op${index}`;
+      return atNs === undefined ? [] : [{ item, kind: markKind(finding), atNs }];
+    }),
+  );
+  const ticks = new Map<number, AnomalyTick>();
+  for (const tick of all.sort((a, b) => a.atNs - b.atNs)) {
+    const slot = all.length > maxTicks ? Math.floor((tick.atNs / endNs) * maxTicks) : tick.atNs;
+    const first = ticks.get(slot) ?? { ...tick, count: 0 };
+    ticks.set(slot, { ...first, count: first.count + 1 });
   }
-  return marks;
+  return [...ticks.values()];
+}
+
+/** Returns the URL fragment that moves the time cursor to `atNs`, and optionally selects an item and a range. */
+export function momentLink(atNs: number, item?: string, range?: readonly [number, number]): string {
+  const zoom = range === undefined ? '' : `&from=${range[0] / nsPerSecond}&to=${range[1] / nsPerSecond}`;
+  return `#at=${atNs / nsPerSecond}${zoom}${item === undefined ? '' : `&item=${item}`}`;
+}
+
+export function anomalyLink(mark: AnomalyMark, endNs: number): string {
+  return momentLink(mark.atNs, mark.id, anomalyZoomRange(mark, endNs));
+}
+
+export function faultLink({ id, fromNs, toNs }: FaultSpan, endNs: number): string {
+  return momentLink(fromNs, id, padRange(fromNs, toNs, Math.max((toNs - fromNs) / 4, endNs / 60), endNs));
 }
 
 /**
  * Returns the time range to zoom to for an anomaly: the span of its operations plus a margin. If they span more than half of the run, the range
  * covers only the time around the mark.
  */
-export function anomalyZoomRange(mark: AnomalyMark, endNs: number): readonly [number, number] {
+function anomalyZoomRange(mark: AnomalyMark, endNs: number): readonly [number, number] {
   const span = mark.lastNs - mark.firstNs;
   if (span > endNs / 2) return padRange(mark.atNs, mark.atNs, endNs / 12, endNs);
   return padRange(mark.firstNs, mark.lastNs, Math.max(span / 4, endNs / 30), endNs);
 }
 
-/** Returns a padded time range around a fault. */
-export function faultZoomRange(band: FaultSpan, endNs: number): readonly [number, number] {
-  return padRange(band.fromNs, band.toNs, Math.max((band.toNs - band.fromNs) / 4, endNs / 60), endNs);
-}
-
 function padRange(fromNs: number, toNs: number, marginNs: number, endNs: number): readonly [number, number] {
-  return [Math.max(0, fromNs - marginNs), Math.min(endNs, toNs + marginNs)];
+  // Whole milliseconds keep the URL short.
+  const [fromMs, toMs] = [Math.floor((fromNs - marginNs) / 1e6), Math.ceil((toNs + marginNs) / 1e6)];
+  return [Math.max(0, fromMs * 1e6), Math.min(endNs, toMs * 1e6)];
 }

@@ -1,4 +1,5 @@
 import { Console } from 'node:console';
+import { isRecord } from '../../base/value-checks.ts';
 import { shareGlobal } from './current.ts';
 import type { SimTimers } from './modules/timers.ts';
 import { stubFunction } from './not-simulated.ts';
@@ -96,8 +97,10 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
     WebAssembly: createSyncWebAssembly(),
     MessageChannel: stubFunction('MessageChannel'),
     BroadcastChannel: stubFunction('BroadcastChannel'),
-    fetch: (...args: readonly unknown[]) =>
-      Reflect.apply(loadUndici('index.js')['fetch'] as () => unknown, undefined, args),
+    fetch: (...args: readonly unknown[]) => {
+      simProcess.callSites?.announce(fetchCall(...args));
+      return Reflect.apply(loadUndici('index.js')['fetch'] as () => unknown, undefined, args);
+    },
   };
   for (const [name, value] of Object.entries(values)) defineValue(globals, name, value);
   for (const [name, file] of Object.entries(webClassFiles))
@@ -110,6 +113,14 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
   for (const name of ['undici.globalDispatcher.1', 'undici.globalDispatcher.2', 'undici.globalOrigin.1'])
     defineValue(globals, Symbol.for(name), undefined);
   return globals as unknown as SimGlobals;
+}
+
+/** The method and path of the request that `fetch` sends for these arguments. */
+function fetchCall(input?: unknown, options?: unknown): string {
+  const request = isRecord(input) ? input : {};
+  const method = (isRecord(options) ? options['method'] : undefined) ?? request['method'] ?? 'GET';
+  const url = URL.parse(String(request['url'] ?? input));
+  return `${String(method).toUpperCase()} ${url?.pathname}${url?.search}`;
 }
 
 type Constructor = new (...values: readonly unknown[]) => object;

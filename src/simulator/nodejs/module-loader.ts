@@ -34,6 +34,8 @@ export interface ModuleLoaderOptions {
   readonly builtin: (name: string) => unknown;
   /** Called with the location of each executed block in the program's own code, such as `server.ts:12`. Null if coverage is not needed. */
   readonly reached: ((location: string) => void) | null;
+  /** Called once a module's synchronous code has run. */
+  readonly onLoad: (file: string, exports: unknown) => void;
   /** Modules that the harness provides to the program, keyed by import specifier or by file. */
   readonly providedModules: ReadonlyMap<string, unknown> | undefined;
 }
@@ -210,6 +212,7 @@ export class ModuleLoader {
       if (isJson) module.exports = loadJson(file);
       const result = isJson ? undefined : this.#runCode(module, require, mustBeSync);
       module.loaded = true;
+      this.#options.onLoad(file, module.exports);
       return result;
     } catch (error) {
       delete this.#modules[file];

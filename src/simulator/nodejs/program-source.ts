@@ -4,7 +4,8 @@ import { compileFunction, Script } from 'node:vm';
 import { getOrCreate } from '../../base/multimap.ts';
 import { runAsHarness } from './current.ts';
 import { globalNames } from './globals.ts';
-import { transpile } from './transpile.ts';
+import { registerSourceMaps } from './source-maps.ts';
+import { positionsMarker, transpile } from './transpile.ts';
 
 /** The names of the per-module variables, such as `exports`. They are the parameters of the module's wrapper function. */
 const moduleParameters = [
@@ -139,11 +140,14 @@ function compile(filename: string, { mustBeSync, isInstrumented }: CompileOption
   // The transpiler accepts more than Node does, such as `import` statements in CommonJS.
   if (!hasNamespace && (isTranspiled || text.search(possibleImport) >= 0)) compileFunction(text, [], { filename });
   const file = { source: text, filename, ts: isTypeScript(filename), async: isAsync, isScript: !hasNamespace };
-  const code = rewriteDynamicImports(isTranspiled ? transpile(file, isInstrumented) : text, !hasNamespace);
-  const body = isAsync ? `return (async () => {${code}\n})()` : code;
-  const head = `(function (${globalNames.join(', ')}) { return function (${moduleParameters.join(', ')}) {`;
+  const output = isTranspiled ? transpile(file, isInstrumented) : text;
+  const tableStart = isTranspiled && isInstrumented ? output.lastIndexOf(positionsMarker) : -1;
+  registerSourceMaps(filename, text, tableStart < 0 ? '[]' : output.slice(tableStart + positionsMarker.length));
+  const code = rewriteDynamicImports(tableStart < 0 ? output : output.slice(0, tableStart), !hasNamespace);
+  const [before, after] = isAsync ? ['return (async () => {', '\n})()'] : ['', ''];
+  const head = `(function (${globalNames.join(', ')}) { return function (${moduleParameters.join(', ')}) {${before}`;
   // The negative offset compensates for the wrapper prefix, so errors report the correct columns.
-  return new Script(`${head}${body}\n}; })`, { filename, columnOffset: -head.length }).runInThisContext();
+  return new Script(`${head}${code}${after}\n}; })`, { filename, columnOffset: -head.length }).runInThisContext();
 }
 
 const packageTypes = new Map<string, string | null>();

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module';
 import { programFolder } from '../../system/program.ts';
+import { announceDriverCalls } from './call-sites.ts';
 import { shareGlobal } from './current.ts';
 import { createGlobals } from './globals.ts';
 import { isolateProcess } from './isolate-process.ts';
@@ -34,8 +35,7 @@ export class Program {
   constructor(machine: ProgramMachine, options: ProgramOptions) {
     const { file, start, providedModules } = options;
     const folder = programFolder(file);
-    const simProcess = new SimProcess(machine, start, options.exitsWhenIdle ?? false);
-    simProcess.cwd = folder;
+    const simProcess = new SimProcess(machine, folder, start, options.exitsWhenIdle ?? false);
     const process = createProcessObject(simProcess, { ...options, arguments: [file, ...options.arguments] });
     const timers = createTimersModule(simProcess);
     const crypto = createCryptoModule(simProcess);
@@ -49,7 +49,13 @@ export class Program {
       undici: (file) => requireFrom(undiciFile)(`./${file}`) as Record<string, unknown>,
     });
     simProcess.globals = globals;
-    const modules = new ModuleLoader({ globals, builtin, reached: machine.onRareState ?? null, providedModules });
+    const modules = new ModuleLoader({
+      globals,
+      builtin,
+      reached: machine.onRareState ?? null,
+      onLoad: (loaded, exports) => announceDriverCalls(loaded, exports, simProcess.callSites),
+      providedModules,
+    });
     // `import()` calls are rewritten to `jitiImport()`, which modules receive as a local variable. Define it as a global too, because code created
     // with `new Function` cannot see local variables.
     shareGlobal('jitiImport');

@@ -2,10 +2,13 @@ import { AsyncResource } from 'node:async_hooks';
 import { dirname } from 'node:path';
 import { ProcessExitError } from '../../base/ports/event-loop.ts';
 import type { Random } from '../../base/random.ts';
+import { parseStack } from '../../base/subprocess/call-stack.ts';
 import type { ClusterInfo, SimulatedMachine } from '../../system/definition.ts';
+import { CallSites } from './call-sites.ts';
 import { type ErrorOrigin, enterProcess, installPatches } from './current.ts';
 import { restoreTimeZone } from './locale.ts';
 import { HostAddresses } from './modules/host-addresses.ts';
+import { sourceLocation } from './source-maps.ts';
 
 /** How long a thread pool task takes, in milliseconds of virtual time. */
 const threadPoolTaskMs = 0.05;
@@ -52,7 +55,10 @@ export class SimProcess {
   /** A program's environment variables. They decide its time zone and locale. */
   readonly env: NodeJS.ProcessEnv = {};
   /** The working directory. File operations read it here, because programs may replace `process.cwd`, as graceful-fs does. */
-  cwd = '/';
+  cwd: string;
+  /** Null unless the run is traced. */
+  readonly callSites: CallSites | null;
+  readonly #project: string;
   /** The open connections, including TLS connections. */
   readonly streams = new Set<object>();
   /** The program's globals. Set before the program runs. */
@@ -84,10 +90,13 @@ export class SimProcess {
   #phaseNs = -1;
   #needsExtraTurns = false;
 
-  /** If `exitsWhenIdle` is true, the process exits once it has nothing left to wait for, like a normal Node.js process. */
-  constructor(machine: ProgramMachine, start: number, exitsWhenIdle: boolean) {
+  /** `project` is the program's package folder. If `exitsWhenIdle` is true, the process exits once it has nothing left to wait for, like a normal Node.js process. */
+  constructor(machine: ProgramMachine, project: string, start: number, exitsWhenIdle: boolean) {
     this.name = machine.node;
     this.machine = machine;
+    this.cwd = project;
+    this.#project = project;
+    this.callSites = machine.trace ? new CallSites(project) : null;
     this.#exitsWhenIdle = exitsWhenIdle;
     this.random = machine.random.fork(`program of ${machine.node}, start ${start}`);
     this.addresses = new HostAddresses(machine);
@@ -125,6 +134,7 @@ export class SimProcess {
    * `process.nextTick` and promise callbacks have all run.
    */
   endTurn(): void {
+    if (this.callSites !== null) this.callSites.connection = undefined;
     if (!this.#exitsWhenIdle || this.isDead) return;
     const isIdle = this.#activeHandles.size === 0;
     const emittedBeforeExit = this.#emittedBeforeExit;
@@ -219,12 +229,20 @@ export class SimProcess {
     return controller.signal;
   }
 
-  /** Appends text to the node's output, which is line-buffered. */
-  print(text: string): void {
+  /** Appends text to the node's output, which is line-buffered. Stack frames in it are translated to the user's source. */
+  print(text: string, source = this.callSites?.source()): void {
     if (this.isDead) return;
     const lines = (this.#partialLine + text).split('\n');
     this.#partialLine = lines.pop() ?? '';
-    for (const line of lines) this.machine.log(line);
+    const log = this.machine.trace?.log ?? this.machine.log;
+    for (const line of lines) log(this.#translateFrame(line), source);
+  }
+
+  #translateFrame(line: string): string {
+    const [location] = line.startsWith(' ') ? parseStack(line) : [];
+    return location === undefined
+      ? line
+      : line.replace(location, () => sourceLocation(location, this.#project) ?? location);
   }
 
   /** Handles an error that the program did not catch. For an unhandled rejection, `promise` is the rejected promise. */
@@ -273,7 +291,8 @@ export class SimProcess {
     if (this.isDead) return;
     if (this.#partialLine !== '') this.print('\n');
     this.isDead = true;
-    this.machine.exit(reason);
+    const exit = this.machine.trace?.exit ?? this.machine.exit;
+    exit(reason, this.callSites?.crashOrigin(reason));
     this.onExit(reason);
   }
 
@@ -294,8 +313,10 @@ export class SimProcess {
   }
 
   #fail(error: unknown, origin: ErrorOrigin): void {
-    this.print(`${origin === 'uncaughtException' ? 'Uncaught' : 'Unhandled rejection:'} ${formatError(error)}\n`);
-    this.terminate(error instanceof Error ? error : new Error(String(error)));
+    const reason = error instanceof Error ? error : new Error(String(error));
+    const prefix = origin === 'uncaughtException' ? 'Uncaught' : 'Unhandled rejection:';
+    this.print(`${prefix} ${formatError(error)}\n`, this.callSites?.crashOrigin(reason).source);
+    this.terminate(reason);
   }
 }
 

@@ -21,14 +21,17 @@ interface SourceFile {
 }
 
 /**
- * Translates a file to CommonJS. If `isInstrumented` is set, the code is instrumented to report the line number of each block it executes. Throws a SyntaxError if the file cannot be parsed.
+ * Translates a file to CommonJS. If `isInstrumented` is set, the code is instrumented to report the line number of each block it executes, and ends with
+ * `positionsMarker` and its `CodePositions`. Throws a SyntaxError if the file cannot be parsed.
  *
  * Translation can take seconds, and every thread of every search needs the same output, so results are cached in a directory shared by all of the
  * user's processes.
  */
 export function transpile(file: SourceFile, isInstrumented: boolean): string {
   // TypeScript may import types, which no module exports at run time.
-  const plugins = isInstrumented ? [instrumentBlocks, ...(file.async && !file.ts ? [checkImports] : [])] : [];
+  const plugins = isInstrumented
+    ? [instrumentBlocks, appendPositions, ...(file.async && !file.ts ? [checkImports] : [])]
+    : [];
   const babel = { plugins, ...(file.isScript && { sourceType: 'script' }) };
   const transform = (): string => throwOnSyntaxError(transpiler.transform({ ...file, babel }), file.filename);
   const folder = transpileCacheFolder();
@@ -82,8 +85,10 @@ export function transpileCacheFolder(): string | null {
   }
 }
 
-/** The parts of Babel that `instrumentBlocks` uses. */
+/** The parts of Babel that the plugins use. */
 interface Babel {
+  readonly types: { traverseFast(root: SyntaxNode, visit: (node: SyntaxNode) => void): void };
+  parseSync(code: string, options: object): SyntaxNode;
   readonly template: { readonly statement: { ast(code: string): object } };
 }
 
@@ -102,6 +107,53 @@ function instrumentBlocks({ template }: Babel): object {
         const first = loc && report(loc.start.line);
         if (first !== undefined) body.unshift(first);
       },
+    },
+  };
+}
+
+interface SyntaxNode {
+  readonly type: string;
+  readonly loc?: { readonly start: { readonly line: number; readonly column: number } } | null;
+  readonly property?: SyntaxNode;
+}
+
+/** Positions in the translated code, each with its position in the file. Lines and columns count from 1. */
+export type CodePositions = readonly (readonly [line: number, column: number, fileLine: number, fileColumn: number])[];
+
+export const positionsMarker = '\n// positions: ';
+
+/** Matches the kinds of node that a stack frame can point at. */
+const frameNodeType = /^((Optional)?(Call|Member)|New|Await)Expression$|^(Expression|Return|Throw)Statement$/;
+
+/**
+ * A Babel plugin that appends a `CodePositions` to the code. Translation moves imports and class fields, and with them other lines, and the Babel in
+ * jiti cannot make source maps. So the code is parsed again, and its nodes are paired with those that it was generated from.
+ */
+function appendPositions({ types, parseSync }: Babel): object {
+  const positionsIn = (root: SyntaxNode) => {
+    const nodes: SyntaxNode[] = [];
+    types.traverseFast(root, (node) => void (frameNodeType.test(node.type) && nodes.push(node)));
+    return nodes.map((node) => (node.property ?? node).loc?.start);
+  };
+  const positionsInCode = (code: string) => {
+    const parserOpts = { errorRecovery: true, allowAwaitOutsideFunction: true };
+    try {
+      return positionsIn(parseSync(code, { configFile: false, babelrc: false, sourceType: 'script', parserOpts }));
+    } catch {
+      // Only V8 decides whether the code is valid.
+      return [];
+    }
+  };
+  type Generate = (root: SyntaxNode, options: object, source: string) => { readonly code: string };
+  return {
+    generatorOverride: (root: SyntaxNode, options: object, source: string, generate: Generate) => {
+      const { code } = generate(root, options, source);
+      const [before, after] = [positionsIn(root), positionsInCode(code)];
+      const table = (before.length === after.length ? after : []).flatMap((to, index) => {
+        const from = before[index];
+        return to && from ? [[to.line, to.column + 1, from.line, from.column + 1]] : [];
+      });
+      return { code: `${code}${positionsMarker}${JSON.stringify(table)}` };
     },
   };
 }

@@ -14,6 +14,8 @@ export interface TracedFileCall {
   readonly to?: string;
   /** The number of bytes that were read or written, or the new length of a truncated file. */
   readonly bytes?: number;
+  /** The offset at which a write ended, unless it appended. For a read, the offset at which the file ends, if that is known. */
+  readonly end?: number;
   /** The end of the data that was read or written, if it is text. */
   readonly text?: string;
   /** The error code of a failed call, or `interrupted` if the process ended during the call. */
@@ -28,6 +30,10 @@ interface ChangedFile {
   isRelevant: boolean;
   /** Whether the file was opened or emptied, and not read since. */
   isUnread: boolean;
+  /** The size in bytes that the node's writes have given the file, at least. */
+  size: number;
+  /** Whether the power was cut while the file had unsynced changes, and it has not been written since. */
+  isAtRisk: boolean;
 }
 
 /** Describes the nodes' file operations for the explanation in the report. Files that a node only reads, such as those of its program, are omitted. */
@@ -43,23 +49,41 @@ export class FileCallExplainer {
     this.#suspectNodes = suspectNodes;
   }
 
+  addPowerLoss(node: string): void {
+    for (const [key, file] of this.#files) if (key.startsWith(`${node} `)) file.isAtRisk = file.isUnsynced;
+  }
+
   /** Describes a file system call as a step of the anomaly's explanation, or returns null to omit it. Calls must be passed in chronological order. */
   explain(timeNs: number, traced: TracedFileCall): ExplanationStep | null {
     const { node, call, path, to, text = '', error } = traced;
     const tracked = this.#files.get(`${node} ${path}`);
-    const file = tracked ?? { isUnsynced: false, isRelevant: false, isUnread: false };
+    const file = tracked ?? { isUnsynced: false, isRelevant: false, isUnread: false, size: 0, isAtRisk: false };
     const isRelevant = file.isRelevant || this.#isRelevant(text);
-    const description = describeCall(traced, file);
+    const loss = call === 'open' || call === 'read' ? describeLoss(traced, file) : null;
+    const description = describeCall(traced, file, loss);
     if (call === 'open' || call === 'read') {
       // Programs read until they get nothing, so an empty read matters only if it is the first.
       const isRoutine = error === undefined && (call === 'open' || (traced.bytes === 0 && !file.isUnread));
       file.isUnread = call === 'open';
       if (tracked === undefined || isRoutine) return null;
+      if (loss !== null && (this.#suspectNodes.includes(node) || (file.isRelevant && !this.#isRelevant(text))))
+        return {
+          timeNs,
+          kind: 'event',
+          nodes: [node],
+          text: description,
+          priority: 1,
+          isViolation: true,
+          isDataLoss: true,
+        };
     } else if (error === undefined || error === 'interrupted') {
       if (call === 'empty' || call === 'write' || call === 'truncate') file.isUnsynced = true;
+      if (error === undefined) file.size = sizeAfter(traced, file.size);
+      file.isAtRisk = false;
       if (call === 'sync' && error === undefined) file.isUnsynced = false;
       file.isRelevant = isRelevant && file.isUnsynced;
-      if (call === 'rename') this.#files.set(`${node} ${path}`, { ...file, isUnsynced: false, isRelevant: false });
+      if (call === 'rename')
+        this.#files.set(`${node} ${path}`, { ...file, isUnsynced: false, isRelevant: false, size: 0 });
       this.#files.set(`${node} ${to ?? path}`, file);
     }
     const priority = isRelevant || error === 'interrupted' ? 2 : this.#suspectNodes.includes(node) ? 3 : 5;
@@ -67,9 +91,22 @@ export class FileCallExplainer {
   }
 }
 
+function sizeAfter({ call, bytes = 0, end }: TracedFileCall, size: number): number {
+  if (call.startsWith('write')) return Math.max(size, end ?? size + bytes);
+  return ['empty', 'truncate', 'remove'].includes(call) ? bytes : size;
+}
+
+/** Returns a clause if the call proves that a power cut has shortened the file, or else null. */
+function describeLoss({ bytes, end, error }: TracedFileCall, { isAtRisk, isUnread, size }: ChangedFile): string | null {
+  const left = end ?? (error === 'ENOENT' || (isUnread && bytes === 0) ? 0 : size);
+  if (!isAtRisk || left >= size) return null;
+  return `the power cut left ${left} of its ${plural(size, 'byte')}, because they were written without fsync`;
+}
+
 function describeCall(
   { node, call, path, to, bytes = 0, text = '', error }: TracedFileCall,
   file: ChangedFile,
+  loss: string | null,
 ): string {
   const size = plural(bytes, 'byte');
   const actions: Readonly<Partial<Record<TracedFileCall['call'], string>>> = {
@@ -88,6 +125,7 @@ function describeCall(
   };
   const action = `${node} ${actions[call] ?? `${call} ${path}`}`;
   if (error === 'interrupted') return `${action} (interrupted by process exit)`;
+  if (loss !== null) return `${action}${error === undefined ? '' : ` (${error})`}: ${loss}`;
   if (error !== undefined) return `${action}, which fails: ${error}`;
   const warnings: typeof actions = {
     rename: ' without having synced its contents',

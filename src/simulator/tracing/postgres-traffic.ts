@@ -15,7 +15,7 @@ const protocolVersion = 3;
 
 /** Reads one direction of a PostgreSQL connection and summarizes each request or response. */
 export class PostgresDecoder {
-  readonly #onMessage: (text: string) => void;
+  readonly #onMessage: (text: string, call?: string) => void;
   readonly #isClient: boolean;
   #buffer: Buffer = Buffer.alloc(0);
   #hasStarted = false;
@@ -23,15 +23,17 @@ export class PostgresDecoder {
   readonly #statements = new Map<string, string>();
   #summaries: string[] = [];
   #rows: string[] = [];
+  /** The SQL text of the current request's first statement. */
+  #call: string | undefined;
 
   /** Returns a reader if a connection's first bytes look like the PostgreSQL protocol, or null otherwise. */
-  static detect(bytes: Buffer, onMessage: (text: string) => void): PostgresDecoder | null {
+  static detect(bytes: Buffer, onMessage: (text: string, call?: string) => void): PostgresDecoder | null {
     const isClient = bytes.length >= 8 && isStartupCode(bytes.readInt32BE(4));
     const isServer = /^(?:N$|N?R\0\0\0)/.test(bytes.toString('latin1', 0, 5));
     return isClient || isServer ? new PostgresDecoder(isClient, onMessage) : null;
   }
 
-  private constructor(isClient: boolean, onMessage: (text: string) => void) {
+  private constructor(isClient: boolean, onMessage: (text: string, call?: string) => void) {
     this.#onMessage = onMessage;
     this.#isClient = isClient;
   }
@@ -72,11 +74,16 @@ export class PostgresDecoder {
       const [name = '', sql = ''] = readStrings(message, 2);
       this.#statements.set(name, sql);
     }
-    if (type === 'Q') this.#summaries.push(...readStrings(message, 1));
+    if (type === 'Q') {
+      const [sql = ''] = readStrings(message, 1);
+      this.#call ??= sql;
+      this.#summaries.push(sql);
+    }
     if (type === 'B') {
       const [portal = '', name = ''] = readStrings(message, 2);
       const values = readBindValues(message, 7 + Buffer.byteLength(portal) + Buffer.byteLength(name));
       const sql = this.#statements.get(name) ?? name;
+      this.#call ??= sql;
       this.#summaries.push(sql.replace(/\$(\d+)/g, (_, index) => values[Number(index) - 1] ?? 'null'));
     }
     if ((type === 'Q' || type === 'S') && this.#summaries.length > 0) this.#emit(this.#summaries.splice(0).join('; '));
@@ -98,7 +105,8 @@ export class PostgresDecoder {
   }
 
   #emit(text: string): void {
-    this.#onMessage(text.replaceAll(/\s+/g, ' ').trim().slice(0, maxSummaryChars));
+    this.#onMessage(text.replaceAll(/\s+/g, ' ').trim().slice(0, maxSummaryChars), this.#call);
+    this.#call = undefined;
   }
 }
 

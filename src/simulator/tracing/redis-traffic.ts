@@ -12,19 +12,19 @@ interface ParsedValue {
 
 /** Reads one direction of a Redis connection and summarizes each command or reply. */
 export class RedisDecoder {
-  readonly #onMessage: (text: string) => void;
+  readonly #onMessage: (text: string, call?: string) => void;
   readonly #isClient: boolean;
   #buffer: Buffer = Buffer.alloc(0);
 
   /** Returns a reader if a connection's first bytes look like the Redis protocol, or null otherwise. */
-  static detect(bytes: Buffer, onMessage: (text: string) => void): RedisDecoder | null {
+  static detect(bytes: Buffer, onMessage: (text: string, call?: string) => void): RedisDecoder | null {
     const prefix = bytes.toString('latin1', 0, maxSummaryChars);
     // An array that starts with `server` is the reply to `HELLO`, not a command.
     const isClient = /^\*\d+\r\n\$\d+\r\n(?!server\r)[a-z]/i.test(prefix);
     return isClient || /^[-+:$*%_#,][^\r\n]*\r\n/.test(prefix) ? new RedisDecoder(isClient, onMessage) : null;
   }
 
-  private constructor(isClient: boolean, onMessage: (text: string) => void) {
+  private constructor(isClient: boolean, onMessage: (text: string, call?: string) => void) {
     this.#isClient = isClient;
     this.#onMessage = onMessage;
   }
@@ -36,9 +36,16 @@ export class RedisDecoder {
       if (value === null) return;
       this.#buffer = this.#buffer.subarray(value.end);
       const text = this.#isClient ? value.text.slice(1, -1) : `OK ${value.text}`.replace(/^OK (?=OK$|ERROR)/, '');
-      this.#onMessage(text.slice(0, maxSummaryChars));
+      const redacted = text.replace(/^(auth|(?:hello|migrate) .*?\bauth2?) .*/i, '$1 [redacted]');
+      this.#onMessage(redacted.slice(0, maxSummaryChars), this.#isClient ? redisCall(text) : undefined);
     }
   }
+}
+
+/** The text by which a command is recognized: its name and the start of its first argument. */
+export function redisCall(command: string): string {
+  const [name = '', argument = ''] = command.split(/\s+/, 2);
+  return `${name.toLowerCase()} ${/^[!-~]{0,40}/.exec(argument)}`;
 }
 
 /** Parses the value at offset `start`. Returns null if the value is incomplete. */

@@ -1,4 +1,4 @@
-import type { FileSyscalls, FileSystem, OpenFlags } from '../../base/ports/file-system.ts';
+import type { FileStatus, FileSyscalls, FileSystem, OpenFlags } from '../../base/ports/file-system.ts';
 import type { ProgramMachine } from '../nodejs/sim-process.ts';
 import type { TracedFileCall } from './file-explainer.ts';
 
@@ -10,6 +10,14 @@ interface Call {
   readonly args: readonly unknown[];
 }
 
+interface OpenFile {
+  readonly path: string;
+  readonly flags: OpenFlags;
+  offset: number;
+  /** The file's size in bytes, if the program has asked for it. */
+  size?: number;
+}
+
 /** Calls that do not read or change file data. */
 const untracedCalls = new Set<keyof FileSyscalls>(['close', 'status', 'setStatus', 'list']);
 
@@ -17,11 +25,13 @@ const untracedCalls = new Set<keyof FileSyscalls>(['close', 'status', 'setStatus
 export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' | 'trace' | 'eventLoop'>): FileSystem {
   const { node, files, trace } = machine;
   if (trace === undefined || trace === null) return files;
-  const openFiles = new Map<unknown, { readonly path: string; readonly flags: OpenFlags }>();
+  const openFiles = new Map<unknown, OpenFile>();
   const record = ({ name, args }: Call, result: unknown, error?: string): void => {
-    if (untracedCalls.has(name)) return;
     const [first, second, third] = args;
-    const file = name === 'open' ? { path: String(first), flags: second as OpenFlags } : openFiles.get(first);
+    const file: OpenFile | undefined =
+      name === 'open' ? { path: String(first), flags: second as OpenFlags, offset: 0 } : openFiles.get(first);
+    if (name === 'status' && file !== undefined && error === undefined) file.size = (result as FileStatus).bytes;
+    if (untracedCalls.has(name)) return;
     if (name === 'open' && file !== undefined && error === undefined) openFiles.set(result, file);
     const isTruncating = name === 'open' && file?.flags.truncate === true;
     const data = name === 'write' ? third : result;
@@ -34,6 +44,7 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
       ...((name === 'rename' || name === 'link') && { to: String(second) }),
       ...(name === 'truncate' && { bytes: Number(second) }),
       ...(data instanceof Uint8Array && { bytes: data.length, text: previewText(data) }),
+      ...(data instanceof Uint8Array && file !== undefined && advance(file, { name, args }, data.length)),
       ...(error !== undefined && { error }),
     };
     trace.append(`${JSON.stringify(entry)}\n`);
@@ -71,6 +82,15 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
       });
     },
   };
+}
+
+/** Follows the offset of a read or write, and returns what the call shows of the file's size. */
+function advance(file: OpenFile, { name, args: [, position, length] }: Call, bytes: number): { end?: number } {
+  const end = Number(position ?? file.offset) + bytes;
+  if (position === null) file.offset = end;
+  if (name === 'write') return file.flags.append ? {} : { end };
+  const size = file.size ?? (bytes < Number(length) && !file.flags.append ? end : undefined);
+  return size === undefined ? {} : { end: size };
 }
 
 /**

@@ -1,112 +1,208 @@
-import { isRecord } from '../../base/value-checks.ts';
-import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
+import { unescape as decodeUrl } from 'node:querystring';
+import { getOrCreate } from '../../base/multimap.ts';
+import { isRecord, tryParseJson } from '../../base/value-checks.ts';
+import type { Operation, Pair } from '../../history/operation.ts';
+import { type AnomalyFocus, type ExplanationStep, isRead } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer, TraceObserver } from '../../system/observer.ts';
 import { FileCallExplainer, type TracedFileCall } from './file-explainer.ts';
 import type { TracedMessage } from './traffic.ts';
+import { findDuplicateCause, findLossCause, isWrite, type Transmission } from './traffic-cause.ts';
 
 /** Shows the messages that simulated programs exchanged before an anomaly, and what they did to their files. */
 export const trafficObserver: TraceObserver = {
   parse: (line) => {
-    try {
-      const message: unknown = JSON.parse(line);
-      return isRecord(message) && typeof message['time'] === 'number' ? (message as unknown as TracedEvent) : null;
-    } catch {
-      return null;
-    }
+    const message = tryParseJson(line);
+    return isRecord(message) && typeof message['time'] === 'number' ? (message as unknown as TracedEvent) : null;
   },
   explain: (focus, nodes, _isExact, onStep) => new TrafficExplainer(focus, nodes, onStep),
 };
 
-/** A message that has not arrived yet. */
-interface InFlightMessage {
-  readonly timeNs: number;
-  readonly message: TracedMessage;
-}
+/** Finds the request that caused an anomaly about one element, by the anomaly's kind. */
+const causeFinders = new Map([
+  ['duplicated', findDuplicateCause],
+  ['lost', findLossCause],
+]);
+
+/** The summary of data in an unknown protocol, which is neither a request nor a response. */
+const unknownData = /^\d+ bytes$/;
 
 class TrafficExplainer implements TraceExplainer {
-  readonly #keys: readonly string[];
+  readonly #focus: AnomalyFocus;
   readonly #nodes: readonly string[];
   readonly #onStep: (step: ExplanationStep) => void;
+  readonly #isRelevant: (text: string) => boolean;
+  readonly #findCause: typeof findLossCause | undefined;
   readonly #files: FileCallExplainer;
-  /** In-flight messages, keyed by the connection's two endpoints. */
-  readonly #inFlight = new Map<string, InFlightMessage[]>();
-  /**
-   * The connections whose latest request mentions a key involved in the anomaly. The response to such a request is relevant too, even if it does not
-   * repeat the key. Each connection is identified by its two endpoints.
-   */
-  readonly #relevantConnections = new Set<string>();
+  /** The messages that have not arrived, and the requests that have no response, by the two endpoints of their connection. */
+  readonly #inFlight = new Map<string, Transmission[]>();
+  readonly #unanswered = new Map<string, Transmission[]>();
+  /** The requests that may have caused the anomaly. They become steps at the end, when it is known which one did. */
+  readonly #suspects: Transmission[] = [];
+  /** The clients' requests that arrived during an operation of the anomaly. */
+  readonly #clientRequests: Transmission[] = [];
+  /** Whether a node has passed the subject of the anomaly on to another node or to a file. */
+  #isPassedOn = false;
 
-  constructor(
-    { anomaly, operations }: AnomalyFocus,
-    nodes: readonly string[],
-    onStep: (step: ExplanationStep) => void,
-  ) {
-    const element = anomaly.details?.['element'];
-    const keys = operations.flatMap(({ invocation: { key } }) =>
-      key === undefined || key === null ? [] : [String(key)],
-    );
+  constructor(focus: AnomalyFocus, nodes: readonly string[], onStep: (step: ExplanationStep) => void) {
+    const { anomaly, operations } = focus;
     // If the anomaly is about one element of a collection, look for messages that mention that element. The operations' keys would match every
     // message about the whole collection.
-    this.#keys = typeof element === 'string' ? [element] : keys;
+    const element = wordsOf(anomaly.details?.['element']);
+    this.#isRelevant = matchesAny(
+      element.length > 0 ? element : operations.flatMap(({ invocation }) => subjectOf(invocation)),
+    );
+    this.#findCause = element.length === 1 ? causeFinders.get(anomaly.kind) : undefined;
+    this.#focus = focus;
     this.#nodes = nodes;
     this.#onStep = onStep;
     // A node that crashes, especially at startup, has often read a corrupt file.
-    const suspectNodes = anomaly.kind === 'node-crash' ? (anomaly.nodes ?? []) : [];
-    this.#files = new FileCallExplainer((text) => this.#keys.some((key) => containsWord(text, key)), suspectNodes);
+    this.#files = new FileCallExplainer(this.#isRelevant, anomaly.kind === 'node-crash' ? (anomaly.nodes ?? []) : []);
   }
 
   addEvent(timeNs: number, event: TracedEvent): void {
     const message = event as TracedMessage | TracedFileCall;
-    if (message.what === 'file') {
-      const step = this.#files.explain(timeNs, message);
-      if (step !== null) this.#onStep(step);
-      return;
-    }
-    const connection = `${message.from} ${message.to}`;
-    const sent = this.#inFlight.get(connection) ?? [];
-    if (this.#keys.some((key) => containsWord(message.text, key))) this.#relevantConnections.add(connection);
-    else this.#relevantConnections.delete(connection);
-    if (message.what === 'sent') this.#inFlight.set(connection, [...sent, { timeNs, message }]);
-    else this.#addStep(message, timeNs, sent.shift()?.timeNs ?? timeNs);
+    if (message.what === 'file') this.#addFileCall(timeNs, message);
+    else if (message.what === 'sent') this.#send(timeNs, message);
+    else this.#receive(timeNs, message);
   }
 
-  describeConflict(): string {
-    return '';
+  /** The traffic of clients is not traced, so a node is named only if all responses that could be the operation's come from it. */
+  findResponder({ invocation, completion }: Pair): string | undefined {
+    const answered = this.#clientRequests.filter(
+      ({ sentNs, response }) =>
+        sentNs >= (invocation.time ?? 0) &&
+        response !== null &&
+        response.sentNs <= (completion?.time ?? 0) &&
+        /^(2\d\d|OK)/.test(response.message.text),
+    );
+    const hasValue = matchesAny(isRead(invocation) ? [] : wordsOf(invocation.value));
+    const withValue = answered.filter(({ message }) => hasValue(message.text));
+    const nodes = new Set((withValue.length > 0 ? withValue : answered).map(({ receiver }) => receiver));
+    const [node] = nodes;
+    // The node that was asked may have responded in a protocol that is not decoded, such as TLS.
+    const isDoubtful = this.#clientRequests.some(({ message }) => unknownData.test(message.text));
+    return nodes.size === 1 && !isDoubtful ? node : undefined;
+  }
+
+  describeConflict({ invocation }: Pair): string {
+    const isMissed = ['lost', 'stale'].includes(this.#focus.anomaly.kind) && !isRead(invocation);
+    if (!isMissed || this.#isPassedOn || !this.#isRelevant(wordsOf(invocation.value).join(' '))) return '';
+    return ', before the trace shows it sending that value to another node or writing a file';
+  }
+
+  addPowerLoss(node: string): void {
+    this.#files.addPowerLoss(node);
   }
 
   finish(): void {
-    for (const { timeNs, message } of [...this.#inFlight.values()].flat()) this.#addStep(message, null, timeNs);
+    const cause = this.#findCause?.(this.#suspects);
+    const lost = [...this.#inFlight.values()].flat();
+    for (const transmission of new Set([...this.#suspects, ...lost]))
+      this.#addStep(transmission, transmission === cause?.request ? cause.clause : undefined);
   }
 
-  /**
-   * Adds a message to the report's timeline of events leading up to the anomaly. `timeNs` is the arrival time, or null if the message did not arrive
-   * before the anomaly.
-   */
-  #addStep({ from, to, text }: TracedMessage, timeNs: number | null, sentNs: number): void {
-    const [sender = '', receiver = ''] = [from, to].map((endpoint) => endpoint.replace(/:\d+$/, ''));
-    // Omit messages to and from clients, because the timeline already shows the clients' operations.
-    if (!this.#nodes.includes(sender) || !this.#nodes.includes(receiver)) return;
-    const isResponse = /^(?:\d|OK|ERROR)\b/.test(text);
-    const hasKey = this.#keys.some((key) => containsWord(text, key));
-    const isCited = hasKey || (isResponse && this.#relevantConnections.has(`${to} ${from}`));
+  #addFileCall(timeNs: number, call: TracedFileCall): void {
+    // The trace has only the end of the data, so any write during the anomaly may contain its subject.
+    if (call.call.startsWith('write') && timeNs >= this.#focus.fromNs) this.#isPassedOn = true;
+    const step = this.#files.explain(timeNs, call);
+    // Data that was lost before the anomaly's operations began cannot be theirs.
+    const isEarlier = timeNs < this.#focus.fromNs && this.#focus.anomaly.kind !== 'node-crash';
+    if (step !== null) this.#onStep(isEarlier ? { ...step, isViolation: false } : step);
+  }
+
+  #send(timeNs: number, message: TracedMessage): void {
+    const { from, to, text } = message;
+    const request = isResponse(text) ? takeFrom(this.#unanswered, `${to} ${from}`, () => true) : undefined;
+    const sent = this.#createTransmission(timeNs, message, request);
+    if (request !== undefined) request.response = sent;
+    // Omit messages to and from clients, because the explanation already shows the clients' operations.
+    if (!this.#nodes.includes(sent.receiver)) return;
+    getOrCreate(this.#inFlight, `${from} ${to}`, () => []).push(sent);
+    if (timeNs < this.#focus.fromNs || timeNs > this.#focus.untilNs || isResponse(text)) return;
+    if (unknownData.test(text)) this.#isPassedOn = true;
+    if (!sent.isRelevant || !isWrite(sent)) return;
+    this.#isPassedOn = true;
+    if (this.#findCause !== undefined) this.#suspects.push(sent);
+  }
+
+  #receive(timeNs: number, message: TracedMessage): void {
+    const connection = `${message.from} ${message.to}`;
+    const received =
+      takeFrom(this.#inFlight, connection, (sent) => sent.message.text === message.text) ??
+      this.#createTransmission(timeNs, message);
+    received.arrivedNs = timeNs;
+    if (!isResponse(message.text) && !unknownData.test(message.text))
+      getOrCreate(this.#unanswered, connection, () => []).push(received);
+    if (this.#nodes.includes(received.sender)) {
+      if (!this.#suspects.includes(received)) this.#addStep(received);
+    } else if (this.#focus.operations.some((pair) => isDuring(pair, timeNs))) this.#clientRequests.push(received);
+  }
+
+  #createTransmission(sentNs: number, message: TracedMessage, request?: Transmission): Transmission {
+    const [sender = '', receiver = ''] = [message.from, message.to].map((endpoint) => endpoint.replace(/:\d+$/, ''));
+    // A status or a row count is no mention of a number.
+    const content = message.text.replace(/^(\d+|OK [A-Z][A-Z \d]*)/, '');
+    const isRelevant = request?.isRelevant === true || this.#isRelevant(content);
+    return { message, sender, receiver, sentNs, arrivedNs: null, response: null, isRelevant };
+  }
+
+  /** `causeClause` is given if the message caused the anomaly. */
+  #addStep({ message, sender, receiver, sentNs, arrivedNs, isRelevant }: Transmission, causeClause?: string): void {
+    const { text, source, headers } = message;
+    const verb = isResponse(text) ? 'responds to' : 'sends';
     this.#onStep({
-      timeNs: timeNs ?? sentNs,
+      timeNs: arrivedNs ?? sentNs,
       sentNs,
       from: sender,
       nodes: [receiver],
-      isCited,
-      kind: timeNs === null ? 'lost' : 'message',
-      text: `${sender} ${isResponse ? 'responds to' : 'sends'} ${receiver} ${text}${timeNs === null ? ' (not delivered)' : ''}`,
-      priority: isCited ? 2 : isResponse ? 6 : 4,
+      isCited: isRelevant,
+      kind: arrivedNs === null ? 'lost' : 'message',
+      text: `${sender} ${verb} ${receiver} ${text}${arrivedNs === null ? ' (not delivered)' : ''}${causeClause ?? ''}`,
+      priority: isRelevant ? 2 : isResponse(text) ? 6 : 4,
+      ...(source !== undefined && { source }),
+      ...(headers !== undefined && { headers }),
+      ...(causeClause !== undefined && { isViolation: true, priority: 1 }),
     });
   }
 }
 
-/** Whether `text` contains `key` as a whole word, rather than as part of a longer key. */
-function containsWord(text: string, key: string): boolean {
-  const isInsideWord = (index: number): boolean =>
-    /\w/.test(text.charAt(index - 1)) || /\w/.test(text.charAt(index + key.length));
-  for (let index = text.indexOf(key); index >= 0; index = text.indexOf(key, index + 1))
-    if (!isInsideWord(index)) return true;
-  return false;
+function isResponse(text: string): boolean {
+  return /^(?:\d{3}|OK|ERROR)\b/.test(text) && !unknownData.test(text);
+}
+
+function isDuring({ invocation, completion }: Pair, timeNs: number): boolean {
+  return timeNs >= (invocation.time ?? 0) && timeNs <= (completion?.time ?? 0);
+}
+
+/** Removes and returns a connection's first message that matches, or else its first message: sender and receiver may split data differently. */
+function takeFrom(
+  queues: Map<string, Transmission[]>,
+  connection: string,
+  matches: (transmission: Transmission) => boolean,
+): Transmission | undefined {
+  const queue = queues.get(connection) ?? [];
+  const [taken] = queue.splice(Math.max(0, queue.findIndex(matches)), 1);
+  if (queue.length === 0) queues.delete(connection);
+  return taken;
+}
+
+/** The words by which the messages for an operation are recognized: its keys, or its value if it has none. */
+function subjectOf({ f, key, value }: Operation): readonly string[] {
+  if (f === 'txn' && Array.isArray(value))
+    return value.flatMap((part) => (Array.isArray(part) ? wordsOf(part[1]) : []));
+  return wordsOf(key ?? value);
+}
+
+/** The strings and numbers in a value. */
+function wordsOf(value: unknown): readonly string[] {
+  if (typeof value === 'object' && value !== null) return Object.values(value).flatMap(wordsOf);
+  return typeof value === 'number' || (typeof value === 'string' && value !== '') ? [String(value)] : [];
+}
+
+/** Returns a test for whether a text has one of `words` as a whole word, rather than as part of a longer key. */
+function matchesAny(words: readonly string[]): (text: string) => boolean {
+  if (words.length === 0) return () => false;
+  const alternatives = [...new Set(words)].map((word) => word.slice(0, 200).replaceAll(/\W/g, '\\$&'));
+  const pattern = new RegExp(`(?<!\\w)(?:${alternatives.join('|')})(?!\\w)`);
+  return (text) => pattern.test(text.includes('%') ? decodeUrl(text) : text);
 }

@@ -1,12 +1,25 @@
 import type { Socket } from '../../base/ports/sockets.ts';
+import type { ExplanationStep } from '../../system/explanation.ts';
 import { PostgresDecoder } from './postgres-traffic.ts';
+import { redact, redactHeader } from './redact.ts';
 import { RedisDecoder } from './redis-traffic.ts';
 
 /** The maximum length of a message's text in a trace, in characters. */
 const maxSummaryChars = 120;
 
+/** How much of a text is searched for credentials before it is shortened. A credential that is cut off may not be recognized. */
+const maxRedactedChars = 1000;
+
 /** The maximum number of bytes to scan for the end of an HTTP message's headers. */
 const maxHeaderBytes = 16_384;
+
+/** The maximum length of a header's value in a trace, in characters. */
+const maxHeaderValueChars = 200;
+
+type Headers = NonNullable<ExplanationStep['headers']>;
+
+/** Receives a message's summary. For a request, `call` is the text by which the program's call is recognized (see call-sites.ts). */
+type OnMessage = (text: string, call?: string, headers?: Headers) => void;
 
 /** A trace entry for a message that a node sent or received. Times are in nanoseconds. */
 export interface TracedMessage {
@@ -24,20 +37,25 @@ export interface TracedMessage {
    * - Anything else: the number of bytes.
    */
   readonly text: string;
+  /** The line of the user's code that sent the message, if it is known. */
+  readonly source?: string;
+  /** The headers of an HTTP request that was sent. */
+  readonly headers?: Headers;
 }
 
 /** Recognizes HTTP, PostgreSQL and Redis messages in one direction of a connection, and summarizes each one. */
 export class TrafficDecoder {
-  readonly #onMessage: (text: string) => void;
+  readonly #onMessage: OnMessage;
   /** The buffered start of a message whose headers are still incomplete. */
   #head = '';
   /** The current message's description, and the number of body bytes still expected. */
   #summary = '';
   #remainingBodyBytes = 0;
+  #request: readonly [call?: string, headers?: Headers] = [];
   /** The reader for a non-HTTP protocol. Undefined until the first bytes arrive; null for HTTP and unknown protocols. */
   #protocolDecoder: { push(bytes: Uint8Array): void } | null | undefined;
 
-  constructor(onMessage: (text: string) => void) {
+  constructor(onMessage: OnMessage) {
     this.#onMessage = onMessage;
   }
 
@@ -77,8 +95,9 @@ export class TrafficDecoder {
     // received so far as the whole body.
     const isLengthUnknown = length === undefined && (status !== undefined || /\r\ntransfer-encoding: */i.test(head));
     this.#summary = method === undefined ? `${status} ` : `${method} ${path} `;
+    this.#request = method === undefined ? [] : [`${method} ${path}`, parseHeaders(head)];
     this.#remainingBodyBytes = isLengthUnknown ? rest.length : Number(length ?? 0);
-    if (this.#remainingBodyBytes === 0) this.#onMessage(this.#summary.trimEnd());
+    if (this.#remainingBodyBytes === 0) this.#emit();
     return rest;
   }
 
@@ -86,23 +105,36 @@ export class TrafficDecoder {
   #readBody(bytes: Buffer): Buffer {
     const body = bytes.subarray(0, this.#remainingBodyBytes);
     this.#remainingBodyBytes -= body.length;
-    if (this.#summary.length < maxSummaryChars)
-      this.#summary = `${this.#summary}${body.toString('utf8', 0, maxHeaderBytes)}`.slice(0, maxSummaryChars);
-    if (this.#remainingBodyBytes === 0) this.#onMessage(this.#summary.trimEnd());
+    if (this.#summary.length < maxRedactedChars) this.#summary += body.toString('utf8', 0, maxRedactedChars);
+    if (this.#remainingBodyBytes === 0) this.#emit();
     return bytes.subarray(body.length);
   }
+
+  #emit(): void {
+    const text = redact(this.#summary.slice(0, maxRedactedChars));
+    this.#onMessage(text.slice(0, maxSummaryChars).trimEnd(), ...this.#request);
+  }
+}
+
+function parseHeaders(head: string): Headers {
+  return [...head.matchAll(/\r\n([^:\r]+): *([^\r]*)/g)].map(([, name = '', value = '']) => [
+    name,
+    redactHeader(name, value.slice(0, maxRedactedChars)).slice(0, maxHeaderValueChars),
+  ]);
 }
 
 const emptyBuffer = Buffer.alloc(0);
 
-/** Creates a decoder that appends the messages in one direction of a connection to a node's trace. */
+/** Creates a decoder that appends the messages in one direction of a connection to a node's trace. `sourceOf` is called for each one that is sent. */
 export function createTraceDecoder(
   trace: { nowNs(): number; append(lines: string): void },
   what: TracedMessage['what'],
   { local, remote }: Socket,
+  sourceOf?: (call?: string) => string | undefined,
 ): TrafficDecoder {
   const [from, to] = (what === 'sent' ? [local, remote] : [remote, local]).map(({ host, port }) => `${host}:${port}`);
-  return new TrafficDecoder((text) =>
-    trace.append(`${JSON.stringify({ time: trace.nowNs(), what, from, to, text })}\n`),
-  );
+  return new TrafficDecoder((text, call, headers) => {
+    const details = what === 'sent' && { source: sourceOf?.(call), headers };
+    trace.append(`${JSON.stringify({ time: trace.nowNs(), what, from, to, text, ...details })}\n`);
+  });
 }

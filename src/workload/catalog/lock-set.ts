@@ -54,7 +54,7 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
     const read = f === 'release' && type === 'invoke' ? reads.get(value) : undefined;
     if (read === undefined) continue;
     for (const lost of writes.slice(read.writes)) {
-      anomalies.add('lost-update', () => ({
+      anomalies.add('lost-update', operation.index, () => ({
         sentence:
           `${value} read the set of ${key} at ${formatTime(read.operation)} and wrote it back at ${formatTime(operation)}: ` +
           `the element that ${lost.value} had written at ${formatTime(lost)} is lost.`,

@@ -257,7 +257,7 @@ describe('registers', () => {
     expect(strict.anomalies.map(({ kind, sentence }) => [kind, sentence])).toEqual([
       [
         'G-single-realtime',
-        'T7, T3 and T5 form a cycle: T7 read x = 1, before T3 wrote 2 (T1 had completed (operation 1) before T3 began (operation 2)); T5 read x = 2, which T3 wrote; T5 had completed (operation 5) before T7 began (operation 6).',
+        'T7, T3 and T5 form a cycle: T7 read x = 1, before T3 wrote 2 (T1 had completed (operation #1) before T3 began (operation #2)); T5 read x = 2, which T3 wrote; T5 had completed (operation #5) before T7 began (operation #6).',
       ],
     ]);
     expect(check('strong-snapshot-isolation').anomalies).toMatchObject([{ kind: 'G-single-realtime' }]);

@@ -59,14 +59,14 @@ describe('an acknowledged append missing from every final read', () => {
     const history = run(load, ['3:rx1ry12']);
     const { summary } = analyzeHistory(history, { append: (operations) => checkListAppend(operations, untimed) });
     expect(summary).toBe(
-      '25 % of the acknowledged transactions were lost (1 of 4 writes). T5 was acknowledged, but its write of 2 to x is lost: T11, a final read, returned x = [1].',
+      '1 of 4 acknowledged writes was lost. T5 was acknowledged, but its write of 2 to x is lost: T11, a final read, returned x = [1].',
     );
   });
 
   it('is reported in the first sentence if all writes are lost', () => {
     const history = run(load, ['3:rxry']);
     const { summary } = analyzeHistory(history, { append: (operations) => checkListAppend(operations, untimed) });
-    expect(summary).toContain('All acknowledged transactions were lost (4 of 4 writes).');
+    expect(summary).toContain('4 of 4 acknowledged writes were lost.');
   });
 });
 

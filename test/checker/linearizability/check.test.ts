@@ -26,7 +26,7 @@ describe('the register workload', () => {
   it('lists ten keys in full and counts the rest', () => {
     const keys = Array.from({ length: 13 }, (_, key) => ({ ...ok('read', 1), key }));
     const result = checkRegister(recorded(...keys));
-    expect([result.anomalies.length, result.unlisted]).toEqual([10, { nonlinearizable: 3 }]);
+    expect([result.anomalies.length, result.unlisted]).toEqual([10, { 'thin-air-read': 3 }]);
   });
 
   it.each([
@@ -50,7 +50,7 @@ describe('the register workload', () => {
   it('explains in one sentence what a failed cas contradicts', () => {
     const history = recorded(ok('write', 1), failed('cas', [1, 2]));
     expect(checkRegister(history).anomalies[0]?.sentence).toBe(
-      'Cas by process 1 found a value other than 1 (operation 3), but write of 1 by process 0 (operation 1) had completed before it began.',
+      'Cas by process 1 found a value other than 1 (operation #3), but write of 1 by process 0 (operation #1) had completed before it began.',
     );
   });
 });
@@ -123,7 +123,7 @@ describe('budgets', () => {
     const result = checkLinearizability(hard(), register, { budget });
     expect(result).toMatchObject({ valid: 'unknown', anomalies: [], stats: { undecided: 1 } });
     expect(result.reason).toMatch(
-      /^the time limit was reached: the first \d+ operations of 302 are linearizable, read of \d+ \(operation \d+\) could not be linearized yet; indeterminate operations: .* more$/,
+      /^the time limit was reached: the first \d+ operations of 302 are linearizable, read of \d+ \(operation #\d+\) could not be linearized yet; indeterminate operations: .* more$/,
     );
   });
 

@@ -58,7 +58,7 @@ describe('generated histories', () => {
     (args) => {
       const result = checkLinearizability(generated(`${args} --bad`), getModel('register'));
       expect(result.anomalies).toMatchObject([{ kind: 'stale-read' }]);
-      expect(result.anomalies[0]?.sentence).toMatch(/^Read by process \d+ returned 1 \(operation \d+\), .*but /);
+      expect(result.anomalies[0]?.sentence).toMatch(/^Read by process \d+ returned 1 \(operation #\d+\), .*but /);
     },
   );
 

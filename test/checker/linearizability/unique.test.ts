@@ -29,25 +29,25 @@ const long: readonly [model: string, operations: readonly OperationSpec[], wrong
     'register',
     numbers.flatMap((number) => [ok('write', number), ok('read', number)]),
     ok('read', 7),
-    /^Read by process 4000 returned 7 \(operation 8001\), which process 12 had written \(operation 25\), but read of \d+ by process \d+ \(operation \d+\) had completed before it began\.$/,
+    /^Read by process 4000 returned 7 \(operation #8001\), which process 12 had written \(operation #25\), but read of \d+ by process \d+ \(operation #\d+\) had completed before it began\.$/,
   ],
   [
     'fifo-queue',
     [...numbers.map((number) => ok('enqueue', number)), ...numbers.map((number) => took('dequeue', number))],
     took('dequeue', 7),
-    /^Dequeue by process 4000 returned 7 \(operation 8001\), but dequeue of 7 by process \d+ \(operation \d+\) had completed before it began\.$/,
+    /^Dequeue by process 4000 returned 7 \(operation #8001\), but dequeue of 7 by process \d+ \(operation #\d+\) had completed before it began\.$/,
   ],
   [
     'log',
     [...numbers.map((number) => ok('append', number)), took('read', numbers)],
     took('read', numbers.slice(1)),
-    /^Read by process 2001 returned \[\d+\] among 1999 values \(operation 4003\), but /,
+    /^Read by process 2001 returned \[\d+\] among 1999 values \(operation #4003\), but /,
   ],
   [
     'set',
     [...numbers.map((number) => ok('add', number)), took('read', numbers)],
     took('read', numbers.slice(1)),
-    /^Read by process 2001 returned \{\} among 1999 elements \(operation 4003\), but /,
+    /^Read by process 2001 returned \{\} among 1999 elements \(operation #4003\), but /,
   ],
 ];
 

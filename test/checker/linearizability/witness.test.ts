@@ -108,20 +108,20 @@ describe('messages', () => {
       [ok('write', 1), ok('write', 2), { ...ok('read', 1), node: 'n3', key: 'x' }].map((op) => ({ key: 'x', ...op })),
       [
         'stale-read',
-        'Read of "x" by n3 returned 1 (operation 5), which process 0 had written (operation 1), but write of 2 by process 1 (operation 3) had completed before it began.',
+        'Read of "x" by n3 returned 1 (operation #5), which process 0 had written (operation #1), but write of 2 by process 1 (operation #3) had completed before it began.',
       ],
     ],
     [
       'a thin-air read',
       'register',
       [ok('write', 1), ok('read', 7)],
-      ['thin-air-read', 'Read by process 1 returned 7 (operation 3), but that value was never written.'],
+      ['thin-air-read', 'Read by process 1 returned 7 (operation #3), but that value was never written.'],
     ],
     [
       'a thin-air read as the first operation',
       'register',
       [ok('read', 7)],
-      ['thin-air-read', 'Read by process 0 returned 7 (operation 1), but that value was never written.'],
+      ['thin-air-read', 'Read by process 0 returned 7 (operation #1), but that value was never written.'],
     ],
     [
       'a value that reverts',
@@ -129,7 +129,7 @@ describe('messages', () => {
       [ok('write', 1), pending('write', 2), ok('read', 2), ok('read', 1)],
       [
         'stale-read',
-        'Read by process 3 returned 1 (operation 6), which process 0 had written (operation 1), but read of 2 by process 2 (operation 4) had completed before it began.',
+        'Read by process 3 returned 1 (operation #6), which process 0 had written (operation #1), but read of 2 by process 2 (operation #4) had completed before it began.',
       ],
     ],
     [
@@ -144,7 +144,7 @@ describe('messages', () => {
       [ok('append', 'a'), ok('append', 'b'), ok('get', 'a')],
       [
         'nonlinearizable',
-        'Get by process 2 returned "a" (operation 5), but append of "b" by process 1 (operation 3) had completed before it began.',
+        'Get by process 2 returned "a" (operation #5), but append of "b" by process 1 (operation #3) had completed before it began.',
       ],
     ],
     [
@@ -162,7 +162,7 @@ describe('messages', () => {
       ],
       [
         'nonlinearizable',
-        'Txn by process 1 executed read x=1, read y=0 (operation 3), but txn (write x=1, write y=1) by process 0 (operation 1) had completed before it began.',
+        'Txn by process 1 executed read x=1, read y=0 (operation #3), but txn (write x=1, write y=1) by process 0 (operation #1) had completed before it began.',
       ],
     ],
   ] as const)('%s', (_, name, operations, expected) => {
@@ -173,7 +173,7 @@ describe('messages', () => {
     const history = recorded(ok('write', 4), pending('write', 2), ok('read', 2), ok('write', 4), ok('read', 2));
     const [anomaly] = checkLinearizability(history, getModel('register')).anomalies;
     expect(anomaly?.sentence).toBe(
-      'Read by process 4 returned 2 (operation 8), which process 1 had begun to write (operation 2), but no order explains that together with read of 2 (operation 4) and write of 4 (operation 6).',
+      'Read by process 4 returned 2 (operation #8), which process 1 had begun to write (operation #2), but no order explains that together with read of 2 (operation #4) and write of 4 (operation #6).',
     );
     expect(anomaly?.details).toMatchObject({ linearizablePrefix: 3, unplaced: 8, possibleStates: null });
   });

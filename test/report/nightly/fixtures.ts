@@ -152,8 +152,9 @@ export function hostileNightly(text: string): NightlyRecord {
       ...group,
       ...{
         fingerprint: text,
+        title: text,
+        cause: text,
         system: text,
-        workload: text,
         bug: text,
         kind: text,
         kinds: [text, `${text}2`],
@@ -163,7 +164,7 @@ export function hostileNightly(text: string): NightlyRecord {
       tests: group.tests.map(rename),
       runs: group.runs.map((run) => ({
         ...run,
-        ...{ test: rename(run.test), workload: text, summary: text, command: text, folder: text },
+        ...{ test: rename(run.test), workload: text, summary: text, command: text, folder: text, shrunk: text },
         anomalies: [{ kind: text, sentence: text }],
       })),
     })),
@@ -241,7 +242,10 @@ function groupOf(
   const runs = counts.valid + counts.invalid;
   const interval = wilsonInterval(counts.invalid, runs);
   return {
-    ...{ fingerprint: `${system} ${workload}: ${bug ?? kind}`, system, workload, bug, kind, kinds: [kind], sentence },
+    ...{ fingerprint: `${system}: ${bug ?? kind}`, system, bug, kind, kinds: [kind], sentence },
+    title: `${system}: 3 ${kind} anomalies`,
+    cause: 'n1 responds without a majority',
+    failedRuns: tests.reduce((sum, test) => sum + test.counts.invalid, 0),
     rate: {
       ...{ test: name, failed: counts.invalid, runs, interval },
       cleanRunsNeeded: Math.ceil(Math.log(0.01) / Math.log(1 - interval[0])),
@@ -253,6 +257,8 @@ function groupOf(
       Array.from({ length: test.counts.invalid }, (_, at) => ({
         ...{ test: test.name, workload, seed: 1000 + at, valid: false as const, summary: sentence },
         anomalies: [{ kind, sentence }],
+        findings: [{ name: kind, title: `3 ${kind} anomalies` }],
+        ...(test.backend === 'sim' && { shrunk: folderOf('shrunk', at) }),
         command: `raft-chaos run --system ${system} --workload ${workload} --nodes ${test.nodes} --nemesis ${test.nemesis} --backend ${test.backend} --time-limit 20s --seed ${1000 + at}`,
         folder: folderOf(test.name, at),
       })),

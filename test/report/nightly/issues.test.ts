@@ -12,11 +12,11 @@ describe('issues for the failures of a nightly run', () => {
       const first = await reportFailures(failingNightly(), repository, page);
       expect(first.map(({ done }) => done)).toEqual(['opened', 'opened']);
       expect(issues.map(({ title, labels }) => [title, labels])).toEqual([
-        ['redis register: stale-read', ['raft-chaos']],
-        ['raft broadcast: ack-early', ['raft-chaos']],
+        ['redis: 3 stale-read anomalies', ['raft-chaos']],
+        ['raft: 3 lost anomalies', ['raft-chaos']],
       ]);
       const [issue] = issues;
-      for (const part of ['**7 of 20 runs**', 'raft-chaos run --system redis', page])
+      for (const part of ['**Cause:** n1 responds', '7 of 20 runs', 'raft-chaos run --system redis', page])
         expect(issue?.body).toContain(part);
 
       // More issues than fit on one page, and a pull request that quotes an issue.

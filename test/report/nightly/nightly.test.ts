@@ -30,15 +30,17 @@ describe('a nightly run with failures', () => {
   it('starts with the verdict, then describes each failure and how to reproduce it', () => {
     const inOrder = [
       'INVALID 2 failures in 1,986 runs',
-      'redis register: stale-read 7 of 20 runs',
+      'redis: 3 stale-read anomalies',
       'had replaced 1.2 s before.',
-      '95 % confidence interval 18 to 57 %',
+      'Cause: n1 responds without a majority Open the report Commands',
+      '7 of 20 runs (95 % confidence interval 18 to 57 %)',
       '2026-12-16 at commit 3f2a9c01be in 3 of 3 nightly runs since then',
       'Last nightly run without it 2026-12-15 at commit 9be1f04c7d',
       'A fix is 99 % certain after 24 clean runs in a row',
       'raft-chaos run --system redis',
       'raft-chaos nightly bisect ../robust/20261218/runs/redis-register-3-nodes-partition-docker/',
-      'raft broadcast: ack-early 2 of 400 runs new',
+      'raft: 3 lost anomalies 2 runs in 1 test new',
+      'Open the shrunk report Original report',
       'Runs without a verdict',
       'All 26 tests',
       'The last 31 nightly runs',
@@ -55,10 +57,10 @@ describe('a nightly run with failures', () => {
   it('has the same results in junit.xml: failures, and errors for inconclusive tests', () => {
     const xml = renderNightlyJunit(failingNightly());
     expect(xml).toContain('tests="26" failures="3" errors="1"');
-    expect(xml).toContain('message="redis register: stale-read (13 valid, 7 INVALID)"');
+    expect(xml).toContain('message="redis: 3 stale-read anomalies (13 valid, 7 INVALID)"');
     const summary = renderNightlySummary(failingNightly());
     expect(summary).toMatch(/^## ❌ INVALID: 2 failures/);
-    expect(summary).toContain('- **7 of 20 runs**, 95 % confidence interval 18 to 57 %');
+    expect(summary).toContain('- Highest rate: 7 of 20 runs');
     expect(summary).toContain(`\`\`\`sh\n${failingNightly().groups[0]?.runs[0]?.command}\n\`\`\``);
   });
 });

@@ -48,3 +48,15 @@ it('reports a call that a power loss interrupted', async () => {
   const steps = await explainFileCalls(code, { endsMs: { n1: [0.15, 'powerLoss'] } });
   expect(steps[1]).toBe('2 n1 syncs /data/db (interrupted by process exit)');
 });
+
+it.each([
+  [true, 2, true],
+  [true, 6, undefined],
+  [false, 2, undefined],
+])('blames a read only if a power cut (%s) has shortened the file (to %i bytes)', (isCut, end, isDataLoss) => {
+  const explainer = new FileCallExplainer(() => false, ['n1']);
+  const file = { time: 0, what: 'file', node: 'n1', path: '/db' } as const;
+  explainer.explain(0, { ...file, call: 'write', bytes: 6 });
+  if (isCut) explainer.addPowerLoss('n1');
+  expect(explainer.explain(0, { ...file, call: 'read', bytes: 2, end })?.isDataLoss).toBe(isDataLoss);
+});

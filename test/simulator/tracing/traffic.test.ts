@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { encodeError, encodeInt32, encodeMessage } from '../../../src/simulator/tracing/postgres-messages.ts';
+import { redact } from '../../../src/simulator/tracing/redact.ts';
 import { TrafficDecoder } from '../../../src/simulator/tracing/traffic.ts';
 
 const stream = [
@@ -85,4 +86,43 @@ it.each([1000, 11])('decodes PostgreSQL requests and responses in chunks of %i b
     'OK SELECT 1: 17',
     'ERROR 40001: could not serialize',
   ]);
+});
+
+it.each([
+  'GET /?api_key=hunter2&page=2 HTTP/1.1\r\n\r\n',
+  'GET /?next=https://ann:hunter2@shop/ HTTP/1.1\r\n\r\n',
+  'GET /?key=hunter2hunter2hunter2hunter2 HTTP/1.1\r\n\r\n',
+  'GET /reset/eyJhbGciOiJIUzI1NiJ9.hunter2.x HTTP/1.1\r\n\r\n',
+  'GET / HTTP/1.1\r\nCookie: a=hunter2\r\nX-API-Key: hunter2\r\nProxy-Authorization: hunter2\r\n\r\n',
+  'GET / HTTP/1.1\r\nReferer: http://shop/?access_token=hunter2\r\nX-Upstream: Bearer hunter2hunter2\r\n\r\n',
+  'POST / HTTP/1.1\r\nContent-Length: 16\r\n\r\npassword=hunter2',
+  'HTTP/1.1 200 OK\r\nContent-Length: 26\r\n\r\n{"accessToken": "hunter2"}',
+  '*2\r\n$4\r\nAUTH\r\n$7\r\nhunter2\r\n',
+  '*5\r\n$5\r\nhello\r\n$1\r\n3\r\n$4\r\nAUTH\r\n$3\r\nann\r\n$7\r\nhunter2\r\n',
+  'GET / HTTP/1.1\r\nX-Pass: hunter2\r\nX-Passphrase: hunter2\r\nX-Db: postgres://u:1/a@hunter2@h/db\r\n\r\n',
+  ...[
+    '{"tokens":["a]","hunter2"]}',
+    '{"credentials":{"a":{},"value":"hunter2"}}',
+    '{"user.password":"a\\",hunter2',
+    '{"key":"sk_live_hunter2hunter2"}',
+    JSON.stringify({ body: JSON.stringify({ dbPass: 'a",hunter2' }) }),
+  ].map((body) => `POST / HTTP/1.1\r\nContent-Length: ${body.length}\r\n\r\n${body}`),
+])('redacts the credentials in %j', (message) => {
+  const stored: unknown[] = [];
+  new TrafficDecoder((text, _call, headers) => stored.push(text, headers)).push(Buffer.from(message));
+  expect(JSON.stringify(stored)).toContain('[redacted]');
+  expect(JSON.stringify(stored)).not.toContain('hunter2');
+});
+
+it('keeps the keys that explain bugs', () => {
+  const stored: unknown[] = [];
+  const key = '6f1c2a7e-52b0-4c1e-9d55-0b6f3c1d8e42';
+  const message = `GET /?key=k1-3&author=ann HTTP/1.1\r\nIdempotency-Key: ${key}\r\n\r\n`;
+  new TrafficDecoder((text, _call, headers) => stored.push(text, headers)).push(Buffer.from(message));
+  expect(stored).toEqual(['GET /?key=k1-3&author=ann', [['Idempotency-Key', key]]]);
+});
+
+it('redacts a number, and keeps what follows it', () => {
+  const rest = '"id":17,"tokens":3,"authorized":false,"url":"http://shop:80/@ann"}';
+  expect(redact(`{"password":73737373,${rest}`)).toBe(`{"password":"[redacted]",${rest}`);
 });

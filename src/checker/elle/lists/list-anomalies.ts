@@ -276,8 +276,8 @@ class ListScan {
 
   #reportLostUpdate(updates: readonly Update[]): void {
     const { lists } = this.#order;
-    const { operands } = this.#transactions;
-    this.#report('lost-update', () => {
+    const { operands, owners } = this.#transactions;
+    this.#report('lost-update', owners[(updates.at(-1) as Update).write] as number, () => {
       const [first] = updates as readonly [Update];
       const readText = formatElements(lists.elements(operands[first.read] as number));
       return describeLostUpdate(this.#transactions, updates, readText, 'appended to it');
@@ -286,9 +286,9 @@ class ListScan {
 
   #reportDirtyUpdate(aborted: number, version: number): void {
     const { owners, versions } = this.#transactions;
-    this.#report('dirty-update', () => {
+    const writer = writerOf(this.#transactions, version);
+    this.#report('dirty-update', writer, () => {
       const failed = owners[versions.failedWriters.at(aborted)] as number;
-      const writer = writerOf(this.#transactions, version);
       const { key } = versions.labels(version);
       const [lost, committed] = [aborted, version].map((item) => versions.format(item));
       return {
@@ -308,7 +308,7 @@ class ListScan {
     mop: number,
     describe: () => { readonly detail: string; readonly element?: string; readonly others?: readonly number[] },
   ): void {
-    this.#report(kind, () => {
+    this.#report(kind, this.#transactions.owners[mop] as number, () => {
       const { detail, others = [], ...element } = describe();
       return {
         sentence: `${this.#describeRead(mop)}${detail}.`,

@@ -30,7 +30,7 @@ export function reportReversedAppends(order: ListOrder, report: ReportAnomaly): 
       latest[key] = mop;
       if (isReported || before === none || positionOf(version) >= positionOf(operands[before] as number)) continue;
       isReported = true;
-      report('cyclic-versions', () => describe(order, transaction, before, mop));
+      report('cyclic-versions', transaction, () => describe(order, transaction, before, mop));
     }
     for (let mop = start; mop < end; mop++) latest[keys[mop] as number] = none;
   }

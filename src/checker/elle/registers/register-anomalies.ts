@@ -17,7 +17,7 @@ export function reportRegisterAnomalies(
   const formatOperand = (mop: number): string =>
     operands[mop] === none ? 'nothing' : versions.format(operands[mop] as number);
   const reportRead = (kind: string, mop: number, involved: readonly number[], detail: () => string): void =>
-    report(kind, () => {
+    report(kind, owners[mop] as number, () => {
       const key = versions.formatKey(keys[mop] as number);
       const reader = txnName(transactions, owners[mop] as number);
       return {
@@ -87,6 +87,8 @@ export function reportRegisterAnomalies(
   }
   for (const lost of updates.lost) {
     const { read } = lost[0] as Update;
-    report('lost-update', () => describeLostUpdate(transactions, lost, formatOperand(read), 'wrote it'));
+    report('lost-update', owners[(lost.at(-1) as Update).write] as number, () =>
+      describeLostUpdate(transactions, lost, formatOperand(read), 'wrote it'),
+    );
   }
 }

@@ -60,7 +60,7 @@ function checkRead(transactions: Transactions, session: Session, mop: number, re
     return writes[op] === 1 ? `wrote ${value} to ${key}` : `read ${key} = ${value}`;
   };
   const reportViolation = (kind: string, mops: readonly number[]): void =>
-    report(kind, () => describeSession(transactions, mops, describeOp));
+    report(kind, transactions.owners[mop] as number, () => describeSession(transactions, mops, describeOp));
   if (version === none && written !== none) reportViolation('missing-your-writes', [written, mop]);
   if (last !== none && operands[last] !== version) {
     const earlier = superseded.get(version);

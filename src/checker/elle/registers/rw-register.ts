@@ -108,7 +108,9 @@ class RegisterAnalysis implements Analysis {
   report(report: ReportAnomaly): void {
     reportRegisterAnomalies(this.transactions, this.#intermediate, this.#isAmbiguous, report);
     for (const mismatch of this.#mismatches) {
-      report('version-mismatch', () => describeMismatch(this.transactions, mismatch));
+      report('version-mismatch', this.transactions.owners[mismatch.second.mop] as number, () =>
+        describeMismatch(this.transactions, mismatch),
+      );
     }
   }
 

@@ -48,7 +48,7 @@ export function createHttpModule(simProcess: SimProcess, net: SimNet, timers: Si
       construct: (_, args) => (module['request'] as typeof http.request)(...(args as [RequestOptions])),
     }),
   });
-  return withHttpClients(module, http.request, Agent);
+  return withHttpClients(simProcess, module, http.request, Agent);
 }
 
 /** Creates an HTTP/1 server class that times out slow requests in virtual time. `connectionEvent` is the event that signals a new connection. */
@@ -153,6 +153,7 @@ Object.defineProperty(SimIncomingMessage, 'name', { value: 'IncomingMessage' });
 
 /** Adds client functions such as `request` and `get` to a module like `node:http`. The clients get their sockets from instances of `Agent`. */
 export function withHttpClients(
+  { callSites }: SimProcess,
   module: ModuleExports,
   realRequest: typeof http.request,
   Agent: new (options?: object) => http.Agent,
@@ -166,10 +167,12 @@ export function withHttpClients(
   const request = (...args: readonly unknown[]): ClientRequest => {
     const [first, second] = args;
     const done = findListener<(response: IncomingMessage) => void>(args);
-    if (typeof first === 'string' || first instanceof URL) {
-      return realRequest(first, withAgent(typeof second === 'object' && second !== null ? second : {}), done);
-    }
-    return realRequest(withAgent((first ?? {}) as RequestOptions), done);
+    const started =
+      typeof first === 'string' || first instanceof URL
+        ? realRequest(first, withAgent(typeof second === 'object' && second !== null ? second : {}), done)
+        : realRequest(withAgent((first ?? {}) as RequestOptions), done);
+    callSites?.announce(`${started.method} ${started.path}`);
+    return started;
   };
   const get = (...args: readonly unknown[]): ClientRequest => request(...args).end();
   return Object.assign(module, {

@@ -60,6 +60,8 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   /** The pending write's callback. Called once the simulated kernel has accepted all of the data. */
   #drainCallback: Done | null = null;
   #onRelease: (() => void) | null = null;
+  /** The owner and peer of this connection, for the report of a crash. Undefined unless the run is traced. */
+  #description: string | undefined;
 
   constructor(host: NetHost, options: SocketOptions = {}) {
     const duplexOptions = toDuplexOptions(options);
@@ -170,6 +172,8 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     const { unixSockets, lookup } = this.#host;
     this.#asyncResource = new AsyncResource('TCPWRAP');
     this.#isUnix = Boolean(options.path);
+    const peer = options.path || `${options.host || 'localhost'}:${options.port}`;
+    this.#description = this.#host.simProcess.callSites?.describeConnection(peer);
     if (options.path) {
       const resolved = unixSockets.find(options.path);
       if (typeof resolved === 'string') this.#fail(resolved, 'connect', { address: options.path });
@@ -196,6 +200,8 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   /** Attaches this socket to a connection accepted by a server. `onRelease` is called once the socket has closed. */
   accept(handle: KernelSocket, isUnix: boolean, onRelease: () => void): void {
     this.#isUnix = isUnix;
+    if (this.#host.simProcess.callSites !== null)
+      this.#description = `a connection from ${handle.remote.host} to its port ${handle.local.port}`;
     this.#handle = handle;
     this.#isOpen = true;
     this.#host.simProcess.refHandle(this);
@@ -255,6 +261,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   override _destroy(error: Error | null, done: Done): void {
+    if (error) this.#markCurrent();
     this.connecting = false;
     this.#isOpen = false;
     this.#idleTimer.stop();
@@ -271,7 +278,13 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   #runInScope(action: () => void): void {
+    this.#markCurrent();
     this.#asyncResource.runInAsyncScope(action);
+  }
+
+  #markCurrent(): void {
+    const { callSites } = this.#host.simProcess;
+    if (callSites !== null) callSites.connection = this.#description;
   }
 
   /** Prepares a destroyed socket to reconnect. Rerunning the `Duplex` constructor on the socket resets its stream state. */
@@ -333,9 +346,12 @@ export class SimSocket extends legacyBaseClass(Duplex) {
 
   /** Extracts messages from sent or received data and adds them to the node's trace. */
   #trace(direction: TracedMessage['what'], handle: KernelSocket, bytes: Uint8Array): void {
-    const { trace } = this.#host.simProcess.machine;
+    const { machine, callSites } = this.#host.simProcess;
+    const { trace } = machine;
     if (trace === undefined || trace === null) return;
-    this.#decoders[direction] ??= createTraceDecoder(trace, direction, handle);
+    this.#decoders[direction] ??= createTraceDecoder(trace, direction, handle, (call) =>
+      callSites?.sourceOfMessage(call),
+    );
     this.#decoders[direction].push(bytes);
   }
 

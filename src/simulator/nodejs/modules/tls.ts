@@ -174,6 +174,7 @@ export function createHttpsModule(
     }
   }
   return withHttpClients(
+    simProcess,
     overrideModule(https, {
       Server: makeCallable(Server),
       createServer: (...args: readonly unknown[]) => new Server(...args),

@@ -1,0 +1,50 @@
+import { html } from '../../report/html.ts';
+import { byId } from '../dom.ts';
+import { onSelect, parseSelection, select } from './selection.ts';
+
+/** Lists the sections in the timeline, and handles links within the page. Left to the browser, they would replace the selection and the filters. */
+export function enableNavigation(): void {
+  const headings = [...document.querySelectorAll('#timeline ~ section > h2, #panels > section h2')];
+  const links = headings.map(
+    (heading) => html`<a href="#${heading.closest('section')?.id ?? ''}">${heading.textContent}</a>`,
+  );
+  byId('sections').innerHTML = html`<a href="#verdict">Verdict</a>${links}`.text;
+  document.addEventListener('click', (event) => {
+    const link = event.target instanceof Element ? event.target.closest('a[href^="#"]') : null;
+    if (link === null || event.defaultPrevented || event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    const fragment = link.getAttribute('href') ?? '';
+    if (!fragment.includes('=')) return reveal(fragment.slice(1));
+    selectLink(fragment);
+    if (fragment.includes('item=op')) reveal('operations');
+    else if (link.closest('#panels') === null) reveal('panels');
+  });
+  onSelect(({ item }) => {
+    for (const element of document.querySelectorAll('#faults tr[id], .anomaly')) {
+      element.classList.toggle('selected', element.id === item);
+    }
+  });
+  // Sections are scrolled to just below the timeline, whose height depends on the run and the window.
+  new ResizeObserver(() => {
+    document.documentElement.style.setProperty('--timeline-height', `${byId('timeline').offsetHeight}px`);
+  }).observe(byId('timeline'));
+}
+
+/** Selects the moment that a URL fragment describes. The browser's back button returns to the previous one. */
+export function selectLink(fragment: string): void {
+  const { at, range, item } = parseSelection(new URLSearchParams(fragment.slice(1)));
+  history.pushState(null, '');
+  select({ at, item, ...(range !== null && { range }) });
+}
+
+/** Unfolds an element and scrolls to it. The keyboard continues from there. */
+function reveal(id: string): void {
+  const target = document.getElementById(id);
+  if (target === null) return;
+  for (let outer: HTMLElement | null = target; outer !== null; outer = outer.parentElement) {
+    if (outer instanceof HTMLDetailsElement) outer.open = true;
+  }
+  target.tabIndex = -1;
+  target.focus({ preventScroll: true });
+  target.scrollIntoView();
+}

@@ -1,0 +1,106 @@
+import { formatCount, plural } from '../../base/format.ts';
+import type { PanelData, Row } from '../../report/rows/row.ts';
+import { unpack } from '../dom.ts';
+import { RowList } from './row-list.ts';
+import { currentSelection, onSelect, type Selection, select, setUrlParameters, urlParameters } from './selection.ts';
+
+/** Enables the Operations and Logs panels. */
+export function enableRows(): void {
+  for (const script of document.querySelectorAll('.rows > script')) {
+    const section = script.parentElement;
+    if (section !== null)
+      void unpack<PanelData>(JSON.parse(script.textContent)).then((data) => enablePanel(section, data));
+  }
+}
+
+function enablePanel(section: HTMLElement, data: PanelData): void {
+  const [form, output, showAll] = [find(section, 'form'), find(section, 'output'), find(section, 'button')];
+  const controls = [...form.querySelectorAll<HTMLInputElement | HTMLSelectElement>('input, select')];
+  const entries = data.rows.filter(({ note }) => note === undefined);
+  removeUnusedColumns(section, data, entries);
+  for (const choice of form.querySelectorAll('select')) addChoices(choice, entries);
+  const list = new RowList(section, data.faults, ({ time, items }) => select({ at: time, item: items[0] ?? null }));
+  const parameter = ({ name }: { readonly name: string }): string => `${section.id}.${name}`;
+
+  const update = (): void => {
+    const selection = currentSelection();
+    const { range } = selection;
+    const values = controls.map((control) => [control.name, urlParameters().get(parameter(control)) ?? ''] as const);
+    for (const [index, control] of controls.entries()) control.value = values[index]?.[1] ?? '';
+    const tests = values.filter(([, value]) => value.trim() !== '').map(([name, value]) => testFor(name, value.trim()));
+    const rows = data.rows.filter((row) => isInRange(row, range) && tests.every((test) => test(row)));
+    const count = rows.filter(({ note }) => note === undefined).length;
+    const isRestricted = range !== null || tests.length > 0;
+    const share = isRestricted ? `${formatCount(count)} of ` : '';
+    const period = range === null ? '' : `, from ${range[0].toFixed(3)} s to ${range[1].toFixed(3)} s`;
+    const scope = data.rows.some(({ note }) => note === 'gap') ? ' in this page' : '';
+    output.textContent = `${share}${plural(entries.length, data.noun)}${scope}${period}`;
+    showAll.hidden = !isRestricted;
+    list.show(rows, cursorPosition(rows, selection));
+  };
+
+  form.addEventListener('submit', (event) => event.preventDefault());
+  form.addEventListener('input', () => {
+    setUrlParameters(Object.fromEntries(controls.map((control) => [parameter(control), control.value])));
+    update();
+  });
+  showAll.addEventListener('click', () => {
+    setUrlParameters(Object.fromEntries(controls.map((control) => [parameter(control), null])));
+    select({ range: null });
+  });
+  onSelect(update);
+}
+
+function find<Tag extends keyof HTMLElementTagNameMap>(section: HTMLElement, tag: Tag): HTMLElementTagNameMap[Tag] {
+  const element = section.querySelector(tag);
+  if (element === null) throw new Error(`the panel ${section.id} has no ${tag}`);
+  return element;
+}
+
+/** Removes the columns and filters for which this run has no values, such as the key in a workload without keys. */
+function removeUnusedColumns(section: HTMLElement, { faults }: PanelData, entries: readonly Row[]): void {
+  for (const element of section.querySelectorAll<HTMLElement>('[data-column]')) {
+    const { column = '' } = element.dataset;
+    const hasValue = ({ cells, time }: Row): boolean => (column === 'time' ? time !== null : !!cells[column]?.length);
+    const isUsed = column === 'faults' ? faults.length > 0 : column === 'text' || entries.some(hasValue);
+    if (!isUsed) element.remove();
+  }
+}
+
+function addChoices(choice: HTMLSelectElement, entries: readonly Row[]): void {
+  const values = new Set(entries.flatMap(({ cells }) => cells[choice.name] ?? []));
+  values.delete('');
+  const sorted = [...values].sort(new Intl.Collator('en', { numeric: true }).compare);
+  for (const value of sorted) choice.add(new Option(value, value));
+}
+
+/** A column's filter needs the exact value. The search needs each of its words somewhere in the row, in any case. */
+function testFor(name: string, value: string): (row: Row) => boolean {
+  if (name !== 'search') {
+    return ({ cells: { [name]: cell } }) => (typeof cell === 'object' ? cell.includes(value) : cell === value);
+  }
+  const words = value.toLowerCase().split(/\s+/);
+  return ({ cells, note }) => {
+    const text = Object.values(cells).join(' ').toLowerCase();
+    return note === undefined && words.every((word) => text.includes(word));
+  };
+}
+
+/** An operation is in every range that it overlaps. A row without a time cannot be ruled out. */
+function isInRange({ time, end }: Row, range: Selection['range']): boolean {
+  return range === null || time === null || (time <= range[1] && (end ?? time) >= range[0]);
+}
+
+/** Times in links are rounded to milliseconds. */
+const toleranceS = 0.001;
+
+/** Returns the row that is selected, or else the last one that began by the time of the cursor. Null if there is no cursor. */
+function cursorPosition(rows: readonly Row[], { at, item }: Selection): number | null {
+  const around = at === null ? null : ([at - toleranceS, at + toleranceS] as const);
+  const isItem = ({ items, cells }: Row): boolean =>
+    item !== null && (items.includes(item) || cells['anomaly']?.includes(item) === true);
+  const selected = rows.findIndex((row) => isItem(row) && isInRange(row, around));
+  if (selected >= 0) return selected;
+  const last = at === null ? -1 : rows.findLastIndex(({ time }) => time !== null && time <= at);
+  return last < 0 ? null : last;
+}

@@ -1,0 +1,25 @@
+import { formatCount, formatDuration, plural } from '../base/format.ts';
+import type { HistoryStats } from './verdict.ts';
+
+/** Such as `1,236 ok, 100 failed, 20 unknown`. */
+export function describeOutcomes({ ok, fail, info }: HistoryStats): string {
+  return `${formatCount(ok)} ok, ${formatCount(fail)} failed, ${formatCount(info)} unknown`;
+}
+
+/** Such as `1,356 operations (1,236 ok, 100 failed, 20 unknown)`. */
+export function describeOperationCounts(stats: HistoryStats): string {
+  return `${plural(stats.operations, 'operation')} (${describeOutcomes(stats)})`;
+}
+
+/** Such as `98.2 ok/s`. Null if the history has no timestamps. */
+export function describeThroughput({ throughput }: HistoryStats): string | null {
+  return throughput === null ? null : `${formatCount(Number(throughput.toPrecision(3)))} ok/s`;
+}
+
+/** Such as `p50 3.1 ms, p95 8 ms, p99 120 ms, max 1.2 s`. Null if the history shows no latency. */
+export function describeLatency({ latencyNs }: HistoryStats): string | null {
+  if (latencyNs === null) return null;
+  return Object.entries(latencyNs)
+    .map(([name, ns]) => `${name} ${formatDuration(ns)}`)
+    .join(', ');
+}

@@ -1,0 +1,189 @@
+import { formatCount, plural } from '../base/format.ts';
+import { faultsAt, faultsNear } from './health/outages.ts';
+import type { Overview } from './overview.ts';
+import { isProtocolRule, protocolRules } from './protocol.ts';
+import type { Anomaly, AnomalyCollector, FaultRecord, Finding } from './verdict.ts';
+
+const livenessRules = ['stalled', 'stuck-request', 'spurious-election', 'spurious-error'];
+
+/**
+ * Kinds of anomalies that are views of one defect, each list beginning with the kind that best explains the rest. A kind that is not listed, such as that
+ * of a user's invariant, is a family of its own.
+ */
+const families: Readonly<Record<string, readonly string[]>> = {
+  loss: ['lost', 'vanished'],
+  order: ['split-brain', 'reordered', 'wrong-ack', 'realtime', 'gap'],
+  staleness: ['stale-read', 'stale', 'not-converged', 'nonlinearizable'],
+  isolation: [
+    ...['incompatible-order', 'cyclic-versions', 'G1a', 'dirty-update', 'G1b', 'G0', 'G1c', 'lost-update'],
+    ...[
+      'G-cursor',
+      'G-single',
+      'G-nonadjacent',
+      'G2-item',
+      'internal',
+      'fractured-read',
+      'causality-violation',
+      'long-fork',
+    ],
+  ],
+  sessions: [
+    'read-your-writes',
+    'missing-your-writes',
+    'monotonic-reads',
+    'non-monotonic-reads',
+    'monotonic-writes',
+    'non-monotonic-writes',
+    'writes-follow-reads',
+  ],
+  crash: ['node-crash', 'crash', 'assertion', 'out-of-memory', 'memory-error'],
+  liveness: ['no-recovery', 'no-progress', 'outage', 'unavailable', ...livenessRules],
+  protocol: protocolRules,
+};
+
+/** The families that follow from another one, unless they began before it. */
+const consequences: Readonly<Record<string, readonly string[]>> = {
+  loss: ['order', 'staleness', 'isolation', 'sessions'],
+  isolation: ['sessions'],
+  crash: ['liveness'],
+};
+
+/** A consequence may be marked this long before its cause, because the operations that show the two are concurrent. */
+const concurrencyNs = 1e9;
+
+/** The rest of a title after its count, for one anomaly and for several. */
+const titles: Readonly<Record<string, readonly [one: string, several: string]>> = {
+  lost: ['write was lost', 'writes were lost'],
+  vanished: ['element was read and then vanished', 'elements were read and then vanished'],
+  duplicated: ['duplicate was found', 'duplicates were found'],
+  'split-brain': ['part of the log differs between nodes', 'parts of the log differ between nodes'],
+  'stale-read': ['key had a stale read', 'keys had stale reads'],
+  'thin-air-read': ['key returned a value that nobody wrote', 'keys returned values that nobody wrote'],
+  nonlinearizable: ['key is not linearizable', 'keys are not linearizable'],
+  stale: ['read was stale', 'reads were stale'],
+  'not-converged': ['node did not converge', 'nodes did not converge'],
+  'lost-update': ['update was overwritten unseen (lost update)', 'updates were overwritten unseen (lost update)'],
+  'incompatible-order': ['read saw an incompatible order', 'reads saw an incompatible order'],
+  'wrong-total': ['read had a wrong total', 'reads had a wrong total'],
+  'wrong-balance': ['read had wrong balances', 'reads had wrong balances'],
+  'out-of-bounds': ['read returned an impossible count', 'reads returned impossible counts'],
+  'monotonic-reads': ['violation of monotonic reads', 'violations of monotonic reads'],
+  'read-your-writes': ['violation of read-your-writes', 'violations of read-your-writes'],
+  G1a: ['read saw the write of a failed transaction (G1a)', 'reads saw writes of failed transactions (G1a)'],
+  G1b: ['read saw an intermediate write (G1b)', 'reads saw intermediate writes (G1b)'],
+  'node-crash': ['node crashed', 'node crashes occurred'],
+  'no-progress': [
+    'period had no progress despite a healthy majority',
+    'periods had no progress despite a healthy majority',
+  ],
+};
+
+/**
+ * Groups a run's anomalies by cause. `listed` is `Results.anomalies`, and `all` also knows the unlisted ones. A history cannot prove that two
+ * anomalies have one cause, so only kinds that are known to go together are grouped, and `related` keeps their counts.
+ */
+export function groupFindings(
+  listed: readonly Anomaly[],
+  all: AnomalyCollector,
+  faults: readonly FaultRecord[],
+  overview: Overview,
+): Finding[] {
+  const timesOf = (kind: string): number[] => all.marks(kind).flatMap((index) => overview.times[index] ?? []);
+  const indicesOf = (kinds: readonly string[]): number[] =>
+    listed.flatMap(({ kind }, index) => (kinds.includes(kind) ? [index] : []));
+  const precedesFaults = (index: number): boolean =>
+    faults.length > 0 && faults.every(({ startTime }) => (overview.times[index] ?? startTime) < startTime);
+  // If no read shows a loss, as in a queue, only the end of the history proves it.
+  const proofOf = ({ kind, operations }: Anomaly): readonly number[] =>
+    kind === 'lost' && all.marks(kind).includes(operations.at(-1) ?? -1)
+      ? [...operations, overview.times.length - 1]
+      : operations;
+  return groupKinds(all.kinds, timesOf).map(([kind = '', ...others]) => {
+    // Each transaction anomaly is a wrong result of its own, rather than another view of the same one.
+    const counted = [kind, ...others.filter((other) => isIsolation(kind) && isIsolation(other))];
+    const count = counted.reduce((sum, each) => sum + all.count(each), 0);
+    const total = counted.length === 1 ? '' : `, among ${formatCount(count)} transaction anomalies`;
+    // A later fault can lose or repeat an earlier write, so the whole proof must precede the faults. That of a stale read ends with its mark.
+    const proofs = indicesOf(counted).map((index) => proofOf(listed[index] as Anomaly));
+    if (kind === 'stale-read') proofs.push(...all.marks(kind).map((mark) => [mark]));
+    const active = faultsAt(faults, counted.flatMap(timesOf));
+    const exampleNs = (proofs[0] ?? []).flatMap((index) => overview.times[index] ?? []);
+    const nearby = active.length === 0 ? faultsNear(faults, exampleNs) : undefined;
+    const related = Object.fromEntries(others.map((other) => [other, all.count(other)]));
+    return {
+      kind,
+      title: titleOf(kind, all.count(kind), overview.acknowledged) + total,
+      count,
+      ...(others.length === 0 ? {} : { related }),
+      anomalies: [...indicesOf([kind]), ...indicesOf(others)],
+      operations: counted.flatMap((each) => all.marks(each)),
+      faults: active,
+      ...(nearby && { nearby }),
+      ...(proofs.some((proof) => proof.length > 0 && proof.every(precedesFaults)) && { precedesFaults: true }),
+    };
+  });
+}
+
+/** Returns the kinds of each finding, with the kind that names it first. Findings keep the order of their checkers, but liveness is last. */
+function groupKinds(kinds: readonly string[], timesOf: (kind: string) => readonly number[]): string[][] {
+  const groups = new Map<string, string[]>();
+  for (const kind of kinds) {
+    const family = familyOf(kind) ?? `only ${kind}`;
+    const rank = (member: string): number => families[family]?.indexOf(baseKind(member)) ?? 0;
+    const members = [...(groups.get(family) ?? []), kind];
+    // Violations of Raft's invariants stay in the order in which they happened.
+    groups.set(family, family === 'protocol' ? members : members.sort((a, b) => rank(a) - rank(b)));
+  }
+  const beginNs = (family: string): number =>
+    (groups.get(family) ?? []).flatMap(timesOf).reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
+  const merge = (into: string, family: string): void => {
+    groups.get(into)?.push(...(groups.get(family) ?? []));
+    groups.delete(family);
+  };
+  for (const [cause, effects] of Object.entries(consequences)) {
+    if (!groups.has(cause)) continue;
+    for (const effect of effects) if (beginNs(effect) + concurrencyNs >= beginNs(cause)) merge(cause, effect);
+  }
+  // A violated safety invariant is the cause of the wrong results that clients saw.
+  const seenByClients = [...groups.keys()].find((family) => !['protocol', 'crash', 'liveness'].includes(family));
+  if (seenByClients !== undefined) merge(seenByClients, 'protocol');
+  return [...groups].sort(([a], [b]) => Number(a === 'liveness') - Number(b === 'liveness')).map(([, group]) => group);
+}
+
+/** The name of the family of a kind of anomaly, such as `isolation`. */
+export function familyOf(kind: string): string | undefined {
+  return Object.keys(families).find((name) => families[name]?.includes(baseKind(kind)));
+}
+
+function isIsolation(kind: string): boolean {
+  return familyOf(kind) === 'isolation';
+}
+
+/** The name for any one of a finding's marks. Those of transactions may be of several kinds. */
+export function markKind({ kind, related = {} }: Finding): string {
+  return isIsolation(kind) && Object.keys(related).some(isIsolation) ? 'transaction anomaly' : kind;
+}
+
+/** Strips the order that a cycle needs from its kind: `G-single-realtime` is a `G-single`. */
+function baseKind(kind: string): string {
+  return kind.replace(/-(process|realtime)$/, '');
+}
+
+function titleOf(kind: string, count: number, acknowledged: number): string {
+  if (kind === 'lost' && count <= acknowledged) {
+    return `${formatCount(count)} of ${plural(acknowledged, 'acknowledged write')} ${count === 1 ? 'was' : 'were'} lost`;
+  }
+  if (kind === 'no-recovery') return 'The system did not recover after the faults were healed';
+  if (isProtocolRule(kind)) return `The Raft invariant ${kind} was violated`;
+  if (/^G(0|1c|2|-)/.test(kind)) return `${plural(count, 'cycle')} of transactions (${kind})`;
+  const title = Object.hasOwn(titles, kind) ? titles[kind] : undefined;
+  return plural(count, ...(title ?? ([`${kind} anomaly`, `${kind} anomalies`] as const)));
+}
+
+/** Names the other kinds of anomalies in a finding, such as `6 split-brain, 390 realtime`. Returns null if there are none. */
+export function describeRelated({ related }: Finding): string | null {
+  if (related === undefined) return null;
+  return Object.entries(related)
+    .map(([kind, count]) => `${formatCount(count)} ${kind}`)
+    .join(', ');
+}

@@ -1,0 +1,57 @@
+import { formatElapsed } from '../../base/format.ts';
+import { recordOf } from '../../base/value-checks.ts';
+import { nemesisEvents, type Operation } from '../../history/operation.ts';
+import { pluralize } from '../verdict.ts';
+import { type NodeRole, rolePollMs, roleTimeoutMs } from './fault-coverage.ts';
+
+/** A period in which a node answered every poll by saying that it was the leader. */
+interface Claim {
+  readonly node: string;
+  readonly term: number | null;
+  readonly fromNs: number;
+  toNs: number;
+}
+
+/** The last poll that confirmed a role may be this much older than the record of its change. */
+const pollingDelayNs = (rolePollMs + roleTimeoutMs) * 1e6;
+
+/**
+ * Warns if two nodes said at the same time that they were the leader. Different terms are not reported, because a deposed leader learns of its
+ * successor only later. This is no anomaly, since what a leader may do is up to the system.
+ */
+export function twoLeaderWarnings(history: readonly Operation[]): string[] {
+  const claims = findClaims(history);
+  const overlaps = claims.flatMap((first, index) =>
+    claims.slice(index + 1).flatMap((second) => {
+      const toNs = Math.min(first.toNs, second.toNs);
+      const isConflict = first.node !== second.node && first.term === second.term && toNs > second.fromNs;
+      return isConflict ? [{ first, second, toNs }] : [];
+    }),
+  );
+  const [overlap] = overlaps;
+  if (overlap === undefined) return [];
+  const { first, second, toNs } = overlap;
+  const role = first.term === null ? 'the leader' : `the leader of term ${first.term}`;
+  const period = `from ${formatElapsed(second.fromNs)} until at least ${formatElapsed(toNs)}`;
+  const more = overlaps.length === 1 ? '' : ` (and ${pluralize(overlaps.length - 1, 'more such overlap')})`;
+  const caveat = first.term === null ? '; they report no terms, so one may have been deposed without knowing it' : '';
+  return [`${first.node} and ${second.node} both reported being ${role} ${period}${more}${caveat}`];
+}
+
+function findClaims(history: readonly Operation[]): Claim[] {
+  const claims: Claim[] = [];
+  const current = new Map<string, Claim>();
+  // Nodes are polled at least as long as clients are active.
+  const endNs = history.findLast(({ process }) => process !== 'nemesis')?.time ?? 0;
+  for (const { time = 0, value } of nemesisEvents(history, 'node-role')) {
+    const { node = '', role, term = null } = recordOf(value) as Partial<NodeRole>;
+    const previous = current.get(node);
+    if (previous !== undefined) previous.toNs = time - pollingDelayNs;
+    current.delete(node);
+    if (role !== 'leader') continue;
+    const claim = { node, term, fromNs: time, toNs: endNs - pollingDelayNs };
+    claims.push(claim);
+    current.set(node, claim);
+  }
+  return claims;
+}

@@ -1,0 +1,44 @@
+import type { RunResult } from '../api/run-result.ts';
+import { exitStatusOf } from '../api/status.ts';
+import { shellQuote } from '../base/escape.ts';
+import type { DetachedNode } from '../cluster/cluster.ts';
+import { describeProfile } from '../controller/spec/profiles.ts';
+import { headlineOf, type Note, printNotes, printReportPath, printResults, printVerbatim } from './print-verdict.ts';
+import type { Terminal } from './terminal.ts';
+
+/** Prints a run, up to the path of the report that explains it. Its error has been printed as it ended. */
+export function printRun(terminal: Terminal, run: RunResult, notes: readonly Note[] = []): void {
+  if (!('folder' in run)) return;
+  // A harness failure overrides the verdict unless the run found an anomaly. An overridden verdict is not printed.
+  if (run.status !== exitStatusOf(run.valid)) {
+    printDetached(terminal, run.detached);
+    return;
+  }
+  terminal.printVerdict(run.valid, headlineOf(run));
+  printResults(terminal, run);
+  if (run.profile !== undefined) printNotes(terminal, [['profile', describeProfile(run.profile)]]);
+  if (run.backend === 'sim') printVerbatim(terminal, 'history', `sha256 ${run.historySha256}`);
+  printNotes(terminal, notes);
+  printDetached(terminal, run.detached);
+  printVerbatim(terminal, 'reproduce', run.command);
+  printReportPath(terminal, run.report);
+}
+
+/** Prints how to reach the nodes that are still running, and how to remove them. */
+function printDetached(terminal: Terminal, detached: readonly DetachedNode[] = []): void {
+  const [first] = detached;
+  if (first === undefined) return;
+  const engines = [...new Set(detached.map(({ engine }) => engine))];
+  const isMultiEngine = engines.length > 1;
+  const docker = isMultiEngine ? `docker -H ${first.engine}` : 'docker';
+  terminal.print('  the cluster is healed and still running. Addresses on its Docker network:');
+  for (const { node, container, address, engine } of detached)
+    terminal.print(`    ${node}  ${address}  ${container}${isMultiEngine ? `  in ${engine}` : ''}`);
+  terminal.print(`  open a shell on a node: ${docker} exec -it ${first.container} sh`);
+  terminal.print(
+    `  if its image has no shell: ${docker} exec -it ${first.agent} sh (same process and network namespaces)`,
+  );
+  terminal.print(
+    `  remove the cluster: raft-chaos doctor clean${isMultiEngine ? ` --engines ${shellQuote(engines.join(','))}` : ''}`,
+  );
+}

@@ -1,0 +1,101 @@
+import { relative } from 'node:path';
+import { formatCount, formatElapsed } from '../base/format.ts';
+import { describeLatency, describeOutcomes, describeThroughput } from '../checker/figures.ts';
+import { describeEffect } from '../checker/health/faults.ts';
+import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
+import { isProtocolRule } from '../checker/protocol.ts';
+import { abbreviate, type Finding, formatList, type HistoryStats, type Results } from '../checker/verdict.ts';
+import type { Terminal } from './terminal.ts';
+
+/** A fact below the checks, such as `['outage', 'from 3 s to 8 s']`. */
+export type Note = readonly [label: string, text: string];
+
+/** The report has all faults, outages and lines. */
+const maxListed = 3;
+const maxLines = 8;
+
+const labelOf = (label: string): string => `  ${`${label}:`.padEnd(11)} `;
+
+export function printNotes(terminal: Terminal, notes: readonly Note[]): void {
+  for (const [label, text] of notes) terminal.printText(labelOf(label), text);
+}
+
+/** Prints a command or a path, which is never wrapped. */
+export function printVerbatim(terminal: Terminal, label: string, text: string): void {
+  terminal.print(`${labelOf(label)}${text}`);
+}
+
+/** Every output ends with this line. */
+export function printReportPath(terminal: Terminal, report: string): void {
+  const path = relative(process.cwd(), report);
+  printVerbatim(terminal, 'report', path.startsWith('..') ? report : path);
+}
+
+/** The text after the verdict's word. */
+export function headlineOf({ valid, findings, checkers, summary }: Results): string {
+  if (valid === true) return `All ${Object.keys(checkers).length} checks passed`;
+  return findings[0]?.title ?? summary;
+}
+
+/** Prints what follows the headline: the findings, the checks and the figures. `cause` is the step that led to the first finding. */
+export function printResults(terminal: Terminal, results: Results & { readonly cause?: string }): void {
+  const { valid, summary, findings, checkers, faults, outages, warnings = [], cause } = results;
+  for (const [index, finding] of findings.entries()) {
+    if (index > 0) {
+      terminal.print('');
+      terminal.printText(labelOf('also'), finding.title);
+    }
+    printNotes(terminal, describeFinding(results, finding, index === 0 ? cause : undefined));
+  }
+  terminal.print('');
+  const width = Math.max(...Object.keys(checkers).map((name) => name.length));
+  for (const [name, check] of Object.entries(checkers)) {
+    const isInHeadline = valid === 'unknown' && check.valid === 'unknown' && summary.includes(check.reason);
+    terminal.printCheck(check.valid, name.padEnd(width), isInHeadline ? 'no verdict' : check.reason);
+  }
+  terminal.print('');
+  const periods = abbreviate(outages, maxListed, (outage) => {
+    const during = outage.faults.flatMap((index) => faults[index]?.nemesis ?? []);
+    return `${describeOutage(outage)} (${formatList([...new Set(during)]) || 'no fault'})`;
+  });
+  printNotes(terminal, [
+    ...describeStats(results.stats),
+    ...(periods.length === 0 ? [] : [['outages', periods.join('\n')] as const]),
+    ...abbreviate(
+      faults.filter(({ effective }) => !effective),
+      maxListed,
+      (fault) => `${fault.nemesis} ${fault.description}: ${describeEffect(fault)}`,
+    ).map((text): Note => ['unproven', text]),
+    ...warnings.map((sentence): Note => ['warning', sentence]),
+  ]);
+}
+
+function describeFinding({ anomalies, faults }: Results, finding: Finding, cause: string | undefined): Note[] {
+  const notes: Note[] = [];
+  const example = anomalies[finding.anomalies[0] ?? -1];
+  if (example !== undefined) {
+    const { kind, sentence, lines = [] } = example;
+    const where = `${lines.length === 1 ? 'line' : 'lines'} ${formatList(abbreviate(lines, maxLines, String))}`;
+    notes.push(['example', `${kind}: ${sentence}${lines.length === 0 ? '' : ` See ${where}.`}`]);
+  }
+  const related = finding.anomalies.flatMap((index) => anomalies[index] ?? []);
+  const violation = related.find(({ kind }) => kind !== finding.kind && isProtocolRule(kind));
+  if (cause !== undefined) notes.push(['cause', cause]);
+  else if (violation !== undefined) notes.push(['violation', violation.sentence]);
+  const active = abbreviate(
+    finding.faults.flatMap((index) => faults[index] ?? []),
+    maxListed,
+    ({ nemesis, description, startTime }) => `${nemesis} ${description} at ${formatElapsed(startTime)}`,
+  );
+  if (active.length > 0 && finding.precedesFaults) active.push('also seen without a fault');
+  if (faults.length > 0 && finding.operations.length > 0)
+    notes.push(['faults', active.join('\n') || describeNoFault(faults, finding)]);
+  return notes;
+}
+
+function describeStats(stats: HistoryStats): Note[] {
+  const [speed, latency] = [describeThroughput(stats), describeLatency(stats)];
+  const total = `${formatCount(stats.operations)} (${describeOutcomes(stats)})`;
+  const counts: Note = ['operations', speed === null ? total : `${total}; ${speed}`];
+  return latency === null ? [counts] : [counts, ['latency', latency]];
+}

@@ -1,0 +1,75 @@
+import { existsSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import { UsageError } from '../../base/errors.ts';
+import { configFiles, envNameOf, formatOptions, optionNames, type ValuesOf } from '../../base/options.ts';
+import { type Fields, isRecord } from '../../base/value-checks.ts';
+import { commandOf, valuesOfSpec } from './command.ts';
+import { builtInSystems, type Definitions, systemOf, workloadOf } from './definitions.ts';
+import { resolveSpec } from './resolve.ts';
+import { runOptions } from './run-options.ts';
+import type { RunSpec } from './run-spec.ts';
+
+type Values = ValuesOf<typeof runOptions>;
+
+/**
+ * The command that repeats a run, without the options that equal their defaults. `configured` has the options that the current folder's configuration
+ * file gives to `run`. If they are unknown, the command ignores that file.
+ */
+export function shortCommandOf(spec: RunSpec, definitions: Definitions, configured?: Fields): string {
+  let values = valuesOfSpec(spec);
+  // Defaults depend on other options, on the seed's profile and on the system, so only resolving tells what can be omitted.
+  const tryValues = (fewer: Values): void => {
+    if (resolvesTo(spec, fewer, definitions)) values = fewer;
+  };
+  // The nemeses come first, because a run has a profile only if they are omitted.
+  for (const [key, { name }] of [['nemeses', runOptions.nemeses] as const, ...Object.entries(runOptions)]) {
+    // A flag must stay if an environment variable would take its place.
+    if (!process.env[envNameOf(name)]) tryValues(omit(values, key));
+  }
+  for (const key of ['systemOptions', 'latencyUs'] as const) {
+    if (process.env[envNameOf(runOptions[key].name)]) continue;
+    for (const name of Object.keys(values[key] ?? {})) tryValues({ ...values, [key]: omit(values[key] ?? {}, name) });
+  }
+  const hasConfig = Boolean(process.env[envNameOf('config')]) || configFiles.some((file) => existsSync(file));
+  return commandOf(spec, values, hasConfig && (configured === undefined || changesRun(configured, spec, values)));
+}
+
+function omit<Value extends object>(value: Value, key: string): Partial<Value> {
+  return Object.fromEntries(Object.entries(value).filter(([name]) => name !== key)) as Partial<Value>;
+}
+
+function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, definitions: Definitions): boolean {
+  // The default backend depends on the machine, and the default seed is random.
+  if (values.backend === undefined || values.seed === undefined) return false;
+  try {
+    const request = {
+      ...values,
+      backend: spec.backend,
+      system:
+        system === undefined
+          ? { module: null, definition: builtInSystems[0] }
+          : { module: spec.system.module, definition: systemOf(spec, definitions) },
+      ...(workload && { workload: { ...spec.workload, definition: workloadOf(spec, definitions) } }),
+      ...(definitions.userNemeses && { userNemeses: definitions.userNemeses }),
+    };
+    return isDeepStrictEqual(resolveSpec(request, spec.seed), spec);
+  } catch (error) {
+    if (error instanceof UsageError) return false;
+    throw error;
+  }
+}
+
+/** Whether a configured option that the command does not override may lead to another run. */
+function changesRun(configured: Fields, spec: RunSpec, values: Values): boolean {
+  const [given, resolved]: Fields[] = [values, valuesOfSpec(spec)].map((some) => formatOptions(runOptions, some));
+  return Object.entries(configured).some(([name, value]) => {
+    if (value === undefined) return false;
+    // Several seeds would make a swarm, and only Docker can keep a cluster.
+    if (name === 'seeds') return Number(value) !== 1;
+    if (name === 'keep') return value !== false && spec.backend === 'sim';
+    // The system's options are merged with those of the command line.
+    if (name === 'option' && isRecord(value)) return Object.keys(value).some((key) => !values.systemOptions?.[key]);
+    if (given?.[name] !== undefined || !optionNames(runOptions).includes(name)) return false;
+    return isRecord(value) || String(value) !== resolved?.[name] || (name === 'nemesis' && spec.profile !== undefined);
+  });
+}

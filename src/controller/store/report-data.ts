@@ -1,0 +1,58 @@
+import { readFileSync, statSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
+import { asChaosError, UsageError } from '../../base/errors.ts';
+import { resolveFile } from '../../base/real/folder-files.ts';
+import type { Results } from '../../checker/verdict.ts';
+import type { PlannedFault } from '../../nemesis/plan.ts';
+import { maxJsonBytes, parseDocument, type TestRecord, withSafeCommand } from './run-folder.ts';
+import { embeddedRunSchema } from './schemas.ts';
+
+/** The data that a run's report embeds, so that the file alone reproduces the run. */
+export interface EmbeddedRun {
+  readonly test: TestRecord;
+  /** The verdict and the first anomaly, with which a replay is compared. */
+  readonly results: Pick<Results, 'valid' | 'anomalies'>;
+  /** The faults of a Docker run. Null if the run was simulated, or if its history does not describe them fully. */
+  readonly faults: readonly PlannedFault[] | null;
+  /** The step that caused the first finding. Null if it is not known. */
+  readonly cause: string | null;
+}
+
+/** The start tag of the element that holds an `EmbeddedRun`. Text from a run cannot forge it, because reports escape `<`. */
+export const embeddedRunTag = '<script type="application/json" id="embedded-run">';
+
+/** Whether a path that the user gave for a run names a file, and so should be its report. */
+export function isReportPath(path: string): boolean {
+  try {
+    return !statSync(path).isDirectory();
+  } catch {
+    return /\.html?$/i.test(path);
+  }
+}
+
+/** Reads the run that a report embeds. The file is untrusted: nothing else in it is interpreted. Throws a UsageError if there is no such run. */
+export function readEmbeddedRun(path: string): EmbeddedRun {
+  const page = readPage(path);
+  const start = page.indexOf(embeddedRunTag);
+  if (/^<!doctype html>/i.test(page) && !page.includes('</html>', start)) {
+    throw new UsageError('bad-run', `${path} is truncated`, { remedy: 'Copy or download the report again.' });
+  }
+  if (start < 0) {
+    throw new UsageError('no-run', `${path} is not the report of a finished run`, {
+      remedy:
+        "Pass a run's folder or its report.html. The report of an imported history or of a nightly run cannot be replayed.",
+    });
+  }
+  const json = page.slice(start + embeddedRunTag.length, page.indexOf('</script>', start));
+  const run = parseDocument(`the run in ${path}`, json, embeddedRunSchema, 'Ask for a new copy.') as EmbeddedRun;
+  return { ...run, test: withSafeCommand(run.test, path) };
+}
+
+function readPage(path: string): string {
+  try {
+    return readFileSync(resolveFile(dirname(path), basename(path), maxJsonBytes) ?? path, 'utf8');
+  } catch (thrown) {
+    if (thrown instanceof UsageError) throw thrown;
+    throw new UsageError('no-run', asChaosError(thrown, `cannot read ${path}`).message, { cause: thrown });
+  }
+}

@@ -1,0 +1,104 @@
+import type { PointOfNoReturn } from '../../controller/shrink/no-return.ts';
+import type { AnomalyFocus, Explanation, ExplanationStep } from '../../system/explanation.ts';
+import { decisiveStep } from './no-return.ts';
+
+export const maxSteps = 60;
+
+/**
+ * Chooses the steps that the explanation shows. It starts at the last leader election before the anomaly. Earlier steps are included only if the anomaly is
+ * about them or they start a fault that is still active. If there are too many steps, the most important ones are kept, with ties going to the most
+ * recent.
+ */
+export function chooseSteps(
+  allSteps: readonly ExplanationStep[],
+  focus: AnomalyFocus,
+  noReturn?: PointOfNoReturn,
+): Explanation {
+  const startNs = findStartNs(allSteps, focus);
+  const activeFaults = activeFaultSteps(allSteps, startNs);
+  const inRange = allSteps.filter(
+    (step) => step.timeNs >= startNs || step.isCited === true || activeFaults.includes(step),
+  );
+  const relevant = withoutPrevotes(inRange);
+  const candidates =
+    relevant.length <= maxSteps ? relevant : collapseRepeats(relevant.filter(({ priority }) => priority <= 3));
+  const cause = findCause(candidates, focus) ?? (noReturn === undefined ? null : decisiveStep(candidates, noReturn));
+  const rank = (step: ExplanationStep): number => (step === cause ? 0 : step.priority);
+  const chosen = new Set(candidates.toSorted((a, b) => rank(a) - rank(b) || b.timeNs - a.timeNs).slice(0, maxSteps));
+  const steps = candidates.filter((step) => chosen.has(step));
+  const messages = countMessages(inRange) - countMessages(steps);
+  return { steps, cause, omitted: { messages, others: inRange.length - steps.length - messages } };
+}
+
+/**
+ * Returns the step that caused the anomaly: for a crash, the crash or the data loss that its process ran into, and otherwise the first step that a correct system would not take, since later ones
+ * tend to follow from it. A crash, or a wrong response to an operation that the anomaly does not cite, proves nothing about another anomaly.
+ */
+function findCause(steps: readonly ExplanationStep[], { anomaly, cited }: AnomalyFocus): ExplanationStep | undefined {
+  const violations = steps.filter(({ isViolation }) => isViolation);
+  if (anomaly.kind === 'node-crash') {
+    const own = steps.filter(({ nodes }) => nodes.includes(anomaly.nodes?.[0] ?? ''));
+    const crash = own.findLastIndex(({ kind, isViolation }) => kind === 'crash' && isViolation);
+    const previousEnd = own.findLastIndex(({ kind }, index) => kind === 'crash' && index < crash);
+    return own.slice(previousEnd + 1, crash + 1).find(({ isDataLoss }) => isDataLoss) ?? own[crash];
+  }
+  return violations.find(
+    ({ kind, operation }) => kind !== 'crash' && (operation === undefined || cited.has(operation)),
+  );
+}
+
+function countMessages(steps: readonly ExplanationStep[]): number {
+  return steps.filter(({ kind }) => ['message', 'late', 'lost'].includes(kind)).length;
+}
+
+/**
+ * Returns the time at which the explanation starts: the beginning of the last successful election before the anomaly. If the anomaly is a protocol rule
+ * violation, the explanation goes back one more successful election.
+ */
+function findStartNs(allSteps: readonly ExplanationStep[], { fromNs, rule }: AnomalyFocus): number {
+  const elected = allSteps.filter(({ election, timeNs }) => election === 'won' && timeNs <= fromNs);
+  const winningStep = elected.at(rule === null ? -1 : -2) ?? elected[0];
+  if (winningStep === undefined) return 0;
+  const campaignStart = allSteps.findLast(
+    ({ election, timeNs, nodes }) =>
+      election === 'started' && timeNs <= winningStep.timeNs && nodes[0] === winningStep.nodes[0],
+  );
+  return campaignStart?.timeNs ?? winningStep.timeNs;
+}
+
+/** Returns the starting step of each fault that was still active at `atNs`. */
+function activeFaultSteps(allSteps: readonly ExplanationStep[], atNs: number): ExplanationStep[] {
+  const before = allSteps.filter(({ fault, timeNs }) => fault !== undefined && timeNs < atNs);
+  return before.filter(({ fault }) => before.filter((step) => step.fault === fault).length === 1);
+}
+
+/** Removes pre-vote steps that were closely followed by an election. */
+function withoutPrevotes(allSteps: readonly ExplanationStep[]): readonly ExplanationStep[] {
+  const electionStartsNs = allSteps.filter(({ election }) => election === 'started').map(({ timeNs }) => timeNs);
+  const isFollowed = (preVoteNs: number): boolean =>
+    electionStartsNs.some((timeNs) => Math.abs(timeNs - preVoteNs) < 100e6);
+  return allSteps.filter(({ election, timeNs }) => election !== 'pre-vote' || !isFollowed(timeNs));
+}
+
+/** Keeps only the first and last step in each series of similar steps. */
+function collapseRepeats(steps: readonly ExplanationStep[]): ExplanationStep[] {
+  const keptSteps: ExplanationStep[] = [];
+  const openSeries = new Map<string, { index: number; count: number }>();
+  for (const step of steps) {
+    const { groupKey } = step;
+    if (groupKey === undefined) {
+      openSeries.clear();
+      keptSteps.push(step);
+      continue;
+    }
+    const before = openSeries.get(groupKey);
+    if (before === undefined || before.count === 1) {
+      keptSteps.push(step);
+      openSeries.set(groupKey, { index: keptSteps.length - 1, count: (before?.count ?? 0) + 1 });
+      continue;
+    }
+    before.count++;
+    keptSteps[before.index] = { ...step, text: `${step.text} (the last of ${before.count} times)` };
+  }
+  return keptSteps.toSorted((a, b) => a.timeNs - b.timeNs);
+}

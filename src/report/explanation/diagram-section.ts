@@ -1,0 +1,26 @@
+import { machinesOf } from '../../controller/spec/run-spec.ts';
+import { type Html, html, scriptJson } from '../html.ts';
+import type { ReportInput } from '../input.ts';
+import { anomalyId } from '../timeline/timeline.ts';
+import type { DiagramData, ShownExplanation } from './diagram-data.ts';
+import { describeNoReturn, noReturnNs } from './no-return.ts';
+
+/** Renders the frame and the data of the sequence diagram. The page's script draws it for the selected moment. */
+export function diagramSection({ test, results, explanations, runSteps }: ReportInput): Html {
+  const shown = explanations.map(({ steps, cause, omitted }, index): ShownExplanation => {
+    const { kind = '', anomalies: [example = 0] = [] } = results.findings[index] ?? {};
+    const point = index === 0 ? test.noReturn : undefined;
+    const noReturn = point ? { sentence: describeNoReturn(point), timeNs: noReturnNs(point) } : null;
+    const causeIndex = cause === null ? -1 : steps.indexOf(cause);
+    return { item: anomalyId(example), kind, steps, cause: causeIndex, omitted, noReturn };
+  });
+  const data: DiagramData = { ...runSteps, nodes: machinesOf(test.options), explanations: shown };
+  const options = shown.map(({ item, kind }) => html`<option value="${item}">What led to ${item} (${kind})</option>`);
+  return html`<section id="diagram" aria-labelledby="diagram-title"><h2 id="diagram-title">Diagram</h2>
+<div class="diagram-controls"><select id="diagram-view" aria-label="Steps shown">${options}<option value="">Steps around the cursor</option></select>
+<label id="diagram-detail"><input type="checkbox" id="diagram-routine"> routine messages and requests</label></div>
+<div id="diagram-summary"></div>
+<div id="diagram-steps" role="group" aria-label="Sequence diagram" tabindex="0"></div>
+<p id="diagram-note" class="note"></p><noscript><p class="note">The diagram needs JavaScript.</p></noscript>
+<script type="application/json" id="diagram-data">${scriptJson(data)}</script></section>`;
+}

@@ -1,0 +1,91 @@
+import { gzipSync } from 'node:zlib';
+import { nemesisEvents, type Pair } from '../../history/operation.ts';
+import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
+import type { RunData } from '../input.ts';
+import { distanceFrom } from '../rows/embed.ts';
+import { isRoutine, type RunSteps } from './diagram-data.ts';
+import { requestStep, responseStep } from './operations.ts';
+
+/** The number of important steps, and of routine steps, that the page holds. */
+const maxStepsPerLevel = 10_000;
+/** The size of the diagram's data for each second of a run, and its bounds. */
+const budgetBytes = { perSecond: 6000, min: 240_000, max: 900_000 };
+
+/** Samples the steps of a whole run. If they do not all fit, it keeps those nearest to a fault's start or end, a crash or an anomaly. */
+export class StepSampler {
+  readonly #focus: AnomalyFocus;
+  readonly #momentsNs: readonly number[];
+  readonly #distanceNs: (timeNs: number) => number;
+  readonly #maxBytes: number;
+  readonly #important = new NearestSteps();
+  readonly #routine = new NearestSteps();
+
+  constructor({ results, operations }: RunData, focus: AnomalyFocus) {
+    this.#focus = focus;
+    const momentsNs = [
+      ...results.faults.flatMap(({ startTime, stopTime }) => [startTime, stopTime]),
+      ...nemesisEvents(operations, 'node-crash').map(({ time }) => time),
+      ...focus.operations.map(({ invocation, completion }) => (completion ?? invocation).time),
+    ].filter((timeNs) => timeNs !== undefined);
+    this.#momentsNs = momentsNs.length === 0 ? [0] : momentsNs.sort((a, b) => a - b);
+    this.#distanceNs = distanceFrom(this.#momentsNs);
+    const seconds = (operations.at(-1)?.time ?? 0) / 1e9;
+    this.#maxBytes = Math.min(budgetBytes.max, Math.max(budgetBytes.min, seconds * budgetBytes.perSecond));
+  }
+
+  add(steps: readonly ExplanationStep[]): void {
+    for (const step of steps)
+      (isRoutine(step) ? this.#routine : this.#important).add(step, this.#distanceNs(step.timeNs));
+  }
+
+  /** Adds the clients' requests and responses, except for those of the focus, which its builder has added. */
+  addOperations(pairs: readonly Pair[]): void {
+    const isNear = (timeNs = 0): boolean => this.#distanceNs(timeNs) < this.#routine.radiusNs;
+    for (const pair of pairs) {
+      const { invocation, completion } = pair;
+      if (invocation.process === 'nemesis' || this.#focus.cited.has(invocation.index)) continue;
+      const request = isNear(invocation.time) ? requestStep(pair) : null;
+      if (request !== null) this.add([request]);
+      if (completion !== null && isNear(completion.time)) this.add([responseStep(pair, this.#focus.anomaly)]);
+    }
+  }
+
+  /** `usedBytes` is the part of the budget that the explanations take. */
+  finish(usedBytes: number): Pick<RunSteps, 'packed' | 'momentsNs' | 'radiusNs'> {
+    const maxBytes = Math.max(budgetBytes.min / 10, this.#maxBytes - usedBytes);
+    const levels = [this.#important, this.#routine];
+    for (let limit = maxStepsPerLevel; ; ) {
+      const packed = packSteps(levels.flatMap((level) => level.keep(limit)).sort((a, b) => a.timeNs - b.timeNs));
+      if (packed.length <= maxBytes) {
+        const [important = null, routine = null] = levels.map(({ radiusNs }) =>
+          Number.isFinite(radiusNs) ? radiusNs : null,
+        );
+        return { packed, momentsNs: this.#momentsNs, radiusNs: { important, routine } };
+      }
+      limit = Math.floor((0.85 * limit * maxBytes) / packed.length);
+    }
+  }
+}
+
+/** Holds every step whose distance is less than `radiusNs`, and shrinks that radius to bound their number. */
+class NearestSteps {
+  radiusNs = Number.POSITIVE_INFINITY;
+  #entries: { readonly step: ExplanationStep; readonly distanceNs: number }[] = [];
+
+  add(step: ExplanationStep, distanceNs: number): void {
+    if (distanceNs < this.radiusNs) this.#entries.push({ step, distanceNs });
+    if (this.#entries.length >= 2 * maxStepsPerLevel) this.keep(maxStepsPerLevel);
+  }
+
+  keep(limit: number): ExplanationStep[] {
+    this.radiusNs = Float64Array.from(this.#entries, ({ distanceNs }) => distanceNs).sort()[limit] ?? this.radiusNs;
+    this.#entries = this.#entries.filter(({ distanceNs }) => distanceNs < this.radiusNs);
+    return this.#entries.map(({ step }) => step);
+  }
+}
+
+/** Compresses steps for the page. Messages repeat so much that this makes room for about ten times as many. */
+export function packSteps(steps: readonly ExplanationStep[]): string {
+  const shown = steps.map(({ groupKey, isCited, ...step }) => step);
+  return gzipSync(JSON.stringify(shown), { level: 4 }).toString('base64');
+}

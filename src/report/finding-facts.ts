@@ -1,0 +1,56 @@
+import { truncateText } from '../base/format.ts';
+import { describeRelated } from '../checker/findings.ts';
+import { describeNoFault, nameFaults } from '../checker/health/outages.ts';
+import { isProtocolRule } from '../checker/protocol.ts';
+import type { Finding, Results } from '../checker/verdict.ts';
+import type { Explanation } from '../system/explanation.ts';
+import { formatTime } from './format.ts';
+import type { AnalyzedHistory } from './input.ts';
+import { anomalyId } from './timeline/timeline.ts';
+
+const maxExamples = 3;
+const maxSentenceLength = 600;
+
+/** Returns the lines that `summary.md` and `junit.xml` have below a finding's title. */
+export function findingFacts(
+  { results, operations }: AnalyzedHistory,
+  finding: Finding,
+  explanation?: Explanation,
+): (readonly [label: string, text: string])[] {
+  const anomalies = finding.anomalies.flatMap((index) => {
+    const anomaly = results.anomalies[index];
+    return anomaly === undefined ? [] : [{ ...anomaly, id: anomalyId(index) }];
+  });
+  const examples = anomalies.filter(({ kind }) => kind === finding.kind).slice(0, maxExamples);
+  const violation = anomalies.find(({ kind }) => kind !== finding.kind && isProtocolRule(kind));
+  const facts = [
+    ['Cause', describeCause(explanation)],
+    ['Violation', violation?.sentence],
+    ...examples.map(({ id, sentence }) => [id, sentence] as const),
+    ['When', describePeriod(finding.operations.flatMap((index) => operations[index]?.time ?? []))],
+    ['Faults then', describeFaults(results, finding)],
+    ['Related', describeRelated(finding)],
+  ] as const;
+  return facts.flatMap(([label, text]) => (text == null ? [] : [[label, truncateText(text, maxSentenceLength)]]));
+}
+
+/** The step that caused a finding, with its line of the user's code. */
+export function describeCause(explanation: Explanation | undefined): string | undefined {
+  const { text, source } = explanation?.cause ?? {};
+  return source === undefined ? text : `${text} (at ${source})`;
+}
+
+function describePeriod(times: readonly number[]): string | null {
+  if (times.length === 0) return null;
+  const sorted = Float64Array.from(times).sort();
+  const [first, last] = [formatTime(sorted[0]), formatTime(sorted.at(-1))];
+  return first === last ? first : `${first} to ${last}`;
+}
+
+function describeFaults({ faults }: Results, finding: Finding): string | null {
+  if (faults.length === 0 || finding.operations.length === 0) return null;
+  const names = nameFaults(faults, finding.faults);
+  return names === ''
+    ? describeNoFault(faults, finding)
+    : `${names}${finding.precedesFaults ? '; also seen without a fault' : ''}`;
+}

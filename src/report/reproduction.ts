@@ -1,0 +1,63 @@
+import { UsageError } from '../base/errors.ts';
+import { shellQuote } from '../base/escape.ts';
+import { describeSize } from '../controller/shrink/trial.ts';
+import { type EmbeddedRun, embeddedRunTag } from '../controller/store/report-data.ts';
+import { runFiles, withSafeCommand } from '../controller/store/run-folder.ts';
+import { bigintReplacer } from '../history/formats/json.ts';
+import { extractFaultPlan } from '../nemesis/plan.ts';
+import { redacted, redactOption } from '../simulator/tracing/redact.ts';
+import { type Content, type Html, html, linkTo, rawHtml, scriptJson } from './html.ts';
+import type { ReportInput, RunData } from './input.ts';
+
+/** Hides the system options that may be credentials, because reports are passed around. */
+export function withoutSecrets<Run extends RunData>(run: Run): Run {
+  const { system } = run.test.options;
+  const options = { ...system.options };
+  let { command } = run.test;
+  for (const [name, value] of Object.entries(options)) {
+    options[name] = redactOption(name, value);
+    command = command.replace(shellQuote(`${name}=${value}`), () => shellQuote(`${name}=${options[name]}`));
+  }
+  if (!Object.values(options).includes(redacted)) return run;
+  const test = { ...run.test, command, options: { ...run.test.options, system: { ...system, options } } };
+  return { ...run, test: withSafeCommand(test, runFiles.report) };
+}
+
+/** Embeds what `raft-chaos replay report.html` needs. */
+export function embeddedRun(input: ReportInput): Content {
+  const { test, results, explanations, live } = input;
+  if (live !== undefined) return null;
+  const run: EmbeddedRun = {
+    test,
+    results: {
+      valid: results.valid,
+      // Only the details of a crash identify a failure. Those of other anomalies can be large.
+      anomalies: results.anomalies.slice(0, 1).map(({ kind, sentence, details }) => {
+        return { kind, sentence, operations: [], ...(kind === 'node-crash' && { details }) };
+      }),
+    },
+    faults: faultPlanOf(input),
+    cause: explanations[0]?.cause?.text ?? null,
+  };
+  return html`${rawHtml(embeddedRunTag)}${scriptJson(run, bigintReplacer)}</script>`;
+}
+
+function faultPlanOf({ test, operations }: RunData): EmbeddedRun['faults'] {
+  try {
+    return test.options.backend === 'sim' ? null : extractFaultPlan(operations);
+  } catch (error) {
+    // A damaged history still gets its report.
+    if (error instanceof UsageError) return null;
+    throw error;
+  }
+}
+
+export function shrunkRunNotice({ test: { shrunkFrom } }: RunData): Content {
+  return shrunkFrom !== undefined && shrunkNotice('the original run', shrunkFrom.report, describeSize(shrunkFrom.size));
+}
+
+/** Says that a run or history is shrunk, and from what. `path` leads from the page to the original, if that is known. */
+export function shrunkNotice(name: string, path: string | null, size: string): Html {
+  const original = path === null ? name : html`<a href="${linkTo(path)}">${name}</a>`;
+  return html`<p class="notice"><b>Shrunk</b> from ${original}, which had ${size}.</p>`;
+}

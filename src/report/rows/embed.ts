@@ -1,0 +1,105 @@
+import { gzipSync } from 'node:zlib';
+import { plural, truncateText } from '../../base/format.ts';
+import type { FaultRecord } from '../../checker/verdict.ts';
+import { faultId } from '../timeline/timeline.ts';
+import type { PanelData, Row } from './row.ts';
+
+/** All rows of a panel in time order. They are only formatted if they are embedded, since there may be millions. */
+export interface RowSource {
+  readonly noun: string;
+  readonly times: readonly (number | null)[];
+  readonly rowAt: (position: number) => Row;
+  /** The positions that are always embedded, with the widest windows around them. */
+  readonly cited: readonly number[];
+  /** The positions that get narrower windows, as faults and both ends of the run do. */
+  readonly notable: readonly number[];
+  readonly faults: readonly FaultRecord[];
+  readonly maxBytes: number;
+}
+
+/** Limits on the browser's work, which a small size alone does not ensure: repetitive rows shrink to almost nothing. */
+const minBytesPerRow = 30;
+const maxCompression = 10;
+
+/** Returns a panel's data as gzipped JSON in base64. If not all rows fit, those furthest from an anomaly or a fault are left out. */
+export function embedRows(source: RowSource): { readonly packed: string; readonly count: number } {
+  const { noun, times, maxBytes } = source;
+  const faults = source.faults.map(({ startTime, endTime }, index) => {
+    return { id: faultId(index), from: startTime / 1e9, to: endTime === undefined ? null : endTime / 1e9 };
+  });
+  const notes = faultRows(source.faults);
+  const order = byImportance(source, notes);
+  const minCount = new Set(source.cited).size;
+  let count = Math.min(times.length, Math.max(minCount, Math.floor(maxBytes / minBytesPerRow)));
+  for (;;) {
+    const rows = withNotes(source, new Set(order.slice(0, count)), notes);
+    const json = JSON.stringify({ noun, rows, faults } satisfies PanelData);
+    const packed = gzipSync(json).toString('base64');
+    const excess = Math.max(packed.length, json.length / maxCompression) / maxBytes;
+    if (excess <= 1 || count === minCount) return { packed, count };
+    count = Math.max(minCount, Math.floor((count * 0.95) / excess));
+  }
+}
+
+/** Returns the position of the first row at or after `time`, or of the last row if there is none. */
+export function positionAt(times: RowSource['times'], time: number): number {
+  let [low, high] = [0, times.length - 1];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((times[middle] ?? time) < time) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Returns a function that measures how far a value is from the nearest target. */
+export function distanceFrom(targets: readonly number[]): (value: number) => number {
+  const sorted = targets.toSorted((a, b) => a - b);
+  return (value) => {
+    const next = positionAt(sorted, value);
+    const [before = Number.POSITIVE_INFINITY, after = before] = [sorted[Math.max(0, next - 1)], sorted[next]];
+    return Math.min(Math.abs(value - before), Math.abs(value - after));
+  };
+}
+
+function faultRows(faults: readonly FaultRecord[]): (Row & { readonly time: number })[] {
+  const rows = faults.flatMap(({ nemesis, description, startTime, endTime }, index) => {
+    const id = faultId(index);
+    const row = (ns: number, event: string) => {
+      const text = truncateText(`${id} ${event}: ${nemesis} ${description}`, 200);
+      return { items: [id], time: ns / 1e9, cells: { text }, note: 'fault' as const };
+    };
+    return endTime === undefined ? [row(startTime, 'begins')] : [row(startTime, 'begins'), row(endTime, 'ends')];
+  });
+  return rows.sort((a, b) => a.time - b.time);
+}
+
+/** Sorts all positions by their distance, in rows, from the nearest cited or notable one. */
+function byImportance({ times, cited, notable }: RowSource, notes: readonly { readonly time: number }[]): number[] {
+  const others = [0, times.length - 1, ...notable, ...notes.map(({ time }) => positionAt(times, time))];
+  const [fromCited, fromOthers] = [distanceFrom(cited), distanceFrom(others)];
+  const ranks = Float64Array.from(times.keys(), (at) => Math.min(fromCited(at), 20 + 4 * fromOthers(at)));
+  return [...times.keys()].sort((a, b) => (ranks[a] ?? 0) - (ranks[b] ?? 0));
+}
+
+/** Returns the kept rows, with the faults in between, and one row for each stretch that is left out. */
+function withNotes({ noun, times, rowAt }: RowSource, kept: ReadonlySet<number>, notes: readonly Row[]): Row[] {
+  const rows: Row[] = [];
+  let noted = 0;
+  for (let position = 0; position < times.length; position++) {
+    const time = times[position] ?? null;
+    for (let note = notes[noted]; note && (note.time ?? 0) <= (time ?? Number.MAX_VALUE); note = notes[++noted]) {
+      rows.push(note);
+    }
+    if (kept.has(position)) {
+      rows.push(rowAt(position));
+      continue;
+    }
+    const first = position;
+    while (position + 1 < times.length && !kept.has(position + 1)) position++;
+    const end = times[position] ?? null;
+    const text = `Not in this page: ${plural(position - first + 1, noun)}${end === null ? '' : `, up to ${end.toFixed(3)} s`}`;
+    rows.push({ items: [`${noun}-gap${first}`], time, ...(end !== null && { end }), cells: { text }, note: 'gap' });
+  }
+  return [...rows, ...notes.slice(noted)];
+}

@@ -1,0 +1,170 @@
+import { stripVTControlCharacters } from 'node:util';
+import { present } from '../../base/assert.ts';
+import { formatCount, formatDuration, plural, truncateText } from '../../base/format.ts';
+import { addToList } from '../../base/multimap.ts';
+import { markKind } from '../../checker/findings.ts';
+import { indicesOf, nodeOf, type Operation, sessionOf } from '../../history/operation.ts';
+import { previewValue } from '../format.ts';
+import { type Content, type Html, html, scriptJson } from '../html.ts';
+import type { AnalyzedHistory, LogLine, ReportInput } from '../input.ts';
+import { type ClientOperation, clientOperations } from '../outcomes.ts';
+import { citedIndices, describeValues } from '../sections/cited-operations.ts';
+import { anomalyId, listedAnomalies } from '../timeline/timeline.ts';
+import { embedRows, positionAt, type RowSource } from './embed.ts';
+import type { Row } from './row.ts';
+
+/** The most characters shown of a value or a line, and of a name such as a key. */
+const maxTextLength = 2000;
+const maxNameLength = 80;
+
+/** The bytes that each panel may add to the page. With them, the report of a short run stays below 1.5 MB, and any report below 5 MB. */
+function budgets({ operations }: AnalyzedHistory): { readonly operations: number; readonly logs: number } {
+  const scale = (operations.at(-1)?.time ?? Number.POSITIVE_INFINITY) < 120e9 ? 1 : 4;
+  return { operations: 270_000 * scale, logs: 150_000 * scale };
+}
+
+/** Renders the searchable list of client operations. `file` names the history, which has what the page leaves out. */
+export function operationsPanel(history: AnalyzedHistory, file: string): Html {
+  const { anomalies, findings, faults } = history.results;
+  const pairs = clientOperations(history.operations);
+  const labels = new Map<number, string[]>();
+  for (const finding of findings) for (const index of finding.operations) addToList(labels, index, markKind(finding));
+  for (const [at, { operations }] of anomalies.entries()) {
+    for (const index of operations) addToList(labels, index, anomalyId(at));
+  }
+  const positionsOf = (indices: { has(index: number): boolean }): number[] =>
+    pairs.flatMap((pair, position) => (indicesOf(pair).some((index) => indices.has(index)) ? position : []));
+  const source: RowSource = {
+    noun: 'operation',
+    times: pairs.map(({ invocation }) => seconds(invocation.time)),
+    rowAt: (position) => operationRow(present(pairs[position], 'a row'), labels),
+    cited: positionsOf(new Set(citedIndices(history.results))),
+    notable: positionsOf(labels),
+    faults,
+    maxBytes: budgets(history).operations,
+  };
+  const columns = ['number', 'time', 'duration', 'client', 'node', 'f', 'key', 'text', 'outcome', 'anomaly', 'faults'];
+  const filters = ['node', 'client', 'key', 'f', 'outcome', 'anomaly'];
+  const headings = { text: 'request and result', number: 'operation' };
+  return panel({ id: 'operations', title: 'Operations', columns, headings, filters, file, notes: [] }, source);
+}
+
+function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonly string[]>): Row {
+  const { invocation, completion, outcome, latencyNs } = pair;
+  const indices = indicesOf(pair);
+  const name = (value: string | number = ''): string => truncateText(String(value), maxNameLength);
+  const error = completion?.error;
+  return {
+    items: indices.map((index) => `op${index}`),
+    time: seconds(invocation.time),
+    ...(completion?.time !== undefined && { end: completion.time / 1e9 }),
+    cells: {
+      number: indices.map((index) => `#${index}`).join(', '),
+      duration: latencyNs === null ? '' : formatDuration(latencyNs),
+      client: name(sessionOf(invocation)),
+      node: name(nodeOf(pair)),
+      f: name(invocation.f),
+      key: [...new Set(keysOf(invocation).map(name))],
+      text: describeValues(pair, maxTextLength / 2),
+      outcome,
+      error: error === undefined ? '' : truncateText(`${error.code}: ${error.message}`, maxTextLength),
+      anomaly: [...new Set(indices.flatMap((index) => labels.get(index) ?? []))],
+    },
+  };
+}
+
+function keysOf({ f, key, value }: Operation): string[] {
+  if (f !== 'txn' || !Array.isArray(value)) return key === undefined ? [] : [String(key)];
+  return value.filter(Array.isArray).map(([, microKey]: unknown[]) => previewValue(microKey));
+}
+
+/** Renders the searchable list of what the nodes printed. */
+export function logsPanel(input: ReportInput): Html {
+  const { lines, problems } = input.output;
+  const { anomalies, findings, faults } = input.results;
+  const times = lines.map(({ time }) => time);
+  const positionsOf = (indices: readonly number[]): number[] =>
+    indices.map((index) => positionAt(times, seconds(input.operations[index]?.time) ?? 0));
+  const labels = new Map<number, string[]>();
+  for (const at of listedAnomalies(input.results).flat()) {
+    const { nodes, details } = anomalies[at] ?? {};
+    if (typeof details?.['line'] !== 'number') continue;
+    const position = lines.findIndex(
+      ({ node, stream, line }) =>
+        line === details['line'] && node === nodes?.[0] && `${stream}.log` === details['source'],
+    );
+    if (position >= 0) addToList(labels, position, anomalyId(at));
+  }
+  const source: RowSource = {
+    noun: 'line',
+    times,
+    rowAt: (position) => logRow(present(lines[position], 'a row'), labels.get(position) ?? []),
+    cited: [...labels.keys(), ...positionsOf(citedIndices(input.results))],
+    notable: positionsOf(findings.flatMap(({ operations }) => operations)),
+    faults,
+    maxBytes: budgets(input).logs,
+  };
+  const untimed = times.filter((time) => time === null).length;
+  const notes = [...problems];
+  if (untimed > 0) notes.push(`No time was recorded for ${plural(untimed, 'line')}, listed last and in every range.`);
+  // The simulator writes both streams to one file, so its lines must not be labelled `stdout`.
+  const filters = input.test.options.backend === 'sim' ? ['node'] : ['node', 'stream'];
+  const columns = ['time', ...filters, 'text', 'source', 'anomaly', 'faults'];
+  const file = 'nodes/*/stdout.log and stderr.log in the run’s folder';
+  return panel({ id: 'logs', title: 'Logs', columns, headings: {}, filters, file, notes }, source);
+}
+
+function logRow({ node, stream, line, time, source, text }: LogLine, anomaly: readonly string[]): Row {
+  const plainText = stripVTControlCharacters(truncateText(text, maxTextLength)).trimEnd();
+  const cells = { node, stream, text: plainText, source: truncateText(source, 2 * maxNameLength), anomaly };
+  return { items: [`${node}/${stream}.log:${line}`], time, cells };
+}
+
+function seconds(ns: number | undefined): number | null {
+  return ns === undefined ? null : ns / 1e9;
+}
+
+interface PanelLayout {
+  readonly id: string;
+  readonly title: string;
+  readonly columns: readonly string[];
+  /** The headings of the columns that are not headed by their names. */
+  readonly headings: Readonly<Record<string, string>>;
+  /** The columns that have a filter of their own. */
+  readonly filters: readonly string[];
+  /** The file that has the rows that the page leaves out. */
+  readonly file: string;
+  readonly notes: readonly string[];
+}
+
+function panel(layout: PanelLayout, source: RowSource): Html {
+  const { id, title, notes } = layout;
+  const content =
+    source.times.length === 0 ? html`<p class="note">No ${source.noun}s were recorded.</p>` : list(layout, source);
+  return html`<section id="${id}" class="rows" aria-labelledby="${id}-title"><h2 id="${id}-title">${title}</h2>
+${content}${notes.map((note) => html`<p class="note">${note}</p>`)}</section>`;
+}
+
+function list({ id, title, columns, headings, filters, file }: PanelLayout, source: RowSource): Html {
+  const { packed, count } = embedRows(source);
+  const total = source.times.length;
+  const omitted =
+    count < total &&
+    html`<p class="note omitted">This page has ${formatCount(count)} of ${plural(total, source.noun)}: those nearest to anomalies, faults, and the start and end of the run.
+The other ${formatCount(total - count)} are not searched here. The list marks each gap; all are in ${file}.</p>`;
+  return html`<noscript><p class="note">This list needs JavaScript. Its data is in ${file}.</p></noscript>
+<form aria-label="Filter ${id}"><input type="search" name="search" aria-label="Search ${id}" placeholder="Search">${filters.map(filter)}</form>
+<p class="note count"><output></output> <button type="button" hidden>Show all</button></p>
+<div class="list" role="group" aria-label="${title}; the arrow keys move the time cursor" tabindex="0"><table>
+<thead><tr>${columns.map((column) => html`<th data-column="${column}">${headings[column] ?? column}</th>`)}</tr></thead><tbody></tbody></table></div>
+${omitted}<script type="application/json" id="${id}-data">${scriptJson(packed)}</script>`;
+}
+
+/** Clients and keys are typed, because there can be thousands. The script fills in the choices of the other filters. */
+function filter(name: string): Content {
+  const isTyped = name === 'client' || name === 'key';
+  const control = isTyped
+    ? html`<input name="${name}" placeholder="any">`
+    : html`<select name="${name}"><option value="">any</option></select>`;
+  return html`<label data-column="${name}">${name} ${control}</label>`;
+}

@@ -1,0 +1,53 @@
+import { asChaosError } from '../../base/errors.ts';
+import { formatCount } from '../../base/format.ts';
+import { resolveFile } from '../../base/real/folder-files.ts';
+import { recordOf, tryParseJson } from '../../base/value-checks.ts';
+import { runFiles } from '../../controller/store/run-folder.ts';
+import { readLines } from '../../controller/store/stored-logs.ts';
+import type { LogLine, NodeOutput } from '../input.ts';
+
+/** The most that is held in memory. Each node gets an equal share for each stream. */
+const maxLines = 1_500_000;
+const maxChars = 300_000_000;
+
+/** Reads what the nodes printed. A file that is unsafe or unreadable costs the report only that file. */
+export function readOutput(folder: string, nodes: readonly string[]): NodeOutput {
+  const lines: LogLine[] = [];
+  const problems: string[] = [];
+  for (const node of nodes) {
+    for (const stream of ['stdout', 'stderr']) {
+      const path = `${runFiles.nodes}/${node}/${stream}`;
+      const origins = linesOf(folder, `${path}.origins.jsonl`);
+      let [line, chars] = [0, 0];
+      try {
+        for (const text of linesOf(folder, `${path}.log`)) {
+          if (line * nodes.length >= maxLines || chars * nodes.length >= maxChars) {
+            problems.push(`${path}.log is too large, and was only read up to line ${formatCount(line)}.`);
+            break;
+          }
+          chars += text.length;
+          lines.push({ node, stream, line: ++line, ...parseOrigin(origins.next().value), text });
+        }
+      } catch (error) {
+        problems.push(`${asChaosError(error, `Cannot read ${path}.log`).message.replaceAll(`${folder}/`, '')}.`);
+      } finally {
+        origins.return();
+      }
+    }
+  }
+  lines.sort((a, b) => (a.time ?? Number.MAX_VALUE) - (b.time ?? Number.MAX_VALUE));
+  return { lines, problems };
+}
+
+function parseOrigin(json: unknown): Pick<LogLine, 'time' | 'source'> {
+  const { time, source } = recordOf(typeof json === 'string' ? tryParseJson(json) : null);
+  return {
+    time: typeof time === 'number' && Number.isFinite(time) ? time / 1e9 : null,
+    source: typeof source === 'string' ? source : '',
+  };
+}
+
+function* linesOf(folder: string, path: string): Generator<string, void> {
+  const file = resolveFile(folder, path);
+  if (file !== null) yield* readLines(file);
+}

@@ -1,0 +1,82 @@
+import { formatBytes, formatCount, plural, truncateText } from '../../base/format.ts';
+import { isRecord } from '../../base/value-checks.ts';
+import { optionsOfSpec } from '../../controller/spec/command.ts';
+import { describeProfile } from '../../controller/spec/profiles.ts';
+import { replayCommandOf, runFiles } from '../../controller/store/run-folder.ts';
+import { copyableCommand } from '../command.ts';
+import { formatTimestamp, isBlank, previewValue } from '../format.ts';
+import { type Content, type Html, html, linkTo } from '../html.ts';
+import type { ReportInput, RunFile } from '../input.ts';
+
+/** The maximum number of files listed. A typical run has fewer. */
+const maxListedFiles = 200;
+const maxFactDepth = 4;
+
+/** Renders the command that repeats the run. Its options, versions, cluster, traces and files are folded away. */
+export function settingsSection(input: ReportInput): Html {
+  const { name, runId, startedAt, command, options, versions, cluster } = input.test;
+  const run = {
+    name,
+    id: runId,
+    started: formatTimestamp(startedAt),
+    profile: options.profile && describeProfile(options.profile),
+    'expected guarantee': options.system.guarantee,
+  };
+  return html`<section id="reproduce" aria-labelledby="again"><h2 id="again">Reproduce</h2>
+${copyableCommand('command', 'again', command)}
+${input.live === undefined && html`<p class="note">Or, from this file alone: <code>${replayCommandOf(runFiles.report, options)}</code></p>`}
+<details id="settings"><summary>Settings, environment and files</summary>
+<h3>Run</h3>${factList(run)}
+<h3>Options</h3>${factList(readableOptions(input))}
+<h3>Versions</h3>${factList(versions)}
+<h3>Cluster</h3>${factList(cluster)}
+${traceTable(input)}
+${input.files !== null && html`<h3>Files</h3>${fileList(input.files)}`}</details></section>`;
+}
+
+function readableOptions({ test }: ReportInput): Readonly<Record<string, unknown>> {
+  const { system, script } = test.options;
+  return {
+    ...optionsOfSpec(test.options),
+    ...(Object.keys(system.options).length > 0 && { option: system.options }),
+    ...(script == null
+      ? {}
+      : { script: `${plural(script.faults.length, 'fault')}, ${plural(script.operations.length, 'operation')}` }),
+  };
+}
+
+function factList(facts: Readonly<Record<string, unknown>>, depth = 0): Html {
+  const entries = Object.entries(facts).filter(([, value]) => !isBlank(value));
+  if (entries.length === 0) return html`<p class="note">Nothing was recorded.</p>`;
+  return html`<dl class="environment">${entries.map(([name, value]) => html`<dt>${name}</dt><dd>${factValue(value, depth)}</dd>`)}</dl>`;
+}
+
+function factValue(value: unknown, depth: number): Html {
+  if (isRecord(value) && Object.keys(value).length > 0 && depth < maxFactDepth) return factList(value, depth + 1);
+  if (Array.isArray(value) && value.every((item) => typeof item === 'string' || typeof item === 'number')) {
+    return html`${truncateText(value.join(' '), 1000)}`;
+  }
+  return html`${previewValue(value ?? String(value), 1000)}`;
+}
+
+function traceTable({ test, traces }: ReportInput): Content {
+  if ([...traces.values()].every(({ lines }) => lines === 0)) return null;
+  const rows = test.options.nodes.map((node) => {
+    const trace = traces.get(node);
+    if (trace === undefined || trace.lines === 0) return html`<tr><td>${node}</td><td colspan="6">no trace</td></tr>`;
+    const counts = [trace.boots.length, trace.lines, trace.sent, trace.received, trace.dropped, trace.malformedLines];
+    return html`<tr><td>${node}</td>${counts.map((count) => html`<td class="num">${formatCount(count)}</td>`)}</tr>`;
+  });
+  return html`<h3>Traces</h3><div class="scroll" role="group" aria-label="Traces" tabindex="0"><table class="compact">
+<thead><tr><th>node</th><th class="num">starts</th><th class="num">lines</th><th class="num">sent</th><th class="num">received</th><th class="num">dropped</th><th class="num">unreadable</th></tr></thead>
+<tbody>${rows}</tbody></table></div>`;
+}
+
+function fileList(files: readonly RunFile[]): Html {
+  const generated = [runFiles.junit, runFiles.summary].map((path) => html`<li><a href="${path}">${path}</a></li>`);
+  const stored = files.slice(0, maxListedFiles).map(({ path, bytes }) => {
+    return html`<li><a href="${linkTo(path)}">${path}</a> <span class="note">${formatBytes(bytes)}</span></li>`;
+  });
+  const rest = files.length - stored.length;
+  return html`<ul class="files">${stored}${generated}</ul>${rest > 0 && html`<p class="note">And ${formatCount(rest)} more.</p>`}`;
+}

@@ -1,0 +1,57 @@
+import { formatCount, formatDuration } from '../../base/format.ts';
+import { addToList } from '../../base/multimap.ts';
+import { quantile } from '../../base/quantile.ts';
+import type { HistoryStats, OutcomeCounts } from '../../checker/verdict.ts';
+import { formatCounts } from '../format.ts';
+import { type Content, type Html, html } from '../html.ts';
+import type { AnalyzedHistory } from '../input.ts';
+import type { ClientOperation } from '../outcomes.ts';
+import { outcomes } from '../page-data.ts';
+import { sortedLatencies } from '../timeline/series.ts';
+
+const meanings = { ok: 'happened', fail: 'certainly did not happen', info: 'may have happened' };
+
+/** Renders tables of client operations, by function and by outcome. */
+export function statisticsSection({ results }: AnalyzedHistory, pairs: readonly ClientOperation[]): Content {
+  if (pairs.length === 0) return null;
+  return html`<section id="statistics" aria-labelledby="statistics-title"><h2 id="statistics-title">Statistics</h2>
+${functionTable(results.stats, pairs)}${outcomeTable(results.stats, pairs)}</section>`;
+}
+
+function functionTable(stats: HistoryStats, pairs: readonly ClientOperation[]): Html {
+  const byFunction = new Map<string, ClientOperation[]>();
+  for (const pair of pairs) addToList(byFunction, pair.invocation.f, pair);
+  const rows = Object.entries(stats.byFunction).map(([f, counts]) => functionRow(f, counts, byFunction.get(f) ?? []));
+  return html`<div class="scroll" role="group" aria-label="Operations by function" tabindex="0"><table class="compact">
+<thead><tr><th>function</th><th class="num">operations</th><th class="num">ok</th><th class="num">fail</th><th class="num">info</th><th>errors</th></tr></thead>
+<tbody>${rows}</tbody>${rows.length > 1 && html`<tfoot>${functionRow('all', stats, [])}</tfoot>`}</table></div>`;
+}
+
+function functionRow(f: string, { ok, fail, info }: OutcomeCounts, pairs: readonly ClientOperation[]): Html {
+  const errors = new Map<string, number>();
+  for (const { completion } of pairs) {
+    const code = completion?.error?.code;
+    if (code !== undefined) errors.set(code, (errors.get(code) ?? 0) + 1);
+  }
+  const cells = [ok + fail + info, ok, fail, info].map((count) => html`<td class="num">${formatCount(count)}</td>`);
+  return html`<tr><td class="code">${f}</td>${cells}<td class="code wide">${formatCounts(errors)}</td></tr>
+`;
+}
+
+function outcomeTable(stats: HistoryStats, pairs: readonly ClientOperation[]): Html {
+  return html`<h3>Latency by outcome</h3>
+<div class="scroll" role="group" aria-label="Latency by outcome" tabindex="0"><table class="compact">
+<thead><tr><th>outcome</th><th>meaning</th><th class="num">operations</th><th class="num">p50</th><th class="num">p95</th><th class="num">p99</th><th class="num">max</th></tr></thead>
+<tbody>${outcomes.map((outcome) => outcomeRow(outcome, stats[outcome], pairs))}</tbody></table></div>`;
+}
+
+function outcomeRow(outcome: keyof OutcomeCounts, count: number, pairs: readonly ClientOperation[]): Content {
+  if (count === 0) return null;
+  const sorted = sortedLatencies(pairs, outcome);
+  const cells = [0.5, 0.95, 0.99, 1].map((q) => {
+    const ns = quantile(sorted, q);
+    return html`<td class="num">${ns === null ? '–' : formatDuration(ns)}</td>`;
+  });
+  return html`<tr><td><span class="type ${outcome}">${outcome}</span></td><td>${meanings[outcome]}</td><td class="num">${formatCount(count)}</td>${cells}</tr>
+`;
+}

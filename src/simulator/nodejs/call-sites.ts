@@ -1,0 +1,136 @@
+import { getOrCreate } from '../../base/multimap.ts';
+import { callStack, parseStack } from '../../base/subprocess/call-stack.ts';
+import type { CrashOrigin } from '../../checker/health/crashes.ts';
+import { redisCall } from '../tracing/redis-traffic.ts';
+import { sourceLocation } from './source-maps.ts';
+
+/** Enough frames to get from a socket through a driver and a query builder to the user's code. */
+const maxFrames = 40;
+
+/**
+ * Finds the lines of the user's code that a simulated process acts for. Only processes of traced runs have one, because capturing stacks is slow.
+ *
+ * The stack at a socket's write does not tell who asked for it: a pool sends a waiting query when another request releases its connection. The
+ * asynchronous context is wrong for the same reason. So each call is announced when the program makes it, and is recognized in the traffic by its text.
+ */
+export class CallSites {
+  /** Describes the connection whose event the process is handling, if any. */
+  connection: string | undefined;
+  readonly #project: string;
+  /** The sources of the calls that have not been sent yet, by their text. */
+  readonly #unsent = new Map<string, Map<object, string | undefined>>();
+  /** The source of each call, for drivers that send a call again after reconnecting. */
+  readonly #sources = new WeakMap<object, string | undefined>();
+
+  constructor(project: string) {
+    this.#project = project;
+  }
+
+  /** The innermost line of the user's code in a stack, such as `src/db.ts:12`. */
+  source(frames = currentFrames()): string | undefined {
+    for (const frame of frames) {
+      const location = sourceLocation(frame, this.#project);
+      if (location !== null) return location.replace(/:\d+$/, '');
+    }
+    return undefined;
+  }
+
+  /** Notes that the program is making a call. `identity` is the same if a driver passes the same call again. */
+  announce(text: string, identity: object = {}): void {
+    const frames = currentFrames();
+    // The pool of `pg` is passing on a query that has been announced already.
+    if (this.#packagesCalled(frames).includes('pg-pool')) return;
+    if (!this.#sources.has(identity)) this.#sources.set(identity, this.source(frames));
+    getOrCreate(this.#unsent, text, () => new Map()).set(identity, this.#sources.get(identity));
+  }
+
+  /** The source of a message that is being written to a socket. `text` identifies its call, if it is a request in a known protocol. */
+  sourceOfMessage(text = ''): string | undefined {
+    const calls = this.#unsent.get(text);
+    if (calls === undefined) {
+      const frames = currentFrames();
+      return this.#packagesCalled(frames).length === 0 ? this.source(frames) : undefined;
+    }
+    // Equal calls from different lines cannot be told apart, so none of them has a source.
+    if (new Set(calls.values()).size > 1) for (const identity of calls.keys()) calls.set(identity, undefined);
+    const [[identity, source] = [{}]] = calls;
+    calls.delete(identity);
+    if (calls.size === 0) this.#unsent.delete(text);
+    return source;
+  }
+
+  /** Describes a connection that the program is opening, such as `pg's connection to db:5432, opened at src/db.ts:12`. */
+  describeConnection(address: string): string {
+    const frames = currentFrames();
+    const [owner] = this.#packagesCalled(frames);
+    const source = this.source(frames);
+    const suffix = source === undefined ? '' : `, opened at ${source}`;
+    return `${owner === undefined ? 'its' : `${owner}'s`} connection to ${address}${suffix}`;
+  }
+
+  /** Finds where an error ended the process. The stack of a socket's error has none of the user's code, so its connection is named instead. */
+  crashOrigin({ stack }: Error): CrashOrigin {
+    const source = this.source(parseStack(String(stack)));
+    if (source !== undefined) return { source };
+    return this.connection === undefined ? {} : { connection: this.connection };
+  }
+
+  /** The packages in a stack above the user's code, innermost first. */
+  #packagesCalled(frames: readonly string[]): readonly string[] {
+    const userIndex = frames.findIndex((frame) => sourceLocation(frame, this.#project) !== null);
+    return frames
+      .slice(0, userIndex < 0 ? undefined : userIndex)
+      .flatMap((frame) => /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(frame)?.[1] ?? [])
+      .filter((name) => name !== 'raft-chaos');
+  }
+}
+
+function currentFrames(): readonly string[] {
+  return callStack(currentFrames, maxFrames);
+}
+
+/** The method through which all calls of a database driver pass, and the text by which each is recognized in the traffic. */
+interface DriverMethod {
+  readonly file: RegExp;
+  readonly name: string;
+  describe(argument: never): readonly [text: string, identity?: object];
+}
+
+const driverMethods: readonly DriverMethod[] = [
+  {
+    file: /\/node_modules\/(pg\/lib\/client|pg-pool\/index)\.js$/,
+    name: 'query',
+    describe: (query: string | { readonly text?: string }) => [typeof query === 'string' ? query : String(query.text)],
+  },
+  {
+    file: /\/node_modules\/(ioredis|iovalkey)\/built\/Redis\.js$/,
+    name: 'sendCommand',
+    describe: (command: { readonly name: string; readonly args?: readonly unknown[] }) => [
+      redisCall(`${command.name} ${command.args?.[0] ?? ''}`),
+      command,
+    ],
+  },
+  {
+    file: /\/node_modules\/@redis\/client\/dist\/lib\/client\/commands-queue\.js$/,
+    name: 'addCommand',
+    describe: (words: readonly unknown[]) => [redisCall(`${words[0]} ${words[1] ?? ''}`)],
+  },
+];
+
+type Driver = { readonly default?: Driver; readonly prototype?: Record<string, unknown> };
+
+/**
+ * Makes a module announce its calls, if it is a known database driver. The method is also wrapped if `callSites` is null, because a program can see the
+ * wrapper in a stack trace, and must behave the same whether or not it is traced.
+ */
+export function announceDriverCalls(file: string, exports: unknown, callSites: CallSites | null): void {
+  const driver = driverMethods.find((method) => method.file.test(file));
+  if (driver === undefined) return;
+  const { prototype = {} } = (exports as Driver).default ?? (exports as Driver);
+  const method = prototype[driver.name];
+  if (typeof method !== 'function') return;
+  prototype[driver.name] = function (this: unknown, ...args: readonly unknown[]): unknown {
+    if (args[0]) callSites?.announce(...driver.describe(args[0] as never));
+    return Reflect.apply(method, this, args);
+  };
+}

@@ -1,0 +1,87 @@
+import type { TracedMessage } from './traffic.ts';
+
+/** A message, and what became of it. Times are in nanoseconds since the run began. */
+export interface Transmission {
+  readonly message: TracedMessage;
+  readonly sender: string;
+  readonly receiver: string;
+  readonly sentNs: number;
+  /** Null if the receiver has not read the message. */
+  arrivedNs: number | null;
+  /** For a request, the response that its receiver sent. */
+  response: Transmission | null;
+  /** Whether the message mentions what the anomaly is about, or responds to one that does. */
+  readonly isRelevant: boolean;
+}
+
+/** The request that caused an anomaly, and a clause that says why. */
+export interface TrafficCause {
+  readonly request: Transmission;
+  readonly clause: string;
+}
+
+/** Matches the requests that only read, in HTTP, SQL and Redis. */
+const readRequest =
+  /^(head|options|select|show|[hm]?get(all)?|h?exists|sm?ismember|smembers|[lxz](rev)?range\w*|lpos|lindex|zscore|[hlx]len|[sz]card|[hsz]?scan|p?ttl|watch)\b/i;
+
+/** Matches the responses that say that a request changed nothing. */
+const noEffect = /^(ERROR|[34]\d\d|OK (INSERT 0 0|UPDATE 0|DELETE 0|0$|nil$))/;
+
+export function isWrite({ message }: Transmission): boolean {
+  return !readRequest.test(message.text);
+}
+
+/** Finds the request that made an element take effect twice. `writes` are those that mention the element, in the order in which they were sent. */
+export function findDuplicateCause(writes: readonly Transmission[]): TrafficCause | null {
+  const repeats = findRepeats(writes.filter(mayHaveEffect));
+  // A retry comes first, because it also repeats all that its receiver does for it.
+  const retry = repeats.find((repeat) => !isAnsweredBefore(...repeat));
+  // A request that is repeated after it succeeded may well be harmless, so it is not blamed.
+  const [first, request] = retry ?? repeats.find(([{ response }]) => /^5\d\d/.test(response?.message.text ?? '')) ?? [];
+  if (first === undefined || request === undefined) return null;
+  return { request, clause: ` a second time: ${describeAttempt(first, request)}` };
+}
+
+/** Finds the request that explains why an acknowledged element is missing. `writes` are as for `findDuplicateCause`. */
+export function findLossCause(writes: readonly Transmission[]): TrafficCause | null {
+  const last = writes.at(-1);
+  if (last === undefined) return null;
+  const [first] = findRepeats(writes).find(([earlier, later]) => later === last && mayHaveEffect(earlier)) ?? [];
+  const answer = last.response?.message.text ?? '';
+  if (first !== undefined && noEffect.test(answer) && !isAnsweredBefore(first, last))
+    return {
+      request: last,
+      clause: ` a second time, gets ${answer}, and writes nothing more: ${describeAttempt(first, last)}`,
+    };
+  if (last.arrivedNs === null) return { request: last, clause: ', and does not send it again' };
+  if (!/^(ERROR|[45]\d\d)/.test(answer) || first !== undefined) return null;
+  return { request: last, clause: `, gets ${answer}, and does not send it again` };
+}
+
+function mayHaveEffect({ arrivedNs, response }: Transmission): boolean {
+  return arrivedNs !== null && !noEffect.test(response?.message.text ?? '');
+}
+
+/** Pairs each request with the first equal one to the same receiver. Long identifiers and timestamps may differ between attempts. */
+function findRepeats(requests: readonly Transmission[]): (readonly [first: Transmission, repeat: Transmission])[] {
+  const shapeOf = ({ receiver, message }: Transmission): string =>
+    `${receiver} ${message.text.replaceAll(/[\da-f][\da-fTZ:.-]{11,}/g, '#')}`;
+  return requests.flatMap((request) => {
+    const first = requests.find((other) => shapeOf(other) === shapeOf(request));
+    return first === undefined || first === request ? [] : [[first, request] as const];
+  });
+}
+
+function isAnsweredBefore({ response }: Transmission, repeat: Transmission): boolean {
+  return (response?.arrivedNs ?? Number.POSITIVE_INFINITY) <= repeat.sentNs;
+}
+
+/** Says what had become of the first attempt when the request was repeated. */
+function describeAttempt(first: Transmission, repeat: Transmission): string {
+  const { sender, receiver, response } = first;
+  const attempt = sender === repeat.sender ? 'the first attempt' : `the same request from ${sender}`;
+  if (response === null) return `${receiver} also receives ${attempt}, and does not respond to it`;
+  const answer = `${receiver} answers ${attempt} with ${response.message.text}`;
+  if (sender !== repeat.sender || isAnsweredBefore(first, repeat)) return answer;
+  return `${answer}, but that response ${response.arrivedNs === null ? 'never reaches' : 'comes too late for'} ${sender}`;
+}

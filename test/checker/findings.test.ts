@@ -1,0 +1,222 @@
+import { describe, expect, it } from 'vitest';
+import { analyzeHistory, analyzeStream } from '../../src/checker/analyze.ts';
+import { independently } from '../../src/checker/compose.ts';
+import { checkListAppend } from '../../src/checker/elle/check.ts';
+import { describeImpact, describeNoFault, describeQuorum } from '../../src/checker/health/outages.ts';
+import { twoLeaderWarnings } from '../../src/checker/health/two-leaders.ts';
+import { checkSet } from '../../src/checker/invariants/set.ts';
+import { checkRegister } from '../../src/checker/linearizability/register.ts';
+import type { NewOperation, Operation } from '../../src/history/operation.ts';
+
+type Timed = readonly [seconds: number, operation: NewOperation];
+
+function historyOf(...events: readonly Timed[]): Operation[] {
+  const sorted = events.toSorted(([a], [b]) => a - b);
+  return sorted.map(([seconds, operation], index) => ({ ...operation, index, time: Math.round(seconds * 1e9) }));
+}
+
+let nextProcess = 0;
+
+function call(at: number, operation: Partial<NewOperation> = {}, seconds = 0.002): Timed[] {
+  const base = { f: 'write', process: nextProcess++, type: 'ok', ...operation } as const;
+  return [
+    [at, { ...base, type: 'invoke' }],
+    [at + seconds, base],
+  ];
+}
+
+function fault(nemesis: string, from: number, to: number, hit: readonly string[]): Timed[] {
+  const value = { fault: nemesis, hit, leavesQuorum: true, nodeCount: 5, effective: true };
+  return [
+    ...call(from, { f: `start-${nemesis}`, process: 'nemesis', type: 'info', value }, 0),
+    ...call(to, { f: `stop-${nemesis}`, process: 'nemesis', type: 'info', value }, 0),
+  ];
+}
+
+const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index);
+
+describe('findings', () => {
+  it('names a fault that the run ended too early to measure, as a shrunk run often does', () => {
+    const start = call(0, { f: 'start-network', process: 'nemesis', type: 'info', value: { fault: 'F1' } }, 0);
+    const anomalies = [{ kind: 'duplicated', sentence: 'Twice.', operations: [3] }];
+    const results = analyzeHistory(historyOf(...start, ...call(1)), {
+      a: () => ({ valid: false, reason: '', anomalies }),
+    });
+    expect(results).toMatchObject({ faults: [{ effective: false }], findings: [{ faults: [0] }] });
+  });
+
+  /** Analyzes one anomaly of each kind, a second apart and in this order. */
+  function findingsOf(...kinds: readonly string[]) {
+    const history = historyOf(...kinds.flatMap((_, index) => call(2 * index)));
+    const anomalies = kinds.map((kind, index) => ({ kind, sentence: `A ${kind}.`, operations: [2 * index + 1] }));
+    return analyzeHistory(history, { a: () => ({ valid: false, reason: '', anomalies }) });
+  }
+
+  it.each([
+    [['premature-ack', 'lost', 'split-brain', 'realtime'], ['lost']],
+    [
+      ['stalled', 'premature-ack', 'lost', 'node-crash'],
+      ['lost', 'node-crash', 'stalled'],
+    ],
+    [['G2-item', 'G-single-realtime'], ['G-single-realtime']],
+    [['node-crash', 'crash', 'no-recovery'], ['node-crash']],
+    [
+      ['G2-item', 'node-crash'],
+      ['G2-item', 'node-crash'],
+    ],
+    [
+      ['lost', 'duplicated'],
+      ['lost', 'duplicated'],
+    ],
+    [
+      ['G2-item', 'lost'],
+      ['G2-item', 'lost'],
+    ],
+    [
+      ['constructor', '__proto__'],
+      ['constructor', '__proto__'],
+    ],
+  ])('of %j are %j', (kinds, expected) => {
+    const { findings, anomalies } = findingsOf(...kinds);
+    expect(findings.map(({ kind }) => kind)).toEqual(expected);
+    expect(findings.flatMap((finding) => finding.anomalies).sort()).toEqual([...anomalies.keys()]);
+  });
+
+  it('are each named once in the summary', () => {
+    expect(findingsOf('commit-majority', 'lost', 'realtime', 'node-crash').summary).toBe(
+      '1 of 4 acknowledged writes was lost. A commit-majority. Also: 1 node crashed.',
+    );
+  });
+
+  it('mark every lost element of every key at its acknowledgement', () => {
+    const adds = range(40).flatMap((value) => call(value, { f: 'add', key: value % 2, value }));
+    const history = historyOf(...adds, ...[0, 1].flatMap((key) => call(50, { f: 'read', key, value: [] })));
+    const [finding] = analyzeHistory(history, { set: independently(checkSet) }).findings;
+    expect(finding?.title).toBe('40 of 40 acknowledged writes were lost');
+    expect(finding?.operations.toSorted((a, b) => a - b)).toEqual(range(40).map((index) => 2 * index + 1));
+  });
+
+  it('count and mark the stale reads of keys that are not listed', () => {
+    const history = historyOf(
+      ...range(13).flatMap((key) => [
+        ...call(key, { key, value: 1 }),
+        ...call(key + 0.1, { key, value: 2 }),
+        ...call(key + 0.10201, { key, f: 'read', value: 1 }),
+        ...call(key + 0.5, { key, value: 3 }),
+      ]),
+    );
+    const { findings, anomalies } = analyzeHistory(history, { register: (operations) => checkRegister(operations) });
+    const reads = history.filter(({ f, type }) => f === 'read' && type === 'ok').map(({ index }) => index);
+    expect(findings).toMatchObject([{ title: '13 keys had stale reads', operations: reads }]);
+    expect(anomalies[0]?.sentence).toContain('had completed at 0.102000 s, before it began at 0.102010 s');
+  });
+
+  it('count and mark all transaction anomalies', () => {
+    const title = '1 read saw an intermediate write (G1b), among 3 transaction anomalies';
+    expect(findingsOf('lost-update', 'G0', 'G1b').findings).toMatchObject([{ title, operations: [5, 3, 1] }]);
+  });
+
+  it('name an ended fault only if none is active, and say if an anomaly precedes all faults', () => {
+    const reads = [0, 3].flatMap((at) => call(at, { f: 'txn', value: [['r', at, [7]]] }));
+    const history = historyOf(...fault('kill', 1, 2, ['n1']), ...fault('pause', 2.5, 4, ['n1']), ...reads);
+    const { findings } = analyzeStream(history, 'append', (operations) => checkListAppend(operations));
+    expect(findings).toMatchObject([{ faults: [1], precedesFaults: true }]);
+  });
+
+  it.each([
+    ['stale', [1, 13], '; while the anomaly developed: F1 (kill) and F2 (pause)'],
+    ['lost', [0, 1], '; while the anomaly developed: F1 (kill) and F2 (pause)'],
+    ['no-recovery', [13], '; the last one before: F2 (pause)'],
+    ['duplicated', [0, 1], ''],
+  ])('of kind %s name the faults near them if none was active', (kind, operations, expected) => {
+    const faults = [...fault('kill', 1, 2, ['n1']), ...fault('pause', 3, 4, ['n1'])];
+    const history = historyOf(...call(0), ...faults, ...call(10), ...call(20));
+    const anomalies = [{ kind, sentence: '', operations }];
+    const results = analyzeHistory(history, { a: () => ({ valid: false, reason: '', anomalies }) });
+    const texts = results.findings.map((finding) => describeNoFault(results.faults, finding));
+    expect(texts).toEqual([`none at that time${expected}`]);
+    expect(results.findings[0]?.precedesFaults ?? false).toBe(expected === '');
+  });
+
+  it('count requests as acknowledged writes', () => {
+    const history = historyOf(...call(0, { f: 'request', value: 'a' }), ...call(1, { f: 'read', value: [] }));
+    expect(analyzeHistory(history, { set: checkSet }).findings[0]?.title).toBe('1 of 1 acknowledged write was lost');
+  });
+
+  it('of a streamed history have their faults', () => {
+    const reads = range(12).flatMap((key) => call(10 + key, { f: 'txn', value: [['r', key, [7]]] }));
+    const history = historyOf(...fault('kill', 1, 2, ['n1']), ...fault('pause', 20, 30, ['n1']), ...reads);
+    const { findings } = analyzeStream(history, 'append', (operations) => checkListAppend(operations));
+    expect(findings).toMatchObject([{ count: 12, faults: [1], operations: { length: 12 } }]);
+  });
+});
+
+describe('outages', () => {
+  /** Analyzes 20 s at 100 requests a second. `outcomeAt` returns null while the clients pause. */
+  function resultsOf(outcomeAt: (at: number, index: number) => 'ok' | 'fail' | null, ...faults: readonly Timed[]) {
+    const calls = range(2000).flatMap((index) => {
+      const type = outcomeAt(index / 100, index);
+      return type === null ? [] : call(index / 100, { type });
+    });
+    return analyzeHistory(historyOf(...calls, ...faults), {});
+  }
+
+  it('are stated for each of two faults that together leave no quorum, despite a trickle of successes', () => {
+    const faults = [...fault('partition', 2, 15, ['n1', 'n2']), ...fault('kill', 5, 18, ['n3'])];
+    const results = resultsOf((at, index) => (at < 5 || at >= 15.5 || index % 300 === 0 ? 'ok' : 'fail'), ...faults);
+    const outage = 'Only 4 operations got a result in 10.5 s, from 5.0 s to 15.5 s';
+    expect([0, 1].map((index) => describeImpact(results, index))).toEqual([
+      `${outage}, shared with F2 (kill). Service resumed 502 ms after healing began.`,
+      `${outage}, shared with F1 (partition). Service resumed 10.5 s after the fault began, before it was healed.`,
+    ]);
+    expect(describeQuorum(results.faults, 0)).toBe('no, together with F2 (kill)');
+    expect(results.valid).toBe(true);
+  });
+
+  it('do not include a slow start, a pause of the clients or a quick failover', () => {
+    const outcomeAt = (at: number) => (at < 2 || (at >= 12 && at < 12.3) ? 'fail' : at > 5 && at < 9 ? null : 'ok');
+    const results = resultsOf(outcomeAt, ...fault('kill', 12, 14, ['n1']));
+    expect(results.outages).toEqual([]);
+    expect(describeImpact(results, 0)).toBe('No outage: results paused for at most 310 ms.');
+    expect(describeQuorum(results.faults, 0)).toBe('yes');
+  });
+
+  it('need requests that were sent in vain, and the time after the load does not lower throughput', () => {
+    const recovery = call(20, { f: 'recovery', process: 'nemesis', type: 'info' });
+    const endingWith = (...calls: readonly Timed[]) => resultsOf(() => 'ok', ...recovery, ...calls);
+    const polls = (type: 'ok' | 'fail') => range(20).flatMap((index) => call(20.5 + 0.6 * index, { type }));
+    expect(endingWith(...call(15, { type: 'info' }, 10)).outages).toEqual([]);
+    expect(endingWith(...polls('ok'))).toMatchObject({ outages: [], stats: { throughput: expect.closeTo(100, 0) } });
+    expect(endingWith(...polls('fail')).outages).toHaveLength(1);
+    expect(endingWith(...call(20.1, {}, 3)).outages).toHaveLength(1);
+  });
+
+  it('do not claim a recovery that was not seen', () => {
+    const results = resultsOf((at) => (at < 10 ? 'ok' : 'fail'), ...fault('kill', 10, 12, ['n1']));
+    expect(describeImpact(results, 0)).toMatch(/^No operation succeeded for 10 s, .* had not resumed/);
+  });
+});
+
+describe('two leaders', () => {
+  function warningsOf(...roles: readonly (readonly [at: number, node: string, role: string, term: number | null])[]) {
+    const events = roles.flatMap(([at, node, role, term]) =>
+      call(at, { process: 'nemesis', f: 'node-role', type: 'info', value: { node, role, term } }, 0),
+    );
+    return twoLeaderWarnings(historyOf(...events, ...call(30)));
+  }
+
+  it('of one term are a warning', () => {
+    expect(warningsOf([1, 'n1', 'leader', 3], [5, 'n2', 'leader', 3], [10, 'n1', 'follower', 3])).toEqual([
+      'n1 and n2 both reported being the leader of term 3 from 5.0 s until at least 8.5 s',
+    ]);
+  });
+
+  it('without terms may be a deposed one and its successor', () => {
+    expect(warningsOf([1, 'n1', 'leader', null], [5, 'n2', 'leader', null])[0]).toContain('may have been deposed');
+  });
+
+  it('are no warning if one has an older term, or if polling explains the overlap', () => {
+    expect(warningsOf([1, 'n1', 'leader', 3], [5, 'n2', 'leader', 4])).toEqual([]);
+    expect(warningsOf([1, 'n1', 'leader', null], [5, 'n2', 'leader', null], [6, 'n1', 'silent', null])).toEqual([]);
+  });
+});

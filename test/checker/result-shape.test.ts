@@ -1,0 +1,10 @@
+import { expect, it } from 'vitest';
+import { validateResult } from '../../src/checker/result-shape.ts';
+
+it.each([
+  ['marks', { a: 3 }],
+  ['unlisted', { a: 'many' }],
+  ['stats', null],
+])('rejects a result with malformed %s', (name, value) => {
+  expect(validateResult({ valid: false, reason: '', anomalies: [], [name]: value })).toContain(`.${name}: expected`);
+});

@@ -1,0 +1,101 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import type { CheckedRun } from '../../src/api/run-result.ts';
+import { wrap } from '../../src/cli/terminal.ts';
+import { isLong } from '../support/long.ts';
+import { runInProcess, withDirectory } from './command-line.ts';
+
+const cli = (args: string, environment = {}) => runInProcess(args.split(' '), { COLUMNS: '', ...environment });
+const linesOf = (text: string): string[] => text.trimEnd().split('\n');
+const widerThan = (columns: number, text: string): string[] =>
+  linesOf(text).filter((line) => line.length > columns && !/^ {2}(reproduce|report|history):/.test(line));
+
+const lostAck = 'run --backend sim --bug lost-ack --nodes 3 --time-limit 3 --rate 30 --seed 1';
+const partition = '--nemesis partition:shape=isolate-leader:at=1:for=1.5';
+
+it('wraps at spaces, but not within a path, a command or a quantity', () => {
+  const path = `/${'long/'.repeat(8)}`;
+  expect(wrap(`see ${path} or run \`raft-chaos list nemeses\` and then wait for 15 s\n  at f`, 20)).toEqual([
+    'see',
+    path,
+    'or run',
+    '`raft-chaos list nemeses`',
+    'and then wait for',
+    '15 s',
+    '  at f',
+  ]);
+});
+
+it('prints each finding and check once, the figures, and last the report', async () => {
+  await withDirectory(async (runs) => {
+    const { stdout } = await cli(`${lostAck} ${partition} --runs-dir ${runs}`, { COLUMNS: '70' });
+    const { findings, checkers, stats }: CheckedRun = JSON.parse(
+      readFileSync(join(runs, 'latest/results.json'), 'utf8'),
+    );
+    const text = stdout.replaceAll(/\s+/g, ' ');
+    expect(text).toMatch(/^INVALID .* example: lost: .* cause: .* faults: partition .* latency: p50 /);
+    for (const { title } of findings) expect(text.split(title)).toHaveLength(2);
+    const marks = { true: '✓', false: '✗', unknown: '?' };
+    for (const [name, { valid }] of Object.entries(checkers))
+      expect(stdout).toContain(`\n  ${marks[`${valid}`]} ${name} `);
+    expect(text).toContain(`operations: ${stats.operations} (${stats.ok} ok, ${stats.fail} failed,`);
+    expect(widerThan(70, stdout)).toEqual([]);
+    expect(stdout).toMatch(/\n {2}reproduce: +raft-chaos run .* --rate 30\n {2}report: +\S+report\.html\n$/);
+  });
+});
+
+it('colours only without NO_COLOR, and ends a check with its report', async () => {
+  await withDirectory(async (directory) => {
+    const history = join(directory, 'h.jsonl');
+    const events = ['invoke', 'ok'].map((type) => JSON.stringify({ type, process: 0, f: 'write', value: 1 }));
+    writeFileSync(history, events.join('\n'));
+    const check = `check ${history} --model register --report ${directory}/h.html`;
+    expect((await cli(check, { FORCE_COLOR: '1', NO_COLOR: '' })).stdout).toContain('\u001b[32m✓');
+    const { stdout } = await cli(check, { FORCE_COLOR: '1', NO_COLOR: '1' });
+    expect(stdout).not.toContain('\u001b');
+    expect(stdout).toMatch(/^VALID .*report: +\S+h\.html\n$/s);
+  });
+});
+
+it.runIf(isLong)('prints the shrunk failure of a swarm in full, and a line for each other', async () => {
+  await withDirectory(async (runs) => {
+    const { stdout } = await cli(`${lostAck} ${partition} --seeds 4 --keep-going --shrink 5 --runs-dir ${runs}`);
+    const [, invalid] = /(\d+) invalid/.exec(stdout) ?? [];
+    expect(stdout.match(/^INVALID /gm)).toHaveLength(1);
+    expect(stdout.match(/^ {2}INVALID {2}seed /gm)).toHaveLength(Number(invalid) - 1);
+    expect(widerThan(100, stdout)).toEqual([]);
+    expect(stdout).toMatch(/shrunk: +from .*reproduce: +raft-chaos replay .*report\.html\n$/s);
+  });
+});
+
+it.each(['run', 'check', 'replay', 'shrink', 'nightly', 'model check', 'list'])(
+  'has examples in the help of %s, within 100 columns',
+  async (command) => {
+    const { stdout } = await cli(`${command} --help`);
+    expect(stdout).toContain(`\n  raft-chaos ${command} `);
+    expect(widerThan(100, stdout)).toEqual([]);
+  },
+);
+
+it('groups the options of run', async () => {
+  expect((await cli('run --help')).stdout).toMatch(/\nLoad:\n {2}--workload .*\nRuns:\n {2}--seed /s);
+});
+
+it.each(['', 'nemeses', 'nemeses network', 'workloads', 'checkers', 'models', 'bugs', 'systems', 'systems raft'])(
+  'fits `list %s` on a screen',
+  async (topic) => {
+    const { stdout, status } = await cli(`list ${topic}`.trim());
+    expect([status, widerThan(100, stdout)]).toEqual([0, []]);
+    expect(linesOf(stdout).length).toBeLessThanOrEqual(40);
+  },
+);
+
+it.each([
+  ['check --depth 10', '`raft-chaos model check --depth 10`'],
+  ['explore', '`raft-chaos model explore`'],
+  ['check h.jsonl --modle x', 'Did you mean --model?'],
+  ['list nemeses partiton', 'partition'],
+])('suggests what %s may mean', async (args, hint) => {
+  expect(await cli(args)).toMatchObject({ status: 254, stdout: '', stderr: expect.stringContaining(hint) });
+});

@@ -1,0 +1,91 @@
+import { expect, it } from 'vitest';
+import type { Operation, Pair } from '../../../src/history/operation.ts';
+import { trafficObserver } from '../../../src/simulator/tracing/traffic-explainer.ts';
+import type { ExplanationStep } from '../../../src/system/explanation.ts';
+
+/** A message that is sent at a time, and arrives at another or never. */
+type Message = readonly [sentNs: number, arrivedNs: number | null, from: string, to: string, text: string];
+
+const invocation: Operation = { index: 0, time: 0, type: 'invoke', process: 0, f: 'add', value: 17, node: 'n1' };
+const pair: Pair = { invocation, completion: { ...invocation, index: 1, time: 100, type: 'ok' } };
+
+function explain(kind: string, messages: readonly Message[], details: Record<string, number> = { element: 17 }) {
+  const anomaly = { kind, sentence: '', operations: [0], details };
+  const focus = { anomaly, fromNs: 0, untilNs: 100, rule: null, operations: [pair], cited: new Set([0]) };
+  const steps: ExplanationStep[] = [];
+  const explainer = trafficObserver.explain(focus, ['n1', 'n2', 'db'], true, (step) => steps.push(step), {});
+  const events = messages.flatMap(([sentNs, arrivedNs, from, to, text]) => [
+    ...(from.startsWith('client') ? [] : [{ time: sentNs, what: 'sent', from, to, text }]),
+    ...(arrivedNs === null ? [] : [{ time: arrivedNs, what: 'received', from, to, text }]),
+  ]);
+  for (const event of events.sort((a, b) => a.time - b.time)) explainer.addEvent(event.time, event);
+  explainer.finish(100);
+  return { explainer, steps, causes: steps.filter(({ isViolation }) => isViolation).map(({ text }) => text) };
+}
+
+it.each([
+  [null, 'never reaches'],
+  [500, 'comes too late for'],
+])('blames a duplicate on the retry, if the first response arrives at %s', (arrivedNs, fate) => {
+  const { causes } = explain('duplicated', [
+    [1, 2, 'n1:1', 'db:5', 'SELECT 17'],
+    [3, 4, 'n1:2', 'db:5', 'SELECT 17'],
+    [5, 6, 'n1:3', 'db:5', 'INSERT 17'],
+    [7, arrivedNs, 'db:5', 'n1:3', 'OK INSERT 0 1'],
+    [20, 21, 'n1:4', 'db:5', 'INSERT 17'],
+  ]);
+  expect(causes).toEqual([
+    `n1 sends db INSERT 17 a second time: db answers the first attempt with OK INSERT 0 1, but that response ${fate} n1`,
+  ]);
+});
+
+it('does not blame a retry of a request that was lost or rejected', () => {
+  const { causes } = explain('duplicated', [
+    [1, null, 'n1:1', 'db:5', 'INSERT 17'],
+    [5, 6, 'n1:2', 'db:5', 'INSERT 17'],
+    [7, 8, 'db:5', 'n1:2', 'ERROR 40001'],
+    [20, 21, 'n1:2', 'db:5', 'INSERT 17'],
+  ]);
+  expect(causes).toEqual([]);
+});
+
+it('blames a loss on the write that failed, and on none that succeeded', () => {
+  expect(explain('lost', [[1, null, 'n1:1', 'db:5', 'rpush all 17']]).causes).toEqual([
+    'n1 sends db rpush all 17 (not delivered), and does not send it again',
+  ]);
+  expect(explain('lost', [[1, 2, 'n1:1', 'db:5', 'rpush all 17']]).causes).toEqual([]);
+});
+
+it("recognizes the messages of an operation that has only a value, and each one's response", () => {
+  const messages: readonly Message[] = [
+    [1, 2, 'n1:1', 'db:5', 'rpush all 17'],
+    [3, 4, 'n1:1', 'db:5', 'rpush all 170'],
+    [5, 6, 'db:5', 'n1:1', 'OK 1'],
+    [7, 8, 'db:5', 'n1:1', 'OK 2'],
+  ];
+  expect(explain('stale', messages, {}).steps.map(({ isCited }) => isCited)).toEqual([true, false, true, false]);
+});
+
+it('finds the node that answered a redirected client', () => {
+  const { explainer } = explain('stale', [
+    [1, 2, 'client:1', 'n1:80', 'POST /17'],
+    [3, null, 'n1:80', 'client:1', '307'],
+    [5, 6, 'client:2', 'n2:80', 'POST /17'],
+    [7, null, 'n2:80', 'client:2', '200'],
+    [8, 9, 'client:3', 'n1:80', 'POST /18'],
+    [10, null, 'n1:80', 'client:3', '200'],
+  ]);
+  expect(explainer.findResponder?.(pair)).toBe('n2');
+});
+
+it.each([
+  ['200', 0],
+  ['504', 1],
+])('blames a request that is repeated after the response %s only if that is an error', (status, count) => {
+  const { causes } = explain('duplicated', [
+    [1, 2, 'n1:1', 'db:5', 'PUT /17'],
+    [3, 4, 'db:5', 'n1:1', status],
+    [5, 6, 'n1:1', 'db:5', 'PUT /17'],
+  ]);
+  expect(causes).toHaveLength(count);
+});
