@@ -78,7 +78,7 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
     printVerbatim(terminal, 'reproduce', shown.command);
   } else
     printRun(terminal, shrunk?.run ?? shown, [
-      ['seed', `${shown.seed}${shrunk?.run === undefined ? '' : ', before shrinking'}`],
+      ['failed', `run ${((shown.seed - firstSeed) >>> 0) + 1}, with seed ${shown.seed}`],
       ...(shrunk === null ? [] : describeShrinking(shrunk, '--shrink')),
     ]);
 }
