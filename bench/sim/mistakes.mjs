@@ -27,6 +27,7 @@ const { values, positionals } = parseArgs({
 });
 const unknown = [...positionals, values.from].filter((name) => !mistakes.some((mistake) => mistake.name === name));
 if (unknown.length > 0) throw new Error(`no such mistake: ${unknown.join(', ')}`);
+if (Number(values.runs) < 2) throw new Error('--runs must be at least 2, because one run is not a swarm');
 const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-mistakes-'));
 /** The rows of the table by the name of the mistake. */
 const rows = new Map(rowsOf(values.page).filter(([name]) => mistakes.some((mistake) => mistake.name === name)));
@@ -72,7 +73,9 @@ function isInvalid({ valid, seed, summary }) {
 
 function swarm(dist, words) {
   const options = ['run', '--backend', 'sim', '--json', '--seed', values.seed, '--runs-dir', join(folder, 'runs')];
-  return answerOf(dist, [...options, ...words]);
+  const answer = answerOf(dist, [...options, ...words]);
+  // `--control 1` makes a single run, not a swarm.
+  return 'notValid' in answer ? answer : { notValid: answer.valid === true ? [] : [{ valid: null, ...answer }] };
 }
 
 function answerOf(dist, words) {
