@@ -50,6 +50,7 @@ describe('the nightly benchmarks', () => {
     ['pass if the bad ratios are different ones', [{ a: 1 }, { b: 1 }], []],
     ['fail after a gradual decline', [{ a: 2.6 }, { a: 2.2 }, { a: 1.9 }, { a: 1.7 }], [4]],
     ['fail if a ratio disappears', [{ a: null }, { a: null }], [2]],
+    ['fail if a measurement is broken', [{ a: Number.NaN }, { a: Number.POSITIVE_INFINITY }], [2]],
     ['ignore noisy and new figures', Array(2).fill({ noisy: 0.1, added: 0.1 }), []],
   ])('%s', (_, nights, failing) => {
     expect(failingNights(nights)).toEqual(failing);

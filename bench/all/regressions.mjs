@@ -7,7 +7,8 @@ export const tolerance = 1.5;
  * it is fixed or somebody commits new results.
  */
 export function compareWithBaseline({ baseline, baselineCommit, tonight, lastNight }) {
-  const ratios = new Map(named(tonight).map(({ name, ratio }) => [name, ratio]));
+  // A broken measurement gives NaN or Infinity, which would pass the comparison.
+  const ratios = new Map(named(tonight).map(({ name, ratio }) => [name, Number.isFinite(ratio) ? ratio : 0]));
   const before = lastNight?.baselineCommit === baselineCommit ? lastNight.worse : [];
   const worse = named(baseline)
     .filter(({ expected }) => expected !== undefined)

@@ -55,8 +55,9 @@ function measure(section) {
 }
 
 function checkForRegressions(stateFile) {
+  const baseline = JSON.parse(git('show', `${against}:${resultsFile}`));
   const { worse, state } = compareWithBaseline({
-    baseline: JSON.parse(git('show', `${against}:${resultsFile}`)).sections,
+    baseline: baseline.sections,
     baselineCommit: against,
     tonight: results.sections,
     lastNight: existsSync(stateFile) ? JSON.parse(readFileSync(stateFile, 'utf8')) : null,
@@ -64,6 +65,10 @@ function checkForRegressions(stateFile) {
   mkdirSync(dirname(stateFile), { recursive: true });
   writeFileSync(stateFile, JSON.stringify(state));
   if (worse.length === 0) print('No ratio is worse by half than its baseline');
+  else if (baseline.cores !== results.cores)
+    print(
+      `warning: the baseline is from ${baseline.cores} cores and this run from ${results.cores}, which changes ratios. See "Regressions" in ${pageFile}`,
+    );
   for (const { name, ratio, expected, isRepeated } of worse) {
     const finding = `${name}: ${ratio === 0 ? 'no ratio' : `ratio ${ratio}`}, baseline ${expected}`;
     if (isRepeated) fail(`${finding}; worse by half twice in a row`);
