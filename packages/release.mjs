@@ -35,6 +35,7 @@ function prepare(version = '') {
       throw new Error('this is not the newest commit of the default branch. Start the release again from there');
     const changelog = datedChangelog(version);
     setVersion(version);
+    writeFileSync('README.md', publishedReadme());
     writeFileSync('CHANGELOG.md', changelog);
     git(...author, 'commit', '--quiet', '--all', '--message', subject);
   } else {
@@ -61,6 +62,13 @@ function datedChangelog(version) {
   if (!releaseNotes('Unreleased')) throw new Error('CHANGELOG.md has no changes under "## Unreleased"');
   const today = new Date().toISOString().slice(0, 10);
   return readFileSync('CHANGELOG.md', 'utf8').replace(/^## Unreleased$/m, `$&\n\n## ${version} (${today})`);
+}
+
+/** npm shows the README of a version for good, so it must not say that the package is unpublished. */
+function publishedReadme() {
+  return readFileSync('README.md', 'utf8')
+    .replace(/^raft-chaos is not on npm yet.*?\. Build/m, 'Run `npm install --save-dev raft-chaos`. Or build')
+    .replace(/^Version \S+ is unpublished, tested/m, 'raft-chaos is tested');
 }
 
 /** The text of the changelog's section whose heading begins with `name`, or undefined if there is none. */
@@ -99,9 +107,11 @@ function publishPackages() {
   if (tarballs.length === 0) throw new Error(`packages/ has no tarballs of ${version}`);
   for (const tarball of tarballs.sort().map((file) => `./packages/${file}`)) {
     const { name } = JSON.parse(execFileSync('tar', ['-xOf', tarball, 'package/package.json'], { encoding: 'utf8' }));
-    const { stdout } = spawnSync('npm', ['view', `${name}@${version}`, 'version'], { encoding: 'utf8' });
-    if (stdout.trim() === version) log(`${name}@${version} is published already`);
-    else run('npm', 'publish', tarball, '--access', 'public', '--loglevel', 'warn');
+    const id = `${name}@${version}`;
+    const published = (field) => spawnSync('npm', ['view', id, field], { encoding: 'utf8' }).stdout.trim();
+    if (published('version') !== version) run('npm', 'publish', tarball, '--access', 'public', '--loglevel', 'warn');
+    else if (published('repository.url') === `git+${repositoryUrl()}.git`) log(`${id} is published already`);
+    else throw new Error(`${id} is on npm, but does not name this repository. Does somebody else own the name?`);
   }
 }
 

@@ -22,6 +22,29 @@ const smallProject = {
 };
 
 describe.runIf(isFull)('a release', () => {
+  it('has a README that does not call it unpublished', async () => {
+    await withDirectory(async (directory) => {
+      const github = await startGitHub(directory, { ...smallProject, 'README.md': readRepoFile('README.md') });
+      const readme = github.git('show', `${await pushRelease(github, '0.1.0')}:README.md`);
+      expect(readme).not.toMatch(/unpublished|not on npm/);
+      expect(readme).toContain('`npm install --save-dev raft-chaos`');
+    });
+  });
+
+  it("does not take a stranger's package of the same version for its own", async () => {
+    await withDirectory(async (directory) => {
+      const github = await startGitHub(directory, smallProject);
+      const clone = github.checkOut('main');
+      writeFiles(clone, { 'package/package.json': smallProject['package.json'] });
+      execFileSync('tar', ['-czf', 'packages/raft-chaos-0.1.0.tgz', 'package'], { cwd: clone });
+      writeFileSync(join(directory, 'npm'), '#!/bin/sh\n[ "$3" != version ] || echo 0.1.0\n', { mode: 0o755 });
+      const step = await github.step('Publish the packages', clone, '', {
+        PATH: `${directory}:${process.env['PATH']}`,
+      });
+      expect(step).toMatchObject(failure('does not name this repository'));
+    });
+  });
+
   it('works the first time, resumes after GitHub fails, and moves the major tag the second time', async () => {
     await withDirectory(async (directory) => {
       const github = await startGitHub(directory, smallProject);
