@@ -61,6 +61,8 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 10
     permissions: { contents: read, id-token: write }
+    # Limited to the default branch, so that a changed copy of this workflow on another branch cannot publish.
+    environment: npm
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { ref: "${{ needs.push.outputs.commit }}", persist-credentials: false }
