@@ -98,6 +98,7 @@ const fields: Readonly<Record<keyof SystemDefinition, FieldRule>> = {
 };
 
 const dependencyFields: Readonly<Record<keyof Dependency, FieldRule>> = {
+  acknowledgesCommit: functionRule,
   program: fields.program,
   image: fields.image,
   command: functionRule,

@@ -140,6 +140,8 @@ export interface Dependency
    * case faults only cut, slow or disrupt its connections.
    */
   readonly survives?: readonly string[];
+  /** Whether the bytes of one write to a client acknowledge a commit. `network:fault=drop-commits` resets the connection instead, in simulations. */
+  readonly acknowledgesCommit?: (response: Uint8Array) => boolean;
 }
 
 export type SystemClients<Options extends string = string> = {

@@ -236,6 +236,8 @@ export const administrationCases: Readonly<Record<keyof Administration, Case>> =
   },
 };
 
+const dropCommits = '--nemesis network:fault=drop-commits';
+
 export const dependencyCases: Readonly<Record<keyof Dependency, Case>> = {
   program: prints('db', 'args'),
   image: {
@@ -258,6 +260,17 @@ export const dependencyCases: Readonly<Record<keyof Dependency, Case>> = {
   simulate: {
     sim: async ({ probe }) => expect(output(await probe(withDb(simulated)), 'db')).toContain('simulated'),
     docker: ({ probe }) => expectUsageError(probe(withDb(simulated)), 'its dependency db'),
+  },
+  acknowledgesCommit: {
+    sim: async ({ probe }) => {
+      const { json } = await probe(withDb('acknowledgesCommit: () => true'), dropCommits);
+      expect(JSON.stringify(json.faults)).toContain('drop-commits');
+      await expectUsageError(probe(withDb(''), dropCommits), 'acknowledgesCommit');
+    },
+    docker: async ({ probe }) =>
+      expect(JSON.stringify(await probe(withDb('acknowledgesCommit: () => true'), dropCommits))).toContain(
+        'cannot inject',
+      ),
   },
   survives: async ({ probe }) => {
     const targets = async (fields: string) =>

@@ -1,5 +1,33 @@
 // Types that describe network, disk and clock faults and count their effects. Shared by nemeses and clusters.
 
+/**
+ * The faults that reset connections. Any message to the host that opened a connection counts as a response, and the server has processed the request.
+ *
+ * - `drop-responses`: instead of a response.
+ * - `cut-responses`: after a part of a response.
+ * - `reset-handshakes`: instead of one of a connection's first responses, or of any on a connection older than the fault, which forces a new handshake.
+ * - `reset-idle`: while neither end sends anything.
+ * - `drop-commits`: instead of a response that acknowledges a commit.
+ */
+export const resetFaults = [
+  'drop-responses',
+  'cut-responses',
+  'reset-handshakes',
+  'reset-idle',
+  'drop-commits',
+] as const;
+export type ResetFault = (typeof resetFaults)[number];
+
+/** The number of a connection's responses that count as its handshake. Three cover a login with SCRAM. */
+export const handshakeResponseCount = 3;
+/** How long a connection must be silent to be idle, and how often `reset-idle` looks for such connections. */
+export const idleMs = 100;
+
+export function byResetFault(valueFor: (fault: ResetFault, index: number) => number): Record<ResetFault, number> {
+  const entries = resetFaults.map((fault, index) => [fault, valueFor(fault, index)]);
+  return Object.fromEntries(entries) as Record<ResetFault, number>;
+}
+
 /** The effect of a fault on one direction of a link. A message is the data passed to a single `write`. */
 export interface LinkCondition {
   /** The delay added to each message, on top of the network latency. */
@@ -14,11 +42,10 @@ export interface LinkCondition {
    * The link's bandwidth in bytes per second. Excess messages are queued, and a message that would be queued for more than half a second is dropped.
    */
   readonly bandwidthBytesPerS?: number;
-  /**
-   * The fraction of responses that are lost, from 0 to 1. The server processes the request, but the client sees a connection reset instead of the
-   * response. Any message to the host that opened the connection counts as a response.
-   */
-  readonly responseLossRatio?: number;
+  /** For each fault, the fraction of its opportunities at which it resets a connection, from 0 to 1. */
+  readonly resetRatios?: Readonly<Partial<Record<ResetFault, number>>>;
+  /** Whether a response from this host acknowledges a commit. `drop-commits` needs it. */
+  readonly acknowledgesCommit?: (host: string, response: Uint8Array) => boolean;
 }
 
 /** The combined effect of several faults on one link. */
@@ -28,7 +55,7 @@ export interface CombinedCondition {
   readonly lossRatio: number;
   readonly duplicateRatio: number;
   readonly reorderRatio: number;
-  readonly responseLossRatio: number;
+  readonly resetRatios: Readonly<Record<ResetFault, number>>;
   /** The lowest bandwidth limit set by any fault, or Infinity if there is none. */
   readonly bandwidthBytesPerS: number;
 }
@@ -39,7 +66,7 @@ export function combineConditions(conditions: readonly LinkCondition[]): Combine
     lossRatio: probabilityOfAny(conditions.map(({ lossRatio }) => lossRatio)),
     duplicateRatio: probabilityOfAny(conditions.map(({ duplicateRatio }) => duplicateRatio)),
     reorderRatio: probabilityOfAny(conditions.map(({ reorderRatio }) => reorderRatio)),
-    responseLossRatio: probabilityOfAny(conditions.map(({ responseLossRatio }) => responseLossRatio)),
+    resetRatios: byResetFault((fault) => probabilityOfAny(conditions.map(({ resetRatios }) => resetRatios?.[fault]))),
     bandwidthBytesPerS: Math.min(...conditions.map(({ bandwidthBytesPerS = Infinity }) => bandwidthBytesPerS)),
   };
 }
@@ -49,8 +76,8 @@ function probabilityOfAny(ratios: readonly (number | undefined)[]): number {
   return 1 - ratios.reduce<number>((neither, ratio = 0) => neither * (1 - ratio), 1);
 }
 
-/** Transmission counters for a link. */
-export interface LinkTraffic {
+/** Transmission counters for a link, and the number of connections that each fault has reset. */
+export interface LinkTraffic extends Readonly<Record<ResetFault, number>> {
   /** Transmissions of every kind, including connection set-up, acknowledgements and retransmissions. */
   readonly sent: number;
   /** Transmissions that were lost because the link was cut. */
@@ -64,8 +91,6 @@ export interface LinkTraffic {
   /** The number of transmissions that incurred extra delay, and their total extra delay. */
   readonly delayed: number;
   readonly delayedNs: number;
-  /** The number of responses that were lost because their connection was reset. */
-  readonly lostResponses: number;
 }
 
 export const noTraffic: LinkTraffic = {
@@ -77,7 +102,7 @@ export const noTraffic: LinkTraffic = {
   reordered: 0,
   delayed: 0,
   delayedNs: 0,
-  lostResponses: 0,
+  ...byResetFault(() => 0),
 };
 
 export type DiskOperationKind =

@@ -1,24 +1,31 @@
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
-import type { LinkCondition, LinkTraffic } from '../../base/ports/conditions.ts';
+import { UsageError } from '../../base/errors.ts';
+import { type LinkCondition, type LinkTraffic, type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
+import { dependenciesOf } from '../../system/definition.ts';
 import type { Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseChoice, parseNumberOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 
-const faultTypes = ['delay', 'loss', 'duplicate', 'reorder', 'bandwidth', 'drop-responses'] as const;
+const packetFaults = ['delay', 'loss', 'duplicate', 'reorder', 'bandwidth'] as const;
+const faultTypes = [...packetFaults, ...resetFaults] as const;
+/** The faults that are used unless one is named. The other resets aim at the drivers and pools of dependencies. */
+const defaultFaults = [...packetFaults, 'drop-responses'] as const;
 type FaultType = (typeof faultTypes)[number];
+
+const isReset = (fault: FaultType): fault is ResetFault => resetFaults.some((reset) => reset === fault);
 
 const pingCount = 40;
 /**
  * The number of messages that a fault must affect, according to the network's counters, to count as effective. The counters decide only if the
- * harness's test messages showed no effect. For the `drop-responses` fault, one lost response is enough, because it breaks a connection.
+ * harness's test messages showed no effect. One reset is enough, because it breaks a connection.
  */
-const minAffected = (fault: FaultType): number => (fault === 'drop-responses' ? 1 : 10);
+const minAffected = (fault: FaultType): number => (isReset(fault) ? 1 : 10);
 
 /**
- * The nemesis that degrades all links to and from some nodes without cutting them. Its `drop-responses` fault resets a connection instead of delivering the
- * response, so the client cannot tell whether its request took effect.
+ * The nemesis that degrades all links to and from some nodes without cutting them. Its `resetFaults` break connections, so a client cannot tell
+ * whether its request took effect.
  *
  * To prove that a fault had an effect, the nemesis pings one link before and during the fault. It looks for new loss, duplication or reordering, or
  * for a median round-trip time that is more than 1.5 times as long.
@@ -28,16 +35,19 @@ const minAffected = (fault: FaultType): number => (fault === 'drop-responses' ? 
  */
 export const network: NemesisKind = {
   name: 'network',
-  summary: 'delays, drops, duplicates or reorders messages on the links of some nodes, or limits their bandwidth',
+  summary:
+    'delays, drops, duplicates or reorders messages on the links of some nodes, limits their bandwidth, or resets connections',
   options: {
     ...targetOption,
-    fault: `one of ${faultTypes.join(', ')} (default: all, in random order)`,
+    fault: `one of ${faultTypes.join(', ')} (default: the first six, in random order)`,
     delay: 'mean delay added to each message, exponentially distributed (50ms)',
-    percent: 'percentage of messages that are lost, duplicated or reordered, or of responses that are dropped (20)',
+    percent:
+      'percentage of messages that are lost, duplicated or reordered, or of responses or idle connections that are reset (20)',
     bandwidth: 'bandwidth of a link in kilobytes per second (32)',
   },
   create: (options, context) => {
-    const cycle = new ShuffledCycle(allowedChoices(options, 'fault', faultTypes), context.random);
+    const choices = allowedChoices(options, 'fault', options.has('fault') ? faultTypes : defaultFaults);
+    const cycle = new ShuffledCycle(choices, context.random);
     const targets = new NodeTargets(options, 'network', context);
     const delayMs = parseDurationMs(options.get('delay') ?? '50ms', 'nemesis option delay');
     const percent = parseNumberOption('network', 'percent', options.get('percent') ?? '20', 1, 100);
@@ -48,7 +58,9 @@ export const network: NemesisKind = {
     };
   },
   needsMultipleNodes: true,
-  isInjectable: (cluster) => cluster.network !== null,
+  isInjectable: (cluster, options) =>
+    cluster.network !== null &&
+    (cluster.backend === 'sim' || !resetFaults.slice(1).some((f) => f === options.get('fault'))),
   createFault: (target, cluster) => {
     const fault = parseChoice(target['fault'], faultTypes, 'fault');
     const { delayMs, percent, kilobytes } = target;
@@ -57,7 +69,7 @@ export const network: NemesisKind = {
   },
   randomOptions: (random) => ({
     ...randomTargetOption(random),
-    ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(faultTypes) }),
+    ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(defaultFaults) }),
     delay: `${random.pick([2, 10, 50, 200])}ms`,
     percent: String(random.pick([1, 5, 20, 50])),
     bandwidth: String(random.pick([8, 32, 256])),
@@ -82,6 +94,7 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
         .map((to) => ({ from, to })),
     )
     .filter((link) => cluster.partitions.hasLink(link));
+  const condition = toLinkCondition(target, cluster);
   const baseline = new Map<Link, LinkTraffic>();
   const bytes = pingBytes(target);
   let probed: Link | undefined;
@@ -96,7 +109,7 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
       const open = await cluster.partitions.probe();
       probed = links.find(({ from, to }) => open.some((link) => link.from === from && link.to === to));
       const before = await ping(faults, probed, bytes);
-      await faults.degrade(name, links, toLinkCondition(target));
+      await faults.degrade(name, links, condition);
       const during = await ping(faults, probed, bytes);
       isDetected = showsEffect(fault, before, during);
       // Read the network counters after sending the test messages, so that only the nodes' own messages are counted.
@@ -146,13 +159,13 @@ function showsEffect(fault: FaultType, before: EchoStats | null, during: EchoSta
       return before.reordered === 0 && during.reordered > 0;
     case 'bandwidth':
       return slower || lost;
-    case 'drop-responses':
-      // The `drop-responses` fault only breaks connections. Test messages are connectionless, so they can never show its effect.
+    default:
+      // Resets only break connections. Test messages are connectionless, so they can never show one.
       return false;
   }
 }
 
-function toLinkCondition({ fault, delayMs, percent, kilobytes }: LinkFaultSettings): LinkCondition {
+function toLinkCondition({ fault, delayMs, percent, kilobytes }: LinkFaultSettings, cluster: Cluster): LinkCondition {
   const ratio = percent / 100;
   switch (fault) {
     case 'delay': {
@@ -167,9 +180,22 @@ function toLinkCondition({ fault, delayMs, percent, kilobytes }: LinkFaultSettin
       return { reorderRatio: ratio };
     case 'bandwidth':
       return { bandwidthBytesPerS: kilobytes * 1000 };
-    case 'drop-responses':
-      return { responseLossRatio: ratio };
+    case 'drop-commits':
+      return { resetRatios: { [fault]: ratio }, acknowledgesCommit: commitDetector(cluster) };
+    default:
+      return { resetRatios: { [fault]: ratio } };
   }
+}
+
+/** Returns the function that recognizes the commits of all dependencies. Throws a UsageError if no commit could ever be dropped. */
+function commitDetector({ backend, system }: Cluster): NonNullable<LinkCondition['acknowledgesCommit']> {
+  const dependencies = dependenciesOf(system);
+  if (backend === 'sim' && [...dependencies.values()].some(({ acknowledgesCommit }) => acknowledgesCommit))
+    return (host, response) => dependencies.get(host)?.acknowledgesCommit?.(response) ?? false;
+  throw new UsageError('bad-nemesis', 'nemesis network: fault=drop-commits cannot recognize the commits of this run', {
+    remedy:
+      'Use --backend sim and a dependency that has acknowledgesCommit, such as postgres(); or fault=drop-responses.',
+  });
 }
 
 /** Sends test messages over a link. Resolves to null if there is no link to test. */
@@ -200,7 +226,11 @@ const effects: Readonly<Record<FaultType, readonly [label: string, count: (traff
   duplicate: ['duplicated', ({ duplicated }) => duplicated],
   reorder: ['reordered', ({ reordered }) => reordered],
   bandwidth: ['delayed or lost', ({ delayed, lost }) => delayed + lost],
-  'drop-responses': ['replaced by a connection reset', ({ lostResponses }) => lostResponses],
+  'drop-responses': ['replaced by a connection reset', (traffic) => traffic['drop-responses']],
+  'cut-responses': ['cut short by a connection reset', (traffic) => traffic['cut-responses']],
+  'reset-handshakes': ['replaced by a reset, in a handshake or to force one', (traffic) => traffic['reset-handshakes']],
+  'reset-idle': ['followed by silence and a connection reset', (traffic) => traffic['reset-idle']],
+  'drop-commits': ['acknowledged a commit and were replaced by a reset', (traffic) => traffic['drop-commits']],
 };
 
 function describePings(phase: string, link: Link | undefined, stats: EchoStats | null): string {

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { Dependency } from '../../system/definition.ts';
+import { acknowledgesCommit } from '../tracing/postgres-messages.ts';
 import { runInRealTime } from './real-time.ts';
 
 export interface PostgresOptions {
@@ -72,6 +73,7 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
     command: () => ['sh', '-c', startScript, 'postgres', user, database, ...toSettingArgs(settings)],
     files: () => ({ [startFile]: sql }),
     keepFiles: /^$/,
+    acknowledgesCommit,
     survives: isDurable ? ['pause', 'kill', 'power'] : ['pause'],
     simulate: async (machine) => {
       const simulate = await runInRealTime(machine, async () =>

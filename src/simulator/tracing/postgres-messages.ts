@@ -69,3 +69,11 @@ export function readColumns(row: PostgresMessage): readonly (string | null)[] {
   }
   return columns;
 }
+
+/** CommandComplete for a COMMIT, or for a write of some rows followed by ReadyForQuery outside a transaction. */
+const commitPattern = /C\0{3}.(COMMIT\0|(INSERT 0|UPDATE|DELETE|MERGE) [1-9]\d*\0Z\0{3}.I)/s;
+
+/** Whether a server's bytes, which may begin in the middle of a message, acknowledge a commit. Autocommitted writes inside a SELECT or CALL are missed. */
+export function acknowledgesCommit(response: Uint8Array): boolean {
+  return commitPattern.test(Buffer.from(response).toString('latin1'));
+}

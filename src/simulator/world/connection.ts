@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { concatBytes } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
+import { idleMs } from '../../base/ports/conditions.ts';
 import type { Connection, ConnectionEvents } from '../../base/ports/network.ts';
 import { invariant } from './invariant.ts';
 import type { Degradation, VirtualLink } from './link.ts';
@@ -45,7 +46,8 @@ export interface PipeEnd {
   /** The state of the connection at this end. A closed end answers everything with a reset. */
   readonly state: 'connecting' | 'open' | 'closed';
   readonly process: VirtualProcess;
-  /** Whether this is the server end, which accepted the connection. The fault that drops responses applies to all data sent from this end. */
+  readonly outbound: Pipe;
+  /** Whether this is the server end, which accepted the connection. All data sent from this end counts as a response. */
   readonly isServer: boolean;
   /** Handles the next segment from the peer. */
   receive(segment: Segment): void;
@@ -199,6 +201,9 @@ export class Pipe {
    * sending.
    */
   #state: 'connecting' | 'flowing' | 'stalled' | 'dropped' = 'connecting';
+  /** The link's degradation when the connection was opened. */
+  readonly #firstDegradation: Degradation | null;
+  #responseCount = 0;
   #lastArrivalNs = 0;
   #arrivalCount = 0;
   #stalledSinceNs = 0;
@@ -208,6 +213,7 @@ export class Pipe {
     this.wire = wire;
     this.#link = link;
     this.#reverseLink = reverseLink;
+    this.#firstDegradation = link.degradation;
   }
 
   /** The name of the host that receives the segments. */
@@ -241,12 +247,29 @@ export class Pipe {
     this.#trySend('reset');
   }
 
+  /** Lets the link's faults reset the connection, if this pipe carries its responses and both directions are silent. */
+  resetIfIdle(): void {
+    const requests = this.receiver?.outbound;
+    if (this.sender?.isServer !== true || requests === undefined || !this.#isIdle() || !requests.#isIdle()) return;
+    if (this.#link.degradation?.shouldResetIdle() !== true) return;
+    this.drop();
+    this.#resetBothEnds();
+  }
+
+  #isIdle(): boolean {
+    const isOpen = this.#state === 'flowing' && this.sender?.state === 'open' && this.#link.cutCount === 0;
+    return isOpen && this.wire.nowNs() - this.#lastArrivalNs >= idleMs * 1e6;
+  }
+
   /** Sends a segment. Returns false if it was lost and must be retransmitted. */
   #trySend(segment: Segment): boolean {
     const { degradation, cutCount } = this.#link;
     if (degradation !== null && typeof segment !== 'string') {
-      if (cutCount === 0 && this.sender?.isServer === true && degradation.shouldDropResponse())
-        return this.#dropResponse(segment);
+      if (cutCount === 0 && this.sender?.isServer === true) {
+        const earlierCount = degradation === this.#firstDegradation ? this.#responseCount++ : 0;
+        const offset = degradation.sampleResetOffset(segment, earlierCount);
+        if (offset !== null) return this.#cutResponse(segment, offset);
+      }
       if (!this.wire.retransmitsOnLoss) return this.#sendDegraded(segment, degradation);
     }
     const transitNs = this.#transmitInOrder(segment);
@@ -255,21 +278,25 @@ export class Pipe {
     return true;
   }
 
-  /**
-   * Drops a response and resets its connection. At the time the response would have arrived, first the client and then the server gets ECONNRESET.
-   */
-  #dropResponse(response: Uint8Array): boolean {
+  /** Delivers only the bytes before `offset` and resets the connection, at the time the response would have arrived. */
+  #cutResponse(response: Uint8Array, offset: number): boolean {
     const transitNs = this.#transmitInOrder(response);
     if (transitNs === lostTransmission) return false;
     this.drop();
     this.wire.schedule(transitNs, () => {
-      const { from, to } = this.#link;
-      const { receiver } = this;
-      const error = new ChaosError('ECONNRESET', `connection from ${to} to ${from}: connection reset by peer`);
-      receiver?.process.deliver(() => receiver.destroy(error));
-      this.#failSender('ECONNRESET', 'connection reset by peer');
+      if (offset > 0 && this.receiver?.state === 'open') this.receiver.receive(response.subarray(0, offset));
+      this.#resetBothEnds();
     });
     return true;
+  }
+
+  /** Gives ECONNRESET first to the client and then to the server. */
+  #resetBothEnds(): void {
+    const { from, to } = this.#link;
+    const { receiver } = this;
+    const error = new ChaosError('ECONNRESET', `connection from ${to} to ${from}: connection reset by peer`);
+    receiver?.process.deliver(() => receiver.destroy(error));
+    this.#failSender('ECONNRESET', 'connection reset by peer');
   }
 
   /**

@@ -2,9 +2,11 @@ import { assert } from '../../base/assert.ts';
 import {
   type CombinedCondition,
   combineConditions,
+  handshakeResponseCount,
   type LinkCondition,
   type LinkTraffic,
   noTraffic,
+  type ResetFault,
 } from '../../base/ports/conditions.ts';
 import type { Random } from '../../base/random.ts';
 import { sampleDelayNs } from './delays.ts';
@@ -58,6 +60,10 @@ export class VirtualLink {
     this.#combine();
   }
 
+  isDegradedBy(condition: LinkCondition): boolean {
+    return [...this.#conditions.values()].includes(condition);
+  }
+
   #combine(): void {
     const conditions = [...this.#conditions.values()];
     if (conditions.every((condition) => condition.bandwidthBytesPerS === undefined)) this.queueEndNs = 0;
@@ -76,10 +82,12 @@ interface MessageDelays {
 /** Decides what a degraded link does to each message. */
 export class Degradation {
   readonly #condition: CombinedCondition;
+  readonly #acknowledgesCommit: LinkCondition['acknowledgesCommit'];
   readonly #link: VirtualLink;
 
   constructor(conditions: readonly LinkCondition[], link: VirtualLink) {
     this.#condition = combineConditions(conditions);
+    this.#acknowledgesCommit = conditions.find((condition) => condition.acknowledgesCommit)?.acknowledgesCommit;
     this.#link = link;
   }
 
@@ -134,10 +142,25 @@ export class Degradation {
     return Math.min(maxSegmentDelayNs, this.#sampleReorderDelayNs());
   }
 
-  /** Decides whether the server's next response is lost. Losing the response also breaks the connection. */
-  shouldDropResponse(): boolean {
-    if (!this.#chance(this.#condition.responseLossRatio)) return false;
-    this.#link.traffic.lostResponses += 1;
+  /**
+   * Decides whether a connection is reset at a response. Returns the number of bytes that arrive before the reset, or null if there is none.
+   * `earlierCount` is the number of the connection's earlier responses, or 0 if the connection is older than this degradation.
+   */
+  sampleResetOffset(response: Uint8Array, earlierCount: number): number | null {
+    const { from, random } = this.#link;
+    if (this.#resets('drop-responses')) return 0;
+    if (earlierCount < handshakeResponseCount && this.#resets('reset-handshakes')) return 0;
+    if (this.#acknowledgesCommit?.(from, response) === true && this.#resets('drop-commits')) return 0;
+    return response.length > 1 && this.#resets('cut-responses') ? random.integer(1, response.length - 1) : null;
+  }
+
+  shouldResetIdle(): boolean {
+    return this.#resets('reset-idle');
+  }
+
+  #resets(fault: ResetFault): boolean {
+    if (!this.#chance(this.#condition.resetRatios[fault])) return false;
+    this.#link.traffic[fault] += 1;
     return true;
   }
 
@@ -160,8 +183,8 @@ export class Degradation {
 }
 
 function validateCondition({ bandwidthBytesPerS, ...condition }: LinkCondition): void {
-  const { lossRatio, duplicateRatio, reorderRatio, responseLossRatio } = condition;
-  for (const ratio of [lossRatio, duplicateRatio, reorderRatio, responseLossRatio]) {
+  const { lossRatio, duplicateRatio, reorderRatio, resetRatios = {} } = condition;
+  for (const ratio of [lossRatio, duplicateRatio, reorderRatio, ...Object.values(resetRatios)]) {
     assert(ratio === undefined || (ratio >= 0 && ratio <= 1), () => `ratio must be from 0 to 1, got ${ratio}`);
   }
   assert(bandwidthBytesPerS === undefined || bandwidthBytesPerS > 0, 'bandwidth must be > 0; cut the link instead');

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
-import type { DelayDistribution, LinkCondition, LinkTraffic } from '../../base/ports/conditions.ts';
+import { type DelayDistribution, idleMs, type LinkCondition, type LinkTraffic } from '../../base/ports/conditions.ts';
 import { type Address, type Connection, formatAddress, type Listener, type Network } from '../../base/ports/network.ts';
 import type { Sockets } from '../../base/ports/sockets.ts';
 import type { Random } from '../../base/random.ts';
@@ -199,6 +199,15 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     for (const endpoint of [...host.endpoints]) endpoint.detach(graceful);
   };
 
+  /** Exposes a link's idle connections to its faults, at intervals, for as long as the condition lasts. */
+  const sweepIdle = (link: VirtualLink, condition: LinkCondition): void =>
+    clock.schedule(idleMs * 1e6, () => {
+      if (!link.isDegradedBy(condition)) return;
+      const { endpoints, sockets } = hostOf(link.from);
+      for (const { outbound } of [...endpoints, ...sockets.ends]) if (outbound.to === link.to) outbound.resetIfIdle();
+      sweepIdle(link, condition);
+    });
+
   /** The route from the host `name` to an address. `to` is the host at this address, or null if there is none. */
   const routeFrom = (name: string, address: Address, to: string | null): Route => ({
     address,
@@ -266,7 +275,10 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
       assert(link.cutCount > 0, () => `cannot heal link ${from} to ${to}: it is not cut`);
       link.cutCount -= 1;
     },
-    degrade: (fault, from, to, condition) => linkOf(from, to).degrade(fault, condition),
+    degrade: (fault, from, to, condition) => {
+      linkOf(from, to).degrade(fault, condition);
+      if (condition.resetRatios?.['reset-idle'] !== undefined) sweepIdle(linkOf(from, to), condition);
+    },
     restore: (fault, from, to) => linkOf(from, to).restore(fault),
     traffic: (from, to) => ({ ...linkOf(from, to).traffic }),
     portsUsed: (from, to) => [...linkOf(from, to).ports],

@@ -64,6 +64,10 @@ export class SocketTable {
     return client;
   }
 
+  get ends(): ReadonlySet<SocketEnd> {
+    return this.#sockets;
+  }
+
   add(socket: SocketEnd): void {
     this.#sockets.add(socket);
   }
@@ -101,7 +105,7 @@ export class SocketEnd implements Socket, PipeEnd {
   readonly process: VirtualProcess;
   readonly local: Address;
   readonly remote: Address;
-  readonly #outbound: Pipe;
+  readonly outbound: Pipe;
   readonly #table: SocketTable;
   /** Hands the connection to the listening process. Null on the client end. */
   readonly #accept: ((socket: SocketEnd) => void) | null;
@@ -136,7 +140,7 @@ export class SocketEnd implements Socket, PipeEnd {
     remote: Address,
     accept: ((socket: SocketEnd) => void) | null,
   ) {
-    this.#outbound = outbound;
+    this.outbound = outbound;
     this.process = process;
     this.#table = table;
     this.local = local;
@@ -206,11 +210,11 @@ export class SocketEnd implements Socket, PipeEnd {
     this.state = 'open';
     this.#peer = server;
     server.#peer = this;
-    this.#outbound.receiver = server;
-    server.#outbound.receiver = this;
-    this.#outbound.open('establish');
+    this.outbound.receiver = server;
+    server.outbound.receiver = this;
+    this.outbound.open('establish');
     // Defer the `opened` event so that a server on the same host sees the connection before the client does.
-    this.#outbound.wire.schedule(0, () =>
+    this.outbound.wire.schedule(0, () =>
       this.process.deliver(() => {
         if (!this.#isClosed) this.#events?.opened();
       }),
@@ -254,20 +258,20 @@ export class SocketEnd implements Socket, PipeEnd {
     const accept = this.#accept;
     invariant(accept !== null, 'only the server end can receive the final handshake segment');
     this.state = 'open';
-    this.#outbound.open();
+    this.outbound.open();
     this.process.deliver(() => accept(this));
   }
 
   #reset(): void {
     this.state = 'closed';
-    this.#outbound.reset();
+    this.outbound.reset();
   }
 
   /** Removes the connection from the kernel. Any further segments from the peer are answered with a reset. */
   #discard(): void {
     this.state = 'closed';
     this.#table.remove(this);
-    this.#outbound.drop();
+    this.outbound.drop();
   }
 
   /** Passes as many written bytes to the kernel as it will accept. */
@@ -278,7 +282,7 @@ export class SocketEnd implements Socket, PipeEnd {
         this.#unsent.shift();
         this.#inFlightBytes += next.length;
         this.bufferedBytes -= next.length;
-        this.#outbound.send(next);
+        this.outbound.send(next);
       }
       if (this.#hasEnded && !this.#hasSentFin && this.#unsent.length === 0) this.#sendFin();
     }
@@ -287,7 +291,7 @@ export class SocketEnd implements Socket, PipeEnd {
 
   #sendFin(): void {
     this.#hasSentFin = true;
-    this.#outbound.send('end');
+    this.outbound.send('end');
   }
 
   /** The kind of the next event to report to the program. Null if there is nothing to report. */
@@ -306,7 +310,7 @@ export class SocketEnd implements Socket, PipeEnd {
   #scheduleNotify(): void {
     if (this.#isNotifyScheduled || this.#nextEvent() === null) return;
     this.#isNotifyScheduled = true;
-    this.#outbound.wire.schedule(0, this.#deliverNotify);
+    this.outbound.wire.schedule(0, this.#deliverNotify);
   }
 
   readonly #deliverNotify = (): void => this.process.deliver(this.#notify);
@@ -353,7 +357,7 @@ export class SocketEnd implements Socket, PipeEnd {
       count += 1;
     }
     let bytes = count === 1 ? (unread.shift() as Uint8Array) : concatBytes(unread.splice(0, count));
-    const split = this.#outbound.wire.pickSplitOffset(byteCount);
+    const split = this.outbound.wire.pickSplitOffset(byteCount);
     if (split > 0) {
       unread.unshift(bytes.subarray(split));
       bytes = bytes.subarray(0, split);

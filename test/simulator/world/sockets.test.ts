@@ -76,7 +76,7 @@ function hosts(options: MemoryWorldOptions = steady, worldSeed = 1) {
     b.listen(80, accept);
     const client = connect();
     await runFor(10);
-    const [server] = accepted;
+    const server = accepted.at(-1);
     if (server === undefined) throw new Error('b accepts the connection');
     client.log.length = 0;
     return [client, server];
@@ -440,14 +440,53 @@ describe('simulated sockets behave like real ones', () => {
 it('drops a response and resets the connection after the server has read the request', async () => {
   const { world, runFor, pair } = hosts();
   const [client, server] = await pair();
-  world.network.degrade('answers', 'b', 'a', { responseLossRatio: 1 });
-  world.network.degrade('answers', 'a', 'b', { responseLossRatio: 1 });
+  world.network.degrade('answers', 'b', 'a', { resetRatios: { 'drop-responses': 1 } });
+  world.network.degrade('answers', 'a', 'b', { resetRatios: { 'drop-responses': 1 } });
   client.write(5);
   await runFor(10);
   expect([server.readBytes, client.log]).toEqual([5, []]);
   server.write(7);
   await runFor(10);
   expect([client.readBytes, client.log, server.log]).toEqual([0, ['ECONNRESET'], ['received', 'ECONNRESET']]);
-  expect(world.network.traffic('b', 'a')).toMatchObject({ lostResponses: 1 });
-  expect(world.network.traffic('a', 'b')).toMatchObject({ lostResponses: 0 });
+  expect(world.network.traffic('b', 'a')).toMatchObject({ 'drop-responses': 1 });
+  expect(world.network.traffic('a', 'b')).toMatchObject({ 'drop-responses': 0 });
+});
+
+it('delivers a proper prefix of a response before the reset', async () => {
+  const { world, runFor, pair } = hosts();
+  const [client, server] = await pair();
+  world.network.degrade('cut', 'b', 'a', { resetRatios: { 'cut-responses': 1 } });
+  server.write(2);
+  await runFor(10);
+  expect([client.readBytes, client.log, server.log]).toEqual([1, ['received', 'ECONNRESET'], ['ECONNRESET']]);
+});
+
+it('resets a connection only once both directions are silent, and only while the fault lasts', async () => {
+  const { world, runFor, pair } = hosts();
+  const [client, server] = await pair();
+  world.network.degrade('idle', 'b', 'a', { resetRatios: { 'reset-idle': 1 } });
+  for (const end of [client, client, client, client, server, server, server, server]) {
+    end.write(1);
+    await runFor(80);
+  }
+  expect(world.network.traffic('b', 'a')['reset-idle']).toBe(0);
+  await runFor(200);
+  expect([client.log.at(-1), server.log.at(-1)]).toEqual(['ECONNRESET', 'ECONNRESET']);
+  world.network.restore('idle', 'b', 'a');
+  await pair();
+  await runFor(1000);
+  expect(world.network.traffic('b', 'a')['reset-idle']).toBe(1);
+});
+
+it('resets new connections at each of their first three responses, and never later', async () => {
+  const { world, runFor, pair } = hosts();
+  world.network.degrade('handshakes', 'b', 'a', { resetRatios: { 'reset-handshakes': 0.3 } });
+  const delivered = new Set<number>();
+  for (let i = 0; i < 40; i++) {
+    const [client, server] = await pair();
+    for (let response = 0; response < 8; response++) server.write(1);
+    await runFor(10);
+    delivered.add(client.readBytes);
+  }
+  expect([...delivered].sort()).toEqual([0, 1, 2, 8]);
 });

@@ -67,9 +67,16 @@ async function queueToHelper(addresses: readonly string[]): Promise<void> {
 }
 
 function formatRule(address: string, condition: CombinedCondition): string {
-  const { lossRatio, reorderRatio, responseLossRatio, bandwidthBytesPerS, delays } = condition;
+  const { lossRatio, reorderRatio, resetRatios, bandwidthBytesPerS, delays } = condition;
   const rate = bandwidthBytesPerS === Infinity ? 0 : bandwidthBytesPerS;
-  return [address, lossRatio, reorderRatio, responseLossRatio, rate, delays.map(formatDelay).join('+')].join(',');
+  return [
+    address,
+    lossRatio,
+    reorderRatio,
+    resetRatios['drop-responses'],
+    rate,
+    delays.map(formatDelay).join('+'),
+  ].join(',');
 }
 
 function parseTrafficCounts(line: string): [string, LinkTraffic] {
@@ -77,6 +84,15 @@ function parseTrafficCounts(line: string): [string, LinkTraffic] {
   const [sent = 0, lost = 0, reordered = 0, lostResponses = 0, delayed = 0, delayedS = 0] = counts.map(Number);
   return [
     address,
-    { ...noTraffic, sent, messages: sent, lost, reordered, lostResponses, delayed, delayedNs: delayedS * 1e9 },
+    {
+      ...noTraffic,
+      sent,
+      messages: sent,
+      lost,
+      reordered,
+      'drop-responses': lostResponses,
+      delayed,
+      delayedNs: delayedS * 1e9,
+    },
   ];
 }
