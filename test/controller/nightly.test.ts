@@ -65,10 +65,18 @@ describe('the batch scheduler', () => {
 
   it('gives each test its runs, and distributes the same runs over several machines', () => {
     const alone = allBatches(new BatchScheduler(tests, 7, 60, singleShard));
-    expect(alone.length).toBe(3 * 60 + 3);
+    expect(alone.length).toBe(3 * 60 + 1);
     const shards = [1, 2, 3, 4].map((number) => allBatches(new BatchScheduler(tests, 7, 60, { number, count: 4 })));
     expect(shards.flat().toSorted()).toEqual(alone.toSorted());
     expect(Math.min(...shards.map(({ length }) => length))).toBeGreaterThan(40);
+  });
+
+  it('gives every simulated test a short batch before any gets a long one, also on several machines', () => {
+    const swarms = ['a', 'b', 'c', 'd'].map((name) => test(name, { backend: 'sim' }));
+    for (const number of [1, 2]) {
+      const scheduler = new BatchScheduler(swarms, 7, Number.POSITIVE_INFINITY, { number, count: 2 });
+      expect(swarms.map(() => scheduler.next('sim', () => true)?.runs)).toEqual([20, 20, 200, 200]);
+    }
   });
 
   it('continues as planned after a crash', () => {

@@ -1,5 +1,8 @@
+import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { Interrupt } from '../../src/base/interrupt.ts';
+import { BatchScheduler, type TestCase } from '../../src/controller/nightly/scheduler.ts';
+import { drawSpec } from '../../src/controller/swarm/draw.ts';
 import { swarm } from '../../src/controller/swarm/swarm.ts';
 import type { SwarmRun } from '../../src/controller/swarm/worker.ts';
 import { requestOf } from '../support/spec.ts';
@@ -38,6 +41,18 @@ describe('a swarm', () => {
     expect(runs.filter(({ valid }) => valid === null).map(({ options }) => options.seed)).toEqual([5]);
     expect(runs.filter(({ valid }) => valid === false).map(({ options }) => options.seed)).toEqual([9]);
     expect(verified).toBe(1);
+  });
+
+  it('steers the runs of a nightly batch', async () => {
+    const kind = { system: 'raft', workload: null, nemesis: null, nodes: null, bug: null };
+    const test: TestCase = { ...kind, name: 'swarm', backend: 'sim', timeLimitMs: 5000, options: {} };
+    const scheduler = new BatchScheduler([test], 1, Number.POSITIVE_INFINITY, { number: 1, count: 1 });
+    const [, batch] = [0, 1].map(() => scheduler.next('sim', () => true));
+    const { runs } = await runsOf(batch?.runs ?? 0, true, { firstSeed: batch?.firstSeed ?? 0 });
+    const request = requestOf({ backend: 'sim' });
+    const steered = runs.filter(({ options }) => !isDeepStrictEqual(options, drawSpec(request, options.seed)));
+    expect(steered.length / runs.length).toBeGreaterThan(0.25);
+    expect(steered.length / runs.length).toBeLessThan(0.5);
   });
 
   it('stops at the first failure unless keepGoing is set', async () => {

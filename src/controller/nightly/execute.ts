@@ -62,8 +62,8 @@ export async function executeSchedule(execution: NightlyExecution): Promise<void
 }
 
 /**
- * A batch's expected duration in milliseconds: one run's time limit, plus time for a Docker cluster to start and stop. The estimate also covers a
- * batch of simulated runs, which takes no longer than one Docker run.
+ * A batch's expected duration in milliseconds: one run's time limit, plus time for a Docker cluster to start and stop. A batch of simulated runs
+ * may take longer. It then ends at the deadline, and its completed runs count.
  */
 export function estimateDurationMs({ timeLimitMs }: TestCase): number {
   return timeLimitMs + 15_000;

@@ -28,8 +28,10 @@ export interface Shard {
   readonly count: number;
 }
 
-/** The number of simulated runs per batch. They share one process, because starting a process and compiling its code takes several seconds. */
-const simBatchSize = 20;
+/** The most simulated runs per batch. A batch is a swarm, which steers by coverage only after its first 50 runs, so it must be much longer. */
+const simBatchSize = 200;
+/** The size of a simulated test's first batch if only time limits its runs. It is small, so that every test runs even on a short budget. */
+const firstSimBatchSize = 20;
 /**
  * A test that has failed is repeated until it has this many checked runs. That is enough for a rough failure rate, for example to tell 50% from 20%.
  */
@@ -83,9 +85,10 @@ export class BatchScheduler {
     // If some tests have failed but have too few runs to estimate their failure rate, give every second batch to one of them.
     const failing = eligible.filter((test) => this.#needsMoreSamples(test));
     const candidates = failing.length > 0 && this.#picks++ % 2 === 1 ? failing : eligible;
-    const [test] = candidates.toSorted((a, b) => this.#progressOf(a).started.size - this.#progressOf(b).started.size);
+    const indexOf = (test: TestCase): number => present(this.#nextBatchIndex(test), 'the test has no runs left');
+    const [test] = candidates.toSorted((a, b) => indexOf(a) - indexOf(b));
     if (test === undefined) return null;
-    const batch = this.#batchAt(test, present(this.#nextBatchIndex(test), 'the test has no runs left'));
+    const batch = this.#batchAt(test, indexOf(test));
     this.#progressOf(test).started.add(batch.index);
     return batch;
   }
@@ -120,16 +123,18 @@ export class BatchScheduler {
     let index = (number - 1 - (this.#tests.indexOf(test) % count) + count) % count;
     while (started.has(index)) index += count;
     const limit = test.seed === undefined ? this.#runsPerTest : 1;
-    return index * batchSizeOf(test, limit) < limit || this.#needsMoreSamples(test) ? index : null;
+    return index * batchSizeOf(test, index, limit) < limit || this.#needsMoreSamples(test) ? index : null;
   }
 
   #batchAt(test: TestCase, index: number): Batch {
-    const runs = batchSizeOf(test, this.#runsPerTest);
+    const runs = batchSizeOf(test, index, this.#runsPerTest);
     const baseSeed = seededRandom(this.#seed).fork(test.name).integer(0, 0x7fffffff);
     return { test, index, runs, firstSeed: test.seed ?? (baseSeed + index * runs) % 2 ** 32 };
   }
 }
 
-function batchSizeOf({ backend, seed }: TestCase, runsPerTest: number): number {
-  return backend === 'docker' || seed !== undefined ? 1 : Math.min(simBatchSize, runsPerTest);
+function batchSizeOf({ backend, seed }: TestCase, index: number, runsPerTest: number): number {
+  if (backend === 'docker' || seed !== undefined) return 1;
+  if (runsPerTest === Number.POSITIVE_INFINITY) return index === 0 ? firstSimBatchSize : simBatchSize;
+  return Math.ceil(runsPerTest / Math.ceil(runsPerTest / simBatchSize));
 }
