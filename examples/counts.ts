@@ -16,7 +16,7 @@ export default defineSystem({
   nodes: 3,
   dependencies: {
     db: postgres({
-      server: true,
+      server: 'installed',
       sql: 'CREATE TABLE counts (name text PRIMARY KEY, value int)',
       // Without this, an instance that loses power in a transaction keeps its lock for hours.
       settings: { idle_in_transaction_session_timeout: '2s' },

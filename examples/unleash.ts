@@ -16,7 +16,7 @@ export default defineSystem({
   nodes: 2,
   // Instances that start together race to migrate the database, and the loser exits. A reset connection to the database can also crash one.
   restart: 'on-failure',
-  dependencies: { db: postgres({ database: 'unleash', server: true }) },
+  dependencies: { db: postgres({ database: 'unleash' }) },
   options: { tables: { summary: 'how tags are stored', default: 'logged', values: ['logged', 'unlogged'] } },
   environment: () => ({
     DATABASE_URL: 'postgres://postgres@db/unleash',

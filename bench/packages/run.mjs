@@ -39,7 +39,12 @@ if (!existsSync(join(folder, 'key.pem'))) {
 
 /** A program that names one of these environment variables gets a new server of that kind. */
 const servers = [
-  { variable: 'DATABASE_URL', url: 'postgres://postgres@PLACE/postgres', simulated: postgres(), start: startPostgres },
+  {
+    variable: 'DATABASE_URL',
+    url: 'postgres://postgres@PLACE/postgres',
+    simulated: postgres({ server: 'pglite' }),
+    start: startPostgres,
+  },
   { variable: 'REDIS_URL', url: 'redis://PLACE', simulated: redis(), start: startRedis },
 ];
 

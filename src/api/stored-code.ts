@@ -6,6 +6,7 @@ import type { PoolCode } from '../controller/simulation-pool.ts';
 import { systemOf } from '../controller/spec/definitions.ts';
 import { validateSpec } from '../controller/spec/resolve.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
+import { chooseServers } from '../controller/spec/servers.ts';
 import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
 import type { TestRecord } from '../controller/store/run-folder.ts';
 import { isModule } from '../nemesis/spec.ts';
@@ -33,15 +34,17 @@ export async function loadStoredCode(
     });
   }
   const code = { ...(await loadCode(values)), environment };
+  const system = systemOf(stored, definitionsOf(code));
   // The system's module may define new options that did not exist when the run was stored.
-  const known = Object.entries(systemOf(stored, definitionsOf(code)).options ?? {});
+  const known = Object.entries(system.options ?? {});
   const options = {
     ...Object.fromEntries(known.map(([name, option]) => [name, option.default])),
     ...Object.fromEntries(Object.entries(stored.system.options).filter(([, value]) => value !== redacted)),
   };
   for (const name of stored.system.overridden.filter((each) => stored.system.options[each] === redacted))
     loggerOf(context, 'warning')(`the report lacks the option ${name}, which may be a secret. Its default is used`);
-  const spec = { ...stored, system: { ...stored.system, options } };
+  const servers = stored.backend === 'sim' && chooseServers(system, stored.nemeses, stored.system.servers);
+  const spec = { ...stored, system: { ...stored.system, options, ...servers } };
   validateSpec(spec, definitionsOf(code));
   return { spec, code };
 }

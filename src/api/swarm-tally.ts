@@ -1,3 +1,4 @@
+import { describeServers } from '../controller/spec/servers.ts';
 import type { SwarmRun } from '../controller/swarm/worker.ts';
 import { exitStatus, exitStatusOf, mergeStatuses } from './status.ts';
 
@@ -36,6 +37,8 @@ export interface SwarmCounts {
 /** Tallies the results of a swarm, a batch of simulated runs with random options. */
 export class SwarmTally {
   readonly notValid: SwarmRun[] = [];
+  /** The kinds of server that the runs used, such as `db: pglite`. */
+  readonly servers = new Set<string>();
   readonly #requested: number;
   readonly #startMs = Date.now();
   /** When the last run ended. Time spent shrinking afterwards is not counted. */
@@ -61,6 +64,7 @@ export class SwarmTally {
     this.#endMs = Date.now();
     const { options, warnings = [], faultKinds = {} } = run;
     this.#statuses.push(statusOf(run));
+    for (const server of describeServers(options.system)) this.servers.add(server);
     if (run.valid === true) this.#checkedWorkloads.add(options.workload.name);
     const ineffective = Object.keys(faultKinds).filter((kind) => !faultKinds[kind]);
     for (const kind of Object.keys(faultKinds)) if (faultKinds[kind]) this.#effectiveFaults.add(kind);

@@ -32,6 +32,8 @@ export interface SwarmResult extends SwarmCounts {
   /** Why the unknown runs make the swarm unknown. Null if they are few, and spread over the workloads. */
   readonly unknownReason: string | null;
   readonly warnings: readonly SwarmWarning[];
+  /** The kind of server that simulated each dependency with a choice, such as `db: pglite`. */
+  readonly servers: readonly string[];
   /** The rare states that the system defines. `coverage` has their counts. */
   readonly rareStates: readonly string[];
   readonly notValid: readonly SwarmRunResult[];
@@ -78,6 +80,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     ...tally.counts(),
     unknownReason: tally.unknownReason(),
     warnings: tally.warnings(),
+    servers: [...tally.servers],
     rareStates,
     notValid: tally.notValid.map((run) => resultOf(run, stored, options)),
     runs,

@@ -161,6 +161,8 @@ export interface Results {
   readonly outages: readonly Outage[];
   /** Warnings about the run: restarts after crashes, gaps in fault coverage, and features that the cluster lacks. Absent for imported histories. */
   readonly warnings?: readonly string[];
+  /** The kind of server that simulated each dependency with a choice, such as `db: pglite`. */
+  readonly servers?: readonly string[];
   /** The situations that the run did not reach, such as a snapshot, each with the way to reach it. */
   readonly notTried?: readonly string[];
   readonly stats: HistoryStats;

@@ -54,6 +54,7 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
       'seeds',
       `from ${firstSeed}; ${livenessChecked} were checked for liveness during faults; ${verified} passed the determinism check`,
     ],
+    ...swarm.servers.map((server): Note => ['server', server]),
   ];
   if (unknown.length > 0)
     notes.push(['unknown', `seeds ${seeds}; ${swarm.unknownReason ?? 'too few to affect the exit status'}`]);

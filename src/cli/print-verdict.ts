@@ -42,7 +42,7 @@ export function headlineOf({ valid, findings, checkers, summary }: Results): str
 
 /** Prints what follows the headline: the findings, the checks and the figures. `cause` is the step that led to the first finding. */
 export function printResults(terminal: Terminal, results: Results & { readonly cause?: string }): void {
-  const { valid, summary, findings, checkers, faults, outages, warnings = [], cause } = results;
+  const { valid, summary, findings, checkers, faults, outages, servers = [], warnings = [], cause } = results;
   for (const [index, finding] of findings.entries()) {
     if (index > 0) {
       terminal.print('');
@@ -63,6 +63,7 @@ export function printResults(terminal: Terminal, results: Results & { readonly c
   });
   printNotes(terminal, [
     ...describeStats(results.stats),
+    ...servers.map((server): Note => ['server', server]),
     ...(periods.length === 0 ? [] : [['outages', periods.join('\n')] as const]),
     ...abbreviate(
       faults.filter(({ effective }) => !effective),

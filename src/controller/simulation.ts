@@ -32,6 +32,7 @@ export function createSimulation(
     nodes,
     seed,
     systemOptions: options.system.options,
+    servers: options.system.servers,
     watched,
     timeoutMs,
     linkLatency: uniform(link),

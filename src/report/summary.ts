@@ -21,6 +21,7 @@ export function renderSummary(run: RunData, explanations: readonly Explanation[]
   const facts = [
     plural(nodes.length, 'node'),
     `backend ${backend}`,
+    ...(results.servers ?? []).map((server) => `server ${server}`),
     `seed ${seed}`,
     ...(bug === null ? [] : [`planted bug ${bug}`]),
     describeOperationCounts(results.stats),

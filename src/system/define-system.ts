@@ -109,6 +109,7 @@ const dependencyFields: Readonly<Record<keyof Dependency, FieldRule>> = {
   keepFiles: fields.keepFiles,
   simulate: functionRule,
   survives: stringArray,
+  chooseServer: functionRule,
 };
 
 const nodeReadyFields = { node: functionRule, nodeTimeoutMs: duration };

@@ -142,6 +142,20 @@ export interface Dependency
   readonly survives?: readonly string[];
   /** Whether the bytes of one write to a client acknowledge a commit. `network:fault=drop-commits` resets the connection instead, in simulations. */
   readonly acknowledgesCommit?: (response: Uint8Array) => boolean;
+  /**
+   * Returns the kind of server that simulates this dependency in a run, if there are several, as for `postgres()`. Throws to refuse the run.
+   * The kind is stored with the run, named in its verdict, and passed to `simulate` as `machine.serverKind`.
+   */
+  readonly chooseServer?: (request: ServerRequest) => string;
+}
+
+export interface ServerRequest {
+  /** The name of the dependency. */
+  readonly name: string;
+  /** The run's nemeses that name the dependency in their option `nodes`. */
+  readonly faults: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];
+  /** The kind that the original run used, in a replay or while shrinking. No other kind may be returned then. */
+  readonly recorded?: string | undefined;
 }
 
 export type SystemClients<Options extends string = string> = {
@@ -314,6 +328,8 @@ export interface SimulatedMachine {
   readonly node: string;
   /** The number of times the node has started; 1 on the first start. */
   readonly incarnation: number;
+  /** The result of the dependency's `chooseServer` for this run. */
+  readonly serverKind?: string | undefined;
   /** The current addresses of all nodes. */
   readonly cluster: ClusterInfo;
   readonly clock: Clock;

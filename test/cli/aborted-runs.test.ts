@@ -49,7 +49,7 @@ describe('a run is aborted with status 2', () => {
       { 'system.ts': 'await new Promise(() => {});' },
       /exited before there was a verdict/,
     ],
-    ['has an endless query', withDatabase('postgres()', endlessSql), /db did not yield/],
+    ['has an endless query', withDatabase("postgres({ server: 'pglite' })", endlessSql), /db did not yield/],
   ])('if it %s', (_, files, message) =>
     withService(files, async (args) => {
       const { status, stderr } = await run(

@@ -38,7 +38,7 @@ it('a register on the Raft library is linearizable, but not without the read bar
 it.runIf(isLong)('simulates a module that imports the harness by its path', async () => {
   const module = `import { defineSystem, postgres } from ${JSON.stringify(join(root, 'dist/index.js'))};
     export default defineSystem({
-      name: 'ids', program: './server.cjs', port: 80, nodes: 1, dependencies: { db: postgres() },
+      name: 'ids', program: './server.cjs', port: 80, nodes: 1, dependencies: { db: postgres({ server: 'pglite' }) },
       clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
     });`;
   const server = "let last = 0; require('node:http').createServer((_, out) => out.end(String(++last))).listen(80);";

@@ -279,4 +279,8 @@ export const dependencyCases: Readonly<Record<keyof Dependency, Case>> = {
     expect(await targets('')).toEqual(['n1']);
     await expectUsageError(probe(withDb(`survives: ['kil']`)), 'dependencies.db.survives');
   },
+  chooseServer: async ({ probe, backend }) => {
+    const { json } = await probe(withDb(`chooseServer: ({ name }) => 'own-' + name`));
+    expect(json.servers).toEqual(backend === 'sim' ? ['db: own-db'] : undefined);
+  },
 };

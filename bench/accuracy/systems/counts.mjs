@@ -16,4 +16,4 @@ export const counts = (server) => ({
 });
 
 // Explicit transactions need a real server.
-export default defineSystem(counts(true));
+export default defineSystem(counts('installed'));

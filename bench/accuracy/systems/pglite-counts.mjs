@@ -1,4 +1,4 @@
 import { defineSystem } from 'raft-chaos';
 import { counts } from './counts.mjs';
 
-export default defineSystem(counts(false));
+export default defineSystem(counts('pglite'));

@@ -66,6 +66,8 @@ export interface SimOptions extends ClusterOptions {
   readonly system: SystemDefinition;
   /** The values of the system's own options. */
   readonly systemOptions?: Readonly<Record<string, string>>;
+  /** The kind of server for each dependency that has a choice. */
+  readonly servers?: Readonly<Record<string, string>> | undefined;
   /** The baseline latencies for messages between nodes, disk syncs and disk reads. */
   readonly linkLatency: DelayDistribution;
   readonly syncLatency: DelayDistribution;
@@ -521,7 +523,14 @@ export class SimCluster implements Cluster {
       onFaultsChanged: () => this.#onFaultsChanged(),
     };
     const onCrash = (crash: NodeCrash): void => this.#notify(this.#crashListeners, crash);
-    return new SimNode(program, this.#world.host(name), this.#world.network.host(name), observers, onCrash);
+    const serverKind = this.#options.servers?.[name];
+    return new SimNode(
+      { ...program, serverKind },
+      this.#world.host(name),
+      this.#world.network.host(name),
+      observers,
+      onCrash,
+    );
   }
 
   #onFaultsChanged(): void {

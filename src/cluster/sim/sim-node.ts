@@ -21,6 +21,7 @@ export interface SimulatedProgram {
   readonly system: SystemDefinition;
   readonly plan: () => ClusterInfo;
   readonly random: Random;
+  readonly serverKind?: string | undefined;
   /** The clock of a supervisor that restarts the program when it fails. Absent if there is no supervisor. */
   readonly supervisorClock?: Clock;
 }
@@ -132,13 +133,14 @@ export class SimNode {
       if (this.startCount === start) this.exitWithError(error, origin);
     };
     const { traceTime, monitor, onRareState } = this.#observers;
-    const { node, system, plan, random } = this.#program;
+    const { node, system, plan, random, serverKind } = this.#program;
     const append = (lines: string): void => {
       if (system.observer?.traceFile === undefined) this.trace += lines;
     };
     const machine: SimulatedMachine = {
       node,
       incarnation: start,
+      serverKind,
       get cluster() {
         return plan();
       },

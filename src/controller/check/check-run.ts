@@ -19,6 +19,7 @@ import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec
 import { delayToleranceOf } from '../load-monitor.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
 import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
+import { describeServers } from '../spec/servers.ts';
 import { workloadCheckers } from './named-checkers.ts';
 import type { ResourceLimits } from './search-limits.ts';
 
@@ -87,6 +88,7 @@ export function checkRun(
   return {
     ...results,
     summary: `${results.summary}${warning}`,
+    ...(options.system.servers && { servers: describeServers(options.system) }),
     ...(options.script === null && { notTried: notTried(results.faults, history, options.finalRestart) }),
     warnings: [
       ...(results.anomalies.some(({ kind }) => kind === 'election-safety') ? [] : twoLeaderWarnings(history)),

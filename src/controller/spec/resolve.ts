@@ -29,6 +29,7 @@ import { type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { defaultFailoverMs, defaultNemeses, profileCount, profileOptions } from './profiles.ts';
 import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
 import { machinesOf, type RunSpec, type SystemSpec } from './run-spec.ts';
+import { chooseServers } from './servers.ts';
 import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
 
 /** A run's parsed options, with its system, workload and nemeses loaded. Omitted options get their defaults, or random values in a swarm. */
@@ -71,10 +72,13 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
   const clients = defaults ? defaults.clientsPerNode * nodes.length : Math.max(minDefaultClients, 2 * nodes.length);
   const concurrency = countOf(values.concurrency ?? { count: clients });
   const opTimeoutMs = defaults?.opTimeoutMs ?? defaultOpTimeoutMs;
+  const nemeses =
+    values.nemeses ?? bug?.nemeses.map(parseNemesis) ?? defaultNemeses(config, backend, plain.timeLimitMs);
   const spec: RunSpec = {
     backend,
     system: {
       ...systemSpec(loaded, options, workload),
+      ...(backend === 'sim' && chooseServers(system, nemeses)),
       overridden: Object.keys(options).filter(
         (name) => options[name] !== system.options?.[name]?.default || name in (bug?.options ?? {}),
       ),
@@ -85,7 +89,7 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
       module: request.workload?.module ?? null,
       options: { ...profile?.workloadOptions, ...request.workload?.options },
     },
-    nemeses: values.nemeses ?? bug?.nemeses.map(parseNemesis) ?? defaultNemeses(config, backend, plain.timeLimitMs),
+    nemeses,
     ...(profile && { profile: profile.profile }),
     ...(survivesFullRestart(config, request.nemeses ?? bug?.nemeses.map(parseNemesis)) && { finalRestart: 'all' }),
     ...plain,

@@ -51,6 +51,8 @@ export interface SystemSpec {
   readonly timing: ElectionTiming | null;
   /** The names of the programs that the nodes depend on. */
   readonly dependencies: readonly string[];
+  /** The kind of server that simulates each dependency, such as `{ db: 'pglite' }`. Absent if none has a choice. */
+  readonly servers?: Readonly<Record<string, string>>;
 }
 
 export interface WorkloadSpec {
@@ -92,6 +94,7 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
       convergenceMs: v.exactOptional(positive),
       timing: v.nullable(v.object({ electionTimeoutMs: rangeSchema(1), heartbeatIntervalMs: positive })),
       dependencies: v.array(safeName),
+      servers: v.exactOptional(v.record(safeName, safeName)),
     }),
     nodes: v.pipe(v.array(safeName), v.minLength(1), v.maxLength(maxNodes)),
     workload: v.object({ name: v.string(), module: v.nullable(v.string()), options: v.record(v.string(), positive) }),

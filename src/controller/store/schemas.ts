@@ -90,6 +90,7 @@ export const resultsSchema = v.object({
     v.object({ fromNs: number, toNs: number, served: number, hasEnded: v.boolean(), faults: v.array(number) }),
   ),
   warnings: v.optional(strings),
+  servers: v.optional(strings),
   notTried: v.optional(strings),
   stats: v.object({
     operations: number,

@@ -34,6 +34,7 @@ export function runLimits({ test, results, operations }: RunData): Content {
     .filter((name) => !notTried.some((line) => new RegExp(`--nemesis ${name}[, ]`).test(line)))
     .filter((name) => !tried.has(name) && (hasLeader || !leaderFaults.includes(name)));
   return [
+    noteList('Servers', results.servers ?? []),
     noteList('Warnings', restarts),
     noteList('Not tried', [
       ...notTried,

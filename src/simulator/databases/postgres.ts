@@ -1,6 +1,9 @@
 import { readFileSync } from 'node:fs';
+import { present } from '../../base/assert.ts';
+import { unknownNameError } from '../../base/errors.ts';
 import type { Dependency } from '../../system/definition.ts';
 import { acknowledgesCommit } from '../tracing/postgres-messages.ts';
+import { choosePostgresServer, type PostgresServerKind, postgresServers } from './postgres/server-choice.ts';
 import { runInRealTime } from './real-time.ts';
 
 export interface PostgresOptions {
@@ -15,14 +18,16 @@ export interface PostgresOptions {
   /** PostgreSQL configuration parameters, such as `{ synchronous_commit: 'off' }`. */
   readonly settings?: Readonly<Record<string, string>>;
   /**
-   * Whether simulations use the PostgreSQL server that is installed on this machine (version 14 or newer) instead of PGlite. It is slower, but
-   * transactions overlap as in production, with row locks, deadlocks and all isolation levels. Each run starts a private server. Defaults to false.
+   * The server that simulations use. By default it is the first that this machine has, and the verdict names it:
+   * - `installed`: PostgreSQL 14 or newer, which need not be running. Transactions overlap as in production. Each run starts a private server.
+   * - `pglite`: the package @electric-sql/pglite, which runs one transaction at a time. Only its files are on the simulated disk, so it is also the
+   *   default for runs with `power:nodes=db` or `disk:nodes=db`. A real server refuses disk faults and crash points with the UsageError `not-simulated`.
    *
-   * `now()`, `current_timestamp`, `random()` and random UUIDs follow from the seed. So do the timeouts for statements, locks, deadlocks and idle
-   * transactions, if they come from `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or a deadlock as `query_canceled`.
-   * Process IDs, statistics views, the literal `'now'` and `pg_sleep` are real. Disk faults do not reach the server, and a crash loses no commit.
+   * On a real server, `now()`, `current_timestamp`, `random()` and random UUIDs follow from the seed. So do the timeouts for statements, locks, deadlocks
+   * and idle transactions, if they come from `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or a deadlock as `query_canceled`.
+   * Process IDs, statistics views, the literal `'now'` and `pg_sleep` are real. A crash loses no commit.
    */
-  readonly server?: boolean;
+  readonly server?: PostgresServerKind;
 }
 
 const port = 5432;
@@ -47,22 +52,16 @@ fi
 exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
 
 /**
- * A PostgreSQL server for use in a system's `dependencies`. Docker runs use the Debian package. Simulations use @electric-sql/pglite, which must be
- * installed separately, unless `server` is set. PGlite runs one transaction at a time, so it finds no races between them, and every verdict says so.
- * A run that needs more is refused with the UsageError `not-simulated` (docs/guides/databases.md).
+ * A PostgreSQL server for use in a system's `dependencies`. Docker runs use the Debian package. Simulations use a real server if they can, and
+ * otherwise PGlite, which finds no races between transactions (docs/guides/databases.md). Throws a UsageError if the options are invalid.
  *
  * The server is declared to survive pauses, kills and power cuts. If `settings` turn off `fsync`, `synchronous_commit` or `full_page_writes`, it
  * could lose data, so it is declared to survive only pauses.
  */
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
-  const {
-    database = 'postgres',
-    user = 'postgres',
-    settings = {},
-    files = [],
-    sql: inlineSql = '',
-    server = false,
-  } = options;
+  const { database = 'postgres', user = 'postgres', settings = {}, files = [], sql: inlineSql = '', server } = options;
+  if (server !== undefined && !postgresServers.includes(server))
+    throw unknownNameError('bad-system', 'the server of postgres()', String(server), postgresServers);
   const sql = [...files.map((file) => readFileSync(file, 'utf8')), inlineSql].join('\n');
   const isDurable = ['fsync', 'synchronous_commit', 'full_page_writes'].every(
     (name) => !/^(off|false|no|0)$/i.test(settings[name] ?? ''),
@@ -75,9 +74,11 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
     keepFiles: /^$/,
     acknowledgesCommit,
     survives: isDurable ? ['pause', 'kill', 'power'] : ['pause'],
+    chooseServer: (request) => choosePostgresServer(request, server, isDurable),
     simulate: async (machine) => {
+      const kind = present(machine.serverKind ?? server, 'no kind of server was chosen');
       const simulate = await runInRealTime(machine, async () =>
-        server
+        kind !== 'pglite'
           ? (await import('./postgres/installed/simulate.ts')).simulateInstalledPostgres
           : (await import('./postgres/simulate.ts')).simulatePostgres,
       );

@@ -32,7 +32,7 @@ it.each([
 });
 
 describe.skipIf(!needsPostgres())('an installed server', () => {
-  const server = true;
+  const server = 'installed';
 
   it('lets transactions overlap, deterministically and in virtual time', async () => {
     const lines = await runWithPostgres(programAt('overlaps.mjs'), { server });

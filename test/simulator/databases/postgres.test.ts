@@ -85,7 +85,13 @@ it.runIf(isLong)('warns that race conditions were not tested, and gives no verdi
   await withProgramFiles({ 'main.mjs': main }, async (folder) => {
     const run = async (sql: string) => {
       const definition: SystemDefinition = {
-        ...{ name: 'ids', program: join(folder, 'main.mjs'), port: 80, nodes: 1, dependencies: { db: postgres() } },
+        ...{
+          name: 'ids',
+          program: join(folder, 'main.mjs'),
+          port: 80,
+          nodes: 1,
+          dependencies: { db: postgres({ server: 'pglite' }) },
+        },
         clients: { 'unique-ids': (node) => ({ generate: () => node.get(`/${encodeURIComponent(sql)}`) }) },
       };
       const system = await prepareSystem(definition, definition.name, null);
@@ -95,11 +101,11 @@ it.runIf(isLong)('warns that race conditions were not tested, and gives no verdi
     };
     expect((await run('select 1')).results).toMatchObject({
       valid: true,
-      warnings: [expect.stringMatching(/^races .* not tried.*server: true/)],
+      warnings: [expect.stringMatching(/^races .* not tried.*real PostgreSQL/)],
     });
     await expect(run('select pg_sleep(1)')).rejects.toMatchObject({
       code: 'not-simulated',
-      remedy: expect.stringContaining('server: true'),
+      remedy: expect.stringContaining("server: 'installed'"),
     });
   });
 });

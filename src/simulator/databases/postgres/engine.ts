@@ -338,7 +338,8 @@ export function pgliteVersion(): string {
     if ((error as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') throw error;
   }
   throw new UsageError('no-pglite', `postgres() needs @electric-sql/pglite 0.6 in simulations, which ${problem}`, {
-    remedy: 'Install it: npm install --save-dev @electric-sql/pglite@0.6.3',
+    remedy:
+      'Install it: npm install --save-dev @electric-sql/pglite@0.6.3. A real server (apt install postgresql) serves all runs but those with power cuts or disk faults on it.',
   });
 }
 

@@ -6,7 +6,7 @@ export function pgliteLimitError(unsupportedFeature: string): UsageError {
     'not-simulated',
     `postgres() runs one transaction at a time on PGlite, and cannot simulate ${unsupportedFeature}`,
     {
-      remedy: 'Use postgres({ server: true }), or `--backend docker`.',
+      remedy: "Install PostgreSQL and use postgres({ server: 'installed' }), or use `--backend docker`.",
     },
   );
 }

@@ -47,7 +47,7 @@ export async function simulatePostgres(
     else machine.exit(new Error(error.message, { cause: diskError }));
   };
   machine.warn(
-    `races between SQL transactions were not tried, because ${machine.node} ran one at a time; postgres({ server: true }) lets them overlap`,
+    `races between SQL transactions were not tried, because ${machine.node} ran one at a time; a real PostgreSQL server lets them overlap`,
   );
   const sockets = traceSockets(machine);
   new PostgresServer({ engine, clock, sockets, port, database, user, log: machine.log, onExit });

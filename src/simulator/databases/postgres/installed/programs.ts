@@ -37,7 +37,7 @@ export function findPrograms(folders: readonly string[] = defaultSearchPath()): 
   }
   throw new UsageError(
     'no-postgres',
-    `postgres({ server: true }) needs PostgreSQL ${minVersion} or newer, but ${problem}`,
+    `the server 'installed' of postgres() needs PostgreSQL ${minVersion} or newer, but ${problem}`,
     {
       remedy:
         'Install it (apt install postgresql), or add the folder of the `postgres` binary to PATH. It need not be running.',

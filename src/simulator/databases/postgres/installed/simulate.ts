@@ -49,7 +49,8 @@ export async function simulateInstalledPostgres(
 function toUsageError(error: Error): Error {
   if (error instanceof ChaosError) return error;
   return new UsageError('not-simulated', `the installed PostgreSQL server cannot be used: ${error.message}`, {
-    remedy: 'Check `settings`. As root, check that the user nobody can run postgres. Or remove `server: true`.',
+    remedy:
+      "Check `settings`. As root, check that the user nobody can run postgres. Or use postgres({ server: 'pglite' }).",
     cause: error,
   });
 }

@@ -1,0 +1,26 @@
+import type { NemesisSpec } from '../../nemesis/spec.ts';
+import { dependenciesOf, type SystemDefinition } from '../../system/definition.ts';
+import type { SystemSpec } from './run-spec.ts';
+
+/**
+ * Chooses the kind of server for each dependency that a simulation can run on several. `recorded` has those of a run that is being repeated. Throws a
+ * UsageError if a dependency refuses the faults or the recorded kind.
+ */
+export function chooseServers(
+  system: SystemDefinition,
+  nemeses: readonly NemesisSpec[],
+  recorded: SystemSpec['servers'] = {},
+): Pick<SystemSpec, 'servers'> {
+  const servers = [...dependenciesOf(system)].flatMap(([name, { chooseServer }]) => {
+    const faults = nemeses.filter(({ options }) => options['nodes']?.split('+').includes(name));
+    return chooseServer === undefined
+      ? []
+      : [[name, chooseServer({ name, faults, recorded: recorded[name] })] as const];
+  });
+  return servers.length === 0 ? {} : { servers: Object.fromEntries(servers) };
+}
+
+/** Names each server of a run, such as `db: pglite`. */
+export function describeServers({ servers = {} }: Pick<SystemSpec, 'servers'>): readonly string[] {
+  return Object.entries(servers).map(([name, kind]) => `${name}: ${kind}`);
+}

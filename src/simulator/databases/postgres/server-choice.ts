@@ -1,0 +1,60 @@
+import { UsageError } from '../../../base/errors.ts';
+import type { ServerRequest } from '../../../system/definition.ts';
+import { findPrograms } from './installed/programs.ts';
+
+/** The kinds of server that simulations can use, in order of preference. */
+export const postgresServers = ['installed', 'pglite'] as const;
+export type PostgresServerKind = (typeof postgresServers)[number];
+
+/** Each function throws a UsageError if this machine lacks that kind of server. A missing PGlite is reported when it is loaded. */
+const requireServer: Readonly<Record<PostgresServerKind, () => unknown>> = {
+  installed: findPrograms,
+  pglite: () => undefined,
+};
+const availability = new Map<PostgresServerKind, UsageError | null>();
+
+/** Returns why a kind of server cannot be used here, or null. The answer is kept, so that all runs of a swarm get the same kind. */
+function problemWith(kind: PostgresServerKind): UsageError | null {
+  if (!availability.has(kind)) {
+    try {
+      requireServer[kind]();
+      availability.set(kind, null);
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      availability.set(kind, error);
+    }
+  }
+  return availability.get(kind) ?? null;
+}
+
+/** Chooses the kind of server for a run. Throws a UsageError if the `pinned` or the recorded kind is missing, or would get a fault wrong. */
+export function choosePostgresServer(
+  { name, faults, recorded }: ServerRequest,
+  pinned: PostgresServerKind | undefined,
+  isDurable: boolean,
+): PostgresServerKind {
+  const wanted = pinned ?? postgresServers.find((kind) => kind === recorded);
+  if (recorded !== undefined && recorded !== wanted) {
+    throw new UsageError('no-replay', `the run used the server '${recorded}' for ${name}, not '${wanted ?? 'any'}'`, {
+      remedy: `Another kind of server gives another history. Use postgres({ server: '${recorded}' }), or start a new run.`,
+    });
+  }
+  // A real server has its files on the real disk. That is right for a plain crash, if every commit is synced.
+  const wrong = faults.find(
+    ({ name: fault, options }) =>
+      fault === 'disk' || (fault === 'power' && 'call' in options) || (!isDurable && ['kill', 'power'].includes(fault)),
+  );
+  if (wanted === undefined) {
+    if (wrong !== undefined || faults.some((fault) => fault.name === 'power')) return 'pglite';
+    return postgresServers.find((kind) => problemWith(kind) === null) ?? 'pglite';
+  }
+  if (wrong !== undefined && wanted !== 'pglite') {
+    const message = `the nemesis ${wrong.name} needs the simulated disk of ${name}, which the server '${wanted}' does not use`;
+    throw new UsageError('not-simulated', message, {
+      remedy: "Use postgres({ server: 'pglite' }) or `--backend docker`, or omit that nemesis.",
+    });
+  }
+  const problem = problemWith(wanted);
+  if (problem !== null) throw problem;
+  return wanted;
+}

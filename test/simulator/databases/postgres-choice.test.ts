@@ -1,0 +1,46 @@
+import { describe, expect, it } from 'vitest';
+import { prepareSystem } from '../../../src/controller/spec/user-module.ts';
+import { type PostgresOptions, postgres } from '../../../src/simulator/databases/postgres.ts';
+import { needsPostgres } from '../../support/needs.ts';
+import { specOf } from '../../support/spec.ts';
+
+async function serverOf(options: PostgresOptions, nemesis: string, backend: 'sim' | 'docker' = 'sim') {
+  const clients = { 'unique-ids': () => ({ generate: async () => 1 }) };
+  const definition = { name: 'ids', program: import.meta.filename, port: 80, clients };
+  const system = await prepareSystem({ ...definition, dependencies: { db: postgres(options) } }, 'ids', null);
+  return specOf({ backend, system, nemeses: [nemesis] }, 1).system.servers?.['db'];
+}
+
+const lossy = { settings: { synchronous_commit: 'off' } };
+
+describe.skipIf(!needsPostgres())('the kind of server', () => {
+  it.each([
+    [{}, 'kill:nodes=db', 'installed'],
+    [{}, 'disk:nodes=n1', 'installed'],
+    [{}, 'power', 'installed'],
+    [{}, 'power:nodes=n1+db', 'pglite'],
+    [{}, 'disk:nodes=db', 'pglite'],
+    [lossy, 'kill:nodes=db', 'pglite'],
+    [{ server: 'pglite' }, 'kill', 'pglite'],
+    [{ server: 'installed' }, 'power:nodes=db', 'installed'],
+  ] as const)('for %j with %s is %s', async (options, nemesis, kind) => {
+    expect(await serverOf(options, nemesis)).toBe(kind);
+  });
+
+  it.each([
+    [{}, 'disk:nodes=db'],
+    [{}, 'power:nodes=db:call=3'],
+    [lossy, 'power:nodes=db'],
+  ])('refuses, if it is pinned and real, %j with %s', async (options, nemesis) => {
+    const choice = serverOf({ ...options, server: 'installed' }, nemesis);
+    await expect(choice).rejects.toMatchObject({ code: 'not-simulated', remedy: expect.stringContaining('pglite') });
+  });
+
+  it('is not chosen for Docker', async () => {
+    expect(await serverOf({ server: 'installed' }, 'disk:nodes=db', 'docker')).toBeUndefined();
+  });
+
+  it('must be a known one', () => {
+    expect(() => postgres({ server: true as never })).toThrow(/server of postgres/);
+  });
+});
