@@ -23,6 +23,7 @@ export type {
   ClientFactory,
   ClusterInfo,
   Dependency,
+  FinalCheck,
   ImageSetup,
   ImageSource,
   NodeDescriptor,
@@ -51,6 +52,7 @@ export type {
   RegisterOperation,
   SessionClient,
   SetClient,
+  StockClient,
   TransactionClient,
   WorkloadClients,
 } from './system/typed-clients.ts';

@@ -36,7 +36,7 @@ export async function awaitConvergence(
   nodes: readonly string[],
   { clock, perform, history, deadlineAfter, interrupt }: ConvergenceDeps,
 ): Promise<ConvergenceOutcome> {
-  const checkers = Object.values(workloadCheckers(workload, {}, options.system.guarantee));
+  const checkers = Object.values(workloadCheckers(workload, {}, options.system));
   const countMissing = (operations: readonly Operation[]): number =>
     checkers.reduce((sum, checker) => sum + Number(checkSafely(() => checker(operations)).stats?.['missing'] ?? 0), 0);
   // The `final` flag tells the checker that earlier reads may be stale.

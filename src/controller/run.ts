@@ -27,6 +27,7 @@ import { Clients, type OperationListener, type RecordOperation, recordNemesisOp 
 import { awaitConvergence } from './convergence.ts';
 import { CrashMonitor } from './crash-monitor.ts';
 import { createFailoverTest } from './failover-trial.ts';
+import { runFinalChecks } from './final-checks.ts';
 import { interruptedError } from './harness-failure.ts';
 import { delayToleranceOf, LoadMonitor } from './load-monitor.ts';
 import { type FaultContext, requireInjectable, startNemeses } from './nemeses.ts';
@@ -85,7 +86,7 @@ export interface RunStart extends ClockOffsets {
 export async function executeRun(baseContext: RunContext): Promise<void> {
   requireInjectable(baseContext);
   const { options, cluster, interrupt, onPhase, onNextOperation, random = seekableRandom(options.seed) } = baseContext;
-  const { failoverMs } = options.system;
+  const { failoverMs, optionalGuarantees } = options.system;
   const failoverTest = failoverMs === null ? undefined : createFailoverTest(cluster.clock, failoverMs);
   const nodes = servingNodes(cluster);
   const writes = createWriteMonitor(nodes, options.recoveryTimeoutMs);
@@ -117,7 +118,7 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
   const workloadOptions = { ...workload.options, ...options.workload.options };
   const workloadRun = guardedRun(
     workload,
-    { keyPrefix, nodes, clock, random: workloadRandom, options: workloadOptions },
+    { keyPrefix, nodes, clock, random: workloadRandom, options: workloadOptions, optionalGuarantees },
     fail,
   );
   const [shortTimeoutMs, longTimeoutMs] = options.opTimeoutMs;
@@ -336,7 +337,15 @@ async function recoverAndRead(
     record({ type: 'info', process: 'nemesis', f: convergenceOpName, value });
     return value === 'converged';
   };
-  const isHealthy = (await read(nodes)) && nodes.length === servingNodes(cluster).length && !interrupt.requested;
+  const readAndCheck = async (from: readonly string[]): Promise<boolean> => {
+    const isRead = await read(from);
+    // An invariant may depend on work that a node which has not recovered still has to do.
+    if (options.system.hasFinalChecks && from.length === servingNodes(cluster).length)
+      await runFinalChecks(options, cluster, record, machine, interrupt);
+    return isRead;
+  };
+  const isHealthy =
+    (await readAndCheck(nodes)) && nodes.length === servingNodes(cluster).length && !interrupt.requested;
   // A node whose files a fault has damaged may rightly refuse to start.
   if (!isHealthy || ending.kind !== 'whole' || options.finalRestart !== 'all' || damagedNodes.size > 0) return;
   // A node that serves from memory hides what is wrong with its files. Dependencies keep running: a service need not start without its database.
@@ -346,7 +355,7 @@ async function recoverAndRead(
   await Promise.all(nodes.map((node) => cluster.restart(node)));
   record({ type: 'info', process: 'nemesis', f: finalRestartOpName, value: nodes });
   // The check of convergence reports missing reads itself.
-  if (!(await read(await recover())) && definition.converges !== true)
+  if (!(await readAndCheck(await recover())) && definition.converges !== true)
     recordNemesisOp(record, unreadOpName, null, null);
 }
 

@@ -85,6 +85,7 @@ const fields: Readonly<Record<keyof SystemDefinition, FieldRule>> = {
   keepFiles: ['a regular expression', isRegExp],
   failurePatterns: regExpArray,
   ignorePatterns: regExpArray,
+  finalChecks: functionMap,
   administration: ['{ changeMembers, transferLeadership, upgradeTo }', isRecord],
   simulate: functionRule,
   simulateClients: ['no value (it is set by the harness)', () => false],

@@ -86,6 +86,11 @@ export interface SystemDefinition<Options extends string = string> {
   readonly failurePatterns?: readonly RegExp[];
   /** Patterns for lines that look like crash messages but are harmless. */
   readonly ignorePatterns?: readonly RegExp[];
+  /**
+   * Invariants of the final state, keyed by a description such as `no seat has two owners`. They are checked after the final reads, and again after
+   * the final restart. A check is repeated until it finds no violation or `convergenceMs` has passed, so background work can finish.
+   */
+  readonly finalChecks?: Readonly<Record<string, FinalCheck<Options>>>;
 
   readonly administration?: Administration;
 
@@ -102,8 +107,13 @@ export interface SystemDefinition<Options extends string = string> {
   readonly observer?: SystemObserver;
   readonly tuning?: SystemTuning;
 
-  /** The guaranteed consistency model for each workload, such as `{ append: 'snapshot-isolation' }`. Defaults to the strongest (`eventual` for `bank`). */
-  readonly guarantees?: (options: Readonly<Record<Options, string>>) => Readonly<Record<string, string>>;
+  /**
+   * The guarantees for each workload: a consistency model, as in `{ append: 'snapshot-isolation' }`, optional guarantees, or both, as in
+   * `{ requests: ['eventual', 'idempotent'] }`. The model defaults to the strongest (`eventual` for `bank`).
+   */
+  readonly guarantees?: (
+    options: Readonly<Record<Options, string>>,
+  ) => Readonly<Record<string, string | readonly string[]>>;
   /**
    * The nemeses that the system is expected to survive. A run has no others unless `--nemesis` is given. A name such as `kill` covers all its faults,
    * including the kill of all nodes at once; `kill:target=one` covers only those. Defaults to `partition`, `kill` and `pause`; in a
@@ -157,6 +167,15 @@ export interface ServerRequest {
   /** The kind that the original run used, in a replay or while shrinking. No other kind may be returned then. */
   readonly recorded?: string | undefined;
 }
+
+/**
+ * Resolves to the violations of an invariant, such as the rows of a SQL query, or to an empty array if it holds. `node` returns a node or a dependency
+ * by name. If the check keeps rejecting, exceeds `--recovery-timeout` or returns anything else, the verdict is unknown.
+ */
+export type FinalCheck<Options extends string = string> = (
+  node: (name: string) => TestedNode,
+  cluster: ClusterInfo<Options>,
+) => Promise<readonly unknown[]>;
 
 export type SystemClients<Options extends string = string> = {
   readonly [Workload in keyof WorkloadClients]?: ClientFactory<WorkloadClients[Workload], Options>;

@@ -15,6 +15,7 @@ export interface WorkloadClients {
   readonly counter: CounterClient;
   readonly queue: QueueClient;
   readonly bank: BankClient;
+  readonly stock: StockClient;
   readonly 'unique-ids': IdClient;
   readonly lock: LockClient;
 }
@@ -74,7 +75,10 @@ export type RegisterOperation =
   | readonly ['w', key: string, value: number]
   | readonly ['r', key: string, value: number | null];
 
-/** Requests that each have a unique key, such as orders. A service may retry a request, but it must take effect exactly once. */
+/**
+ * Requests that each have a unique key, such as orders. A service may retry a request, but it must take effect exactly once.
+ * If the system guarantees `idempotent`, clients also send a key twice, at once or as a retry. The service may reject the second copy.
+ */
 export interface KeyedRequestClient extends ClosableClient {
   request(key: string): Promise<unknown>;
   /**
@@ -114,13 +118,22 @@ export interface QueueClient extends ClosableClient {
 
 /**
  * Accounts with arbitrary names and balances, as the first read shows them. If it shows fewer than two, the workload adds `a1` to `a8`, which start at 0 and may go negative.
- * Throw `new Refused('...', 'declined')` if there are insufficient funds for a transfer.
+ * Throw `new Refused('...', 'declined')` if there are insufficient funds for a transfer. If the system guarantees `no-overdrafts`, no read may show a
+ * negative balance, so the accounts must start with funds.
  */
 export interface BankClient extends ClosableClient {
   /** Moves money from one account to another atomically. */
   transfer(from: string, to: string, amount: number): Promise<unknown>;
   /** Resolves to the balances of all accounts at a single point in time. Accounts with no transfers may be omitted. */
   read(): Promise<Readonly<Record<string, number>>>;
+}
+
+/** Items of which only a limited quantity may be taken, such as products, seats or uses of a voucher. */
+export interface StockClient extends ClosableClient {
+  /** Creates an item with `quantity` units. Called once for each item. */
+  create(item: string, quantity: number): Promise<unknown>;
+  /** Takes one unit for a new buyer. Resolves to false if the item is sold out. */
+  take(item: string, buyer: string): Promise<boolean>;
 }
 
 /** Generates unique ids. */

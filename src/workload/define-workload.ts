@@ -32,6 +32,7 @@ const fields: Readonly<Record<keyof Workload, FieldRule>> = {
   start: functionRule,
   operations: functionMap,
   guarantees: stringArray,
+  optionalGuarantees: stringArray,
   converges: ['true or false', isBoolean],
   checkers: functionMap,
 };

@@ -5,7 +5,7 @@ import { readAt } from './final-reads.ts';
 import { mix } from './generators.ts';
 import { type KeyRun, keyOptions, perKey } from './per-key.ts';
 import { expectResult, resultTypes } from './results.ts';
-import type { Workload } from './workload.ts';
+import type { OperationGenerator, Workload } from './workload.ts';
 
 export const requests: Workload<KeyedRequestClient> = {
   name: 'requests',
@@ -13,7 +13,12 @@ export const requests: Workload<KeyedRequestClient> = {
   // Requests are split into groups of limited size that share a key prefix. A read records only the requests in its own group, because recording all
   // of them on every read would make the history too large.
   options: { keys: 2, operations: 250 },
-  start: (context) => perKey(context, { ...keyOptions(context), readsAllNodes: true }, groupWorkload),
+  start: (context) => {
+    const isIdempotent = context.optionalGuarantees?.includes('idempotent') === true;
+    return perKey(context, { ...keyOptions(context), readsAllNodes: true }, (group) =>
+      groupWorkload(group, isIdempotent),
+    );
+  },
   operations: {
     request: async (client, request: string) => void (await client.request(request)),
     read: async (client, _value, { key }) => {
@@ -24,6 +29,7 @@ export const requests: Workload<KeyedRequestClient> = {
     },
   },
   guarantees: ['linearizable', 'eventual'],
+  optionalGuarantees: ['idempotent'],
   converges: true,
   checkers: {
     'exactly-once': (history, { guarantee }) =>
@@ -45,14 +51,29 @@ const labels = {
   stayed: 'took effect once',
 };
 
-function groupWorkload(group: string): KeyRun {
+/** The share of requests that repeat a completed one, as a client's retry does. */
+const retryRatio = 0.25;
+
+function groupWorkload(group: string, isIdempotent: boolean): KeyRun {
   let last = 0;
+  /** The latest request, until it has been sent twice. */
+  let repeatable: { readonly value: string; isPending: boolean } | null = null;
   const request = () => ({ f: 'request', value: `${group}-${++last}` });
+  // A pending request is always repeated, because only overlapping copies reveal a race between the check of a key and its insertion.
+  const requestOrRepeat: OperationGenerator = ({ random }) => {
+    const isRepeat = repeatable !== null && (repeatable.isPending || random.fraction() < retryRatio);
+    const value = repeatable !== null && isRepeat ? repeatable.value : request().value;
+    repeatable = isRepeat ? null : { value, isPending: true };
+    return { f: 'request', value };
+  };
   const read = () => ({ f: 'read' });
   return {
-    next: mix([3, request], [1, read]),
+    next: mix([3, isIdempotent ? requestOrRepeat : request], [1, read]),
     nextRead: read,
     probe: request,
+    completed: ({ value }) => {
+      if (repeatable !== null && repeatable.value === value) repeatable.isPending = false;
+    },
     finalReads: (nodes) => readAt(nodes, read()),
   };
 }

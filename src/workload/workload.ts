@@ -27,6 +27,8 @@ export interface Workload<Client extends object = object> {
   readonly operations: Readonly<Record<string, OperationHandler<Client>>>;
   /** Consistency levels that systems can guarantee, such as `linearizable`. The first one is the default. */
   readonly guarantees?: readonly string[];
+  /** Guarantees that are tested only if a system claims them, such as `idempotent`. They combine with any consistency level. */
+  readonly optionalGuarantees?: readonly string[];
   /** Whether to wait for eventual consistency, by repeating `settle` and the final reads for as long as a checker reports `missing` values. */
   readonly converges?: boolean;
   readonly checkers: Readonly<Record<string, WorkloadChecker>>;
@@ -49,6 +51,8 @@ export type WorkloadChecker = (history: readonly Operation[], context: CheckerCo
 export interface CheckerContext {
   /** The consistency that the system guarantees: one of the workload's `guarantees`. Undefined if the workload has none. */
   readonly guarantee: string | undefined;
+  /** Those of the workload's `optionalGuarantees` that the system claims. Undefined if it claims none. */
+  readonly optionalGuarantees?: readonly string[] | undefined;
   /** The time and memory limits for a checker's search. */
   readonly budget: Budget;
   /**
@@ -58,7 +62,7 @@ export interface CheckerContext {
   readonly checkParallel: (model: string) => NonNullable<LinearizabilityOptions['checkParallel']>;
 }
 
-export interface WorkloadContext {
+export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantees'> {
   /** The prefix for all key names, which gives each run on a shared system its own keys. Empty for a fresh system. */
   readonly keyPrefix: string;
   readonly nodes: readonly string[];

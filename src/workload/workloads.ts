@@ -10,6 +10,7 @@ import { queue } from './catalog/queue.ts';
 import { register, sessionGuarantees } from './catalog/register.ts';
 import { sessions } from './catalog/sessions.ts';
 import { set } from './catalog/set.ts';
+import { stock } from './catalog/stock.ts';
 import { append, rwRegister } from './catalog/transactions.ts';
 import { uniqueIds } from './catalog/unique-ids.ts';
 import { requests } from './requests.ts';
@@ -27,6 +28,7 @@ export const workloads: readonly Workload[] = [
   counter,
   queue,
   bank,
+  stock,
   uniqueIds,
   lock,
   lockSet,

@@ -126,6 +126,20 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     expect(output(await fullRun(runner), 'n1')).toContain('INVARIANT holds');
     expect(kinds(await runner.probe(`environment: () => ({ PRINT: 'INVARIANT holds' })`))).toEqual(['assertion']);
   },
+  finalChecks: async ({ probe }) => {
+    const checking = (check: string) =>
+      probe(`${withDb('')}, convergenceMs: 1000, finalChecks: { 'all is well': ${check} }`);
+    // The element appears 200 ms after the first attempt.
+    const late = `async (node) => (await node('db').get('/add/k/1'), (await node('db').get('/set/k')).length > 0 ? [] : ['late'])`;
+    expect((await expectVerdict(checking(late), true)).json.summary).toContain('"all is well" held');
+    const violated = await expectVerdict(checking('async () => [{ id: 7n }]'), false);
+    expect(violated.json.summary).toContain('"all is well" found 1 violation: {"id":"7"}');
+    for (const [check, reason] of [
+      ['async () => true', 'expected an array'],
+      [`(node) => node('bd').get('/')`, 'there is no node bd'],
+    ] as const)
+      expect((await expectVerdict(checking(check), 'unknown')).json.summary).toContain(reason);
+  },
   administration: ({ probe }) =>
     expectUsageError(probe('administration: { transfer: () => {} }'), 'administration.transfer'),
   simulate: {
@@ -169,6 +183,14 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     await expectUsageError(probe(`guarantees: () => ({ request: 'eventual' })`), 'Did you mean requests?');
     await expectUsageError(probe(`guarantees: () => ({ orders: 'eventual' })`), 'no workload orders');
     await expectUsageError(probe(`guarantees: () => ({ set: 'evntual' })`), 'no model evntual');
+    const requests = `clients: { requests: (node) => ({
+      request: (key) => node.get('/add/' + key.replace('-', '/')),
+      effects: async (prefix) => (await node.get('/set/' + prefix.slice(0, -1))).map((number) => prefix + number) }) }`;
+    const claiming = (claims: string) => probe(`${requests}, guarantees: () => ({ requests: ${claims} })`);
+    await expectVerdict(claiming(`['eventual']`), true);
+    expect(kinds(await claiming(`['idempotent', 'eventual']`))).toContain('duplicated');
+    await expectUsageError(claiming(`'idempotant'`), 'Optional guarantees: idempotent');
+    await expectUsageError(claiming(`['eventual', 'linearizable']`), 'takes one model');
   },
   survives: async ({ probe, backend }) => {
     expect(faults(await probe(`survives: ['pause']`, 'no--nemesis --time-limit 4'))).toEqual(['pause']);

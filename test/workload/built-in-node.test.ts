@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { workloads } from '../../src/workload/workloads.ts';
+import { raft } from '../../src/node/raft.ts';
+import { supportedWorkloads } from '../../src/workload/workloads.ts';
 import { isLong } from '../support/long.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 
@@ -14,7 +15,7 @@ async function runAndCheck(request: Partial<TestRequest>, seed: number) {
 
 const seeds = Array.from({ length: isLong ? 5 : 1 }, (_, index) => index + 1);
 
-it.each(workloads)('the built-in node passes the workload $name', async ({ name }) => {
+it.each(supportedWorkloads(raft))('the built-in node passes the workload $name', async ({ name }) => {
   for (const seed of seeds) {
     const { valid, anomalies, summary } = await runAndCheck({ workload: name }, seed);
     expect(anomalies, `seed ${seed}: ${summary}`).toEqual([]);

@@ -28,6 +28,7 @@ export async function runInMemory<Typed extends object>(
   workload: Workload<Typed>,
   seed: number,
   createSystem: (memory: InMemoryEnvironment) => (node: string) => Typed,
+  optionalGuarantees: readonly string[] = [],
 ): Promise<Results & { readonly history: readonly Operation[] }> {
   const clock = virtualClock();
   const random = seekableRandom(seed);
@@ -39,7 +40,8 @@ export async function runInMemory<Typed extends object>(
   };
   const openTyped = createSystem({ clock, random: systemRandom, networkDelay });
   const workloadRandom = random.fork('workload');
-  const run = workload.start({ keyPrefix: '', nodes, clock, random: workloadRandom, options: workload.options ?? {} });
+  const { options = {} } = workload;
+  const run = workload.start({ keyPrefix: '', nodes, clock, random: workloadRandom, options, optionalGuarantees });
   const history: Operation[] = [];
   const record = (operation: NewOperation) =>
     void history.push({ index: history.length, time: clock.nowNs(), ...operation });
@@ -69,5 +71,6 @@ export async function runInMemory<Typed extends object>(
     clients.close();
   };
   await clock.drive(body());
-  return { ...analyzeHistory(history, workloadCheckers(workload, {})), history };
+  const checkers = workloadCheckers(workload, {}, { guarantee: null, optionalGuarantees });
+  return { ...analyzeHistory(history, checkers), history };
 }

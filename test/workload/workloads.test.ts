@@ -12,6 +12,7 @@ import type {
   RegisterClient,
   SessionClient,
   SetClient,
+  StockClient,
   TransactionClient,
 } from '../../src/system/typed-clients.ts';
 import { bank } from '../../src/workload/catalog/bank.ts';
@@ -24,6 +25,7 @@ import { queue } from '../../src/workload/catalog/queue.ts';
 import { register, sessionGuarantees } from '../../src/workload/catalog/register.ts';
 import { sessions } from '../../src/workload/catalog/sessions.ts';
 import { set } from '../../src/workload/catalog/set.ts';
+import { stock } from '../../src/workload/catalog/stock.ts';
 import { append, rwRegister } from '../../src/workload/catalog/transactions.ts';
 import { uniqueIds } from '../../src/workload/catalog/unique-ids.ts';
 import { requests } from '../../src/workload/requests.ts';
@@ -37,6 +39,7 @@ type CreateSystem<Typed> = (memory: InMemoryEnvironment, isFaulty: boolean) => (
 
 interface Subject<Typed extends object> {
   readonly workload: Workload<Typed>;
+  readonly optionalGuarantees?: readonly string[];
   readonly fault: string;
   /** The kinds of anomalies that reveal the bug. */
   readonly kinds: RegExp;
@@ -132,6 +135,25 @@ const orders: Subject<KeyedRequestClient> = {
           if (isFaulty && log.length % 50 === 0) log.push(key);
         }),
       effects: (prefix) => remotely(memory, () => ['from-another-run', ...log.filter((key) => key.startsWith(prefix))]),
+    });
+  },
+};
+
+const doubleSubmits: Subject<KeyedRequestClient> = {
+  workload: requests,
+  optionalGuarantees: ['idempotent'],
+  fault: 'two copies of a request both pass the check of their key',
+  kinds: /^(duplicated)$/,
+  createSystem: (memory, isFaulty) => {
+    const log: string[] = [];
+    return () => ({
+      request: (key) =>
+        remotely(memory, async () => {
+          if (log.includes(key)) throw new Refused('already placed', 'declined');
+          if (isFaulty) await memory.networkDelay();
+          log.push(key);
+        }),
+      effects: () => remotely(memory, () => [...log]),
     });
   },
 };
@@ -314,6 +336,45 @@ const existingAccounts: Subject<BankClient> = {
   },
 };
 
+const overdrafts: Subject<BankClient> = {
+  workload: bank,
+  optionalGuarantees: ['no-overdrafts'],
+  fault: 'two transfers both pass the check of the balance',
+  kinds: /^(negative-balance)$/,
+  createSystem: (memory, isFaulty) => {
+    const balances = new Map(['ada', 'grace', 'edsger'].map((name) => [name, 1_000_000]));
+    return () => ({
+      transfer: (from, to, amount) =>
+        remotely(memory, async () => {
+          if (getOr(balances, from, 0) < amount) throw new Refused('not enough money', 'declined');
+          if (isFaulty) await memory.networkDelay();
+          balances.set(from, getOr(balances, from, 0) - amount);
+          balances.set(to, getOr(balances, to, 0) + amount);
+        }),
+      read: () => remotely(memory, () => Object.fromEntries(balances)),
+    });
+  },
+};
+
+const items: Subject<StockClient> = {
+  workload: stock,
+  fault: 'two buyers both see the last unit',
+  kinds: /^(oversold)$/,
+  createSystem: (memory, isFaulty) => {
+    const units = new Map<string, number>();
+    return () => ({
+      create: (item, quantity) => remotely(memory, () => units.set(item, quantity)),
+      take: (item) =>
+        remotely(memory, async () => {
+          if (getOr(units, item, 0) <= 0) return false;
+          if (isFaulty) await memory.networkDelay();
+          units.set(item, getOr(units, item, 0) - 1);
+          return true;
+        }),
+    });
+  },
+};
+
 const ids: Subject<IdClient> = {
   workload: uniqueIds,
   fault: 'two nodes use the same counter range',
@@ -378,6 +439,7 @@ const subjects = [
   messages,
   resent,
   orders,
+  doubleSubmits,
   lists,
   registerTransactions,
   forks,
@@ -386,6 +448,8 @@ const subjects = [
   queues,
   banks,
   existingAccounts,
+  overdrafts,
+  items,
   ids,
   locks,
   leases,
@@ -395,10 +459,14 @@ it('covers every workload', () => {
   expect(new Set(subjects.map(({ workload }) => workload.name))).toEqual(new Set(workloads.map(({ name }) => name)));
 });
 
-describe.each(subjects as readonly Subject<object>[])('$workload.name', ({ workload, fault, kinds, createSystem }) => {
+describe.each(subjects as readonly Subject<object>[])('$workload.name', (subject) => {
+  const { workload, optionalGuarantees, fault, kinds, createSystem } = subject;
+  const run = (seed: number, isFaulty: boolean, claims = optionalGuarantees) =>
+    runInMemory(workload, seed, (memory) => createSystem(memory, isFaulty), claims);
+
   // In the short form, test/workload/built-in-node.test.ts covers this.
   it.runIf(isLong).each(seeds)('accepts a correct system (seed %i)', async (seed) => {
-    const results = await runInMemory(workload, seed, (memory) => createSystem(memory, false));
+    const results = await run(seed, false);
     expect(results.anomalies).toEqual([]);
     expect(results.valid, results.summary).toBe(true);
     // 100 operations per second for ten seconds, minus the time in which clients wait for lost responses.
@@ -406,8 +474,14 @@ describe.each(subjects as readonly Subject<object>[])('$workload.name', ({ workl
   });
 
   it.each(seeds)(`finds that ${fault} (seed %i)`, async (seed) => {
-    const { valid, anomalies } = await runInMemory(workload, seed, (memory) => createSystem(memory, true));
+    const { valid, anomalies } = await run(seed, true);
     expect(valid).toBe(false);
     expect(anomalies.map(({ kind }) => kind)).toEqual(expect.arrayContaining([expect.stringMatching(kinds)]));
+  });
+
+  if (optionalGuarantees === undefined) return;
+  it(`does not blame a system that never claimed ${optionalGuarantees}`, async () => {
+    const { valid, summary } = await run(1, true, []);
+    expect(valid, summary).toBe(true);
   });
 });

@@ -5,6 +5,7 @@ import { type CrashOrigins, checkCrashes, restartWarnings } from '../../checker/
 import { checkDriverErrors } from '../../checker/health/driver-errors.ts';
 import { coverageWarnings, notTried, skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { extractFaults } from '../../checker/health/faults.ts';
+import { checkFinalChecks } from '../../checker/health/final-checks.ts';
 import { aroundFinalRestart } from '../../checker/health/final-restart.ts';
 import { checkLogMatches, type NodeLogsValue } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
@@ -44,7 +45,7 @@ export function checkRun(
   const stop = history.find(({ process, f }) => process === 'nemesis' && f === stoppedOpName);
   const timeLimit = options.checkTimeoutMs === undefined ? {} : { timeMs: options.checkTimeoutMs };
   const definition = workloadOf(options, { workload });
-  const own = Object.entries(workloadCheckers(definition, { ...timeLimit, ...limits }, options.system.guarantee));
+  const own = Object.entries(workloadCheckers(definition, { ...timeLimit, ...limits }, options.system));
   const hasRules = options.watched || checkedTraces(history) !== undefined || describeStatusRules(history) !== null;
   const checkers = {
     ...(stop === undefined ? {} : { run: () => stoppedResult(options, stop) }),
@@ -62,6 +63,7 @@ export function checkRun(
         : progress;
     },
     recovery: aroundFinalRestart((operations) => checkRecovery(operations, machine), true),
+    ...(hasFinalChecks(options) && { finalChecks: aroundFinalRestart(checkFinalChecks, false) }),
     ...logCheckers(history),
     ...(driverErrors === null ? {} : { drivers: () => driverErrors }),
     ...(options.nemeses.length === 0 ? {} : { faults: () => checkFaultsInjected(options, history) }),
@@ -98,6 +100,11 @@ export function checkRun(
       ...skippedFeatures(history),
     ],
   };
+}
+
+/** Whether the run must perform final checks. A shrunk run that ends before the final reads has no final state. */
+function hasFinalChecks({ system, script }: RunSpec): boolean {
+  return system.hasFinalChecks === true && script?.ending.kind !== 'cut-off' && script?.ending.kind !== 'recovery';
 }
 
 /** How long a healthy majority may go without making progress after a fault. Longer than any run if the system states no limit. */

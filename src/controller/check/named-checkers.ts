@@ -14,6 +14,7 @@ import { formatList } from '../../checker/verdict.ts';
 import type { HistoryFormat } from '../../history/formats/format.ts';
 import { type Operation, RejectedOperationError } from '../../history/operation.ts';
 import type { CheckerContext, Workload } from '../../workload/workload.ts';
+import type { SystemSpec } from '../spec/run-spec.ts';
 import { createParallelCheck } from './parallel/threads.ts';
 import { createBudget, type ResourceLimits } from './search-limits.ts';
 
@@ -275,11 +276,12 @@ export function transactionChecker(name: string, request: CheckerOptions): Strea
 export function workloadCheckers(
   { checkers, guarantees }: Workload,
   limits: ResourceLimits,
-  guarantee: string | null = null,
+  { guarantee, optionalGuarantees }: Pick<SystemSpec, 'guarantee' | 'optionalGuarantees'> = { guarantee: null },
 ): Readonly<Record<string, Checker>> {
   const budget = createBudget(limits);
   const context: CheckerContext = {
     guarantee: guarantee ?? guarantees?.[0],
+    optionalGuarantees,
     budget,
     checkParallel: (model) => createParallelCheck(model, defaultSemantics, budget),
   };

@@ -64,11 +64,12 @@ export default async function runTrial(task: TrialTask, definitions: Definitions
   const wait = operations.findLast(({ f }) => f === convergenceOpName);
   const timedOutEarly =
     wait !== undefined && wait.value !== 'converged' && convergenceTimeoutMsOf(options) > shortTimeoutMs;
+  const hasShortFinalChecks = failure === 'final-check' && convergenceTimeoutMsOf(options) > shortTimeoutMs;
   const isFailing = results.anomalies.some((anomaly) => failureName(anomaly) === failure);
   // Rerun with the full timeouts if the shortened ones may have decided the result, for example because replicas were still catching up.
   if (
     (timedOutEarly && wait.value === 'progressing') ||
-    ((hasShortRecovery || timedOutEarly) && !skipConfirmation && isFailing)
+    ((hasShortRecovery || hasShortFinalChecks || timedOutEarly) && !skipConfirmation && isFailing)
   ) {
     ({ results, operations } = await simulateRun(options, simulationOptions));
   }

@@ -63,7 +63,7 @@ function checkGuarantees(guarantees: unknown, known: readonly Workload[], client
   if (!isRecord(guarantees)) {
     throw badSystem(`it returned ${foundText(guarantees)}`, "Return models by workload, such as { set: 'eventual' }.");
   }
-  for (const [name, model] of Object.entries(guarantees)) {
+  for (const [name, claims] of Object.entries(guarantees)) {
     const workload = known.find((candidate) => candidate.name === name);
     if (workload === undefined && !Object.hasOwn(clients, name)) {
       const names = known.map((candidate) => candidate.name);
@@ -72,12 +72,23 @@ function checkGuarantees(guarantees: unknown, known: readonly Workload[], client
         `${didYouMean(name, names)}If it is user-defined, pass its module with --workload FILE.`,
       );
     }
-    const models = workload?.guarantees ?? [];
-    if (workload === undefined || model === undefined || models.includes(String(model))) continue;
-    throw models.length === 0
-      ? badSystem(`the workload ${name} is not checked against a consistency model`, 'Remove this guarantee.')
-      : badSystem(`the workload ${name} has no model ${model}`, `Available models: ${models.join(', ')}.`);
+    if (workload !== undefined && claims !== undefined) checkClaims(workload, [claims].flat());
   }
+}
+
+function checkClaims(
+  { name, guarantees: models = [], optionalGuarantees = [] }: Workload,
+  claims: readonly unknown[],
+): void {
+  const [model, other] = claims.filter((claim) => !optionalGuarantees.some((optional) => optional === claim));
+  const optional = optionalGuarantees.length === 0 ? '' : ` Optional guarantees: ${optionalGuarantees.join(', ')}.`;
+  const available = `Available models: ${models.join(', ')}.${optional}`;
+  if (other !== undefined)
+    throw badSystem(`the workload ${name} takes one model, not ${model} and ${other}`, available);
+  if (model === undefined || models.some((known) => known === model)) return;
+  throw models.length === 0
+    ? badSystem(`the workload ${name} is not checked against a consistency model`, `Remove this guarantee.${optional}`)
+    : badSystem(`the workload ${name} has no model ${model}`, available);
 }
 
 /** Rejects a likely misspelling of a known workload. Any other name may belong to a user-defined workload that this run does not load. */

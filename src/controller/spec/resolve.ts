@@ -191,9 +191,12 @@ function defaultRecoveryTimeoutMs({ backend, system }: RunRequest): number {
 function systemSpec(
   { module, definition }: LoadedSystem,
   options: SystemOptions,
-  { name, guarantees: models = [], client = name }: Workload,
+  { name, guarantees: models = [], optionalGuarantees: optional = [], client = name }: Workload,
 ): Omit<SystemSpec, 'overridden'> {
   const guarantees = definition.guarantees?.(options) ?? {};
+  const claimed = (workload: string, known: readonly string[]) =>
+    known.filter((guarantee) => [guarantees[workload]].flat().includes(guarantee));
+  const optionalGuarantees = claimed(name, optional);
   const timing = definition.tuning?.timing?.(options) ?? null;
   // Many Node.js services rely on a single instance or database, and cannot serve clients while that is down.
   const { program, failoverMs = program === undefined && timing === null ? defaultFailoverMs : null } = definition;
@@ -202,9 +205,11 @@ function systemSpec(
     module,
     options,
     // Without a consistency model of its own, a workload uses the one declared for the workload whose client it shares, if it supports that model.
-    guarantee: guarantees[name] ?? models.find((model) => model === guarantees[client]) ?? models[0] ?? null,
+    guarantee: claimed(name, models)[0] ?? claimed(client, models)[0] ?? models[0] ?? null,
+    ...(optionalGuarantees.length > 0 && { optionalGuarantees }),
     failoverMs,
     ...(definition.convergenceMs !== undefined && { convergenceMs: definition.convergenceMs }),
+    ...(Object.keys(definition.finalChecks ?? {}).length > 0 && { hasFinalChecks: true }),
     timing,
     dependencies: [...dependenciesOf(definition).keys()],
   };

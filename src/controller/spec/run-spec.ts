@@ -44,10 +44,14 @@ export interface SystemSpec {
   readonly overridden: readonly string[];
   /** The consistency model that the system guarantees for the workload. Null if the workload has no models. */
   readonly guarantee: string | null;
+  /** The workload's optional guarantees that the system claims. Absent if it claims none. */
+  readonly optionalGuarantees?: readonly string[];
   /** The maximum time for a healthy majority to resume serving clients after a fault. Null if the system states none. */
   readonly failoverMs: number | null;
   /** How long the replicas may make no progress towards convergence. Absent if the system states no limit. */
   readonly convergenceMs?: number;
+  /** Set if the system has final checks, so that a run that ends before them is not valid. */
+  readonly hasFinalChecks?: true;
   readonly timing: ElectionTiming | null;
   /** The names of the programs that the nodes depend on. */
   readonly dependencies: readonly string[];
@@ -90,8 +94,10 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
       options: strings,
       overridden: v.array(v.string()),
       guarantee: v.nullable(v.string()),
+      optionalGuarantees: v.exactOptional(v.array(v.string())),
       failoverMs: v.nullable(positive),
       convergenceMs: v.exactOptional(positive),
+      hasFinalChecks: v.exactOptional(v.literal(true)),
       timing: v.nullable(v.object({ electionTimeoutMs: rangeSchema(1), heartbeatIntervalMs: positive })),
       dependencies: v.array(safeName),
       servers: v.exactOptional(v.record(safeName, safeName)),

@@ -21,6 +21,7 @@ export function settingsSection(input: ReportInput): Html {
     started: formatTimestamp(startedAt),
     profile: options.profile && describeProfile(options.profile),
     'expected guarantee': options.system.guarantee,
+    'optional guarantees': options.system.optionalGuarantees?.join(', ') ?? null,
   };
   return html`<section id="reproduce" aria-labelledby="again"><h2 id="again">Reproduce</h2>
 ${copyableCommand('command', 'again', command)}

@@ -138,7 +138,7 @@ function createProcessRunner(process: SimProcess, clock: Clock): RunInProcess {
 
 /** Wraps a system definition's functions, such as `status` and `clients`, so that they execute inside a simulated process. */
 function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Partial<SystemDefinition> {
-  const { ready, administration, status, version, clients } = system;
+  const { ready, administration, status, version, clients, finalChecks } = system;
   const dependencies = [...dependenciesOf(system)].map(
     ([name, dependency]) =>
       [name, { ...dependency, ...(dependency.ready && { ready: bindMethods(dependency.ready, run) }) }] as const,
@@ -152,6 +152,7 @@ function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Parti
     clients: Object.fromEntries(clientFactories),
     ...(dependencies.length > 0 && { dependencies: Object.fromEntries(dependencies) }),
     ...(ready && { ready: bindMethods(ready, run) }),
+    ...(finalChecks && { finalChecks: bindMethods(finalChecks, run) }),
     ...(administration && { administration: bindMethods(administration, run) }),
     ...bindMethods({ ...(status && { status }), ...(version && { version }) }, run),
   };

@@ -14,20 +14,24 @@ interface Transfer {
 export const bank: Workload<BankClient> = {
   name: 'bank',
   summary: 'transfers money between accounts and reads all balances; checks the total and the final balances',
-  start: () => {
+  start: (context) => {
+    const forbidsOverdrafts = context.optionalGuarantees?.includes('no-overdrafts') === true;
     /** The accounts used for transfers, with their initial balances. Null until a read has revealed which accounts exist. */
     let accounts: Balances | null = null;
     const read = () => ({ f: 'read' });
     const transfer: OperationGenerator = ({ random }) => {
       if (accounts === null) return 'pending';
       const [from = '', to = ''] = random.shuffle([...accounts.keys()]);
-      return { f: 'transfer', value: { from, to, amount: random.integer(1, maxTransfer(accounts.get(from))) } };
+      const amount = random.integer(1, maxTransfer(accounts.get(from) ?? 0, forbidsOverdrafts));
+      return { f: 'transfer', value: { from, to, amount } };
     };
     return {
       next: mix([1, transfer], [1, read]),
       nextRead: read,
       probe: () => {
-        const [from, to] = accounts?.keys() ?? [];
+        const names = [...(accounts?.keys() ?? [])];
+        // Without overdrafts, any one account may be empty.
+        const [from, to] = forbidsOverdrafts ? context.random.shuffle(names) : names;
         return from === undefined ? read() : { f: 'transfer', value: { from, to, amount: 1 } };
       },
       completed: ({ f }, { type, value }) => {
@@ -42,12 +46,14 @@ export const bank: Workload<BankClient> = {
   },
   // Eventual consistency is the default, because many correct banks acknowledge a transfer before they apply it.
   guarantees: ['eventual', 'linearizable'],
+  optionalGuarantees: ['no-overdrafts'],
   converges: true,
   checkers: {
-    bank: (history, { guarantee }) => {
+    bank: (history, { guarantee, optionalGuarantees = [] }) => {
       const first = history.find(({ f, type }) => f === 'read' && type === 'ok');
       const accounts = [...initialBalances(first?.value ?? {}).keys()];
-      return checkBank(history, { accounts, negativeBalances: true, linearizable: guarantee === 'linearizable' });
+      const negativeBalances = !optionalGuarantees.includes('no-overdrafts');
+      return checkBank(history, { accounts, negativeBalances, linearizable: guarantee === 'linearizable' });
     },
   },
 };
@@ -65,8 +71,9 @@ function initialBalances(firstResult: unknown): Balances {
 
 /**
  * Returns the largest amount to transfer from an account: 5% of its initial balance, but at least 5. A wide range of amounts makes it easier to tell
- * from the balances which transfers took effect. The cap keeps the account from running dry after a few transfers.
+ * from the balances which transfers took effect. The cap keeps the account from running dry after a few transfers. A test for overdrafts needs the
+ * opposite, so it transfers up to the whole initial balance.
  */
-function maxTransfer(balance = 0): number {
-  return Math.max(5, Math.floor(balance / 20));
+function maxTransfer(balance: number, forbidsOverdrafts: boolean): number {
+  return Math.max(5, Math.floor(balance / (forbidsOverdrafts ? 1 : 20)));
 }

@@ -1,0 +1,35 @@
+import type { Operation } from '../../history/operation.ts';
+import { splitByKey } from '../compose.ts';
+import { AnomalyCollector, type CheckerResult, pluralize, sortedIndices } from '../verdict.ts';
+import { validatedCalls } from '../vocabulary.ts';
+import { filterCalls, isOk } from './values.ts';
+
+/**
+ * Checks that no item, which is a key, is `oversold`: at most as many `take`s return true as the quantity of its `create`. A take with an unknown
+ * outcome may have had no effect, so it does not count. The verdict is unknown unless some item ran out and then turned a buyer away.
+ */
+export function checkStock(history: readonly Operation[]): CheckerResult {
+  const findings = new AnomalyCollector();
+  let soldOut = 0;
+  for (const [item, operations] of splitByKey(history.filter(({ process }) => process !== 'nemesis'))) {
+    const calls = validatedCalls(operations, { name: 'stock', functions: ['create', 'take'], needsInvocations: true });
+    const [create] = filterCalls(calls, 'create');
+    if (create === undefined) continue;
+    const quantity = Number(create.invocation.value);
+    const takes = filterCalls(calls, 'take').filter(isOk);
+    const sales = takes.filter(({ completion }) => completion.value === true);
+    if (sales.length === quantity && takes.length > quantity) soldOut++;
+    if (sales.length <= quantity) continue;
+    const indices = sortedIndices(...sales.map(({ completion }) => completion.index));
+    findings.add('oversold', indices[quantity], () => ({
+      sentence: `Item ${item} has ${pluralize(quantity, 'unit')} (operation #${create.invocation.index}), but ${sales.length} takes succeeded.`,
+      operations: [create.invocation.index, ...indices.slice(0, quantity + 1)],
+      details: { item, quantity, taken: sales.length },
+    }));
+  }
+  return findings.verdict({ soldOut, ...findings.counts() }, () =>
+    soldOut === 0
+      ? ['unknown', 'no item was seen to sell out, so its limit was not tested']
+      : [true, `${pluralize(soldOut, 'item')} sold out, and none was oversold`],
+  );
+}

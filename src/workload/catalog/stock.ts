@@ -1,0 +1,52 @@
+import { present } from '../../base/assert.ts';
+import { checkStock } from '../../checker/invariants/stock.ts';
+import type { StockClient } from '../../system/typed-clients.ts';
+import { expectResult, resultTypes } from '../results.ts';
+import type { Workload } from '../workload.ts';
+
+/** The takes beyond its quantity after which an item is given up, because it never reports that it is sold out. */
+const maxExtraTakes = 10;
+/** The number of recent items of which a final take tries to get one more unit. That reveals a sale that a fault has undone. */
+const maxFinalItems = 100;
+
+export const stock: Workload<StockClient> = {
+  name: 'stock',
+  summary: 'creates items with a few units and takes them; checks that no item is oversold',
+  options: { quantity: 3 },
+  start: ({ keyPrefix, random, options }) => {
+    let [items, buyers] = [0, 0];
+    /** The takes that are left for each item on sale. All clients compete for the oldest item. */
+    const onSale = new Map<string, number>();
+    const created: string[] = [];
+    const quantity = () => random.integer(1, present(options['quantity'], 'the option quantity'));
+    const create = () => ({ f: 'create', key: `${keyPrefix}k${++items}`, value: quantity() });
+    const take = (key: string) => ({ f: 'take', key, value: `${keyPrefix}b${++buyers}` });
+    return {
+      next: () => {
+        const [oldest] = onSale;
+        if (oldest === undefined) return create();
+        const [item, takesLeft] = oldest;
+        if (takesLeft === 1) onSale.delete(item);
+        else onSale.set(item, takesLeft - 1);
+        return take(item);
+      },
+      probe: create,
+      completed: ({ f, key, value }, completion) => {
+        if (f === 'take' && completion.value === false) onSale.delete(String(key));
+        if (f !== 'create' || completion.type !== 'ok') return;
+        onSale.set(String(key), Number(value) + maxExtraTakes);
+        created.push(String(key));
+      },
+      finalReads: (nodes) =>
+        created
+          .slice(-maxFinalItems)
+          .map((item, index) => ({ node: present(nodes[index % nodes.length], 'a node'), invocation: take(item) })),
+    };
+  },
+  operations: {
+    create: async (client, quantity: number, { key }) => void (await client.create(key, quantity)),
+    take: async (client, buyer: string, { key }) =>
+      expectResult('take', await client.take(key, buyer), resultTypes.boolean),
+  },
+  checkers: { stock: checkStock },
+};

@@ -1,0 +1,31 @@
+import { expect, it } from 'vitest';
+import { checkStock } from '../../../src/checker/invariants/stock.ts';
+import type { Operation } from '../../../src/history/operation.ts';
+
+/** The history of an item with two units. Each take returns true or false, or has no such result. */
+function historyOf(takes: readonly (boolean | 'info' | 'fail')[]): Operation[] {
+  const calls = [
+    { f: 'create', input: 2, type: 'ok', value: 2 } as const,
+    ...takes.map((take) => ({
+      f: 'take',
+      input: 'b',
+      type: typeof take === 'string' ? take : ('ok' as const),
+      value: take,
+    })),
+  ];
+  return calls.flatMap(({ f, input, type, value }, process): Operation[] => [
+    { index: 2 * process, type: 'invoke', process, f, key: 'k1', value: input },
+    { index: 2 * process + 1, type, process, f, key: 'k1', value },
+  ]);
+}
+
+it.each([
+  [[true, true, false], true],
+  [[true, true, false, true], false],
+  [[true, 'info', 'fail', true, false], true],
+  [[true, 'info', false], 'unknown'],
+  [[true, true], 'unknown'],
+  [[false, false, false], 'unknown'],
+] as const)('judges the takes %j of two units as %s', (takes, valid) => {
+  expect(checkStock(historyOf(takes)).valid).toBe(valid);
+});
