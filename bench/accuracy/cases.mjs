@@ -19,6 +19,8 @@ export const cases = [
   { is: 'correct', system: 'examples/register.ts' },
   { is: 'correct', system: 'examples/counts.ts', option: 'read=for-update' },
   { is: 'broken', system: 'examples/counts.ts', option: 'read=plain' },
+  { is: 'correct', system: 'examples/seats.ts', option: 'booking=atomic', docker: true },
+  { is: 'broken', system: 'examples/seats.ts', option: 'booking=steps' },
 
   styled('shop', 'ok-plain', 'requests'),
   styled('shop', 'ok-202', 'requests', { docker: true }),
@@ -34,12 +36,14 @@ export const cases = [
   styled('shop', 'bad-resend', 'requests'),
   styled('shop', 'bad-key-first', 'requests'),
   styled('shop', 'bad-one-stale', 'requests'),
-  styled('shop', 'bad-double-submit', 'requests', { knownMiss: 'no workload sends a request twice (issue 50)' }),
+  styled('shop', 'ok-double-submit', 'requests'),
+  styled('shop', 'bad-double-submit', 'requests'),
 
   styled('shop', 'ok-202-bank', 'bank'),
   styled('shop', 'bad-bank-swallow', 'bank'),
   styled('shop', 'bad-bank-stale', 'bank'),
-  styled('shop', 'bad-overdraft', 'bank', { knownMiss: 'no workload forbids negative balances (issue 50)' }),
+  styled('shop', 'ok-overdraft', 'bank'),
+  styled('shop', 'bad-overdraft', 'bank'),
 
   styled('shop', 'ok-delayed-queue', 'queue'),
   styled('shop', 'ok-visibility', 'queue', {

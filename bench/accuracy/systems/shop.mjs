@@ -32,6 +32,8 @@ export const shop = {
   dependencies: { db: redis({ appendonly: 'yes', appendfsync: 'always' }) },
   guarantees: ({ style }) => ({
     ...(['ok-202', 'ok-cache', 'bad-one-stale'].includes(style) && { requests: 'eventual' }),
+    ...(style.endsWith('-double-submit') && { requests: 'idempotent' }),
+    ...(style.endsWith('-overdraft') && { bank: 'no-overdrafts' }),
     ...(['ok-visibility', 'bad-pop'].includes(style) && { queue: 'at-least-once' }),
   }),
   clients: {

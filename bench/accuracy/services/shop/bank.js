@@ -31,6 +31,18 @@ export const styles = {
     );
     return { transfer: (...args) => db.rpush('outbox', JSON.stringify(args)) };
   },
+  // The check and the transfer are one script.
+  'ok-overdraft': async () => {
+    await Promise.allSettled(['ann', 'bob', 'cy'].map((name) => db.hsetnx('bank', name, 10)));
+    const script = `if tonumber(redis.call('hget', 'bank', ARGV[1])) < tonumber(ARGV[3]) then return 0 end
+                    redis.call('hincrby', 'bank', ARGV[1], -ARGV[3])
+                    return redis.call('hincrby', 'bank', ARGV[2], ARGV[3])`;
+    return {
+      async transfer(...args) {
+        if ((await lua(script, ...args)) === 0) throw httpError(402);
+      },
+    };
+  },
 
   // A transfer that failed is acknowledged.
   'bad-bank-swallow': () => ({ transfer: (...args) => transfer(...args).catch(() => undefined) }),

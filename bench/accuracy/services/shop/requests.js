@@ -76,6 +76,8 @@ export const styles = {
     };
     return { request: guarded(storeOnce), effects: guarded(effects) };
   },
+  // The plain style stores a key atomically.
+  'ok-double-submit': () => ({}),
   'ok-slow-start': () => sleep(25_000),
 
   // A request that is refused takes effect anyway.
