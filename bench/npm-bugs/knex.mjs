@@ -1,0 +1,8 @@
+import { defineSystem, postgres } from 'raft-chaos';
+import { common, set } from './common.mjs';
+
+export default defineSystem({
+  ...common('knex'),
+  dependencies: { db: postgres({ sql: 'CREATE TABLE items (name text, element int)' }) },
+  clients: { set },
+});

@@ -1,0 +1,22 @@
+import Redis from 'ioredis';
+import { serve } from './serve.js';
+
+const { Sequelize } = await import('sequelize-old');
+const hook = process.env.LIB === 'old'; // the fix is only in version 7, so the control does without the hook
+const db = new Sequelize('postgres://postgres@db/postgres', { logging: false });
+const mails = new Redis({ host: 'cache', autoResendUnfulfilledCommands: false }).on('error', () => {});
+async function request({ key }) {
+  for (;;) {
+    try {
+      await db.transaction({ isolationLevel: 'SERIALIZABLE' }, async (transaction) => {
+        if (hook) transaction.afterCommit(() => mails.rpush('mails', key));
+        const [[{ count }]] = await db.query('SELECT count(*) FROM orders', { transaction });
+        await db.query('INSERT INTO orders VALUES ($1, $2)', { bind: [key, count], transaction });
+      });
+      return hook || (await mails.rpush('mails', key));
+    } catch (error) {
+      if (error.parent?.code !== '40001') throw error; // only a serialization failure is tried again
+    }
+  }
+}
+serve({ request, effects: () => mails.lrange('mails', 0, -1) });
