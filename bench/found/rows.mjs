@@ -55,6 +55,12 @@ const raftLite = {
   correction: { version: 'patched' },
 };
 
+/** The settings of a simulated row whose connections to `nodes` are reset. */
+const resets = (fault, nodes) => ({
+  settings: `--nemesis network:fault=${fault}:nodes=${nodes}:every=4:for=3 ${shortLoad}`,
+  simulations: 5,
+});
+
 export const rows = [
   {
     ...pysyncobj,
@@ -437,5 +443,64 @@ export const rows = [
     correction: { log: 'raft-chaos' },
     settings: shortLoad,
     simulations: 30,
+  },
+  {
+    ...resets('drop-responses', 'hub'),
+    name: 'socketio',
+    system: 'socket.io-client 4.8.4',
+    anomaly:
+      'With connection state recovery, missed events arrive twice if the new connection breaks before its CONNECT packet.',
+    kinds: ['twice'],
+    module: 'bench/npm-bugs/socketio-newest.mjs',
+    workload: 'bench/npm-bugs/once.mjs',
+    options: { lib: 'newest' },
+    correction: { lib: 'workaround' },
+  },
+  {
+    ...resets('drop-responses', 'db'),
+    name: 'graphile-worker',
+    system: 'graphile-worker 0.18.0',
+    anomaly: 'A connection reset while a job is completed is an unhandled rejection, which ends the process.',
+    kinds: ['node-crash'],
+    module: 'bench/npm-bugs/graphile-newest.mjs',
+    workload: 'requests',
+    options: { lib: 'newest' },
+    correction: { lib: 'batched' },
+  },
+  {
+    ...resets('drop-responses', 'db'),
+    name: 'knex',
+    system: 'knex 3.3.0',
+    anomaly: '`commit()` resolves although the connection broke and nothing was committed.',
+    kinds: lost,
+    report: 'https://github.com/knex/knex/issues/3847',
+    standing: 'reported',
+    module: 'bench/npm-bugs/knex.mjs',
+    workload: 'set',
+    correction: { lib: 'fixed' },
+  },
+  {
+    ...resets('drop-responses', 'db'),
+    name: 'drizzle',
+    system: 'drizzle-orm 0.45.4',
+    anomaly: 'Each failed BEGIN leaks a connection, until the pool is empty for good.',
+    kinds: ['no-recovery'],
+    report: 'https://github.com/drizzle-team/drizzle-orm/issues/6023',
+    standing: 'reported',
+    module: 'bench/npm-bugs/drizzle.mjs',
+    workload: 'set',
+    options: { lib: 'newest' },
+    correction: { lib: 'control' },
+  },
+  {
+    name: 'dbos',
+    system: '@dbos-inc/dbos-sdk 5.3.0',
+    anomaly: 'Nodes that launch together on an empty database race in their migrations, and a launch fails.',
+    kinds: ['node-crash'],
+    module: 'bench/npm-bugs/dbos.mjs',
+    workload: 'set',
+    correction: { lib: 'locked' },
+    settings: '--nemesis none --rate 30 --time-limit 3',
+    simulations: 3,
   },
 ];

@@ -11,6 +11,7 @@ import { availableParallelism, loadavg } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { installServices } from '../npm-bugs/cases.mjs';
 import { commandOf, defaultSeeds, findingDefault, isFind, measuredOf, seedOf } from './commands.mjs';
 import { pageOf } from './page.mjs';
 import { rows } from './rows.mjs';
@@ -152,6 +153,7 @@ function clusterStartMs({ folder }) {
 
 /** An example's packages are listed in the folder that has the name of its module. */
 function installPackages({ module }) {
+  if (module.startsWith('bench/npm-bugs/')) installServices();
   const cwd = join(root, module.replace(/\.ts$/, ''));
   if (!existsSync(join(cwd, 'package.json')) || existsSync(join(cwd, 'node_modules'))) return;
   const { status, stderr } = spawnSync('npm', ['ci', '--ignore-scripts'], { cwd, encoding: 'utf8' });
