@@ -129,7 +129,7 @@ jobs:
   # Fails if a correct system is not valid, or a broken one is not invalid.
   accuracy:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     permissions: { contents: read }
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

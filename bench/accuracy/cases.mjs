@@ -1,8 +1,11 @@
+import { moduleOf, cases as npmBugs } from '../npm-bugs/cases.mjs';
+
 /**
  * The systems of the accuracy suite. To add one, add an entry. Decide whether it is correct or broken before its first run.
  *
  * - `is`: `correct` (must be valid) or `broken` (must be invalid).
  * - `system`, `option`, `workload`, `bug`: the options of `raft-chaos run` with these names. A case cannot set others, so it cannot be tuned.
+ * - `seeds`: the size of its swarm, if not 10. Only the bugs of npm packages have one, the same as in bench/npm-bugs.
  * - `docker`: also run it in Docker, where it must get the same verdict. That is a single run, so a bug must not depend on luck.
  *   `'only'` is for a system that cannot be simulated.
  * - `mayBeUnknown`: the reason why no history can prove the verdict. Without it, unknown is a wrong verdict.
@@ -70,6 +73,9 @@ export const cases = [
   styled('small-raft', 'ok-stale-role', 'set'),
   styled('small-raft', 'bad-two-leaders', 'set'),
 
+  styled('worker', 'ok-backoff', 'requests'),
+  styled('worker', 'bad-gives-up', 'requests'),
+
   styled('ids', 'ok-plain', 'unique-ids'),
   styled('ids', 'bad-second-start', 'unique-ids'),
   styled('ids', 'bad-third-start', 'unique-ids'),
@@ -88,6 +94,14 @@ export const cases = [
   { is: 'correct', system: pathOf('import-method') },
   { is: 'correct', system: pathOf('memory'), workload: 'bank' },
   { is: 'broken', system: pathOf('forgetful'), workload: 'register' },
+
+  ...npmBugs.flatMap(({ name, workload, control, correct = control }) => {
+    const shared = { system: moduleOf(name), ...(workload && { workload }), seeds: 60 };
+    return [
+      { is: 'broken', option: 'lib=old', ...shared },
+      { is: 'correct', option: `lib=${correct}`, ...shared },
+    ];
+  }),
 
   maelstrom('correct', 'ok-gossip'),
   maelstrom('broken', 'bad-send-once'),

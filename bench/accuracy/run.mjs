@@ -7,11 +7,12 @@ import { execFile } from 'node:child_process';
 import { join, parse, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
+import { installServices } from '../npm-bugs/cases.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-/** All cases get the same seeds. Shrinking does not change a verdict. */
+/** All cases get the same first seed. Shrinking does not change a verdict. */
 const backendArguments = {
-  sim: ['--seed', '1', '--seeds', '10', '--shrink', '0'],
+  sim: ['--seed', '1', '--shrink', '0'],
   docker: ['--seed', '1'],
 };
 /** The first three are in the order of their exit statuses. */
@@ -34,6 +35,8 @@ if (unmatched !== undefined) {
 const selected = cases.filter(
   (entry) => filters.length === 0 || filters.some((filter) => nameOf(entry).includes(filter)),
 );
+
+if (selected.some(({ system }) => system.startsWith('bench/npm-bugs/'))) installServices();
 
 const startMs = Date.now();
 // A swarm uses all cores. Containers mostly wait, but a busy machine makes their verdicts unknown, so they do not run concurrently with a swarm.
@@ -66,7 +69,9 @@ for (const problem of problems) process.stderr.write(`${problem}\n`);
 process.exitCode = problems.length === 0 ? 0 : 1;
 
 function nameOf({ system, option, workload, bug }) {
-  return [parse(system).name, option?.replace(/^style=/, ''), workload, bug].filter(Boolean).join('/');
+  return [parse(system).name, option?.replace(/^style=/, ''), workload && parse(workload).name, bug]
+    .filter(Boolean)
+    .join('/');
 }
 
 function isWrong({ entry: { is, knownMiss, mayBeUnknown }, outcome }) {
@@ -93,6 +98,7 @@ async function run(entry, backend) {
     key in entry ? [`--${key}`, entry[key]] : [],
   );
   const args = ['run', ...options, '--backend', backend, ...backendArguments[backend]];
+  if (backend === 'sim') args.push('--seeds', String(entry.seeds ?? 10));
   const runsDirectory = resolve(values['runs-dir'], backend, nameOf(entry));
   const runStartMs = Date.now();
   const result = { entry, args, ...outcomeOf(await execute([...args, '--json', '--runs-dir', runsDirectory])) };

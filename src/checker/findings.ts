@@ -11,7 +11,7 @@ const livenessRules = ['stalled', 'stuck-request', 'spurious-election', 'spuriou
  * of a user's invariant, is a family of its own.
  */
 const families: Readonly<Record<string, readonly string[]>> = {
-  loss: ['lost', 'vanished'],
+  loss: ['not-resumed', 'lost', 'vanished'],
   order: ['split-brain', 'reordered', 'wrong-ack', 'realtime', 'gap'],
   staleness: ['stale-read', 'stale', 'not-converged', 'nonlinearizable'],
   isolation: [
@@ -53,6 +53,7 @@ const concurrencyNs = 1e9;
 
 /** The rest of a title after its count, for one anomaly and for several. */
 const titles: Readonly<Record<string, readonly [one: string, several: string]>> = {
+  'not-resumed': ['stall outlasted the faults', 'stalls outlasted the faults'],
   lost: ['write was lost', 'writes were lost'],
   vanished: ['element was read and then vanished', 'elements were read and then vanished'],
   duplicated: ['duplicate was found', 'duplicates were found'],

@@ -14,9 +14,14 @@ function isLinearizable({ system }: RunSpec): boolean {
   return system.guarantee === 'linearizable';
 }
 
-/** How long to wait for replicas to converge. The default exceeds common cache lifetimes, but is shorter for linearizable systems, which must not lag. */
+/**
+ * How long to wait for replicas to converge. The default exceeds common cache lifetimes, and a background worker may back off for as long as a node
+ * may. It is shorter for linearizable systems, which must not lag.
+ */
 export function convergenceTimeoutMsOf(options: RunSpec): number {
-  return options.system.convergenceMs ?? (isLinearizable(options) ? 30_000 : 120_000);
+  return (
+    options.system.convergenceMs ?? (isLinearizable(options) ? 30_000 : Math.max(120_000, options.recoveryTimeoutMs))
+  );
 }
 
 interface ConvergenceDeps {

@@ -1,5 +1,6 @@
 import { independently } from '../checker/compose.ts';
 import { checkSetFull } from '../checker/invariants/set-full.ts';
+import { withStalledWork } from '../checker/invariants/stalled.ts';
 import type { KeyedRequestClient } from '../system/typed-clients.ts';
 import { readAt } from './final-reads.ts';
 import { mix } from './generators.ts';
@@ -32,14 +33,10 @@ export const requests: Workload<KeyedRequestClient> = {
   optionalGuarantees: ['idempotent'],
   converges: true,
   checkers: {
-    'exactly-once': (history, { guarantee }) =>
-      independently((keyHistory) =>
-        checkSetFull(keyHistory, {
-          linearizable: guarantee === 'linearizable',
-          eventual: guarantee === 'eventual',
-          labels,
-        }),
-      )(history),
+    'exactly-once': (history, { guarantee }) => {
+      const options = { linearizable: guarantee === 'linearizable', eventual: guarantee === 'eventual', labels };
+      return withStalledWork(independently((keyHistory) => checkSetFull(keyHistory, options))(history), history);
+    },
   },
 };
 

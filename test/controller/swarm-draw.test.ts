@@ -140,24 +140,3 @@ it('draws options that a run accepts, for every size of a system with and withou
     }
   }
 });
-
-it('often loses responses of dependencies, unless the system sets `survives`', () => {
-  const program = { simulate: async () => undefined, port: 80 };
-  const clients = { 'unique-ids': () => ({ generate: async () => 1 }) };
-  const runsLosingResponses = (overrides: object) => {
-    const definition = {
-      ...program,
-      name: 'small',
-      clients,
-      dependencies: { db: program, mail: program },
-      ...overrides,
-    };
-    return seeds
-      .map((seed) => drawnSpecOf({ backend: 'sim', system: { module: './small.ts', definition } }, seed))
-      .filter((options) =>
-        nemesesIn(options).some((spec) => spec.startsWith('network:fault=drop-responses:nodes=db+mail')),
-      ).length;
-  };
-  expect(runsLosingResponses({})).toBeGreaterThan(seeds.length / 5);
-  expect(runsLosingResponses({ survives: ['kill'] })).toBe(0);
-});

@@ -20,16 +20,11 @@ import { stepKinds } from '../../system/observer.ts';
 import { broadcast } from '../../workload/catalog/broadcast.ts';
 import { sessions } from '../../workload/catalog/sessions.ts';
 import { defaultWorkload, getWorkload, supportedWorkloads } from '../../workload/workloads.ts';
-import {
-  dependencyFaults,
-  isAllowedInProfile,
-  type SystemConfig,
-  swarmFaults,
-  withNemesisOptions,
-} from '../spec/default-faults.ts';
+import { isAllowedInProfile, type SystemConfig, swarmFaults, withNemesisOptions } from '../spec/default-faults.ts';
 import { type RunRequest, resolveSpec, resolveSystemOptions, systemOverrides } from '../spec/resolve.ts';
 import { plainOptions } from '../spec/run-options.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
+import { drawConnectionRun } from './connection-faults.ts';
 import type { OptionSeeds } from './coverage-guide.ts';
 
 /**
@@ -56,18 +51,19 @@ export function drawSpec(
     ...userRequest.systemOptions,
   };
   const config = { system, nodeCount, options: resolveSystemOptions(userRequest.system, timingOptions) };
-  const diverges =
-    userRequest.nemeses === undefined && canDiverge(config) && faultRandom.fork('diverge').integer(1, 5) === 1;
+  const aimed = drawConnectionRun(faultRandom.fork('connections'), optionSeeds.faults, config, userRequest);
+  const isRandom = userRequest.nemeses === undefined && aimed === null;
+  const diverges = isRandom && canDiverge(config) && faultRandom.fork('diverge').integer(1, 5) === 1;
   const isSingleFault = diverges || faultRandom.fork('alone').integer(1, 6) === 1;
-  const drawnRate = random.fork('rate').pick(system.program === undefined ? ratesPerS : programRatesPerS);
-  const isMixed = !isSingleFault && userRequest.nemeses === undefined;
-  const { rate = drawnRate, timeLimitMs = isMixed ? mixedDurationMs(drawnRate) : plainOptions.timeLimitMs.default } =
-    userRequest;
+  const drawnRate =
+    aimed?.rate ?? random.fork('rate').pick(system.program === undefined ? ratesPerS : programRatesPerS);
+  const drawnMs = isRandom && !isSingleFault ? mixedDurationMs(drawnRate) : plainOptions.timeLimitMs.default;
+  const { rate = drawnRate, timeLimitMs = aimed?.timeLimitMs ?? drawnMs } = userRequest;
+  const randomNemeses = () =>
+    diverges ? [divergence(timeLimitMs)] : drawNemeses(faultRandom.fork('nemeses'), config, timeLimitMs, isSingleFault);
   const nemeses = userRequest.nemeses ?? [
-    ...(isSingleFault ? [] : drawLostResponses(faultRandom.fork('lost responses'), system, timeLimitMs)),
-    ...(diverges
-      ? [divergence(timeLimitMs)]
-      : drawNemeses(faultRandom.fork('nemeses'), config, timeLimitMs, isSingleFault)),
+    ...(aimed?.nemeses ?? []),
+    ...(isRandom || aimed?.isMixed ? randomNemeses() : []),
   ];
   const {
     link = drawLinkLatencyUs(random.fork('link latency'), timing?.(config.options).electionTimeoutMs[0]),
@@ -87,6 +83,7 @@ export function drawSpec(
     {
       workload: { module: null, definition: workload, options: {} },
       concurrency: { perNode: diverges ? Math.max(perNode, 8) : perNode },
+      ...(aimed?.recoveryTimeoutMs !== undefined && { recoveryTimeoutMs: aimed.recoveryTimeoutMs }),
       ...userRequest,
       nodeCount,
       nemeses,
@@ -280,16 +277,6 @@ function drawNemeses(
   // second nemesis delays or reorders messages, because only then can an old leader's requests arrive after the next leader has taken over.
   const delayNemesis = nemesisSpec(network.name, { fault: random.pick(['reorder', 'delay']), every: 1.2, for: 0.9 });
   return [[spec], [spec, random.pick(specs)], [spec, delayNemesis]][random.integer(0, 2)] ?? [spec];
-}
-
-/**
- * In a third of the runs, returns a nemesis that loses responses of the system's dependencies, as the profiles of single runs do. Unsafe retries
- * are a common bug of services, and the other nemeses rarely expose them.
- */
-function drawLostResponses(random: Random, system: SystemDefinition, timeLimitMs: number): readonly NemesisSpec[] {
-  const faults = dependencyFaults(system);
-  if (faults === null || random.integer(1, 3) > 1) return [];
-  return [withNemesisOptions(faults.lostResponses, { every: timeLimitMs / 4000, for: timeLimitMs / 8000 })];
 }
 
 /** Chooses leadership transfers or membership changes. In half of the runs, a minority is down most of the time, which leaves a bare majority. */

@@ -1,0 +1,26 @@
+import { clientPairs, type Operation } from '../../history/operation.ts';
+import { type CheckerResult, pluralize } from '../verdict.ts';
+import { isOk } from './values.ts';
+
+/**
+ * Adds the anomaly `not-resumed` to a result with lost requests, if none that was acknowledged after the faults took effect either. That tells a worker
+ * which never resumes from a job which a fault has lost.
+ */
+export function withStalledWork(result: CheckerResult, history: readonly Operation[]): CheckerResult {
+  const recovery = history.findLast(
+    ({ process, f, type }) => process === 'nemesis' && f === 'recovery' && type === 'invoke',
+  );
+  if (recovery === undefined || !result.anomalies.some(({ kind }) => kind === 'lost')) return result;
+  const calls = clientPairs(history)
+    .filter(isOk)
+    .filter(({ invocation }) => invocation.index > recovery.index);
+  const effects = new Set(
+    calls.flatMap(({ invocation, completion }) => (invocation.f === 'read' ? completion.value : [])),
+  );
+  const requests = calls.filter(({ invocation }) => invocation.f !== 'read');
+  if (requests.length === 0 || requests.some(({ invocation }) => effects.has(invocation.value))) return result;
+  const sentence = `Work did not resume: ${pluralize(requests.length, 'request')} got an acknowledgement after all faults were healed, and none took effect.`;
+  const operations = requests.map(({ completion }) => completion.index);
+  const anomalies = [{ kind: 'not-resumed', sentence, operations }, ...result.anomalies];
+  return { ...result, anomalies, marks: { 'not-resumed': operations.slice(0, 1), ...result.marks } };
+}

@@ -1,0 +1,84 @@
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { resetFaults } from '../../src/base/ports/conditions.ts';
+import { simulateRun } from '../../src/controller/simulation.ts';
+import { loadSystem } from '../../src/controller/spec/user-module.ts';
+import { isFull } from '../support/long.ts';
+import { root } from '../support/pages.ts';
+import { drawnSpecOf, nemesesIn, type TestRequest } from '../support/spec.ts';
+
+const program = { simulate: async () => undefined, port: 80 };
+const db = { ...program, survives: ['kill', 'pause'], acknowledgesCommit: () => true };
+const clients = { 'unique-ids': () => ({ generate: async () => 1 }) };
+
+function drawn(fields: object, request: Partial<TestRequest> = {}, firstSeed = 0, count = 60) {
+  const system = { module: './small.ts', definition: { ...program, name: 'small', nodes: 3, clients, ...fields } };
+  return Array.from({ length: count }, (_, index) =>
+    drawnSpecOf({ backend: 'sim', system, ...request }, firstSeed + index),
+  );
+}
+
+const faultsOf = (...args: Parameters<typeof drawn>) =>
+  drawn(...args)
+    .flatMap(nemesesIn)
+    .join(' ');
+const outages = /at=[\d.]+:for=\d{2,}/g;
+
+describe('a swarm of a system with dependencies', () => {
+  it.each([0, 7, 1001])('has each reset and two outages in the 12 seeds from %i', (firstSeed) => {
+    const faults = faultsOf({ dependencies: { db } }, {}, firstSeed, 12);
+    for (const fault of resetFaults) expect(faults).toContain(`network:fault=${fault}:nodes=db`);
+    expect(faults.match(outages)).toHaveLength(2);
+  });
+
+  it('has outages of 20 to 120 s, with few operations', () => {
+    const long = drawn({ dependencies: { db } }).filter((spec) => nemesesIn(spec).join().match(outages));
+    const durationsS = long.map(({ nemeses }) => Number(nemeses[0]?.options['for']));
+    expect([Math.min(...durationsS), Math.max(...durationsS)]).toEqual([20, 120]);
+    expect(new Set(long.map(({ nemeses }) => nemeses[0]?.name))).toEqual(new Set(['kill', 'pause', 'partition']));
+    for (const { rate, timeLimitMs } of long) expect((rate * timeLimitMs) / 1000).toBeLessThan(500);
+  });
+
+  it('has no fault that the dependency cannot take', () => {
+    expect(faultsOf({ dependencies: { db: program } })).not.toMatch(/drop-commits|(kill|pause):nodes=db/);
+  });
+
+  it('keeps to `survives`', () => {
+    expect(faultsOf({ dependencies: { db }, survives: ['kill'] })).not.toMatch(/network|partition|pause/);
+    expect(faultsOf({ dependencies: { db }, survives: ['kill:target=one'] })).not.toContain('nodes=db');
+  });
+
+  it("keeps the user's settings", () => {
+    for (const settings of [{ timeLimitMs: 3000 }, { rate: 7 }, { recoveryTimeoutMs: 5000 }]) {
+      for (const spec of drawn({ dependencies: { db } }, settings, 0, 12)) expect(spec).toMatchObject(settings);
+    }
+  });
+});
+
+it('resets and cuts the links between programs, but not those of the built-in node', () => {
+  const faults = faultsOf({ simulate: undefined, program: join(root, 'bench/accuracy/services/ids.js') }, {}, 0, 12);
+  expect(faults).toContain('fault=cut-responses');
+  expect(faults).toMatch(outages);
+  const builtIn = Array.from({ length: 24 }, (_, seed) => nemesesIn(drawnSpecOf({ backend: 'sim' }, seed)));
+  expect(builtIn.join()).not.toMatch(/cut-responses|at=/);
+});
+
+describe.runIf(isFull)('after an outage', { timeout: 120_000 }, () => {
+  /** The seeds that kill the dependency for 20 and for 70 seconds. */
+  const [short, long] = [6, 54];
+  async function anomaliesOf(style: string, seed: number, request: Partial<TestRequest> = {}) {
+    const system = await loadSystem(join(root, 'bench/accuracy/systems/worker.mjs'));
+    const spec = drawnSpecOf({ backend: 'sim', system, systemOptions: { style }, ...request }, seed);
+    const { valid, anomalies } = (await simulateRun(spec, { system: system.definition })).results;
+    return valid === true ? [] : [valid, ...new Set(anomalies.map(({ kind }) => kind))];
+  }
+
+  it('a worker that has given up is named', async () => {
+    expect(await anomaliesOf('bad-gives-up', short)).toEqual([false, 'not-resumed', 'lost']);
+  });
+
+  it('a client gets the time to back off', async () => {
+    expect(await anomaliesOf('ok-backoff', long)).toEqual([]);
+    expect(await anomaliesOf('ok-backoff', long, { recoveryTimeoutMs: 30_000 })).toContain('no-recovery');
+  });
+});
