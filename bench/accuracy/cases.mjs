@@ -1,4 +1,5 @@
 import { moduleOf, cases as npmBugs } from '../npm-bugs/cases.mjs';
+import { handlers } from './systems/races-workload.mjs';
 
 /**
  * The systems of the accuracy suite. To add one, add an entry. Decide whether it is correct or broken before its first run.
@@ -68,6 +69,12 @@ export const cases = [
   styled('counts', 'bad-tenant', 'counter'),
   styled('pglite-counts', 'ok-statement', 'counter'),
   styled('pglite-counts', 'bad-retry', 'counter'),
+
+  ...handlers.flatMap((handler, index) =>
+    ['ok', 'bad'].map((kind) =>
+      styled('races', `${kind}-${handler}`, `${pathOf('races-workload')}:handler=${index + 1}`),
+    ),
+  ),
 
   styled('small-raft', 'ok-plain', 'set'),
   styled('small-raft', 'ok-stale-role', 'set'),

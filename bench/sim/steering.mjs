@@ -20,7 +20,7 @@ const { values, positionals } = parseArgs({
 const longestRatio = 4;
 /** The changes that disable steering. */
 const unsteered = [
-  ['swarm.js', '.toSorted((a, b) => rankOf(a.options) - rankOf(b.options))', '.slice()'],
+  ['swarm.js', '.toSorted((a, b) => rank(a) - rank(b))', '.slice()'],
   ['coverage-guide.js', 'this.#seedsByState.size === 0', 'true'],
   ['draw.js', "fork('alone').integer(1, 6)", "fork('alone').integer(1, 2)"],
   ['draw.js', '? mixedDurationMs(drawnRate)', '? plainOptions.timeLimitMs.default'],

@@ -13,7 +13,13 @@ import type { ExitCause } from '../checker/health/crashes.ts';
 import type { NodeConnection } from '../checker/health/fault-coverage.ts';
 import type { MachineLoadValue } from '../checker/health/machine.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
-import { type ClusterInfo, dependenciesOf, type SystemDefinition, survives } from '../system/definition.ts';
+import {
+  type ClusterInfo,
+  dependenciesOf,
+  type SystemDefinition,
+  survives,
+  type WriteDelay,
+} from '../system/definition.ts';
 import type { FlippedBit, TriggerStep } from '../system/observer.ts';
 
 /** One direction of a connection: packets sent by `from` to `to`. */
@@ -181,6 +187,16 @@ export interface ClockFaults {
   read(node: string): Promise<{ readonly nowNs: number; readonly wallMs: number } | null>;
 }
 
+/** The numbers of writes that have waited before they ran, and before they committed. */
+export type LateWriteCounts = Readonly<Record<WriteDelay['before'], number>>;
+
+/** Delays the SQL writes of databases. */
+export interface DatabaseFaults {
+  /** Makes writes on these nodes wait until `heal` is called for the same fault. An operation loses less than half of its timeout to that. */
+  delayWrites(fault: string, nodes: readonly string[]): void;
+  heal(fault: string): LateWriteCounts;
+}
+
 /** Measures how busy the machine is. */
 export interface MachineMeter {
   /** Returns the worst timer, CPU and disk delays measured since the last call. Never rejects. */
@@ -279,12 +295,13 @@ export interface Cluster {
    * that matches `pattern` since its last start, returns the last such line instead, because databases print much after an error.
    */
   lastOutput(node: string, pattern?: RegExp): Promise<string>;
-  /** Fault injectors for links, power, disks, clocks and addresses. Each is null if the backend does not support it. */
+  /** Fault injectors for links, power, disks, clocks, addresses and databases. Each is null if the backend does not support it. */
   readonly network: NetworkFaults | null;
   readonly power: PowerFaults | null;
   readonly disks: DiskFaults | null;
   readonly clocks: ClockFaults | null;
   readonly addresses: AddressFaults | null;
+  readonly databases: DatabaseFaults | null;
   /** Measures machine load. Null in simulations, where load does not affect timing. */
   readonly machine: MachineMeter | null;
 

@@ -1,10 +1,11 @@
 import { assert } from '../base/assert.ts';
 import { type Clock, type Timer, toDelayMs } from '../base/ports/clock.ts';
-import type { Random, SeekableRandom } from '../base/random.ts';
+import type { Random } from '../base/random.ts';
 import type { NewOperation } from '../history/operation.ts';
 import type { NodeDescriptor } from '../system/definition.ts';
 import type { Client, Completion, Invocation } from '../system/tested-node.ts';
 import type { IdleClient, WorkloadRun } from '../workload/workload.ts';
+import type { Bursts, SharedChoice } from './bursts.ts';
 import { LeaderSearch } from './leader-search.ts';
 import { NodeBackoff } from './node-backoff.ts';
 import type { ScriptedOperation } from './script.ts';
@@ -29,7 +30,7 @@ export interface ClientsDeps {
   readonly random: Random;
   readonly record: RecordOperation;
   readonly workload: WorkloadRun;
-  readonly workloadRandom: SeekableRandom;
+  readonly bursts: Bursts;
   /** Opens a client for a node. `hasLongTimeout` is true for half of a node's workers, which use the longer operation timeout. */
   readonly openClient: (node: string, hasLongTimeout: boolean) => Client;
   /** Returns the nodes' current addresses, by which a `NotLeader` may name the leader. */
@@ -42,6 +43,8 @@ export interface ClientSettings {
   readonly nodes: readonly string[];
   /** Total operations per second across all clients. */
   readonly rate: number;
+  /** The most operations that start in the same instant. Absent if they start one by one. */
+  readonly burst?: number;
   /** The number of clients that perform all kinds of operations. */
   readonly concurrency: number;
   /** The number of additional read-only clients. They keep reading from a node while the other clients are blocked on writes. */
@@ -88,6 +91,8 @@ export class Clients {
   #limit: { readonly node: string; count: number } | null = null;
   #isRunning = false;
   #dueCount = 0;
+  /** The choice that the due operations share, if they come in bursts. */
+  #shared: SharedChoice | undefined;
   #startNs = 0;
   #nextNs = 0;
   #onIdle: (() => void) | null = null;
@@ -125,9 +130,9 @@ export class Clients {
    */
   runScript(script: readonly ScriptedOperation[]): void {
     this.#isRunning = true;
-    const { clock, workloadRandom } = this.#ports;
+    const { clock, bursts } = this.#ports;
     this.#startNs = clock.nowNs();
-    for (const { atNs, client, node, isReadOnly, random } of script) {
+    for (const { atNs, client, node, isReadOnly, random, shared } of script) {
       const worker = this.#workers[client];
       if (worker === undefined) continue;
       const start = (): void => {
@@ -136,8 +141,8 @@ export class Clients {
           worker.queued ??= start;
           return;
         }
-        workloadRandom.setState(random);
-        this.#startOperation(worker, node, isReadOnly);
+        bursts.random.setState(random);
+        this.#startOperation(worker, node, isReadOnly, shared);
       };
       // Use `soon` so that operations completing at this same instant are handled first. In the original run, such a completion may be what freed
       // this worker.
@@ -180,13 +185,17 @@ export class Clients {
   }
 
   #scheduleNext(): void {
+    const { random, bursts } = this.#ports;
+    const { burst, rate } = this.#settings;
+    const count = burst === undefined ? 1 : random.integer(2, burst);
     // Intervals between operations are uniformly distributed between 0 and twice the mean, as in Jepsen's `stagger`.
-    this.#nextNs += Math.round((this.#ports.random.fraction() * 2e9) / this.#settings.rate);
+    this.#nextNs += count * Math.round((random.fraction() * 2e9) / rate);
     // Schedule relative to the previous operation's planned time rather than the current time. Otherwise, late timers would lower the rate.
     const delayMs = Math.max(0, this.#nextNs - this.#ports.clock.nowNs()) / 1e6;
     this.#timer = this.#ports.clock.setTimer(delayMs, () => {
       if (!this.#isRunning) return;
-      this.#dueCount = Math.min(this.#dueCount + 1, this.#workers.length);
+      if (burst !== undefined) this.#shared = bursts.begin(random.integer(0, 0xffffffff));
+      this.#dueCount = Math.min(this.#dueCount + count, this.#workers.length);
       this.#startDueOperations();
       this.#scheduleNext();
     });
@@ -209,17 +218,23 @@ export class Clients {
     const node = this.#pickNode(worker);
     if (node === null) return false;
     worker.operationCount++;
-    return this.#startOperation(worker, node, worker.isReadOnly);
+    return this.#startOperation(worker, node, worker.isReadOnly, this.#shared);
   }
 
-  #startOperation(worker: Worker, idleNode: string, isReadOnly: boolean): boolean {
-    const node = this.#ports.workload.pendingCleanup?.(worker.index) === undefined ? idleNode : worker.lastNode;
+  #startOperation(worker: Worker, idleNode: string, isReadOnly: boolean, shared: SharedChoice | undefined): boolean {
+    const { workload, bursts } = this.#ports;
+    const node = workload.pendingCleanup?.(worker.index) === undefined ? idleNode : worker.lastNode;
     const client = this.#idleClient(worker, node);
     const atNs = this.#ports.clock.nowNs() - this.#startNs;
-    const random = this.#ports.workloadRandom.getState();
-    const invocation = isReadOnly ? this.#ports.workload.nextRead?.(client) : this.#ports.workload.next(client);
+    const random = bursts.random.getState();
+    const invocation = bursts.generate(shared, () =>
+      isReadOnly ? workload.nextRead?.(client) : workload.next(client),
+    );
     const isEmpty = typeof invocation !== 'object';
-    this.#ports.onNextOperation?.({ atNs, client: worker.index, node, isReadOnly, random }, isEmpty);
+    this.#ports.onNextOperation?.(
+      { atNs, client: worker.index, node, isReadOnly, random, ...(shared && { shared }) },
+      isEmpty,
+    );
     if (isEmpty) return false;
     const limit = this.#limit;
     if (limit !== null) limit.count--;
@@ -240,7 +255,7 @@ export class Clients {
       node,
       busyClients: this.#workers.filter(({ isBusy }) => isBusy).length,
       elapsedMs: (this.#ports.clock.nowNs() - this.#startNs) / 1e6,
-      random: this.#ports.workloadRandom,
+      random: this.#ports.bursts.random,
     };
   }
 

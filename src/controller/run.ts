@@ -21,6 +21,7 @@ import { guardedRun } from '../workload/guarded-run.ts';
 import { typedClient } from '../workload/typed-client.ts';
 import type { Workload, WorkloadRun } from '../workload/workload.ts';
 import { clientOpener } from '../workload/workloads.ts';
+import { Bursts } from './bursts.ts';
 import { searchNodeLogs } from './check/check-logs.ts';
 import { recordRuleViolations } from './check/check-traces.ts';
 import { Clients, type OperationListener, type RecordOperation, recordNemesisOp } from './clients.ts';
@@ -102,7 +103,7 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
   };
   const context: ExecutionContext = { ...baseContext, record, failoverTest, writes, history, damagedNodes };
   const { clock } = cluster;
-  const workloadRandom = random.fork('workload');
+  const bursts = new Bursts(random.fork('workload'));
   let hasFailed = false;
   let fail = (_error: ChaosError): void => {};
   const failed = clock.promise<never>((_, reject) => {
@@ -118,7 +119,7 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
   const workloadOptions = { ...workload.options, ...options.workload.options };
   const workloadRun = guardedRun(
     workload,
-    { keyPrefix, nodes, clock, random: workloadRandom, options: workloadOptions, optionalGuarantees },
+    { keyPrefix, nodes, clock, random: bursts.random, options: workloadOptions, optionalGuarantees },
     fail,
   );
   const [shortTimeoutMs, longTimeoutMs] = options.opTimeoutMs;
@@ -129,7 +130,7 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
     random: random.fork('clients'),
     record,
     workload: workloadRun,
-    workloadRandom,
+    bursts,
     openClient: open,
     describeNodes: () => cluster.plan.nodes,
   };

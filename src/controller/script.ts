@@ -1,6 +1,7 @@
 import * as v from 'valibot';
 import type { RandomState } from '../base/random.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
+import type { SharedChoice } from './bursts.ts';
 
 /**
  * A fixed list of faults and operations for a simulated run, plus how the run ends. Each operation has its own time and random state, so any of them
@@ -23,6 +24,8 @@ export interface ScriptedOperation {
   readonly node: string;
   readonly isReadOnly: boolean;
   readonly random: RandomState;
+  /** Absent unless the operation belongs to a burst. */
+  readonly shared?: SharedChoice;
 }
 
 /**
@@ -54,6 +57,7 @@ export const scriptSchema: v.GenericSchema<unknown, Script> = v.object({
       node: v.string(),
       isReadOnly: v.boolean(),
       random: v.strictTuple([integer, integer, integer, integer]),
+      shared: v.exactOptional(v.object({ position: count, seed: v.pipe(count, v.maxValue(0xffffffff)) })),
     }),
   ),
   ending: v.variant('kind', [

@@ -35,6 +35,7 @@ export function createSimulation(
     servers: options.system.servers,
     watched,
     timeoutMs,
+    opTimeoutMs: options.opTimeoutMs[0],
     linkLatency: uniform(link),
     syncLatency: uniform(sync),
     readLatency: uniform(read),

@@ -4,6 +4,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { clock } from './faults/clock.ts';
 import { disk } from './faults/disk.ts';
 import { kill } from './faults/kill.ts';
+import { lateWrites } from './faults/late-writes.ts';
 import { membership } from './faults/membership.ts';
 import { network } from './faults/network.ts';
 import { partition } from './faults/partition.ts';
@@ -15,7 +16,8 @@ import { upgrade } from './faults/upgrade.ts';
 import type { ChosenFault, Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
 import { checkFitsTimeLimit, defaultEvery, parseSchedule, scheduleOptions } from './schedule.ts';
 
-export const nemesisKinds: readonly NemesisKind[] = [
+/** The nemeses that need no database. */
+export const nodeNemesisKinds: readonly NemesisKind[] = [
   partition,
   pause,
   kill,
@@ -28,6 +30,8 @@ export const nemesisKinds: readonly NemesisKind[] = [
   upgrade,
   restart,
 ];
+
+export const nemesisKinds: readonly NemesisKind[] = [...nodeNemesisKinds, lateWrites];
 
 /** A nemesis with its options, as plain data. */
 export interface NemesisSpec {

@@ -341,6 +341,12 @@ export interface SimulatedClients {
   readonly http: RequestClient | null;
 }
 
+/** How long a SQL write waits, and whether it does so before it runs or before it commits. */
+export interface WriteDelay {
+  readonly before: 'run' | 'commit';
+  readonly delayMs: number;
+}
+
 /** A simulated node's machine, as seen by the node's program. Each start of the node creates a new object, but the files on disk persist. */
 export interface SimulatedMachine {
   /** The name of the node. */
@@ -398,6 +404,11 @@ export interface SimulatedMachine {
    * or null if no observer is watching the cluster.
    */
   readonly nodeObserver: unknown;
+  /**
+   * Returns the delay that the nemesis `late-writes` gives a write, or null if there is none. A database that lists this nemesis in `survives` calls it
+   * for each write, with the points at which that can wait.
+   */
+  readonly nextWriteDelay?: (points: readonly WriteDelay['before'][]) => WriteDelay | null;
   /** Terminates the node's process with an error. */
   readonly exit: (error: Error) => void;
   /**

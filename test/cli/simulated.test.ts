@@ -6,7 +6,7 @@ import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { Results } from '../../src/checker/verdict.ts';
 import { describeCounts } from '../../src/cli/print-progress.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
-import { nemesisKinds } from '../../src/nemesis/spec.ts';
+import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';
 import { specOf } from '../support/spec.ts';
 import { run, runInProcess, start, withDirectory } from './command-line.ts';
@@ -68,7 +68,7 @@ describe('raft-chaos run without an engine', () => {
     'injects every kind of fault with evidence, and prints a command that reproduces the run',
     async () => {
       await withDirectory(async (runs) => {
-        const nemeses = nemesisKinds.map(({ name }) => `${name}:every=6:for=3`).join(',');
+        const nemeses = nodeNemesisKinds.map(({ name }) => `${name}:every=6:for=3`).join(',');
         const args = [
           'run',
           '--backend',
@@ -86,7 +86,7 @@ describe('raft-chaos run without an engine', () => {
         const results = JSON.parse(stdout) as RunJson;
         expect(status, `${results.summary}\n${stderr}`).toBe(0);
         // With so many overlapping faults, some have no effect. Other tests check the effect of each kind.
-        for (const { name } of nemesisKinds) {
+        for (const { name } of nodeNemesisKinds) {
           const faults = results.faults.filter((fault) => fault.nemesis === name);
           expect(faults.length, name).toBeGreaterThan(0);
           for (const { evidence } of faults) expect(evidence.length, name).toBeGreaterThan(0);

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { present } from '../../src/base/assert.ts';
 import type { Clock } from '../../src/base/ports/clock.ts';
 import { seededRandom, seekableRandom } from '../../src/base/random.ts';
+import { Bursts } from '../../src/controller/bursts.ts';
 import { type ClientSettings, Clients } from '../../src/controller/clients.ts';
 import type { NewOperation } from '../../src/history/operation.ts';
 import { type VirtualClock, virtualClock } from '../../src/simulator/world/clock.ts';
@@ -55,7 +56,7 @@ class Load {
         random: seededRandom(7),
         record: (operation) => void this.recorded.push({ ...operation, atNs: clock.nowNs() }),
         workload,
-        workloadRandom: seekableRandom(8),
+        bursts: new Bursts(seekableRandom(8)),
         openClient: open,
         describeNodes: () => [],
       },
@@ -349,7 +350,7 @@ describe('a node that refuses connections', () => {
       clock,
       describeNodes: () => [],
       random: seededRandom(7),
-      workloadRandom: seekableRandom(8),
+      bursts: new Bursts(seekableRandom(8)),
       workload: { next: read, probe: read },
       record: (operation: NewOperation) => void recorded.push(operation),
       openClient: (node: string) => typedClient(register, { clock, node, timeoutMs: 1000, open }),

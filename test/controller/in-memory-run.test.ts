@@ -3,7 +3,7 @@ import { isProtocolRule } from '../../src/checker/protocol.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { type SimulatedRun, simulateRun } from '../../src/controller/simulation.ts';
-import { nemesisKinds } from '../../src/nemesis/spec.ts';
+import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { plantedBugs } from '../../src/node/program/bugs.ts';
 import { isLong } from '../support/long.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
@@ -89,7 +89,7 @@ describe('a run in memory', () => {
     },
   );
 
-  it.each(nemesisKinds)('injects faults of the kind $name with evidence', async ({ name }) => {
+  it.each(nodeNemesisKinds)('injects faults of the kind $name with evidence', async ({ name }) => {
     const { results } = await runInMemory({
       seed: 1,
       rate: 20,

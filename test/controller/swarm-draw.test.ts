@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { present } from '../../src/base/assert.ts';
-import { nemesisKinds } from '../../src/nemesis/spec.ts';
+import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { raftSettings } from '../../src/node/options.ts';
 import { plantedBugs } from '../../src/node/program/bugs.ts';
 import { raft } from '../../src/node/raft.ts';
@@ -24,7 +24,7 @@ it('covers every size, workload and kind of fault, and every pair of faults', ()
   );
   const mixes = drawn.map(({ nemeses }) => nemeses.map(({ name }) => name));
   // Simulations cannot upgrade nodes.
-  const kinds = nemesisKinds.filter(({ name }) => name !== 'upgrade');
+  const kinds = nodeNemesisKinds.filter(({ name }) => name !== 'upgrade');
   for (const { name: one } of kinds) {
     for (const { name: other } of kinds) {
       expect(

@@ -2,14 +2,14 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { commandOf } from '../../src/controller/spec/command.ts';
-import { nemesisKinds } from '../../src/nemesis/spec.ts';
+import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { runInProcess, withDirectory } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';
 import { needsNode } from '../support/needs.ts';
 import { drawnSpecOf, specOf } from '../support/spec.ts';
 
 const program = join(import.meta.dirname, '../../dist/cli/program.js');
-const nemeses = nemesisKinds.map(({ name }) => `${name}:every=6:for=3`);
+const nemeses = nodeNemesisKinds.map(({ name }) => `${name}:every=6:for=3`);
 const timeLimitMs = 15_000;
 /** All faults together, and a few combinations that a swarm would choose. */
 const commands = [

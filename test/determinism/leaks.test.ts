@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { nemesisKinds } from '../../src/nemesis/spec.ts';
+import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';
 import { reachableFrom, sourceOf } from '../support/modules.ts';
 
@@ -95,7 +95,7 @@ describe('a run with real time, randomness and I/O trapped', () => {
   }
 
   it.runIf(isLong)('completes deterministically under every fault', () => {
-    const nemeses = nemesisKinds.map(({ name }) => `${name}:every=6:for=3`);
+    const nemeses = nodeNemesisKinds.map(({ name }) => `${name}:every=6:for=3`);
     const [first, other, second] = trapped([7, 8, 7].map((seed) => ({ seed, nemeses, timeLimitMs: 6000 })));
     expect(first).toEqual({ historySha256: expect.stringMatching(/^[0-9a-f]{64}$/), caught: [] });
     expect(second).toEqual(first);

@@ -3,11 +3,11 @@ import { createSimulation, simulateRun } from '../../src/controller/simulation.t
 import type { Operation } from '../../src/history/operation.ts';
 import { extractFaultPlan, type PlannedFault, replayFaults } from '../../src/nemesis/plan.ts';
 import type { FaultDeps } from '../../src/nemesis/rounds.ts';
-import { nemesisKinds } from '../../src/nemesis/spec.ts';
+import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';
 import { specOf } from '../support/spec.ts';
 
-const nemeses = nemesisKinds.map(({ name }) => `${name}:every=8:for=3`);
+const nemeses = nodeNemesisKinds.map(({ name }) => `${name}:every=8:for=3`);
 const timeLimitMs = isLong ? 30_000 : 10_000;
 
 it('reads the faults with their targets and times from a history', async () => {

@@ -100,6 +100,15 @@ export const optionCases: Readonly<Record<string, Case>> = {
     expect(invocations(await loadedRun(runner)).length).toBeGreaterThan(
       2 * invocations(await defaultRun(runner)).length,
     ),
+  '--burst': async ({ raft }) => {
+    const calls = invocations(await expectVerdict(raft('--workload register --burst 3'), true));
+    const followers = calls.filter(({ time = 0, key }, index) => {
+      const previous = calls[index - 1];
+      return time < 2e9 && previous?.key === key && time - (previous?.time ?? 0) < 5e6;
+    });
+    expect(followers.length).toBeGreaterThan(calls.filter(({ time = 0 }) => time < 2e9).length / 3);
+    await expectUsageError(raft('--burst 1'), '--burst');
+  },
   '--concurrency': async (runner) => {
     const outcome = await loadedRun(runner);
     const early = invocations(outcome).filter(({ time = 0 }) => time < 2.9e9);

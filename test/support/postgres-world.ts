@@ -2,8 +2,9 @@ import { seededRandom } from '../../src/base/random.ts';
 import { type PostgresOptions, postgres } from '../../src/simulator/databases/postgres.ts';
 import { Program } from '../../src/simulator/nodejs/program.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
+import type { SimulatedMachine } from '../../src/system/definition.ts';
 
-export interface PostgresRun extends PostgresOptions {
+export interface PostgresRun extends PostgresOptions, Pick<SimulatedMachine, 'nextWriteDelay'> {
   readonly seed?: number;
   /** The virtual time after which the run ends, in milliseconds. */
   readonly timeMs?: number;
@@ -15,7 +16,7 @@ export interface PostgresRun extends PostgresOptions {
 
 /** Runs programs beside a PostgreSQL server. Resolves to the lines that they print, without their times. */
 export async function runWithPostgres(file: string, run: PostgresRun = {}): Promise<readonly string[]> {
-  const { seed = 7, timeMs = 20_000, clients = 1, ends = [], ...options } = run;
+  const { seed = 7, timeMs = 20_000, clients = 1, ends = [], nextWriteDelay = () => null, ...options } = run;
   const world = memoryWorld(seed);
   const random = seededRandom(seed);
   const programs = Array.from({ length: clients }, (_, index) => `n${index + 1}`);
@@ -40,6 +41,7 @@ export async function runWithPostgres(file: string, run: PostgresRun = {}): Prom
     const { requestServer: server, requestClient: client } = ports;
     const rest = {
       runScoped,
+      nextWriteDelay,
       trace: null,
       nodeObserver: null,
       onRareState: null,

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { Deadline } from '../../src/base/ports/clock.ts';
 import { seededRandom, seekableRandom } from '../../src/base/random.ts';
 import { checkTotalOrder } from '../../src/checker/total-order.ts';
+import { Bursts } from '../../src/controller/bursts.ts';
 import { Clients } from '../../src/controller/clients.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
@@ -53,7 +54,8 @@ class LaggingCluster {
       },
       close: () => {},
     });
-    const ports = { clock, random: seededRandom(2), record, workload, workloadRandom: seekableRandom(3), openClient };
+    const bursts = new Bursts(seekableRandom(3));
+    const ports = { clock, random: seededRandom(2), record, workload, bursts, openClient };
     const clients = new Clients({ ...ports, describeNodes: () => [] }, { nodes, rate: 1, concurrency: 6, readers: 0 });
     const deadline: Deadline = { isExpired: () => this.#nowMs > deadlineMs };
     await this.clock.drive(

@@ -2,6 +2,7 @@ import { sleep } from '../../src/base/ports/clock.ts';
 import { type Random, seekableRandom } from '../../src/base/random.ts';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
 import type { Results } from '../../src/checker/verdict.ts';
+import { Bursts } from '../../src/controller/bursts.ts';
 import { workloadCheckers } from '../../src/controller/check/named-checkers.ts';
 import { Clients } from '../../src/controller/clients.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
@@ -39,9 +40,9 @@ export async function runInMemory<Typed extends object>(
     return sleep(clock, isLost ? 1e6 : systemRandom.integer(0, 10));
   };
   const openTyped = createSystem({ clock, random: systemRandom, networkDelay });
-  const workloadRandom = random.fork('workload');
+  const bursts = new Bursts(random.fork('workload'));
   const { options = {} } = workload;
-  const run = workload.start({ keyPrefix: '', nodes, clock, random: workloadRandom, options, optionalGuarantees });
+  const run = workload.start({ keyPrefix: '', nodes, clock, random: bursts.random, options, optionalGuarantees });
   const history: Operation[] = [];
   const record = (operation: NewOperation) =>
     void history.push({ index: history.length, time: clock.nowNs(), ...operation });
@@ -51,7 +52,7 @@ export async function runInMemory<Typed extends object>(
       random: random.fork('clients'),
       record,
       workload: run,
-      workloadRandom,
+      bursts,
       describeNodes: () => [],
       openClient: (node) => typedClient(workload, { clock, node, timeoutMs: 500, open: () => openTyped(node) }),
     },

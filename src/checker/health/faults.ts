@@ -2,6 +2,9 @@ import { recordOf } from '../../base/value-checks.ts';
 import { type Operation, type Pair, pairOperations } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
 
+/** The nemesis that delays SQL writes. It has nothing to act on if a workload sends none. */
+export const lateWritesName = 'late-writes';
+
 /**
  * Extracts the faults from a history. A nemesis named `X` records two calls for each fault, linked by the `fault` field in their values:
  * - `start-X` injects the fault. It is invoked with `{"fault","description","leavesQuorum","hit","hub","leader","nodeCount","target"}` (see

@@ -7,7 +7,7 @@ import { type DoctorCheck, dockerDoctor } from '../../cluster/docker/doctor.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import { resolveSpec } from '../../controller/spec/resolve.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
-import { nemesisKinds, nemesisSpec } from '../../nemesis/spec.ts';
+import { nemesisSpec, nodeNemesisKinds } from '../../nemesis/spec.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { Terminal } from '../terminal.ts';
 
@@ -49,7 +49,7 @@ export function configure(command: Command, exit: Exit): void {
 /** Tests the simulator with a short run that injects every kind of fault. Requires nothing but Node.js. */
 async function checkSimulator(): Promise<DoctorCheck> {
   const name = 'simulation';
-  const nemeses = nemesisKinds.map((kind) => nemesisSpec(kind.name, { every: 2, for: 1 }));
+  const nemeses = nodeNemesisKinds.map((kind) => nemesisSpec(kind.name, { every: 2, for: 1 }));
   const options = resolveSpec({ backend: 'sim', system: await loadSystem(), nemeses, timeLimitMs: 5000 }, 1);
   const startMs = performance.now();
   try {

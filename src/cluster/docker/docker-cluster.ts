@@ -87,6 +87,7 @@ export class DockerCluster implements Cluster {
   readonly disks: AgentDiskFaults | null;
   readonly clocks: AgentClockFaults | null;
   readonly addresses = null;
+  readonly databases = null;
   readonly machine: AgentMeter;
   readonly onRuleViolation = null;
   readonly inspectLeader = null;

@@ -41,6 +41,7 @@ import { lastLines } from '../last-lines.ts';
 import { awaitStarts, StartupExitError } from '../startup.ts';
 import { collectSimNode } from './collect.ts';
 import { createDiskFaults } from './disk-faults.ts';
+import { LateWrites } from './late-writes.ts';
 import { LinkFaults } from './link-faults.ts';
 import { probe, probePort, sendEchoProbes, tryConnect } from './prober.ts';
 import { type Observers, SimNode, type SimulatedProgram } from './sim-node.ts';
@@ -78,6 +79,8 @@ export interface SimOptions extends ClusterOptions {
   readonly watched: boolean;
   /** The scenario timeout, in simulated milliseconds. A scenario that exceeds it is rejected with `virtual-timeout`. */
   readonly timeoutMs: number;
+  /** The clients' shortest operation timeout, which limits late writes. By default there is none. */
+  readonly opTimeoutMs?: number;
   /** The cluster's random number generator. Derived from the seed by default. */
   readonly random?: ReseedableRandom;
 }
@@ -96,6 +99,7 @@ export class SimCluster implements Cluster {
   readonly disks;
   readonly clocks: ClockFaults;
   readonly addresses: AddressFaults;
+  readonly databases: LateWrites;
   readonly machine = null;
   readonly detach = null;
   readonly pauseMethods = ['freezer', 'signal'] as const;
@@ -170,6 +174,7 @@ export class SimCluster implements Cluster {
       read: async (name) => this.#node(name).host.readClock(),
     };
     this.addresses = { move: (name) => this.#move(name) };
+    this.databases = new LateWrites(this.clock, random.fork('late writes'), options.opTimeoutMs ?? Infinity);
     const watchCluster = options.watched ? system.observer?.createMonitor : undefined;
     const stepListeners = new Set<(step: TriggerStep) => void>();
     const onStep = (step: TriggerStep): void => {
@@ -253,6 +258,7 @@ export class SimCluster implements Cluster {
   async healAll(): Promise<void> {
     this.#runningLinks().healAll();
     this.disks.healAll();
+    this.databases.healAll();
     for (const node of this.#nodes.values()) {
       node.setClock({ rate: 1, jumpMs: -node.host.wallSkewMs() });
       await this.resume(node.name);
@@ -504,6 +510,7 @@ export class SimCluster implements Cluster {
       system: programOf(system, name),
       plan: () => this.plan,
       random: this.#random,
+      nextWriteDelay: (points) => this.databases.nextDelay(name, points),
       ...(system.restart !== undefined && { supervisorClock: this.clock }),
     };
     const onUnsupported = (error: Error): void =>

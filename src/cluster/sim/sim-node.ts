@@ -22,6 +22,7 @@ export interface SimulatedProgram {
   readonly plan: () => ClusterInfo;
   readonly random: Random;
   readonly serverKind?: string | undefined;
+  readonly nextWriteDelay: NonNullable<SimulatedMachine['nextWriteDelay']>;
   /** The clock of a supervisor that restarts the program when it fails. Absent if there is no supervisor. */
   readonly supervisorClock?: Clock;
 }
@@ -133,7 +134,7 @@ export class SimNode {
       if (this.startCount === start) this.exitWithError(error, origin);
     };
     const { traceTime, monitor, onRareState } = this.#observers;
-    const { node, system, plan, random, serverKind } = this.#program;
+    const { node, system, plan, random, serverKind, nextWriteDelay } = this.#program;
     const append = (lines: string): void => {
       if (system.observer?.traceFile === undefined) this.trace += lines;
     };
@@ -149,6 +150,7 @@ export class SimNode {
       server: requestServer,
       client: requestClient,
       onRareState,
+      nextWriteDelay,
       warn: this.#observers.warn,
       runScoped: <Resource>(create: () => Resource, discard: (resource: Resource) => void) => {
         if (this.#runResource !== null) return this.#runResource.value as Resource;

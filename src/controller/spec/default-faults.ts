@@ -1,3 +1,4 @@
+import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { dependenciesOf, type SystemDefinition, survives } from '../../system/definition.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
@@ -21,7 +22,7 @@ export function singleRunFaults(config: SystemConfig, backend: 'docker' | 'sim')
   const extra = backend === 'docker' ? (system.tuning?.dockerFaults?.(options) ?? []) : [];
   return [...(system.survives ?? defaults), ...extra]
     .map(parseNemesis)
-    .filter((spec) => fitsClusterSize(spec, machineCount));
+    .filter((spec) => fitsClusterSize(spec, machineCount) && (backend === 'sim' || spec.name !== lateWrites.name));
 }
 
 /** Whether a profile may inject any fault of this kind. A `survives` entry with options, such as `kill:target=one`, covers only some of them. */
@@ -52,7 +53,9 @@ export function nightlyFaults({ system, options, nodeCount }: SystemConfig): rea
     ...(system.tuning?.dockerFaults?.(options) ?? []),
   ];
   const machineCount = nodeCount + dependenciesOf(system).size;
-  return (system.survives ?? all).map(parseNemesis).filter((spec) => fitsClusterSize(spec, machineCount));
+  return (system.survives ?? all)
+    .map(parseNemesis)
+    .filter((spec) => fitsClusterSize(spec, machineCount) && spec.name !== lateWrites.name);
 }
 
 /**
@@ -72,6 +75,7 @@ export function swarmFaults({ system, options }: SystemConfig): readonly Nemesis
   if (system.survives !== undefined)
     return system.survives.map(parseNemesis).filter(({ name }) => supported.includes(name));
   return supported
+    .filter((name) => name !== lateWrites.name)
     .filter((name) => name !== 'disk' || observer?.corruption !== undefined)
     .map((name) => nemesisSpec(name));
 }

@@ -3,6 +3,7 @@ import { nodeNames } from '../../base/node-names.ts';
 import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
 import { nodesByEngine } from '../../cluster/cluster.ts';
+import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { createNemesis, getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
@@ -29,7 +30,7 @@ import { type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { defaultFailoverMs, defaultNemeses, profileCount, profileOptions } from './profiles.ts';
 import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
 import { machinesOf, type RunSpec, type SystemSpec } from './run-spec.ts';
-import { chooseServers } from './servers.ts';
+import { canDelayWrites, chooseServers } from './servers.ts';
 import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
 
 /** A run's parsed options, with its system, workload and nemeses loaded. Omitted options get their defaults, or random values in a swarm. */
@@ -263,6 +264,16 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
     const { name, requiredAdminAction } = getNemesisKind(nemesis.name, userNemeses);
     if (name === 'partition' && nemesis.options['shape'] === 'diverge' && system.status === undefined)
       throw usageError(`${label} has no \`status\`, by which shape=diverge finds the leader`, 'Use another shape.');
+    if (name === lateWrites.name && !canDelayWrites(system, spec.system)) {
+      throw usageError(
+        `${label} has no PostgreSQL server, whose writes --nemesis ${name} delays`,
+        'Use postgres() with a real server: PGlite runs one transaction at a time. Or omit the nemesis.',
+      );
+    }
+    if (name === lateWrites.name && backend === 'docker') {
+      const remedy = `Omit it.${suggestBackend('sim', system)}`;
+      throw new UsageError('wrong-backend', `--nemesis ${name} requires --backend sim`, { remedy });
+    }
     // An upgrade to the same image is a rolling restart, which can be simulated.
     if (
       requiredAdminAction === 'upgradeTo' &&

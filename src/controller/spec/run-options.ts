@@ -276,6 +276,13 @@ export const plainOptions = {
     description: 'operations per second, of all clients together',
     default: 100,
   },
+  burst: {
+    name: 'burst',
+    group: 'Load',
+    type: integerType(2, 10_000),
+    description: 'start 2 to this many operations in the same instant and on one key, as far as clients are idle',
+    defaultDescription: 'one at a time',
+  },
   quietTimeMs: {
     name: 'quietTime',
     group: 'Faults and checks',

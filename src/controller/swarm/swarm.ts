@@ -6,6 +6,7 @@ import type { RunRequest } from '../spec/resolve.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { CoverageGuide, type OptionSeeds } from './coverage-guide.ts';
 import { drawSpec } from './draw.ts';
+import { isFirstRaceRun, withRaceSearch } from './race-runs.ts';
 import type { SwarmRun, SwarmTask } from './worker.ts';
 
 export interface SwarmRequest {
@@ -74,9 +75,12 @@ export async function swarm(request: SwarmRequest): Promise<void> {
     const pending = Array.from({ length: Math.min(runsPerBatch, count - from) }, (_, offset): PendingRun => {
       const seed = (firstSeed + from + offset) % 2 ** 32;
       const optionSeeds = coverageGuide.chooseSeeds(seed);
-      return { index: from + offset, optionSeeds, options: drawSpec(runRequest, seed, optionSeeds) };
+      const index = from + offset;
+      const options = drawSpec(withRaceSearch(runRequest, index, optionSeeds.faults), seed, optionSeeds);
+      return { index, optionSeeds, options };
     });
-    const queue = pending.toSorted((a, b) => rankOf(a.options) - rankOf(b.options));
+    const rank = ({ index, options }: PendingRun): number => (isFirstRaceRun(runRequest, index) ? 0 : rankOf(options));
+    const queue = pending.toSorted((a, b) => rank(a) - rank(b));
     const results = new Map<PendingRun, SwarmRun>();
     const runWorker = async (): Promise<void> => {
       while (!stopped && !interrupt.requested) {

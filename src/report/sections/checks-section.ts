@@ -1,6 +1,6 @@
 import { restartWarnings } from '../../checker/health/crashes.ts';
 import { abbreviate, checkMarks, checkOutcome, formatList, type Results } from '../../checker/verdict.ts';
-import { nemesisKinds } from '../../nemesis/spec.ts';
+import { nodeNemesisKinds } from '../../nemesis/spec.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';
 import { verdictClass } from './header-section.ts';
@@ -29,7 +29,7 @@ export function runLimits({ test, results, operations }: RunData): Content {
   const hasLeader = faults.some(({ leader }) => typeof leader === 'string');
   // A kind that was requested but never injected already has a warning.
   const tried = new Set([...test.options.nemeses.map(({ name }) => name), ...faults.map(({ nemesis }) => nemesis)]);
-  const untried = nemesisKinds
+  const untried = nodeNemesisKinds
     .map(({ name }) => name)
     .filter((name) => !notTried.some((line) => new RegExp(`--nemesis ${name}[, ]`).test(line)))
     .filter((name) => !tried.has(name) && (hasLeader || !leaderFaults.includes(name)));

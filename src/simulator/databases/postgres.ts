@@ -56,7 +56,7 @@ exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
  * otherwise PGlite, which finds no races between transactions (docs/guides/databases.md). Throws a UsageError if the options are invalid.
  *
  * The server is declared to survive pauses, kills and power cuts. If `settings` turn off `fsync`, `synchronous_commit` or `full_page_writes`, it
- * could lose data, so it is declared to survive only pauses.
+ * could lose data, so it is declared to survive only pauses. Late writes harm neither.
  */
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
   const { database = 'postgres', user = 'postgres', settings = {}, files = [], sql: inlineSql = '', server } = options;
@@ -73,8 +73,8 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
     files: () => ({ [startFile]: sql }),
     keepFiles: /^$/,
     acknowledgesCommit,
-    survives: isDurable ? ['pause', 'kill', 'power'] : ['pause'],
     chooseServer: (request) => choosePostgresServer(request, server, isDurable),
+    survives: ['pause', 'late-writes', ...(isDurable ? ['kill', 'power'] : [])],
     simulate: async (machine) => {
       const kind = present(machine.serverKind ?? server, 'no kind of server was chosen');
       const simulate = await runInRealTime(machine, async () =>

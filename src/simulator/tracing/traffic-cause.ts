@@ -33,7 +33,7 @@ export function isWrite({ message }: Transmission): boolean {
 
 /** Finds the request that made an element take effect twice. `writes` are those that mention the element, in the order in which they were sent. */
 export function findDuplicateCause(writes: readonly Transmission[]): TrafficCause | null {
-  const repeats = findRepeats(writes.filter(mayHaveEffect));
+  const repeats = findRepeats(writes.filter(mayHaveChangedData));
   // A retry comes first, because it also repeats all that its receiver does for it.
   const retry = repeats.find((repeat) => !isAnsweredBefore(...repeat));
   // A request that is repeated after it succeeded may well be harmless, so it is not blamed.
@@ -46,7 +46,7 @@ export function findDuplicateCause(writes: readonly Transmission[]): TrafficCaus
 export function findLossCause(writes: readonly Transmission[]): TrafficCause | null {
   const last = writes.at(-1);
   if (last === undefined) return null;
-  const [first] = findRepeats(writes).find(([earlier, later]) => later === last && mayHaveEffect(earlier)) ?? [];
+  const [first] = findRepeats(writes).find(([earlier, later]) => later === last && mayHaveChangedData(earlier)) ?? [];
   const answer = last.response?.message.text ?? '';
   if (first !== undefined && noEffect.test(answer) && !isAnsweredBefore(first, last))
     return {
@@ -58,7 +58,7 @@ export function findLossCause(writes: readonly Transmission[]): TrafficCause | n
   return { request: last, clause: `, gets ${answer}, and does not send it again` };
 }
 
-function mayHaveEffect({ arrivedNs, response }: Transmission): boolean {
+export function mayHaveChangedData({ arrivedNs, response }: Transmission): boolean {
   return arrivedNs !== null && !noEffect.test(response?.message.text ?? '');
 }
 

@@ -5,6 +5,7 @@ import type { Operation, Pair } from '../../history/operation.ts';
 import { type AnomalyFocus, type ExplanationStep, isRead } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer, TraceObserver } from '../../system/observer.ts';
 import { FileCallExplainer, type TracedFileCall } from './file-explainer.ts';
+import { findSqlRace } from './sql-races.ts';
 import type { TracedMessage } from './traffic.ts';
 import { findDuplicateCause, findLossCause, isWrite, type Transmission } from './traffic-cause.ts';
 
@@ -26,6 +27,11 @@ const causeFinders = new Map([
 /** The summary of data in an unknown protocol, which is neither a request nor a response. */
 const unknownData = /^\d+ bytes$/;
 
+const sqlStatement = /^(select|insert|update|delete from|begin|start|commit|end|rollback)\b/i;
+
+/** How many of the last statements before an anomaly are searched for a race. */
+const maxStatements = 1000;
+
 class TrafficExplainer implements TraceExplainer {
   readonly #focus: AnomalyFocus;
   readonly #nodes: readonly string[];
@@ -38,6 +44,8 @@ class TrafficExplainer implements TraceExplainer {
   readonly #unanswered = new Map<string, Transmission[]>();
   /** The requests that may have caused the anomaly. They become steps at the end, when it is known which one did. */
   readonly #suspects: Transmission[] = [];
+  /** The last SQL statements before the end of the anomaly. */
+  readonly #statements: Transmission[] = [];
   /** The clients' requests that arrived during an operation of the anomaly. */
   readonly #clientRequests: Transmission[] = [];
   /** Whether a node has passed the subject of the anomaly on to another node or to a file. */
@@ -99,6 +107,11 @@ class TrafficExplainer implements TraceExplainer {
     const lost = [...this.#inFlight.values()].flat();
     for (const transmission of new Set([...this.#suspects, ...lost]))
       this.#addStep(transmission, transmission === cause?.request ? cause.clause : undefined);
+    const race = cause || this.#focus.anomaly.kind === '' ? null : findSqlRace(this.#statements);
+    if (race === null) return;
+    const { receiver, sentNs } = race.request;
+    const step = { kind: 'event', priority: 1, isCited: true, isViolation: true } as const;
+    this.#onStep({ ...step, timeNs: sentNs, nodes: [receiver], text: race.text });
   }
 
   #addFileCall(timeNs: number, call: TracedFileCall): void {
@@ -118,6 +131,8 @@ class TrafficExplainer implements TraceExplainer {
     // Omit messages to and from clients, because the explanation already shows the clients' operations.
     if (!this.#nodes.includes(sent.receiver)) return;
     getOrCreate(this.#inFlight, `${from} ${to}`, () => []).push(sent);
+    if (timeNs <= this.#focus.untilNs && sqlStatement.test(text) && this.#statements.push(sent) > maxStatements)
+      this.#statements.shift();
     if (timeNs < this.#focus.fromNs || timeNs > this.#focus.untilNs || isResponse(text)) return;
     if (unknownData.test(text)) this.#isPassedOn = true;
     if (!sent.isRelevant || !isWrite(sent)) return;

@@ -8,6 +8,11 @@ export function isCopyFromStdin(sql: string): boolean {
   return /^copy\b[\s\S]*\bfrom\s+stdin\b/i.test(stripLeadingComments(sql));
 }
 
+/** Whether the SQL has an `INSERT`, `UPDATE`, `DELETE` or `MERGE`, also as a part of `WITH`. */
+export function isWriteStatement(sql: string): boolean {
+  return /(?:^|[;()])\s*(?:insert|update|delete|merge)\s/i.test(stripLeadingComments(sql));
+}
+
 /** The names of the custom settings, such as `app.tenant`, that the SQL sets with `SET`. */
 export function customSettingsIn(sql: string): readonly string[] {
   return [...sql.replaceAll('"', '').matchAll(/\bset\s+(?:session\s+)?(\w+(?:\.\w+)+)/gi)].map(([, name = '']) => name);

@@ -15,6 +15,7 @@ import { runInRealTime } from '../../real-time.ts';
 import { PostgresConnection, parseStartupSettings } from '../connection.ts';
 import { wallClockUs } from '../content.ts';
 import type { PostgresInstance } from './instance.ts';
+import { RequestQueue } from './request-queue.ts';
 import { RelayedSession } from './session.ts';
 import { defaultTimeouts, realSettingName } from './virtual-sql.ts';
 
@@ -28,7 +29,7 @@ const lockWaitErrors = {
 
 export interface RelayDeps {
   readonly instance: PostgresInstance;
-  readonly machine: Pick<SimulatedMachine, 'node' | 'clock' | 'eventLoop' | 'log'>;
+  readonly machine: Pick<SimulatedMachine, 'node' | 'clock' | 'eventLoop' | 'log' | 'nextWriteDelay'>;
   readonly sockets: Sockets;
   readonly random: Random;
   readonly port: number;
@@ -83,7 +84,8 @@ export class PostgresRelay {
     const clientSettings = parseStartupSettings(parameters);
     if (clientSettings.some(([name]) => name === 'synchronous_commit')) this.#deps.warnNotDurable();
     const backend = instance.connect(clientSettings.map(([name, value]) => [realSettingName(name), value] as const));
-    const session = new RelayedSession(connection, backend, {
+    const requests = new RequestQueue(this.#deps.machine, () => this.#enqueue(() => this.#serve(session)));
+    const session: RelayedSession = new RelayedSession(connection, backend, requests, {
       ...defaultTimeouts,
       ...settings,
       ...Object.fromEntries(clientSettings),
@@ -106,9 +108,10 @@ export class PostgresRelay {
   async #serve(session: RelayedSession): Promise<void> {
     const { instance, machine } = this.#deps;
     const { backend, connection, requests } = session;
-    while (requests.length > 0 && !this.#waiting.has(session)) {
-      const request = requests.shift() ?? [];
+    while (requests.isReady && !this.#waiting.has(session)) {
+      const request = requests.take();
       session.cancelTimers();
+      if (request === null) return;
       if (request.length === 0) {
         this.#sessions.delete(connection);
         await backend.close();
@@ -220,9 +223,10 @@ export class PostgresRelay {
     }
   }
 
-  async #reply(session: RelayedSession, replies: readonly PostgresMessage[]): Promise<void> {
+  async #reply(session: RelayedSession, received: readonly PostgresMessage[]): Promise<void> {
     const { instance, machine } = this.#deps;
-    const { backend, connection } = session;
+    const { backend, connection, requests } = session;
+    const replies = requests.release(received, backend.isClosed);
     // A backend may end with the whole server, which is not the fault of the system under test. In that case this query fails.
     if (backend.isClosed) await instance.query('select');
     for (const fields of replies.filter((item) => messageType(item) === 'E').map(readFields)) {

@@ -2,14 +2,14 @@ import type { Timer } from '../../../../base/ports/clock.ts';
 import { encodeMessage, messageType, type PostgresMessage, readStrings } from '../../../tracing/postgres-messages.ts';
 import type { PostgresConnection } from '../connection.ts';
 import type { PostgresBackend } from './backend.ts';
+import type { RequestQueue } from './request-queue.ts';
 import { parseTimeoutMs, rewriteSql, type TimeoutChange, type TimeoutName } from './virtual-sql.ts';
 
 /** A simulated client's connection, and the real backend that serves it. */
 export class RelayedSession {
   readonly connection: PostgresConnection;
   readonly backend: PostgresBackend;
-  /** The client's queued requests, which have not been sent to the server yet. An empty request means that the client has disconnected. */
-  readonly requests: (readonly PostgresMessage[])[] = [];
+  readonly requests: RequestQueue;
   /** Whether the session may be listening for notifications. */
   mayListen = false;
   /** The virtual times at which the transaction and the request began, in microseconds since the Unix epoch. */
@@ -23,9 +23,15 @@ export class RelayedSession {
   readonly #prepared = new Map<string, readonly TimeoutChange[]>();
 
   /** `settings` has the initial values of the session's timeouts. */
-  constructor(connection: PostgresConnection, backend: PostgresBackend, settings: Readonly<Record<string, string>>) {
+  constructor(
+    connection: PostgresConnection,
+    backend: PostgresBackend,
+    requests: RequestQueue,
+    settings: Readonly<Record<string, string>>,
+  ) {
     this.connection = connection;
     this.backend = backend;
+    this.requests = requests;
     this.#initialSettings = settings;
   }
 

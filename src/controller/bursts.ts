@@ -1,0 +1,63 @@
+import { type Random, type SeekableRandom, seededRandom } from '../base/random.ts';
+import type { Invocation } from '../system/tested-node.ts';
+
+/** The random choice that the operations of a burst have in common: their choice at the zero-based `position` is made with `seed`. */
+export interface SharedChoice {
+  readonly position: number;
+  readonly seed: number;
+}
+
+/** The most alternatives that a shared choice may have. A workload may rely on a choice among more to be unique, as for an ID. */
+const maxAlternatives = 100_000;
+
+/**
+ * Gives the operations of a burst the same key, by making the workload choose it for each of them. Overwriting their keys would break what a workload
+ * keeps for each key, such as its next unique value, and so cause false anomalies.
+ *
+ * Which choice decides the key is found by trial: after a burst whose keys differed or were absent, the next choice is shared.
+ */
+export class Bursts {
+  /** The workload's source of randomness. */
+  readonly random: SeekableRandom;
+  #position = 0;
+  /** The keys of the current burst's operations, and the most choices that one of them has made. */
+  readonly #keys = new Set<Invocation['key']>();
+  #maxChoiceCount = 0;
+  /** The operation that is being generated, if it belongs to a burst. */
+  #current: { readonly shared: SharedChoice; choiceCount: number } | null = null;
+
+  constructor(source: SeekableRandom) {
+    const streamFor = (alternatives: number): Random => {
+      const current = this.#current;
+      if (current === null || alternatives < 2 || alternatives > maxAlternatives) return source;
+      return current.choiceCount++ === current.shared.position ? seededRandom(current.shared.seed) : source;
+    };
+    this.random = {
+      ...source,
+      integer: (low, high) => streamFor(high - low + 1).integer(low, high),
+      pick: (items) => streamFor(items.length).pick(items),
+      shuffle: (items) => streamFor(items.length).shuffle(items),
+    };
+  }
+
+  /** Begins a burst, and returns what its operations share. */
+  begin(seed: number): SharedChoice {
+    if (this.#keys.size > 1 || this.#keys.has(undefined))
+      this.#position = this.#position + 1 < this.#maxChoiceCount ? this.#position + 1 : 0;
+    this.#keys.clear();
+    this.#maxChoiceCount = 0;
+    return { position: this.#position, seed };
+  }
+
+  /** Calls `next`, which asks the workload for an operation. `shared` is undefined outside a burst. */
+  generate<Next extends Invocation | string | undefined>(shared: SharedChoice | undefined, next: () => Next): Next {
+    if (shared === undefined) return next();
+    const current = { shared, choiceCount: 0 };
+    this.#current = current;
+    const result = next();
+    this.#current = null;
+    if (typeof result === 'object') this.#keys.add(result.key);
+    this.#maxChoiceCount = Math.max(this.#maxChoiceCount, current.choiceCount);
+    return result;
+  }
+}

@@ -1,0 +1,34 @@
+import { seededRandom } from '../../base/random.ts';
+import { lateWrites } from '../../nemesis/faults/late-writes.ts';
+import { nemesisSpec } from '../../nemesis/spec.ts';
+import { dependenciesOf } from '../../system/definition.ts';
+import type { RunRequest } from '../spec/resolve.ts';
+import { canDelayWrites, chooseServers } from '../spec/servers.ts';
+
+/** The number of race runs with which a swarm begins. Races are the most common bugs of services, and the cheapest to find. */
+const firstRaceRuns = 2;
+
+/** Whether the run with this zero-based index goes before all others of its swarm. */
+export function isFirstRaceRun(request: RunRequest, index: number): boolean {
+  return index < firstRaceRuns && searchesRaces(request);
+}
+
+/**
+ * Turns the first runs of a swarm, and a tenth of the others, into race runs: short ones with bursts and late writes, but no other faults. Options that
+ * the user has set are kept.
+ */
+export function withRaceSearch(request: RunRequest, index: number, seed: number): RunRequest {
+  if (!searchesRaces(request)) return request;
+  if (index >= firstRaceRuns && seededRandom(seed).fork('races').integer(1, 10) > 1) return request;
+  const { timeLimitMs = 3000 } = request;
+  const system = request.system.definition;
+  const isAllowed = system.survives?.includes(lateWrites.name) ?? true;
+  const hasLateWrites = isAllowed && canDelayWrites(system, chooseServers(system, []));
+  const nemeses = hasLateWrites ? [nemesisSpec(lateWrites.name, { at: 0, for: timeLimitMs / 1000 })] : [];
+  return { burst: 4, rate: 30, concurrency: { count: 12 }, ...request, timeLimitMs, nemeses };
+}
+
+/** Whether the user has left the faults open, and the system has a database: a dependency that is not a Node.js program. */
+function searchesRaces({ nemeses, system }: RunRequest): boolean {
+  return nemeses === undefined && [...dependenciesOf(system.definition).values()].some(({ program }) => !program);
+}

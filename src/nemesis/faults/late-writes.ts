@@ -1,0 +1,39 @@
+import { present } from '../../base/assert.ts';
+import { plural } from '../../base/format.ts';
+import { lateWritesName } from '../../checker/health/faults.ts';
+import { dependenciesOf, type SystemDefinition, survives } from '../../system/definition.ts';
+import type { NemesisKind } from '../nemesis.ts';
+import { targetedNodes } from '../targets.ts';
+
+/** The nemesis that widens the windows of races between SQL statements. */
+export const lateWrites: NemesisKind = {
+  name: lateWritesName,
+  summary: 'makes SQL writes wait before they run or before they commit',
+  options: {},
+  create: () => async (cluster) => ({ nodes: databasesWithLateWrites(cluster.system) }),
+  isInjectable: ({ databases }) => databases !== null,
+  createFault: (target, cluster) => {
+    const nodes = targetedNodes(target, cluster);
+    const databases = present(cluster.databases, 'the cluster cannot delay writes');
+    return {
+      description: nodes.join(' '),
+      leavesQuorum: true,
+      hit: [],
+      inject: async (fault) => {
+        databases.delayWrites(fault, nodes);
+        return { evidence: [], effective: false, observed: {} };
+      },
+      heal: async (fault) => {
+        const { run, commit } = databases.heal(fault);
+        const evidence = [`${plural(run, 'write')} waited before running, and ${commit} before committing`];
+        return { evidence, effective: run + commit > 0, observed: { run, commit } };
+      },
+    };
+  },
+  randomOptions: () => ({}),
+};
+
+/** The names of the dependencies that declare this nemesis. */
+export function databasesWithLateWrites(system: SystemDefinition): readonly string[] {
+  return [...dependenciesOf(system)].filter(([, database]) => survives(database, lateWritesName)).map(([name]) => name);
+}

@@ -1,0 +1,100 @@
+import type { SimulatedMachine } from '../../../../system/definition.ts';
+import { encodeMessage, messageType, type PostgresMessage, readStrings } from '../../../tracing/postgres-messages.ts';
+import { isWriteStatement } from '../statements.ts';
+
+type Request = readonly PostgresMessage[];
+
+/**
+ * A client's requests that have not been sent to the server yet. A late write waits here, either as a whole or between its execution and its `Sync`,
+ * which commits it if it is outside a transaction. The client gets the same response as without the delay.
+ */
+export class RequestQueue {
+  readonly #machine: Pick<SimulatedMachine, 'clock' | 'nextWriteDelay'>;
+  readonly #onReady: () => void;
+  readonly #requests: Request[] = [];
+  /** Whether each prepared statement writes, keyed by its name. */
+  readonly #isWrite = new Map<string, boolean>();
+  /** The part of a late write that has not been sent. */
+  #held: { readonly request: Request; isDue: boolean } | null = null;
+  /** The replies to a write whose `Sync` has not been answered. */
+  #withheld: { readonly replies: PostgresMessage[]; readonly isSimpleQuery: boolean } | null = null;
+
+  /** `onReady` is called when a late write may continue. */
+  constructor(machine: Pick<SimulatedMachine, 'clock' | 'nextWriteDelay'>, onReady: () => void) {
+    this.#machine = machine;
+    this.#onReady = onReady;
+  }
+
+  get isReady(): boolean {
+    return this.#held?.isDue ?? this.#requests.length > 0;
+  }
+
+  /** An empty request means that the client has disconnected. */
+  push(request: Request): void {
+    this.#requests.push(request);
+  }
+
+  /** Returns what to send next, or null if that has to wait. Requires `isReady`. */
+  take(): Request | null {
+    const due = this.#held?.request;
+    this.#held = null;
+    if (due !== undefined) return due;
+    const request = this.#requests.shift() ?? [];
+    if (!this.#hasWrite(request)) return request;
+    const execution = withoutCommit(request);
+    const delay = this.#machine.nextWriteDelay?.(execution === null ? ['run'] : ['run', 'commit']);
+    if (delay == null) return request;
+    const held = { request: delay.before === 'run' ? request : [encodeMessage('S')], isDue: false };
+    this.#held = held;
+    this.#machine.clock.setTimer(delay.delayMs, () => {
+      held.isDue = true;
+      this.#onReady();
+    });
+    if (delay.before === 'run') return null;
+    this.#withheld = { replies: [], isSimpleQuery: request.map(messageType).includes('Q') };
+    return execution;
+  }
+
+  /** Returns the replies that the client gets now. `isLast` means that the backend has exited. */
+  release(replies: readonly PostgresMessage[], isLast: boolean): readonly PostgresMessage[] {
+    if (this.#withheld === null) return replies;
+    const { replies: all, isSimpleQuery } = this.#withheld;
+    all.push(...replies);
+    if (this.#held !== null && !isLast) return [];
+    this.#withheld = null;
+    if (!isSimpleQuery) return all;
+    // A simple query gets no `ParseComplete`, `BindComplete` or `NoData`, and no `CommandComplete` if its commit fails.
+    const omitted = all.map(messageType).includes('E') ? '12nC' : '12n';
+    return all.filter((reply) => !omitted.includes(messageType(reply)));
+  }
+
+  #hasWrite(request: Request): boolean {
+    let hasWrite = false;
+    for (const message of request) {
+      const type = messageType(message);
+      if (type === 'Q') hasWrite ||= isWriteStatement(readStrings(message, 1)[0] ?? '');
+      if (type !== 'P' && type !== 'B') continue;
+      const [first = '', second = ''] = readStrings(message, 2);
+      if (type === 'P') this.#isWrite.set(first, isWriteStatement(second));
+      else hasWrite ||= this.#isWrite.get(second) === true;
+    }
+    return hasWrite;
+  }
+}
+
+/** Returns messages that execute a request and leave its commit to a later `Sync`. Null if there are none with the same meaning. */
+function withoutCommit(request: Request): Request | null {
+  const [last, flush] = [request.at(-1), encodeMessage('H')];
+  if (last !== undefined && messageType(last) === 'S') return [...request.slice(0, -1), flush];
+  if (last === undefined || messageType(last) !== 'Q' || request.length > 1) return null;
+  const [sql = ''] = readStrings(last, 1);
+  // The extended protocol takes only one statement, and would expect a value for `$1`.
+  if (/;\s*\S|\$\d/.test(sql)) return null;
+  return [
+    encodeMessage('P', '', sql, Buffer.alloc(2)),
+    encodeMessage('B', '', '', Buffer.alloc(6)),
+    encodeMessage('D', 'P'),
+    encodeMessage('E', '', Buffer.alloc(4)),
+    flush,
+  ];
+}

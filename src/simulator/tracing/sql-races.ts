@@ -1,0 +1,104 @@
+import { mayHaveChangedData, type Transmission } from './traffic-cause.ts';
+
+/** A SQL statement that the database has answered. */
+interface Statement {
+  readonly request: Transmission;
+  readonly text: string;
+  /** Undefined for statements such as `BEGIN`. */
+  readonly table: string | undefined;
+  readonly response: Transmission;
+  /** When its changes became visible. Null if it changed nothing, or is not known to have committed. */
+  readonly committedNs: number | null;
+}
+
+/** Two statements that raced: `request` is the one that lost, and `text` names both. */
+export interface SqlRace {
+  readonly request: Transmission;
+  readonly text: string;
+}
+
+/** How soon after a response a node must send a statement on another connection for that to count as its reaction. */
+const reactionNs = 1e6;
+
+/**
+ * Finds the last race about the subject of an anomaly. `requests` are in the order in which they were sent. A race is a deadlock, or a write that commits
+ * after another request has read the row and before that request commits its own write. Rows are recognized by their table and a literal in `WHERE`.
+ */
+export function findSqlRace(requests: readonly Transmission[]): SqlRace | null {
+  const statements = requests.flatMap((request, index) => toStatement(request, requests.slice(index + 1)));
+  for (const statement of statements.filter(({ request, table }) => request.isRelevant && table).reverse()) {
+    const rivals = statements.filter((other) => other !== statement && touchSameRow(statement, other));
+    const text = describeDeadlock(statement, rivals) ?? describeMissedWrite(statement, rivals, statements);
+    if (text !== null) return { request: statement.request, text: `Two statements race: ${text}` };
+  }
+  return null;
+}
+
+function toStatement(request: Transmission, later: readonly Transmission[]): readonly Statement[] {
+  const { message, response } = request;
+  if (response === null) return [];
+  const { text } = message;
+  const [, table] = /^(?:select\b.*?\bfrom|insert into|update|delete from) ([\w."]+)/i.exec(text) ?? [];
+  // A statement is inside a transaction if its connection ends one before it begins one.
+  const boundary = later.find(
+    (next) =>
+      next.message.from === message.from && /^(begin|start|commit|end|rollback(?! to))\b/i.test(next.message.text),
+  );
+  const commit = boundary === undefined || /^(begin|start)/i.test(boundary.message.text) ? request : boundary;
+  const isCommitted = /^OK (?!ROLLBACK)/.test(commit.response?.message.text ?? '');
+  const hasChanged = isCommitted && !isSelect(text) && mayHaveChangedData(request);
+  return [{ request, text, table, response, committedNs: hasChanged ? (commit.response?.sentNs ?? null) : null }];
+}
+
+function isSelect(text: string): boolean {
+  return /^select\b/i.test(text);
+}
+
+function touchSameRow(one: Statement, other: Statement): boolean {
+  if (one.table !== other.table || one.request.receiver !== other.request.receiver) return false;
+  const [literal, otherLiteral] = [one, other].map(({ text }) => /\bwhere\b.*?('[^']*'|\b\d+\b)/i.exec(text)?.[1]);
+  return otherLiteral === undefined ? other.text.includes(literal ?? '') : (literal ?? otherLiteral) === otherLiteral;
+}
+
+function describeDeadlock(victim: Statement, rivals: readonly Statement[]): string | null {
+  const abortedNs = victim.response.sentNs;
+  if (!victim.response.message.text.startsWith('ERROR 40P01')) return null;
+  const rival = rivals.findLast(({ request, response }) => request.sentNs < abortedNs && response.sentNs >= abortedNs);
+  return rival === undefined ? null : `${quote(victim)} is aborted by a deadlock, and then ${quote(rival)} continues`;
+}
+
+function describeMissedWrite(read: Statement, rivals: readonly Statement[], all: readonly Statement[]): string | null {
+  // A write with a subquery reads when it arrives, but may be answered much later.
+  const isLone = !isSelect(read.text);
+  if (isLone && !/\bselect\b/i.test(read.text)) return null;
+  const readNs = isLone ? (read.request.arrivedNs ?? 0) : read.response.sentNs;
+  const own = isLone ? read : findWriteAfter(read, all);
+  const untilNs = own?.committedNs;
+  if (own === undefined || untilNs == null) return null;
+  const missed = rivals.find(
+    ({ request, committedNs }) =>
+      request.message.from !== own.request.message.from &&
+      committedNs !== null &&
+      committedNs > readNs &&
+      committedNs <= untilNs,
+  );
+  if (missed === undefined) return null;
+  const ending = isLone ? 'while it is in progress' : `between that read and the commit of ${quote(own)}`;
+  return `${quote(read)} overlaps with ${quote(missed)}, which commits ${ending}`;
+}
+
+/** Follows the statements that a node sends in reaction to a read, up to the first write. */
+function findWriteAfter(read: Statement, all: readonly Statement[]): Statement | undefined {
+  const { sender, message } = read.request;
+  const answeredNs = read.response.arrivedNs ?? Number.POSITIVE_INFINITY;
+  const reactions = all
+    .slice(all.indexOf(read) + 1)
+    .filter(({ request: { sentNs } }) => sentNs >= answeredNs && sentNs < answeredNs + reactionNs)
+    .filter(({ request, table }) => request.sender === sender && request.isRelevant && table !== undefined);
+  const next = reactions.find(({ request }) => request.message.from === message.from) ?? reactions[0];
+  return next !== undefined && isSelect(next.text) ? findWriteAfter(next, all) : next;
+}
+
+function quote({ request: { sender, message }, text }: Statement): string {
+  return `${sender}'s \`${text}\`${message.source === undefined ? '' : ` (${message.source})`}`;
+}
