@@ -76,6 +76,13 @@ export const cases = [
     ),
   ),
 
+  styled('driver', 'ok-plain', 'unique-ids', { docker: true }),
+  styled('driver', 'bad-partial', 'unique-ids'),
+  styled('driver', 'bad-handshake', 'unique-ids'),
+  styled('driver', 'bad-idle', 'unique-ids'),
+  styled('dropped-commits', 'ok-savepoint', 'counter'),
+  styled('dropped-commits', 'bad-retry-transaction', 'counter'),
+
   styled('small-raft', 'ok-plain', 'set'),
   styled('small-raft', 'ok-stale-role', 'set'),
   styled('small-raft', 'bad-two-leaders', 'set'),

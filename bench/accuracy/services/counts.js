@@ -55,6 +55,7 @@ const styles = {
 
   // Repeats a statement that may have been committed.
   'bad-retry': (name, amount) => styles['ok-statement'](name, amount).catch(() => styles['ok-statement'](name, amount)),
+  'bad-retry-transaction': (...args) => transaction(increment)(...args).catch(() => transaction(increment)(...args)),
   // Under `read committed`, none of these keeps another transaction from writing between the read and the write.
   'bad-plain': transaction(readThenWrite),
   'bad-audit': transaction(audit, readThenWrite),
