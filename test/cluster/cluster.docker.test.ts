@@ -92,7 +92,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
           return `${Labels[labelNames.role]}: ${HostConfig.CapAdd ?? 'none'} ${HostConfig.Privileged}`;
         }),
       );
-      expect(new Set(added)).toEqual(new Set(['agent: NET_ADMIN,SYS_PTRACE false', 'node: none false']));
+      expect(new Set(added)).toEqual(new Set(['agent: NET_ADMIN,NET_RAW,SYS_PTRACE false', 'node: none false']));
     });
 
     it('has no cut links without a partition', async () => {

@@ -11,7 +11,7 @@ use constant {
   MAX_REORDER_S => 0.1,
 };
 
-my @counter_names = qw(sent lost reordered reset delayed delay_s);
+my @counter_names = qw(sent lost reordered delayed delay_s);
 
 sub new {
   my ($class) = @_;
@@ -23,20 +23,15 @@ sub counters {
   return @{$self}{@counter_names};
 }
 
-# Returns `drop`, `reset`, or `deliver` with the time of delivery.
-# `$rule` has the ratios `loss`, `reorder` and `reset`, `bytes_per_s` (0 for no limit), and a list of `delays` as in Agent::Delay.
-# `$is_response` is called only if the packet is chosen for a reset.
+# Returns `drop`, or `deliver` with the time of delivery.
+# `$rule` has the ratios `loss` and `reorder`, `bytes_per_s` (0 for no limit), and a list of `delays` as in Agent::Delay.
 sub schedule {
-  my ($self, $rule, $now, $bytes, $is_response) = @_;
+  my ($self, $rule, $now, $bytes) = @_;
   my $rate = $rule->{bytes_per_s};
   $self->{sent}++;
   if (rand() < $rule->{loss} || $rate && $self->{busy_until} - $now > MAX_BACKLOG_S) {
     $self->{lost}++;
     return 'drop';
-  }
-  if (rand() < $rule->{reset} && $is_response->()) {
-    $self->{reset}++;
-    return 'reset';
   }
   $self->{busy_until} = max($self->{busy_until}, $now) + $bytes / $rate if $rate;
   my $due = ($rate ? $self->{busy_until} : $now) + sum0 map { sample_delay($_) } @{ $rule->{delays} };

@@ -34,7 +34,7 @@ use constant {
   NF_DROP              => 0,
   NF_ACCEPT            => 1,
 };
-use constant { COPIED_BYTES => 128, MAX_QUEUED_PACKETS => 100_000, RECEIVE_BUFFER_BYTES => 8 << 20 };
+use constant { HEADER_BYTES => 128, PACKET_BYTES => 65_535, MAX_QUEUED_PACKETS => 100_000, RECEIVE_BUFFER_BYTES => 8 << 20 };
 
 # Binds a queue. The result's `socket` becomes readable when there are packets.
 sub new {
@@ -45,12 +45,19 @@ sub new {
   setsockopt $socket, SOL_NETLINK, NETLINK_NO_ENOBUFS, pack 'i', 1;
   my $self = bless { socket => $socket, number => $number }, $class;
   $self->_configure(_attribute(NFQA_CFG_CMD, pack 'CCn', NFQNL_CFG_CMD_BIND, 0, AF_INET));
-  $self->_configure(_attribute(NFQA_CFG_PARAMS, pack 'NC', COPIED_BYTES, NFQNL_COPY_PACKET));
+  $self->copy_payloads(0);
   $self->_configure(_attribute(NFQA_CFG_QUEUE_MAXLEN, pack 'N', MAX_QUEUED_PACKETS));
   # Packets pass if the queue is full, and large ones are not segmented.
   my $flags = pack 'N', NFQA_CFG_F_FAIL_OPEN | NFQA_CFG_F_GSO;
   $self->_configure(_attribute(NFQA_CFG_MASK, $flags) . _attribute(NFQA_CFG_FLAGS, $flags));
   return $self;
+}
+
+# Sets whether `receive` returns whole packets, which is slower, or little more than their headers.
+sub copy_payloads {
+  my ($self, $is_whole) = @_;
+  # An acknowledgement is not requested, because packets may arrive before it.
+  return $self->_send(NFQNL_MSG_CONFIG, 0, _attribute(NFQA_CFG_PARAMS, pack 'NC', $is_whole ? PACKET_BYTES : HEADER_BYTES, NFQNL_COPY_PACKET));
 }
 
 # Returns the waiting packets, each as [ID, its first bytes]. The bytes are undef if the kernel sent none.

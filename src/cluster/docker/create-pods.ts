@@ -230,7 +230,7 @@ async function startAgentContainer(
       StdinOnce: true,
       // Grant the agent only the two capabilities it needs. `Privileged` would be simpler, but an engine that itself runs in a container cannot grant
       // it.
-      HostConfig: { ...createOptions.HostConfig, AutoRemove: true, CapAdd: ['NET_ADMIN', 'SYS_PTRACE'] },
+      HostConfig: { ...createOptions.HostConfig, AutoRemove: true, CapAdd: ['NET_ADMIN', 'NET_RAW', 'SYS_PTRACE'] },
     });
     const link = await attachAgent(docker, container.id, node);
     try {

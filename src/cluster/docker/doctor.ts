@@ -101,6 +101,7 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Doc
     };
     await check('partitions (nft)', () => checkPartition(link, address));
     await check('slow links (NFQUEUE)', () => checkDelay(link, address));
+    await check('connection resets (NET_RAW)', () => checkRawSocket(link, address));
     await check('clocks (vDSO)', async () => {
       const container = await startNode('clocks', [
         'perl',
@@ -148,6 +149,14 @@ async function checkDelay(link: AgentLink, address: string): Promise<string> {
     throw new ChaosError('no-slow-links', `expected a packet delay of ${testDelayMs} ms, but measured ${medianMs} ms`);
   }
   return `an injected packet delay of ${testDelayMs} ms was measured`;
+}
+
+/** Sets a rule that the link helper accepts only if it can open a raw socket. */
+async function checkRawSocket(link: AgentLink, address: string): Promise<string> {
+  const condition = combineConditions([{ resetRatios: { 'cut-responses': 1 } }]);
+  await link.request('links', { ...noLinkFaults, degraded: { [address]: condition } });
+  await link.request('links', noLinkFaults);
+  return 'a raw socket was opened';
 }
 
 const testJumpMs = 3_600_000;

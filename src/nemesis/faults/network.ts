@@ -59,8 +59,7 @@ export const network: NemesisKind = {
   },
   needsMultipleNodes: true,
   isInjectable: (cluster, options) =>
-    cluster.network !== null &&
-    (cluster.backend === 'sim' || !resetFaults.slice(1).some((f) => f === options.get('fault'))),
+    cluster.network !== null && (cluster.backend === 'sim' || options.get('fault') !== 'drop-commits'),
   createFault: (target, cluster) => {
     const fault = parseChoice(target['fault'], faultTypes, 'fault');
     const { delayMs, percent, kilobytes } = target;

@@ -6,8 +6,8 @@ use Agent::Link;
 # Sends a packet of 100 bytes. Returns its time of delivery, or else its outcome.
 sub send_packet {
   my ($link, $now, %rule) = @_;
-  my %defaults = (loss => 0, reorder => 0, reset => 0, bytes_per_s => 0, delays => []);
-  my ($outcome, $due) = $link->schedule({ %defaults, %rule }, $now, 100, sub { $rule{is_response} });
+  my %defaults = (loss => 0, reorder => 0, bytes_per_s => 0, delays => []);
+  my ($outcome, $due) = $link->schedule({ %defaults, %rule }, $now, 100);
   return $due // $outcome;
 }
 
@@ -16,7 +16,7 @@ subtest 'delays add up, and packets keep their order when the delay ends' => sub
   is send_packet($link, 10, delays => ['constant:1', 'constant:2']), 13;
   is send_packet($link, 11), 13;
   is send_packet($link, 14), 14;
-  is_deeply [$link->counters], [3, 0, 0, 0, 1, 3];
+  is_deeply [$link->counters], [3, 0, 0, 1, 3];
 };
 
 subtest 'a rate limit spaces packets, and drops those that would wait more than half a second' => sub {
@@ -33,12 +33,10 @@ subtest 'a reordered packet is overtaken' => sub {
   is send_packet($link, 10), 10;
 };
 
-subtest 'only responses are reset' => sub {
+subtest 'a lost packet is counted' => sub {
   my $link = Agent::Link->new;
-  is send_packet($link, 10, reset => 1, is_response => 1), 'reset';
-  is send_packet($link, 10, reset => 1), 10;
-  is send_packet($link, 10, loss  => 1), 'drop';
-  is_deeply [$link->counters], [3, 1, 0, 1, 0, 0];
+  is send_packet($link, 10, loss => 1), 'drop';
+  is_deeply [$link->counters], [1, 1, 0, 0, 0];
 };
 
 done_testing;

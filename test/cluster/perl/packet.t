@@ -2,7 +2,8 @@ use strict;
 use warnings;
 use Test::More;
 use Agent::NfQueue;
-use Agent::Packet qw(checksum destination_port has_tcp_payload source_address to_reset total_length);
+use Agent::Packet qw(checksum parse_tcp source_address to_reset total_length truncate_payload);
+use Agent::Resets;
 
 # A segment from 10.0.0.1:80 to 10.0.0.2:5000, with the sequence number 1234 and 12 bytes of TCP options.
 sub segment {
@@ -13,10 +14,30 @@ sub segment {
 }
 
 is unpack('H*', checksum(pack 'H*', '0001f203f4f5f6f7')), '220d', 'the checksum matches the example in RFC 1071';
-is source_address(segment('')),   '10.0.0.1';
-is destination_port(segment('')), 5000;
-ok has_tcp_payload(segment('x'));
-ok !has_tcp_payload(segment('')), 'TCP options are not payload';
+is unpack('H*', checksum("\x01")), 'feff', 'an odd byte is padded';
+is source_address(segment('')), '10.0.0.1';
+is parse_tcp(segment(''))->{client_port},    5000;
+is parse_tcp(segment('x'))->{payload_bytes}, 1;
+is parse_tcp(segment(''))->{payload_bytes},  0, 'TCP options are not payload';
+
+subtest 'a truncated segment has the first bytes, and a valid checksum' => sub {
+  my $cut = truncate_payload(segment('response'), 3);
+  is_deeply [substr($cut, 52), total_length($cut)], ['res', 55];
+  is checksum(substr($cut, 12, 8) . pack('nn', 6, 35) . substr $cut, 20), "\0\0";
+};
+
+subtest 'a new connection is reset only at its first three responses, an older one at any' => sub {
+  no warnings qw(once redefine);
+  # The test must not send packets, and may not be allowed to.
+  local *Agent::Resets::_raw_socket = local *Agent::Resets::_send = sub { };
+  my $syn_ack = segment('');
+  substr $syn_ack, 33, 1, "\x12";
+  Agent::Resets::set_ratios('10.0.0.1' => { (map { $_ => 0 } Agent::Resets::FAULTS), 'reset-handshakes' => 1 });
+  my $resets = sub { join '', map { defined Agent::Resets::replacement($_) ? 1 : 0 } @_ };
+  is $resets->((segment('x')) x 4),                        '1111';
+  is $resets->($syn_ack, segment(''), (segment('x')) x 4), '001110';
+  is_deeply [Agent::Resets::counters('10.0.0.1')], [0, 0, 7, 0];
+};
 
 subtest 'a reset keeps its connection and sequence number, and has valid checksums' => sub {
   my $reset = to_reset(segment('response'));

@@ -1,12 +1,18 @@
 import { spawnSync } from 'node:child_process';
-import { type CombinedCondition, type LinkTraffic, noTraffic } from '../../../base/ports/conditions.ts';
+import {
+  byResetFault,
+  type CombinedCondition,
+  type LinkTraffic,
+  noTraffic,
+  resetFaults,
+} from '../../../base/ports/conditions.ts';
 import { exec } from './command.ts';
 import { formatDelay, type HelperProcess, startHelper } from './helper.ts';
 import { serialQueue, succeeds } from './promises.ts';
 
 /**
- * Delays, drops and reorders packets from selected addresses. It can also simulate a lost response, by resetting the connection instead of delivering
- * the response. The kernel queues the packets to a Perl helper (`node-image/slow-links.pl`), which starts on the first such fault. Calls take effect
+ * Delays, drops and reorders packets from selected addresses. It can also reset connections, except for `drop-commits`.
+ * The kernel queues the packets to a Perl helper (`node-image/slow-links.pl`), which starts on the first such fault. Calls take effect
  * in order.
  */
 export interface LinkShaper {
@@ -32,9 +38,9 @@ export function createLinkShaper(): LinkShaper {
         const addresses = Object.keys(degraded);
         if (helper === null && addresses.length === 0) return;
         helper ??= await startHelper('slow-links.pl', [String(queueNumber)], {
-          problem: ['no-slow-links', 'cannot delay packets'],
+          problem: ['no-slow-links', 'cannot delay packets or reset connections'],
           remedy:
-            'the kernel of the Docker host needs nfnetlink_queue and xt_NFQUEUE (modprobe -a nfnetlink_queue xt_NFQUEUE); or run without the network nemesis',
+            'the kernel of the Docker host needs nfnetlink_queue and xt_NFQUEUE (modprobe -a nfnetlink_queue xt_NFQUEUE), and the agent the capability NET_RAW; or run without the network nemesis',
           onExit: () => {
             helper = null;
           },
@@ -68,31 +74,17 @@ async function queueToHelper(addresses: readonly string[]): Promise<void> {
 
 function formatRule(address: string, condition: CombinedCondition): string {
   const { lossRatio, reorderRatio, resetRatios, bandwidthBytesPerS, delays } = condition;
+  const resets = resetFaults.map((fault) => resetRatios[fault]).join('+');
   const rate = bandwidthBytesPerS === Infinity ? 0 : bandwidthBytesPerS;
-  return [
-    address,
-    lossRatio,
-    reorderRatio,
-    resetRatios['drop-responses'],
-    rate,
-    delays.map(formatDelay).join('+'),
-  ].join(',');
+  return [address, lossRatio, reorderRatio, resets, rate, delays.map(formatDelay).join('+')].join(',');
 }
 
 function parseTrafficCounts(line: string): [string, LinkTraffic] {
   const [address = '', ...counts] = line.split(',');
-  const [sent = 0, lost = 0, reordered = 0, lostResponses = 0, delayed = 0, delayedS = 0] = counts.map(Number);
+  const [sent = 0, lost = 0, reordered = 0, delayed = 0, delayedS = 0, ...resetCounts] = counts.map(Number);
+  const resets = byResetFault((_, index) => resetCounts[index] ?? 0);
   return [
     address,
-    {
-      ...noTraffic,
-      sent,
-      messages: sent,
-      lost,
-      reordered,
-      'drop-responses': lostResponses,
-      delayed,
-      delayedNs: delayedS * 1e9,
-    },
+    { ...noTraffic, ...resets, sent, messages: sent, lost, reordered, delayed, delayedNs: delayedS * 1e9 },
   ];
 }
