@@ -408,7 +408,7 @@ export interface SimulatedMachine {
    * Returns the delay that the nemesis `late-writes` gives a write, or null if there is none. A database that lists this nemesis in `survives` calls it
    * for each write, with the points at which that can wait.
    */
-  readonly nextWriteDelay?: (points: readonly WriteDelay['before'][]) => WriteDelay | null;
+  readonly nextWriteDelay?: ((points: readonly WriteDelay['before'][]) => WriteDelay | null) | undefined;
   /** Terminates the node's process with an error. */
   readonly exit: (error: Error) => void;
   /**

@@ -22,7 +22,7 @@ export interface SimulatedProgram {
   readonly plan: () => ClusterInfo;
   readonly random: Random;
   readonly serverKind?: string | undefined;
-  readonly nextWriteDelay: NonNullable<SimulatedMachine['nextWriteDelay']>;
+  readonly nextWriteDelay?: SimulatedMachine['nextWriteDelay'];
   /** The clock of a supervisor that restarts the program when it fails. Absent if there is no supervisor. */
   readonly supervisorClock?: Clock;
 }
