@@ -72,6 +72,7 @@ function secondsToFind(dist, firstSeed, mostSeconds) {
     import { Interrupt } from ${JSON.stringify(join(dist, 'base/interrupt.js'))};
     import { swarm } from ${JSON.stringify(join(dist, 'controller/swarm/swarm.js'))};
     import { loadCode } from ${JSON.stringify(join(dist, 'controller/spec/user-module.js'))};
+    import { withPool } from ${JSON.stringify(join(dist, 'controller/simulation-pool.js'))};
     const interrupt = new Interrupt();
     const onRun = ({ valid }) => {
       const { user, system } = process.cpuUsage();
@@ -79,7 +80,8 @@ function secondsToFind(dist, firstSeed, mostSeconds) {
       if (valid === false && seconds <= ${mostSeconds}) console.log(seconds);
       if (valid === false || seconds > ${mostSeconds}) process.exit();
     };
-    await swarm({ runRequest: { backend: 'sim', ...(await loadCode({})) }, firstSeed: ${firstSeed}, count: 100_000, keepGoing: true, interrupt, onRun });`;
+    const runRequest = { backend: 'sim', ...(await loadCode({})) };
+    await withPool(runRequest, (pool) => swarm({ runRequest, pool, firstSeed: ${firstSeed}, count: 100_000, keepGoing: true, interrupt, onRun }));`;
   const program = join(dist, 'time-to-find.mjs');
   writeFileSync(program, script);
   const { stdout, stderr, status } = spawnSync(process.execPath, [program], { encoding: 'utf8' });

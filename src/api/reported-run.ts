@@ -47,12 +47,14 @@ export async function runAndReport(request: ReportedRunRequest, context: Context
     const { run, cause } = await writeRunReport(stored, request);
     reported = { result: { ...resultOf(run), ...(cause !== undefined && { cause }) }, run };
   } catch (thrown) {
-    const error = asChaosError(thrown, 'run');
-    const result = { status: statusOfError(error), seed, valid: 'unknown', error: errorToJson(error) } as const;
-    reported = { result, run: null };
+    reported = { result: failedResult(asChaosError(thrown, 'run'), seed), run: null };
   }
   context.emit({ type: 'run', result: reported.result });
   return reported;
+}
+
+export function failedResult(error: ChaosError, seed: number): RunResult {
+  return { status: statusOfError(error), seed, valid: 'unknown', error: errorToJson(error) };
 }
 
 /** Writes a run's report. If a file cannot be written, the failure is recorded in the run's other files and reflected in the status. */

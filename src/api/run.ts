@@ -1,6 +1,7 @@
 import { UsageError } from '../base/errors.ts';
 import { parseOptions, type ValuesOf, withDefaults } from '../base/options.ts';
 import { detectBackend } from '../controller/backend.ts';
+import { withPool } from '../controller/simulation-pool.ts';
 import { describeProfile, profileCount } from '../controller/spec/profiles.ts';
 import { type RunRequest, randomSeed, requireBackend, resolveSpec } from '../controller/spec/resolve.ts';
 import type { runOptions } from '../controller/spec/run-options.ts';
@@ -41,11 +42,10 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
   const warn = loggerOf(context, 'warning');
   if ((request.nodeCount ?? 5) % 2 === 0)
     warn('an even number of nodes tolerates no more failures than one node fewer');
-  if (backend === 'sim' && seeds > 1)
-    return runSwarm(
-      { request, firstSeed, count: seeds, keepGoing, shrinkMs, runsDirectory, configured: caller.configured },
-      context,
-    );
+  if (backend === 'sim' && seeds > 1) {
+    const swarm = { request, firstSeed, count: seeds, keepGoing, shrinkMs, runsDirectory };
+    return withPool(request, (pool) => runSwarm({ ...swarm, pool, configured: caller.configured }, context));
+  }
   if (values.shrinkMs !== undefined && shrinkMs > 0) {
     const message = '--shrink requires --backend sim and --seeds above 1';
     const remedy = 'Omit it, and shrink an invalid run with `raft-chaos shrink FOLDER`.';

@@ -1,22 +1,24 @@
-import { join } from 'node:path';
-import { asChaosError, ChaosError } from '../base/errors.ts';
+import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
+import type { SimulationPool } from '../controller/simulation-pool.ts';
 import type { RunRequest } from '../controller/spec/resolve.ts';
 import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
-import { runFiles } from '../controller/store/run-folder.ts';
-import type { StoredRun } from '../controller/store/stored-run.ts';
+import { readOriginal } from '../controller/store/replay.ts';
+import { readRunHistory } from '../controller/store/run-folder.ts';
 import { isFailure, swarm } from '../controller/swarm/swarm.ts';
 import type { SwarmRun } from '../controller/swarm/worker.ts';
 import type { Context } from './progress.ts';
-import { type ReportedRun, type ReportedRunRequest, runAndReport } from './reported-run.ts';
-import type { RunResult, SwarmRunResult } from './run-result.ts';
+import { repeatRunIn } from './repeat-run.ts';
+import type { ReportedRunRequest } from './reported-run.ts';
+import type { CheckedRun, RunResult, SwarmRunResult } from './run-result.ts';
 import { type RunShrinkResult, shrinkRun } from './shrink/run.ts';
 import { errorToJson, exitStatus, mergeStatuses } from './status.ts';
 import { type SwarmCounts, SwarmTally, type SwarmWarning } from './swarm-tally.ts';
 
 interface SwarmOptions extends Pick<ReportedRunRequest, 'configured'> {
   readonly request: RunRequest;
+  readonly pool: SimulationPool;
   readonly firstSeed: number;
   readonly count: number;
   readonly keepGoing: boolean;
@@ -48,7 +50,7 @@ const maxStoredPerKind = 3;
 
 /** Simulates many runs without storing them. Afterwards, some of those without a valid verdict are repeated and stored, and the first is shrunk. */
 export async function runSwarm(options: SwarmOptions, context: Context): Promise<SwarmResult> {
-  const { request, firstSeed, count, keepGoing } = options;
+  const { request, pool, firstSeed, count, keepGoing } = options;
   const { interrupt, emit } = context;
   const rareStates = request.system.definition.observer?.rareStates ?? [];
   const tally = new SwarmTally(count, rareStates);
@@ -59,6 +61,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
   emit({ type: 'log', message: `swarm of ${count} runs, seeds from ${firstSeed}` });
   await swarm({
     runRequest: request,
+    pool,
     firstSeed,
     count,
     keepGoing,
@@ -67,10 +70,9 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     onVerified: () => tally.addVerified(),
   });
   const interrupted = interrupt.requested;
-  const stored = await storeExamples(options, tally.notValid, context);
-  const invalid = stored.find(({ run }) => run?.results.valid === false)?.run;
+  const runs = await storeExamples(options, tally.notValid, context);
+  const invalid = runs.find((run): run is CheckedRun => run.valid === false);
   const shrunk = invalid && !interrupt.requested ? await shrinkExample(options, invalid, context) : null;
-  const runs = stored.map(({ result }) => result);
   // Ignore runs with an unknown verdict here, because `tally.status` already decides whether there are too many of them.
   const statuses = runs.map(({ status }) => status).filter((status) => status !== exitStatus.unknown);
   return {
@@ -82,23 +84,24 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     warnings: tally.warnings(),
     servers: [...tally.servers],
     rareStates,
-    notValid: tally.notValid.map((run) => resultOf(run, stored, options)),
+    notValid: tally.notValid.map((run) => resultOf(run, runs, options)),
     runs,
     shrunk,
   };
 }
 
 async function shrinkExample(
-  { shrinkMs: budgetMs, request: code, runsDirectory }: SwarmOptions,
-  { folder, test, results, operations }: StoredRun,
+  { shrinkMs: budgetMs, pool, runsDirectory }: SwarmOptions,
+  { folder, report }: CheckedRun,
   context: Context,
 ): Promise<RunShrinkResult | null> {
   if (budgetMs === 0) return null;
   try {
-    const report = join(folder, runFiles.report);
+    const { test, results } = readOriginal(folder);
+    const { operations } = readRunHistory(folder);
     const mismatchRemedy = 'This is a bug in the simulator.';
     return await shrinkRun(
-      { spec: test.options, code, results, operations, report, budgetMs, runsDirectory, mismatchRemedy },
+      { spec: test.options, pool, results, operations, report, budgetMs, runsDirectory, mismatchRemedy },
       context,
     );
   } catch (thrown) {
@@ -112,22 +115,21 @@ async function shrinkExample(
  * Repeats some of the runs without a valid verdict, and stores them. If the swarm was interrupted, only one is repeated, and only `force` stops it.
  */
 async function storeExamples(
-  { request, runsDirectory, configured }: SwarmOptions,
+  { pool, runsDirectory, configured }: SwarmOptions,
   notValid: readonly SwarmRun[],
   { interrupt: outer, emit }: Context,
-): Promise<readonly ReportedRun[]> {
+): Promise<readonly RunResult[]> {
   const interrupt = new Interrupt();
   outer.onForce(() => interrupt.force());
   if (!outer.requested) outer.onRequest(() => interrupt.request());
   const repeatable = notValid.filter(({ abortCode }) => abortCode === undefined);
   const worstFirst = pickExamples([...repeatable.filter(isFailure), ...repeatable.filter((run) => !isFailure(run))]);
-  const stored: ReportedRun[] = [];
+  const stored: RunResult[] = [];
   for (const run of worstFirst.slice(0, outer.requested ? 1 : undefined)) {
     if (interrupt.requested) break;
-    // The history of an interrupted rerun cannot match the original's.
-    const compare = ({ historySha256 }: StoredRun) => (interrupt.requested ? null : differenceOf(run, historySha256));
-    const rerun = { options: run.options, ...definitionsOf(request), runsDirectory, configured, compare };
-    stored.push(await runAndReport(rerun, { interrupt, emit }));
+    stored.push(
+      await repeatRunIn(pool, { options: run.options, runsDirectory, configured, original: run }, { interrupt, emit }),
+    );
   }
   return stored;
 }
@@ -144,25 +146,12 @@ function pickExamples(runs: readonly SwarmRun[]): readonly SwarmRun[] {
   return chosen.slice(0, maxStored);
 }
 
-/** Returns an error if a repeated run's history differs from the original's, or null otherwise. */
-function differenceOf({ valid, summary, historySha256, options }: SwarmRun, repeatedSha256: string): ChaosError | null {
-  if (repeatedSha256 === historySha256) return null;
-  const problem =
-    valid === null
-      ? `failed in the swarm (${summary}), but not when it was repeated`
-      : 'had a different history when it was repeated: the program is nondeterministic, for example through real time, threads or native code';
-  return new ChaosError('nondeterministic', `the run of seed ${options.seed} ${problem}`);
-}
-
-function resultOf(
-  run: SwarmRun,
-  stored: readonly ReportedRun[],
-  { request, configured }: SwarmOptions,
-): SwarmRunResult {
+function resultOf(run: SwarmRun, stored: readonly RunResult[], { request, configured }: SwarmOptions): SwarmRunResult {
   const { options, valid, abortCode, summary, anomalies, findings = [], historySha256 } = run;
   const { seed } = options;
   const workload = options.workload.name;
-  const folder = stored.find(({ result }) => result.seed === seed)?.run?.folder ?? null;
+  const folder =
+    stored.find((result): result is CheckedRun => result.seed === seed && 'folder' in result)?.folder ?? null;
   const command = shortCommandOf(options, definitionsOf(request), configured);
   return { seed, workload, valid, abortCode, summary, anomalies, findings, historySha256, options, command, folder };
 }

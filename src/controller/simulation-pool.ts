@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { AbortedError } from '../base/errors.ts';
 import { loadScaledTimeout } from '../base/real/load-scaling.ts';
-import { Subprocess } from '../base/subprocess/subprocess.ts';
+import { Subprocess, type TaskContext } from '../base/subprocess/subprocess.ts';
 import type { StoredEnvironment } from '../system/module-environment.ts';
 import { interruptedError } from './harness-failure.ts';
 import type { WorkerTask } from './simulation-worker.ts';
@@ -14,17 +14,34 @@ export interface PoolCode extends LoadedCode {
   readonly environment?: StoredEnvironment | undefined;
 }
 
+interface TaskOptions<Event> {
+  /** The simulated duration of the run. */
+  readonly timeLimitMs: number;
+  readonly timeoutMs?: number | undefined;
+  readonly context?: TaskContext<Event>;
+}
+
+/** Calls `use` with a new pool, and closes the pool afterwards. */
+export async function withPool<Value>(
+  code: PoolCode,
+  use: (pool: SimulationPool) => Promise<Value>,
+  maxSize = Number.POSITIVE_INFINITY,
+): Promise<Value> {
+  const pool = new SimulationPool(code, maxSize);
+  return use(pool).finally(() => pool.close());
+}
+
 /** Simulations allocate many short-lived objects. A larger young generation reduces garbage collection overhead. */
 const execArgv = ['--max-semi-space-size=22', ...process.execArgv.filter((flag) => /^--(max|cpu-prof)/.test(flag))];
 
 /**
  * A pool of processes for simulated runs. If a run hangs or exhausts its memory, only that run fails. Threads would share a fatal error of V8.
  * Inline definitions cannot be sent to other processes, so their runs execute in this one, one at a time.
+ * A process is slow until V8 has optimized its code, so a command uses one pool for all its kinds of tasks.
  */
-export class SimulationPool<Task extends object, Result> {
+export class SimulationPool {
   readonly size: number;
-  readonly #workerUrl: URL;
-  readonly #code: PoolCode;
+  readonly code: PoolCode;
   readonly #isInProcess: boolean;
   readonly #subprocesses = new Set<Subprocess>();
   readonly #idle: Subprocess[] = [];
@@ -32,26 +49,27 @@ export class SimulationPool<Task extends object, Result> {
   #activeCount = 0;
   #isClosed = false;
 
-  /** `worker` is the URL of the module whose default export executes one run. It receives the task and the `Definitions`. */
-  constructor(worker: URL, code: PoolCode, maxSize = Number.POSITIVE_INFINITY) {
+  constructor(code: PoolCode, maxSize: number) {
     const { system, workload, userNemeses } = code;
     this.#isInProcess = [system.module, workload?.module ?? null, ...(userNemeses?.keys() ?? [])].some(isInline);
     this.size = this.#isInProcess ? 1 : Math.min(maxSize, availableParallelism());
-    this.#workerUrl = worker;
-    this.#code = code;
+    this.code = code;
   }
 
-  /** Executes a run with a simulated duration of `timeLimitMs`. Rejects with an AbortedError if its process dies or takes too long. */
-  async run(task: Task, timeLimitMs: number, timeoutMs = defaultTimeoutMs(timeLimitMs)): Promise<Result> {
+  /**
+   * Calls the default export of the module `worker` with the task, the `Definitions` and the context. Rejects with an AbortedError if its process
+   * dies or takes too long.
+   */
+  async run<Result, Event = never>(worker: URL, task: object, options: TaskOptions<Event>): Promise<Result> {
     if (++this.#activeCount > this.size) await new Promise<void>((resolve) => this.#queue.push(resolve));
     try {
       if (this.#isClosed) throw interruptedError('by a forced stop');
       if (this.#isInProcess) {
         // Let signals and timers through between runs.
         await setImmediate();
-        return await (await import(this.#workerUrl.href)).default(task, definitionsOf(this.#code));
+        return await (await import(worker.href)).default(task, definitionsOf(this.code), options.context);
       }
-      return await this.#runInSubprocess(this.#idle.pop() ?? new Subprocess({ execArgv }), task, timeoutMs);
+      return await this.#runInSubprocess(worker, task, options);
     } finally {
       this.#activeCount--;
       this.#queue.shift()?.();
@@ -68,15 +86,18 @@ export class SimulationPool<Task extends object, Result> {
     await Promise.all([...this.#subprocesses].map((subprocess) => subprocess.end()));
   }
 
-  #runInSubprocess(subprocess: Subprocess, task: Task, timeoutMs: number): Promise<Result> {
+  #runInSubprocess<Result, Event>(worker: URL, task: object, options: TaskOptions<Event>): Promise<Result> {
+    const { timeLimitMs, timeoutMs = defaultTimeoutMs(timeLimitMs), context } = options;
+    // The process that has been idle longest goes first, so that a repeated run tends to get another process, which reveals more nondeterminism.
+    const subprocess = this.#idle.shift() ?? new Subprocess({ execArgv });
     this.#subprocesses.add(subprocess);
-    const { system, workload, userNemeses, environment = {} } = this.#code;
+    const { system, workload, userNemeses, environment = {} } = this.code;
     const modules = {
       system: system.module ?? undefined,
       workload: workload?.module ?? undefined,
       nemesis: [...(userNemeses?.keys() ?? [])],
     };
-    const request: WorkerTask = { worker: this.#workerUrl.href, modules, environment, task };
+    const request: WorkerTask = { worker: worker.href, modules, environment, task };
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): void => {
         reject(error);
@@ -88,7 +109,7 @@ export class SimulationPool<Task extends object, Result> {
         resolve(result);
       };
       void subprocess
-        .call<Result>(new URL('./simulation-worker.js', import.meta.url), request)
+        .call<Result, Event>(new URL('./simulation-worker.js', import.meta.url), request, context)
         .then(succeed, fail)
         .finally(cancel);
     });

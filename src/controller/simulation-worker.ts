@@ -1,4 +1,5 @@
 import { type InputOf, parseOptions } from '../base/options.ts';
+import type { TaskContext } from '../base/subprocess/subprocess.ts';
 import { restoreEnvironment, type StoredEnvironment } from '../system/module-environment.ts';
 import type { Definitions } from './spec/definitions.ts';
 import { codeOptions } from './spec/run-options.ts';
@@ -15,10 +16,11 @@ export interface WorkerTask {
 let definitions: Definitions | undefined;
 
 /** The entry point of a process in a `SimulationPool`. All its tasks have the same modules, so it loads them once. */
-export default async function executeTask({ worker, modules, environment, task }: WorkerTask): Promise<unknown> {
+export default async function executeTask(request: WorkerTask, context: TaskContext<unknown>): Promise<unknown> {
+  const { worker, modules, environment, task } = request;
   if (definitions === undefined) {
     restoreEnvironment(environment);
     definitions = definitionsOf(await loadCode(parseOptions(codeOptions, modules)));
   }
-  return (await import(worker)).default(task, definitions);
+  return (await import(worker)).default(task, definitions, context);
 }

@@ -4,6 +4,7 @@ import { fullEnding } from '../../src/controller/script.ts';
 import { createContinuation, findPointOfNoReturn } from '../../src/controller/shrink/no-return.ts';
 import { type ScriptedRun, toScriptedRun } from '../../src/controller/shrink/reductions.ts';
 import { simulateUnchecked } from '../../src/controller/simulation.ts';
+import { withPool } from '../../src/controller/simulation-pool.ts';
 import { formatOperation } from '../../src/history/writer.ts';
 import type { PlannedFault } from '../../src/nemesis/plan.ts';
 import { isLong } from '../support/long.ts';
@@ -73,21 +74,23 @@ describe('a continuation', () => {
 });
 
 describe.runIf(isLong)('the point of no return', () => {
-  const request = { endMs: 1500, code: requestOf({ backend: 'sim' }), shouldStop: () => false };
+  const search = (failed: ScriptedRun, failure: string, threads = 4) => {
+    const request = { run: failed, failure, endMs: 1500, shouldStop: () => false };
+    return withPool(requestOf({ backend: 'sim' }), (pool) => findPointOfNoReturn({ ...request, pool }), threads);
+  };
 
   it('is the time of the fault if the bug needs that fault, with any number of threads', async () => {
-    const search = { ...request, run, failure: 'leader-completeness' };
-    const point = await findPointOfNoReturn(search);
+    const point = await search(run, 'leader-completeness');
     expect(point).toMatchObject({ before: { fromMs: 700, count: 20 }, after: { fromMs: 701, count: 20 } });
     expect(point?.after.failed).toBeGreaterThan(point?.before?.failed ?? 20);
-    expect(await findPointOfNoReturn({ ...search, threads: 1 })).toEqual(point);
+    expect(await search(run, 'leader-completeness', 1)).toEqual(point);
   });
 
   it('is the start of the run if the bug always occurs', async () => {
     const target = { shape: 'halves', groups: [['n3'], ['n1', 'n2']] };
     const partition = { name: 'cut', nemesis: 'partition', target, startNs: 300e6, stopNs: 1500e6 };
     const stale = runWith(partition, { bug: 'stale-read', workload: 'register', seed: 5 });
-    expect(await findPointOfNoReturn({ ...request, run: stale, failure: 'stale-read' })).toMatchObject({
+    expect(await search(stale, 'stale-read')).toMatchObject({
       before: null,
     });
   });

@@ -4,6 +4,7 @@ import { checkHistory } from '../../src/controller/check/check-history.ts';
 import { checkRun } from '../../src/controller/check/check-run.ts';
 import { fullEnding, type ScriptedOperation } from '../../src/controller/script.ts';
 import { minimizeHistory } from '../../src/controller/shrink/minimize-history.ts';
+import recordScript from '../../src/controller/shrink/record-script.ts';
 import {
   removeInterval,
   toScriptedRun,
@@ -13,8 +14,8 @@ import {
   withSmallerTargets,
 } from '../../src/controller/shrink/reductions.ts';
 import { shrinkScript } from '../../src/controller/shrink/shrink.ts';
-import { recordScript } from '../../src/controller/shrink/trial.ts';
 import { type SimulationOutput, simulateRun, simulateUnchecked } from '../../src/controller/simulation.ts';
+import { withPool } from '../../src/controller/simulation-pool.ts';
 import { readOriginal } from '../../src/controller/store/replay.ts';
 import { readRunHistory } from '../../src/controller/store/run-folder.ts';
 import type { Operation } from '../../src/history/operation.ts';
@@ -197,20 +198,18 @@ describe('shrinking a history', () => {
 describe('shrinking', () => {
   it.runIf(isLong)('finds a run of one fault and a few operations, the same with any number of threads', async () => {
     const { test, results } = readOriginal(storedRun('stale-read'));
-    const original = await recordScript(test.options, results, readRunHistory(storedRun('stale-read')).operations);
+    const lines = readRunHistory(storedRun('stale-read')).operations.map(formatOperation);
+    const original = await recordScript({ options: test.options, results, lines }, {});
     if (original === null) throw new Error('the stored run is not the same again');
-    const request = {
-      ...original,
-      code: requestOf({ backend: 'sim' }),
-      shouldStop: () => false,
-      onProgress: () => {},
-    };
-    const { smallest, isMinimal } = await shrinkScript(request);
+    const request = { ...original, shouldStop: () => false, onProgress: () => {} };
+    const shrinkWith = (threads: number) =>
+      withPool(requestOf({ backend: 'sim' }), (pool) => shrinkScript({ ...request, pool }), threads);
+    const { smallest, isMinimal } = await shrinkWith(4);
     expect(isMinimal).toBe(true);
     expect(smallest?.size).toMatchObject({ faults: 1, nodes: 3 });
     expect(smallest?.size.operations).toBeLessThanOrEqual(10);
     const rerun = smallest === null ? null : await simulateRun(smallest.run);
     expect(rerun?.results.anomalies.map(({ kind }) => kind)).toContain('stale-read');
-    expect((await shrinkScript({ ...request, threads: 1 })).smallest).toEqual(smallest);
+    expect((await shrinkWith(1)).smallest).toEqual(smallest);
   });
 });

@@ -2,9 +2,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { BatchScheduler, type TestCase } from '../../src/controller/nightly/scheduler.ts';
+import { withPool } from '../../src/controller/simulation-pool.ts';
 import { drawSpec } from '../../src/controller/swarm/draw.ts';
 import { swarm } from '../../src/controller/swarm/swarm.ts';
 import type { SwarmRun } from '../../src/controller/swarm/worker.ts';
+import { isLong } from '../support/long.ts';
 import { requestOf } from '../support/spec.ts';
 
 /**
@@ -18,19 +20,23 @@ async function runsOf(
 ): Promise<{ runs: readonly SwarmRun[]; ended: readonly SwarmRun[]; verified: number }> {
   const runs: SwarmRun[] = [];
   let verified = 0;
-  await swarm({
-    runRequest: requestOf({ backend: 'sim' }),
-    firstSeed,
-    ...limit,
-    count,
-    keepGoing,
-    interrupt: new Interrupt(),
-    onRun: (run) => void runs.push(run),
-    onVerified: () => {
-      verified++;
-    },
-    worker: new URL('./swarm-worker.mjs', import.meta.url),
-  });
+  const runRequest = requestOf({ backend: 'sim' });
+  await withPool(runRequest, (pool) =>
+    swarm({
+      runRequest,
+      pool,
+      firstSeed,
+      ...limit,
+      count,
+      keepGoing,
+      interrupt: new Interrupt(),
+      onRun: (run) => void runs.push(run),
+      onVerified: () => {
+        verified++;
+      },
+      worker: new URL('./swarm-worker.mjs', import.meta.url),
+    }),
+  );
   return { runs: runs.toSorted((a, b) => a.options.seed - b.options.seed), ended: runs, verified };
 }
 
@@ -43,7 +49,7 @@ describe('a swarm', () => {
     expect(verified).toBe(1);
   });
 
-  it('steers the runs of a nightly batch', async () => {
+  it.runIf(isLong)('steers the runs of a nightly batch', async () => {
     const kind = { system: 'raft', workload: null, nemesis: null, nodes: null, bug: null };
     const test: TestCase = { ...kind, name: 'swarm', backend: 'sim', timeLimitMs: 5000, options: {} };
     const scheduler = new BatchScheduler([test], 1, Number.POSITIVE_INFINITY, { number: 1, count: 1 });

@@ -5,21 +5,22 @@ import { Interrupt } from '../../base/interrupt.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { interruptedError } from '../../controller/harness-failure.ts';
 import { findPointOfNoReturn, type PointOfNoReturn } from '../../controller/shrink/no-return.ts';
+import { recordScriptIn } from '../../controller/shrink/record-script.ts';
 import { shrinkScript } from '../../controller/shrink/shrink.ts';
-import { describeSize, type RunSize, recordScript, sizeOf } from '../../controller/shrink/trial.ts';
-import type { PoolCode } from '../../controller/simulation-pool.ts';
+import { describeSize, type RunSize, sizeOf } from '../../controller/shrink/trial.ts';
+import type { SimulationPool } from '../../controller/simulation-pool.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
-import { definitionsOf } from '../../controller/spec/user-module.ts';
 import type { Operation } from '../../history/operation.ts';
+import { formatOperation } from '../../history/writer.ts';
 import { describeNoReturn } from '../../report/explanation/no-return.ts';
 import type { Context } from '../progress.ts';
-import { runAndReport } from '../reported-run.ts';
+import { repeatRunIn } from '../repeat-run.ts';
 import type { RunResult } from '../run-result.ts';
 import { exitStatus } from '../status.ts';
 
 interface RunShrinkRequest {
   readonly spec: RunSpec;
-  readonly code: PoolCode;
+  readonly pool: SimulationPool;
   readonly results: Results;
   readonly operations: readonly Operation[];
   /** The path of the run's report, to which the smaller run's report links. */
@@ -55,12 +56,12 @@ const noReturnBudgetRatio = 1 / 2;
  * Searches for a smaller run with the same failure, and stores it with its report. An interrupt keeps the smallest run so far, unless it is forced.
  */
 export async function shrinkRun(request: RunShrinkRequest, context: Context): Promise<RunShrinkResult> {
-  const { spec, code, budgetMs, runsDirectory, results, operations } = request;
+  const { spec, pool, budgetMs, runsDirectory, results, operations } = request;
   const { interrupt, emit } = context;
-  const definitions = definitionsOf(code);
   const endMs = performance.now() + budgetMs;
   const from = sizeOf(spec, results, operations);
-  const original = await recordScript(spec, results, operations, definitions);
+  const lines = operations.map(formatOperation);
+  const original = await raceForcedStop(interrupt, recordScriptIn(pool, { options: spec, results, lines }));
   if (original === null) {
     const remedy = request.mismatchRemedy;
     throw new ChaosError('replay-differs', 'the run cannot be replayed exactly, so it cannot be shrunk', { remedy });
@@ -71,7 +72,7 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     interrupt,
     shrinkScript({
       ...original,
-      code,
+      pool,
       shouldStop: stopAt(endMs),
       onProgress: (progress) => emit({ type: 'shrink', ...progress }),
     }),
@@ -89,7 +90,7 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
   const shouldStop = stopAt(performance.now() + noReturnMs);
   const noReturn = await raceForcedStop(
     interrupt,
-    findPointOfNoReturn({ run, code, failure: original.failure, endMs: 1000 * size.seconds, shouldStop }),
+    findPointOfNoReturn({ run, pool, failure: original.failure, endMs: 1000 * size.seconds, shouldStop }),
   );
   const noReturnSentence = noReturn
     ? describeNoReturn(noReturn)
@@ -98,8 +99,8 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
   const forcedInterrupt = new Interrupt();
   interrupt.onForce(() => forcedInterrupt.force());
   const shrunkFrom = { report: existsSync(request.report) ? realpathSync(request.report) : null, size: from };
-  const smallRun = { options: run, ...definitions, runsDirectory, shrunkFrom, ...(noReturn && { noReturn }) };
-  const { result } = await runAndReport(smallRun, { interrupt: forcedInterrupt, emit });
+  const smallRun = { options: run, runsDirectory, shrunkFrom, ...(noReturn && { noReturn }) };
+  const result = await repeatRunIn(pool, smallRun, { interrupt: forcedInterrupt, emit });
   return { status: result.status, attempts, isMinimal, from, to: size, noReturn, noReturnSentence, run: result };
 }
 

@@ -8,6 +8,7 @@ import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { formatSemantics, semanticsOf } from '../../controller/check/named-checkers.ts';
 import { simulateRun } from '../../controller/simulation.ts';
+import { withPool } from '../../controller/simulation-pool.ts';
 import { workloadOf } from '../../controller/spec/definitions.ts';
 import { definitionsOf, loadWorkload } from '../../controller/spec/user-module.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
@@ -115,7 +116,8 @@ async function shrinkSimulated(
   requireInvalid(`the replay of ${report}`, results);
   const version = test.versions['raft-chaos'] ?? 'unknown';
   const mismatchRemedy = `It was interrupted, or recorded by another version (${version}). Run it again, and shrink that run: ${test.command}`;
-  return shrinkRun({ spec, code, results, operations, report, budgetMs, runsDirectory, mismatchRemedy }, context);
+  const request = { spec, results, operations, report, budgetMs, runsDirectory, mismatchRemedy };
+  return withPool(code, (pool) => shrinkRun({ ...request, pool }, context));
 }
 
 function requireInvalid(path: string, { valid }: Pick<Results, 'valid'>): void {

@@ -3,9 +3,9 @@ import { defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { fullEnding, type ScriptedOperation } from '../script.ts';
 import type { Reseed } from '../simulation.ts';
-import { type PoolCode, SimulationPool } from '../simulation-pool.ts';
+import type { SimulationPool } from '../simulation-pool.ts';
 import { renameFaultNodes, type ScriptedRun, withScript } from './reductions.ts';
-import type { Trial, TrialTask } from './trial.ts';
+import { runTrialIn } from './trial.ts';
 
 /**
  * A run's point of no return: the time after which the failure is all but inevitable. It is found by trying continuations, which replay the run up to
@@ -33,10 +33,8 @@ interface NoReturnRequest {
   readonly endMs: number;
   /** The failure to look for, as returned by `failureName`. */
   readonly failure: string;
-  readonly code: PoolCode;
+  readonly pool: SimulationPool;
   readonly shouldStop: () => boolean;
-  /** The number of processes. Defaults to one per CPU. */
-  readonly threads?: number;
 }
 
 /**
@@ -64,48 +62,38 @@ interface BranchPoint {
 /** Finds the point of no return by binary search. Returns null if `shouldStop` stopped the search or too few continuations could be run. */
 export async function findPointOfNoReturn(request: NoReturnRequest): Promise<PointOfNoReturn | null> {
   const { run, endMs, shouldStop } = request;
-  const pool = new SimulationPool<TrialTask, Trial>(
-    new URL('./trial.js', import.meta.url),
-    request.code,
-    request.threads,
-  );
   const sample = async ({ atMs, outcomes }: BranchPoint, count: number): Promise<void> => {
     const variants = Array.from({ length: count - outcomes.length }, (_, offset) => outcomes.length + offset);
-    outcomes.push(...(await Promise.all(variants.map((branch) => isFailing(pool, request, atMs, branch)))));
+    outcomes.push(...(await Promise.all(variants.map((branch) => isFailing(request, atMs, branch)))));
   };
   const isAvoidable = ({ outcomes }: BranchPoint): boolean =>
     outcomes.filter((hasFailed) => hasFailed === false).length > maxPasses;
-  try {
-    let before: BranchPoint | null = null;
-    let after: BranchPoint | null = null;
-    let [earliestMs, latestMs] = [0, Math.ceil(Math.max(run.timeLimitMs, endMs))];
-    for (let atMs = 0; earliestMs <= latestMs && !shouldStop(); atMs = Math.floor((earliestMs + latestMs) / 2)) {
-      const point: BranchPoint = { atMs, outcomes: [] };
-      await sample(point, initialSamples);
-      if (!isAvoidable(point)) await sample(point, minSamples);
-      if (isAvoidable(point)) [before, earliestMs] = [point, atMs + 1];
-      else [after, latestMs] = [point, atMs - 1];
-    }
-    for (const point of [before, after]) if (point !== null) await sample(point, finalSamples);
-    if (after === null || shouldStop()) return null;
-    const noReturn = { after: countOutcomes(after), before: before === null ? null : countOutcomes(before) };
-    const minCount = Math.min(noReturn.after.count, noReturn.before?.count ?? minSamples);
-    return minCount < minSamples ? null : noReturn;
-  } finally {
-    await pool.close();
+  let before: BranchPoint | null = null;
+  let after: BranchPoint | null = null;
+  let [earliestMs, latestMs] = [0, Math.ceil(Math.max(run.timeLimitMs, endMs))];
+  for (let atMs = 0; earliestMs <= latestMs && !shouldStop(); atMs = Math.floor((earliestMs + latestMs) / 2)) {
+    const point: BranchPoint = { atMs, outcomes: [] };
+    await sample(point, initialSamples);
+    if (!isAvoidable(point)) await sample(point, minSamples);
+    if (isAvoidable(point)) [before, earliestMs] = [point, atMs + 1];
+    else [after, latestMs] = [point, atMs - 1];
   }
+  for (const point of [before, after]) if (point !== null) await sample(point, finalSamples);
+  if (after === null || shouldStop()) return null;
+  const noReturn = { after: countOutcomes(after), before: before === null ? null : countOutcomes(before) };
+  const minCount = Math.min(noReturn.after.count, noReturn.before?.count ?? minSamples);
+  return minCount < minSamples ? null : noReturn;
 }
 
 async function isFailing(
-  pool: SimulationPool<TrialTask, Trial>,
-  { run, failure, shouldStop }: NoReturnRequest,
+  { pool, run, failure, shouldStop }: NoReturnRequest,
   atMs: number,
   branch: number,
 ): Promise<boolean | null> {
   if (shouldStop()) return null;
   const reseed = { atMs, branch };
   const options = createContinuation(run, reseed);
-  const trial = pool.run({ options, failure, reseed }, options.timeLimitMs);
+  const trial = runTrialIn(pool, { options, failure, reseed });
   // The result is null if the continuation cannot be run, for example because a fault cannot be applied to the randomly chosen nodes.
   return trial.then(
     ({ isFailing }) => isFailing,

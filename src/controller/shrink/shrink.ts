@@ -3,7 +3,7 @@ import { present } from '../../base/assert.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { ScriptEnding } from '../script.ts';
 import { simulationCost } from '../simulation.ts';
-import { type PoolCode, SimulationPool } from '../simulation-pool.ts';
+import type { SimulationPool } from '../simulation-pool.ts';
 import {
   idleIntervals,
   removeInterval,
@@ -18,7 +18,7 @@ import {
   withSmallerTargets,
   withSystemOptions,
 } from './reductions.ts';
-import type { RunSize, Trial, TrialTask } from './trial.ts';
+import { type RunSize, runTrialIn, type Trial } from './trial.ts';
 
 export interface ShrinkRequest {
   readonly run: ScriptedRun;
@@ -31,11 +31,9 @@ export interface ShrinkRequest {
   readonly detectedMs: number;
   /** The failure that smaller runs must reproduce, as returned by `failureName`. */
   readonly failure: string;
-  readonly code: PoolCode;
+  readonly pool: SimulationPool;
   readonly shouldStop: () => boolean;
   readonly onProgress: (now: ShrinkProgress) => void;
-  /** The number of processes. Defaults to one per CPU. */
-  readonly threads?: number;
 }
 
 export interface ShrinkProgress {
@@ -56,13 +54,8 @@ export interface ShrinkOutcome {
  * and time for as long as the failure still reproduces. Unless `shouldStop` stops the search, the result does not depend on the number or speed of
  * the threads.
  */
-export async function shrinkScript(request: ShrinkRequest): Promise<ShrinkOutcome> {
-  const shrinker = new Shrinker(request);
-  try {
-    return await shrinker.run();
-  } finally {
-    await shrinker.end();
-  }
+export function shrinkScript(request: ShrinkRequest): Promise<ShrinkOutcome> {
+  return new Shrinker(request).run();
 }
 
 interface FailingRun {
@@ -108,7 +101,6 @@ function hasFaults({ script }: ScriptedRun): boolean {
 
 class Shrinker {
   readonly #request: ShrinkRequest;
-  readonly #pool: SimulationPool<TrialTask, Trial>;
   #smallest: FailingRun | null = null;
   /** The smaller runs found by the current reduction, in order of discovery. */
   readonly #accepted: FailingRun[] = [];
@@ -124,7 +116,6 @@ class Shrinker {
 
   constructor(request: ShrinkRequest) {
     this.#request = request;
-    this.#pool = new SimulationPool(new URL('./trial.js', import.meta.url), request.code, request.threads);
   }
 
   async run(): Promise<ShrinkOutcome> {
@@ -137,10 +128,6 @@ class Shrinker {
       index = this.#smallest === before ? index + 1 : 0;
     }
     return { smallest: this.#smallest, attempts: this.#attempts, isMinimal: !this.#shouldStop() };
-  }
-
-  end(): Promise<void> {
-    return this.#pool.close();
   }
 
   readonly #reductions: readonly (() => Promise<void>)[] = [
@@ -261,7 +248,7 @@ class Shrinker {
   /** Switches to the simpler options that the system suggests, as long as the run still fails. */
   async #simplifySettings(): Promise<void> {
     if (this.#smallest === null) return;
-    const { tuning } = this.#request.code.system.definition;
+    const { tuning } = this.#request.pool.code.system.definition;
     for (const changes of tuning?.simplify?.(this.#smallest.run.system.options) ?? []) {
       await this.#tryCandidates(this.#candidates((run) => changes.map((change) => withSystemOptions(run, change))));
     }
@@ -349,7 +336,7 @@ class Shrinker {
    * Resolves to false if none does.
    */
   async #tryCandidates(runs: readonly ScriptedRun[], budget = this.#budget, round = 0): Promise<boolean> {
-    const unit = this.#request.code.system.definition.program === undefined ? 1 : programCostFactor;
+    const unit = this.#request.pool.code.system.definition.program === undefined ? 1 : programCostFactor;
     const cost = unit * runs.reduce((sum, run) => sum + simulationCost(run), 0);
     const seeds = Math.max(minSeeds, Math.min(maxSeeds, Math.floor(budget / cost)));
     const found = await this.#firstFailing(
@@ -383,17 +370,15 @@ class Shrinker {
         else this.#passedRuns.add(name);
       }
     };
-    await Promise.all(Array.from({ length: this.#pool.size }, runWorker));
+    await Promise.all(Array.from({ length: this.#request.pool.size }, runWorker));
     return failing.find((found) => found !== undefined) ?? null;
   }
 
   /** Executes one run. Returns null if the run cannot be executed, for example because a fault needs more nodes. */
   async #runTrial(run: ScriptedRun): Promise<Trial | null> {
-    const { failure } = this.#request;
+    const { failure, pool } = this.#request;
     this.#attempts++;
-    return this.#pool
-      .run({ options: run, failure, skipConfirmation: this.#skipConfirmation }, run.timeLimitMs)
-      .catch(() => null);
+    return runTrialIn(pool, { options: run, failure, skipConfirmation: this.#skipConfirmation }).catch(() => null);
   }
 
   #shouldStop(): boolean {

@@ -1,18 +1,14 @@
 import { formatDuration, plural } from '../../base/format.ts';
 import { familyOf } from '../../checker/findings.ts';
-import { firstOperations } from '../../checker/health/healthy-windows.ts';
 import { convergenceOpName } from '../../checker/invariants/convergence.ts';
 import { type Anomaly, lastOutputLine, type Results } from '../../checker/verdict.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
-import { formatOperation } from '../../history/writer.ts';
-import { extractFaultPlan } from '../../nemesis/plan.ts';
 import { convergenceTimeoutMsOf } from '../convergence.ts';
 import type { FindingSummary } from '../nightly/record.ts';
-import { fullEnding, type ScriptedOperation } from '../script.ts';
-import { type Reseed, simulateRun, simulateUnchecked } from '../simulation.ts';
+import { type Reseed, simulateRun } from '../simulation.ts';
+import type { SimulationPool } from '../simulation-pool.ts';
 import type { Definitions } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
-import { type ScriptedRun, toScriptedRun, withScript } from './reductions.ts';
 
 export interface TrialTask {
   readonly options: RunSpec;
@@ -50,6 +46,10 @@ export interface RunSize {
 
 /** A shortened recovery or convergence timeout that saves CPU time, in milliseconds. Nearly all clusters that recover do so within this time. */
 const shortTimeoutMs = 5000;
+
+export function runTrialIn(pool: SimulationPool, task: TrialTask): Promise<Trial> {
+  return pool.run(new URL('./trial.js', import.meta.url), task, { timeLimitMs: task.options.timeLimitMs });
+}
 
 /** Executes one run and reports whether it reproduced the failure. */
 export default async function runTrial(task: TrialTask, definitions: Definitions): Promise<Trial> {
@@ -142,70 +142,4 @@ export function sizeOf(
     nodes: nodes.length,
     seconds: (history.at(-1)?.time ?? 0) / 1e9,
   };
-}
-
-interface FailedScript {
-  /** The failed run as a script that lists all of its faults and operations. */
-  readonly run: ScriptedRun;
-  /**
-   * The same run, without the script entries where a client polled the workload for an operation and got none. Polling can change the workload's
-   * state, so this run may behave differently.
-   */
-  readonly withoutEmptyCalls: ScriptedRun;
-  /** The failure's name, as returned by `failureName`. */
-  readonly failure: string;
-  /** A one-sentence description of the failure. */
-  readonly sentence: string;
-  /** The time at which the failure became visible, in milliseconds since the start of the run. */
-  readonly detectedMs: number;
-}
-
-/**
- * Converts a failed run into a script by repeating it and recording all of its faults and operations. Returns null if the repeated run differs from
- * the original.
- *
- * The script omits the initial operations that only check that the clients work, so the load starts immediately. All other events keep their original
- * times.
- */
-export async function recordScript(
-  options: RunSpec,
-  results: Results,
-  history: readonly Operation[],
-  definitions: Definitions = {},
-): Promise<FailedScript | null> {
-  const anomaly = failureOf(results);
-  const atMs = anomaly === null ? null : detectionTimeMs(failureName(anomaly), results, history);
-  if (anomaly === null || atMs === null) return null;
-  const recorded: ScriptedOperation[] = [];
-  const emptyCalls = new Set<ScriptedOperation>();
-  const { operations } = await simulateUnchecked(options, {
-    ...definitions,
-    onNextOperation: (operation, isEmptyCall) => {
-      recorded.push(operation);
-      if (isEmptyCall) emptyCalls.add(operation);
-    },
-  });
-  if (operations.length !== history.length || operations.some((operation, index) => !isSame(operation, history[index])))
-    return null;
-  const ending = options.script?.ending ?? fullEnding;
-  const loadStartNs = history.find(({ f, type }) => f === firstOperations && type === 'info')?.time ?? 0;
-  const offsetByLoadStart = (requests: readonly ScriptedOperation[]): readonly ScriptedOperation[] =>
-    requests.map((operation) => ({ ...operation, atNs: operation.atNs + loadStartNs }));
-  const run = {
-    ...toScriptedRun(options, { faults: extractFaultPlan(history), operations: offsetByLoadStart(recorded), ending }),
-    timeLimitMs: options.timeLimitMs + Math.ceil(loadStartNs / 1e6),
-  };
-  return {
-    run,
-    withoutEmptyCalls: withScript(run, {
-      operations: offsetByLoadStart(recorded.filter((operation) => !emptyCalls.has(operation))),
-    }),
-    failure: failureName(anomaly),
-    sentence: anomaly.sentence,
-    detectedMs: atMs,
-  };
-}
-
-function isSame(operation: Operation, other: Operation | undefined): boolean {
-  return other !== undefined && formatOperation(operation) === formatOperation(other);
 }

@@ -1,7 +1,7 @@
 import { AbortedError, asChaosError, UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import { simulationCost } from '../simulation.ts';
-import { SimulationPool } from '../simulation-pool.ts';
+import type { SimulationPool } from '../simulation-pool.ts';
 import type { RunRequest } from '../spec/resolve.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { CoverageGuide, type OptionSeeds } from './coverage-guide.ts';
@@ -11,6 +11,7 @@ import type { SwarmRun, SwarmTask } from './worker.ts';
 
 export interface SwarmRequest {
   readonly runRequest: RunRequest;
+  readonly pool: SimulationPool;
   readonly firstSeed: number;
   readonly count: number;
   /** Whether to continue after an invalid run or a harness failure. */
@@ -39,15 +40,12 @@ interface PendingRun {
  * Simulates runs with consecutive seeds, using all cores. A run that hangs or exhausts its memory counts as failed and does not affect the others.
  */
 export async function swarm(request: SwarmRequest): Promise<void> {
-  const { runRequest, firstSeed, count, keepGoing, interrupt } = request;
-  const pool = new SimulationPool<SwarmTask, SwarmRun>(
-    request.worker ?? new URL('./worker.js', import.meta.url),
-    runRequest,
-    count,
-  );
+  const { runRequest, firstSeed, count, keepGoing, interrupt, pool } = request;
+  const worker = request.worker ?? new URL('./worker.js', import.meta.url);
   const execute = async (options: RunSpec, withHistory = false): Promise<SwarmRun> => {
     try {
-      return await pool.run({ options, withHistory }, options.timeLimitMs, request.runTimeoutMs);
+      const limits = { timeLimitMs: options.timeLimitMs, timeoutMs: request.runTimeoutMs };
+      return await pool.run<SwarmRun>(worker, { options, withHistory } satisfies SwarmTask, limits);
     } catch (thrown) {
       const { message, remedy } = asChaosError(thrown, 'its process');
       const summary = remedy === undefined ? message : `${message}. ${remedy}`;
@@ -98,7 +96,6 @@ export async function swarm(request: SwarmRequest): Promise<void> {
     for (let from = 0; from < count && !stopped && !interrupt.requested; from += runsPerBatch) await runBatch(from);
   } finally {
     for (const item of subscriptions) item();
-    await pool.close();
   }
 }
 

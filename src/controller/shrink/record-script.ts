@@ -1,0 +1,81 @@
+import { firstOperations } from '../../checker/health/healthy-windows.ts';
+import type { Results } from '../../checker/verdict.ts';
+import { formatOperation } from '../../history/writer.ts';
+import { extractFaultPlan } from '../../nemesis/plan.ts';
+import { fullEnding, type ScriptedOperation } from '../script.ts';
+import { simulateUnchecked } from '../simulation.ts';
+import type { SimulationPool } from '../simulation-pool.ts';
+import type { Definitions } from '../spec/definitions.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
+import { type ScriptedRun, toScriptedRun, withScript } from './reductions.ts';
+import { detectionTimeMs, failureName, failureOf } from './trial.ts';
+
+interface FailedRun {
+  readonly options: RunSpec;
+  readonly results: Results;
+  /** The history, formatted by `formatOperation`. */
+  readonly lines: readonly string[];
+}
+
+interface FailedScript {
+  /** The failed run as a script that lists all of its faults and operations. */
+  readonly run: ScriptedRun;
+  /**
+   * The same run, without the script entries where a client polled the workload for an operation and got none. Polling can change the workload's
+   * state, so this run may behave differently.
+   */
+  readonly withoutEmptyCalls: ScriptedRun;
+  /** The failure's name, as returned by `failureName`. */
+  readonly failure: string;
+  /** A one-sentence description of the failure. */
+  readonly sentence: string;
+  /** The time at which the failure became visible, in milliseconds since the start of the run. */
+  readonly detectedMs: number;
+}
+
+export function recordScriptIn(pool: SimulationPool, run: FailedRun): Promise<FailedScript | null> {
+  return pool.run(new URL('./record-script.js', import.meta.url), run, { timeLimitMs: run.options.timeLimitMs });
+}
+
+/**
+ * Converts a failed run into a script by repeating it and recording all of its faults and operations. Returns null if the repeated run differs from
+ * the original.
+ *
+ * The script omits the initial operations that only check that the clients work, so the load starts immediately. All other events keep their original
+ * times.
+ */
+export default async function recordScript(
+  { options, results, lines }: FailedRun,
+  definitions: Definitions,
+): Promise<FailedScript | null> {
+  const recorded: ScriptedOperation[] = [];
+  const emptyCalls = new Set<ScriptedOperation>();
+  const { operations: history } = await simulateUnchecked(options, {
+    ...definitions,
+    onNextOperation: (operation, isEmptyCall) => {
+      recorded.push(operation);
+      if (isEmptyCall) emptyCalls.add(operation);
+    },
+  });
+  if (history.map(formatOperation).join('') !== lines.join('')) return null;
+  const anomaly = failureOf(results);
+  const atMs = anomaly === null ? null : detectionTimeMs(failureName(anomaly), results, history);
+  if (anomaly === null || atMs === null) return null;
+  const ending = options.script?.ending ?? fullEnding;
+  const loadStartNs = history.find(({ f, type }) => f === firstOperations && type === 'info')?.time ?? 0;
+  const offsetByLoadStart = (requests: readonly ScriptedOperation[]): readonly ScriptedOperation[] =>
+    requests.map((operation) => ({ ...operation, atNs: operation.atNs + loadStartNs }));
+  const run = {
+    ...toScriptedRun(options, { faults: extractFaultPlan(history), operations: offsetByLoadStart(recorded), ending }),
+    timeLimitMs: options.timeLimitMs + Math.ceil(loadStartNs / 1e6),
+  };
+  return {
+    run,
+    withoutEmptyCalls: withScript(run, {
+      operations: offsetByLoadStart(recorded.filter((operation) => !emptyCalls.has(operation))),
+    }),
+    failure: failureName(anomaly),
+    sentence: anomaly.sentence,
+    detectedMs: atMs,
+  };
+}
