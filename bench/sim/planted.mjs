@@ -1,4 +1,5 @@
 // Realistic mistakes in the Raft library, and copies of the compiled program that have them.
+import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -12,7 +13,13 @@ export function plant({ name, also, ...change }, folder) {
   const dist = join(copy, 'dist');
   for (const { file, ...texts } of also === undefined ? [change] : [change, also])
     edit(join(dist, 'raft', `${file}.js`), texts);
+  rebundle(dist);
   return dist;
+}
+
+/** Makes edits of `dist` take effect in a swarm's workers, which load a bundle. */
+function rebundle(dist) {
+  execFileSync(process.execPath, [join(root, 'packages/bundle-worker.mjs'), dist]);
 }
 
 /** Replaces a string in a file. It must occur once, or `occurrences` times. */

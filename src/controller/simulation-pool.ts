@@ -1,6 +1,8 @@
 import { availableParallelism } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
-import { AbortedError } from '../base/errors.ts';
+import { AbortedError, ChaosError } from '../base/errors.ts';
+import { getOrCreate } from '../base/multimap.ts';
+import { builtModule } from '../base/real/built-module.ts';
 import { loadScaledTimeout } from '../base/real/load-scaling.ts';
 import { Subprocess, type TaskContext } from '../base/subprocess/subprocess.ts';
 import type { StoredEnvironment } from '../system/module-environment.ts';
@@ -34,6 +36,9 @@ export async function withPool<Value>(
 /** Simulations allocate many short-lived objects. A larger young generation reduces garbage collection overhead. */
 const execArgv = ['--max-semi-space-size=22', ...process.execArgv.filter((flag) => /^--(max|cpu-prof)/.test(flag))];
 
+/** The entry point of the bundle that `packages/bundle-worker.mjs` builds. It has a copy of everything that a worker loads. */
+const bundledMain = new URL('../bundle/subprocess-main.mjs', builtModule(import.meta.url)).href;
+
 /**
  * A pool of processes for simulated runs. If a run hangs or exhausts its memory, only that run fails. Threads would share a fatal error of V8.
  * Inline definitions cannot be sent to other processes, so their runs execute in this one, one at a time.
@@ -43,15 +48,20 @@ export class SimulationPool {
   readonly size: number;
   readonly code: PoolCode;
   readonly #isInProcess: boolean;
-  readonly #subprocesses = new Set<Subprocess>();
+  /** Every process, and whether it has loaded the bundle. */
+  readonly #subprocesses = new Map<Subprocess, boolean>();
   readonly #idle: Subprocess[] = [];
   readonly #queue: (() => void)[] = [];
+  #usesBundle: boolean;
   #activeCount = 0;
   #isClosed = false;
 
   constructor(code: PoolCode, maxSize: number) {
     const { system, workload, userNemeses } = code;
-    this.#isInProcess = [system.module, workload?.module ?? null, ...(userNemeses?.keys() ?? [])].some(isInline);
+    const modules = [system.module, workload?.module ?? null, ...(userNemeses?.keys() ?? [])];
+    this.#isInProcess = modules.some(isInline);
+    // Node.js itself loads JavaScript modules, and would give them a second copy of the harness.
+    this.#usesBundle = !modules.some((module) => /\.[cm]?js$/.test(module ?? ''));
     this.size = this.#isInProcess ? 1 : Math.min(maxSize, availableParallelism());
     this.code = code;
   }
@@ -69,7 +79,15 @@ export class SimulationPool {
         await setImmediate();
         return await (await import(worker.href)).default(task, definitionsOf(this.code), options.context);
       }
-      return await this.#runInSubprocess(worker, task, options);
+      for (;;) {
+        if (this.#isClosed) throw interruptedError('by a forced stop');
+        try {
+          return await this.#runInSubprocess(worker, task, options);
+        } catch (error) {
+          if (!(error instanceof ChaosError && error.code === 'needs-modules')) throw error;
+          this.#usesBundle = false;
+        }
+      }
     } finally {
       this.#activeCount--;
       this.#queue.shift()?.();
@@ -78,26 +96,26 @@ export class SimulationPool {
 
   /** Aborts the runs whose worker process is blocked, for example in an endless loop. */
   abortBlocked(): void {
-    for (const subprocess of this.#subprocesses) subprocess.abortIfBlocked();
+    for (const subprocess of this.#subprocesses.keys()) subprocess.abortIfBlocked();
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.all([...this.#subprocesses].map((subprocess) => subprocess.end()));
+    await Promise.all([...this.#subprocesses.keys()].map((subprocess) => subprocess.end()));
   }
 
   #runInSubprocess<Result, Event>(worker: URL, task: object, options: TaskOptions<Event>): Promise<Result> {
     const { timeLimitMs, timeoutMs = defaultTimeoutMs(timeLimitMs), context } = options;
     // The process that has been idle longest goes first, so that a repeated run tends to get another process, which reveals more nondeterminism.
-    const subprocess = this.#idle.shift() ?? new Subprocess({ execArgv });
-    this.#subprocesses.add(subprocess);
+    const subprocess = this.#idle.shift() ?? new Subprocess({ execArgv }, this.#usesBundle ? bundledMain : undefined);
+    const isBundled = getOrCreate(this.#subprocesses, subprocess, () => this.#usesBundle);
     const { system, workload, userNemeses, environment = {} } = this.code;
     const modules = {
       system: system.module ?? undefined,
       workload: workload?.module ?? undefined,
       nemesis: [...(userNemeses?.keys() ?? [])],
     };
-    const request: WorkerTask = { worker: worker.href, modules, environment, task };
+    const request: WorkerTask = { worker: worker.href, modules, environment, task, isBundled };
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): void => {
         reject(error);
