@@ -1,5 +1,5 @@
 /**
- * Benchmarks the simulation of three services with PostgreSQL (PGlite): the fixed order service, for 10 simulated seconds per run.
+ * Benchmarks the simulation of three services with the default PostgreSQL server: the fixed order service, for 10 simulated seconds per run.
  *
  *   npm run build && npm install --prefix examples/orders --ignore-scripts
  *   node bench/sim/postgres.mjs first [REQUESTS_PER_SECOND]                    the first `runChaos` of a process in vitest; the goal is 3 s

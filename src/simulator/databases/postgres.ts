@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { present } from '../../base/assert.ts';
-import { unknownNameError } from '../../base/errors.ts';
+import { UsageError, unknownNameError } from '../../base/errors.ts';
 import type { Dependency } from '../../system/definition.ts';
 import { acknowledgesCommit } from '../tracing/postgres-messages.ts';
 import { choosePostgresServer, type PostgresServerKind, postgresServers } from './postgres/server-choice.ts';
@@ -20,17 +20,25 @@ export interface PostgresOptions {
   /**
    * The server that simulations use. By default it is the first that this machine has, and the verdict names it:
    * - `installed`: PostgreSQL 14 or newer, which need not be running. Transactions overlap as in production. Each run starts a private server.
+   * - `container`: the same in a container of `image`, on this machine's Docker engine.
    * - `pglite`: the package @electric-sql/pglite, which runs one transaction at a time. Only its files are on the simulated disk, so it is also the
    *   default for runs with `power:nodes=db` or `disk:nodes=db`. A real server refuses disk faults and crash points with the UsageError `not-simulated`.
    *
    * On a real server, `now()`, `current_timestamp`, `random()` and random UUIDs follow from the seed. So do the timeouts for statements, locks, deadlocks
    * and idle transactions, if they come from `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or a deadlock as `query_canceled`.
    * Process IDs, statistics views, the literal `'now'` and `pg_sleep` are real. A crash loses no commit.
+   * SQL that would reach real files, programs or hosts ends the run with `not-simulated` (SECURITY.md).
    */
   readonly server?: PostgresServerKind;
+  /**
+   * An image with PostgreSQL 14 or newer, such as `pgvector/pgvector:pg17`. It implies `server: 'container'`, whose default is `postgres:17`. Docker
+   * runs use it too, and need it to be based on Debian.
+   */
+  readonly image?: string;
 }
 
 const port = 5432;
+const defaultImage = 'postgres:17';
 const startFile = '/etc/postgresql-start.sql';
 
 /**
@@ -59,16 +67,19 @@ exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
  * could lose data, so it is declared to survive only pauses. Late writes harm neither.
  */
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
-  const { database = 'postgres', user = 'postgres', settings = {}, files = [], sql: inlineSql = '', server } = options;
+  const { database = 'postgres', user = 'postgres', settings = {}, files = [], sql: inlineSql = '', image } = options;
+  const { server = image === undefined ? undefined : 'container' } = options;
   if (server !== undefined && !postgresServers.includes(server))
     throw unknownNameError('bad-system', 'the server of postgres()', String(server), postgresServers);
+  if (image !== undefined && server !== 'container')
+    throw new UsageError('bad-system', `postgres(): the server '${server}' has no image`, { remedy: 'Omit `server`.' });
   const sql = [...files.map((file) => readFileSync(file, 'utf8')), inlineSql].join('\n');
   const isDurable = ['fsync', 'synchronous_commit', 'full_page_writes'].every(
     (name) => !/^(off|false|no|0)$/i.test(settings[name] ?? ''),
   );
   return {
     port,
-    image: { packages: ['postgresql'] },
+    image: image ?? { packages: ['postgresql'] },
     command: () => ['sh', '-c', startScript, 'postgres', user, database, ...toSettingArgs(settings)],
     files: () => ({ [startFile]: sql }),
     keepFiles: /^$/,
@@ -79,10 +90,11 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
       const kind = present(machine.serverKind ?? server, 'no kind of server was chosen');
       const simulate = await runInRealTime(machine, async () =>
         kind !== 'pglite'
-          ? (await import('./postgres/installed/simulate.ts')).simulateInstalledPostgres
+          ? (await import('./postgres/installed/simulate.ts')).simulateRealPostgres
           : (await import('./postgres/simulate.ts')).simulatePostgres,
       );
-      await simulate(machine, { port, content: { database, user, sql }, settings, isDurable });
+      const config = { port, content: { database, user, sql }, settings, isDurable };
+      await simulate(machine, config, kind === 'container' ? (image ?? defaultImage) : null);
     },
   };
 }

@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { describe, expect, it } from 'vitest';
@@ -8,10 +8,12 @@ import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { findPrograms } from '../../../src/simulator/databases/postgres/installed/programs.ts';
 import { rewriteSql } from '../../../src/simulator/databases/postgres/installed/virtual-sql.ts';
+import { run as runCommand, writeFiles } from '../../cli/command-line.ts';
 import { isLong } from '../../support/long.ts';
 import { needsPostgres } from '../../support/needs.ts';
 import { runWithPostgres } from '../../support/postgres-world.ts';
 import { specOf } from '../../support/spec.ts';
+import { moduleOf, withService } from '../../support/tiny-service.ts';
 
 const programAt = (name: string): string => join(import.meta.dirname, 'programs', name);
 
@@ -56,6 +58,14 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
     }
   });
 
+  it.runIf(isLong)('differs from an ordinary server in at most 2 of 39 hard probes', async () => {
+    const expected = readFileSync(programAt('probes.txt'), 'utf8').trim().split('\n');
+    const lines = await runWithPostgres(programAt('probes.mjs'), { server, timeMs: 120_000 });
+    expect(lines).toHaveLength(39);
+    const different = lines.filter((line) => !expected.includes(line));
+    expect(different.length, different.join('\n')).toBeLessThanOrEqual(2);
+  });
+
   it.runIf(isLong)('gives the same results as PGlite for what PGlite supports', async () => {
     const clients = programAt('clients.mjs');
     expect(await runWithPostgres(clients, { server })).toEqual(await runWithPostgres(clients));
@@ -92,6 +102,23 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
     const locked = await run('for-update');
     expect(locked.results.valid).toBe(true);
     expect((await run('for-update')).historySha256).toBe(locked.historySha256);
+  });
+
+  it.runIf(isLong)('is the default, is named in the verdict, and is required by replay and shrink', () => {
+    const withDb = (options: string) => ({ 'system.ts': moduleOf(`dependencies: { db: postgres(${options}) }`) });
+    const sameIds = "require('node:http').createServer((_, response) => response.end('1')).listen(80);";
+    return withService({ ...withDb(''), 'server.cjs': sameIds }, async (args, folder) => {
+      const named = /server: +db: installed/;
+      expect(await runCommand(args)).toMatchObject({ status: 1, stdout: expect.stringMatching(named) });
+      const again = (command: string) =>
+        runCommand([command, 'runs/latest', '--system', './system.ts'], {}, folder);
+      expect((await again('replay')).stdout).toContain('1 of 1 had the same history');
+      writeFiles(folder, withDb("{ server: 'pglite' }"));
+      for (const command of ['replay', 'shrink']) {
+        const stderr = expect.stringContaining("the run used the server 'installed' for db, not 'pglite'");
+        expect(await again(command)).toMatchObject({ status: 2, stderr });
+      }
+    });
   });
 
   it.runIf(isLong).each(['SIGINT', 'SIGKILL'] as const)('leaves nothing behind after %s', async (signal) => {

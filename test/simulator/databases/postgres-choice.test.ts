@@ -40,6 +40,14 @@ describe.skipIf(!needsPostgres())('the kind of server', () => {
     expect(await serverOf({ server: 'installed' }, 'disk:nodes=db', 'docker')).toBeUndefined();
   });
 
+  it('is the recorded one in a replay, if none is pinned', () => {
+    expect(postgres().chooseServer?.({ name: 'db', faults: [], recorded: 'pglite' })).toBe('pglite');
+  });
+
+  it('must be a container, if there is an image', () => {
+    expect(() => postgres({ server: 'installed', image: 'postgres:17' })).toThrow('has no image');
+  });
+
   it('must be a known one', () => {
     expect(() => postgres({ server: true as never })).toThrow(/server of postgres/);
   });

@@ -6,7 +6,7 @@ export function pgliteLimitError(unsupportedFeature: string): UsageError {
     'not-simulated',
     `postgres() runs one transaction at a time on PGlite, and cannot simulate ${unsupportedFeature}`,
     {
-      remedy: "Install PostgreSQL and use postgres({ server: 'installed' }), or use `--backend docker`.",
+      remedy: "Use postgres({ server: 'installed' }) or 'container', or `--backend docker`.",
     },
   );
 }
@@ -14,22 +14,27 @@ export function pgliteLimitError(unsupportedFeature: string): UsageError {
 /** The SQLSTATE of the notice by which `set_config` reports the name of a setting that outlasts the transaction. */
 export const settingChangedCode = 'RC001';
 
-const unsupportedPrefix = 'not simulated: ';
+export const unsupportedPrefix = 'not simulated: ';
 
 /**
- * SQL that prepares a new server. Functions are replaced in the catalog, so that calls from other functions and from triggers are seen too.
- * `assert_failure` is an error that `exception when others` does not catch.
+ * Returns SQL that makes the built-in functions whose names match `pattern` fail. They are replaced in the catalog, so that calls from other functions
+ * and from triggers are seen too. `assert_failure` is an error that `exception when others` does not catch. The originals get the prefix `real_`.
  */
-export const guardFunctionsSql = `
-  do $$ declare f record; begin
+export function refuseFunctionsSql(pattern: string): string {
+  return `do $$ declare f record; begin
     for f in select proname, pg_get_function_identity_arguments(oid) as types, pg_get_function_result(oid) as result, pg_get_function_arguments(oid) as args
-      from pg_proc where proname ~ '^pg_(sleep|(terminate|cancel)_backend$|backend_pid$)'
+      from pg_proc where proname ~ '${pattern}'
     loop
       execute format('alter function pg_catalog.%s(%s) rename to real_%1$s', f.proname, f.types);
       execute format('create function pg_catalog.%s(%s) returns %s language plpgsql as %L', f.proname, f.args, f.result,
         format('begin raise assert_failure using message = %L; end', '${unsupportedPrefix}' || f.proname || '()'));
     end loop;
-  end $$;
+  end $$`;
+}
+
+/** SQL that prepares a new PGlite server. */
+export const guardFunctionsSql = `
+  ${refuseFunctionsSql('^pg_(sleep|(terminate|cancel)_backend$|backend_pid$)')};
   alter function pg_catalog.set_config(text, text, bool) rename to real_set_config;
   create function pg_catalog.set_config(text, text, bool) returns text language plpgsql as $$ begin
     if $3 is not true then raise info '%', $1 using errcode = '${settingChangedCode}'; end if;

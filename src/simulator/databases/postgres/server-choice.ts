@@ -1,14 +1,26 @@
+import { spawnSync } from 'node:child_process';
 import { UsageError } from '../../../base/errors.ts';
 import type { ServerRequest } from '../../../system/definition.ts';
 import { findPrograms } from './installed/programs.ts';
 
 /** The kinds of server that simulations can use, in order of preference. */
-export const postgresServers = ['installed', 'pglite'] as const;
+export const postgresServers = ['installed', 'container', 'pglite'] as const;
 export type PostgresServerKind = (typeof postgresServers)[number];
+
+/** The server trusts every client, so its port is published only on the loopback address. The client `docker` is asked because a spec is resolved synchronously. */
+function requireLocalEngine(): void {
+  const isRemote = /^(?:tcp|ssh|https?):\/\/(?!localhost\b|127\.)/.test(process.env['DOCKER_HOST'] ?? '');
+  if (!isRemote && spawnSync('docker', ['version'], { stdio: 'ignore', timeout: 30_000 }).status === 0) return;
+  const problem = isRemote ? 'DOCKER_HOST names another machine' : '`docker version` fails';
+  throw new UsageError('no-postgres', `the server 'container' of postgres() needs Docker here, but ${problem}`, {
+    remedy: "Start Docker on this machine, or install PostgreSQL and use postgres({ server: 'installed' }).",
+  });
+}
 
 /** Each function throws a UsageError if this machine lacks that kind of server. A missing PGlite is reported when it is loaded. */
 const requireServer: Readonly<Record<PostgresServerKind, () => unknown>> = {
   installed: findPrograms,
+  container: requireLocalEngine,
   pglite: () => undefined,
 };
 const availability = new Map<PostgresServerKind, UsageError | null>();

@@ -1,4 +1,4 @@
-import { connect, type Socket } from 'node:net';
+import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import {
   encodeInt32,
   encodeMessage,
@@ -8,16 +8,18 @@ import {
   readFields,
   splitMessages,
 } from '../../../tracing/postgres-messages.ts';
+import type { PostgresHost } from './host.ts';
 
 const protocolVersion = 3 << 16;
 
-/** A real connection to the installed server, and the backend process that serves it. */
+/** A real connection to the server, and the backend process that serves it. */
 export class PostgresBackend {
   /** The ID of the backend process, or 0 until the server has sent it. */
   pid = 0;
   /** The transaction status: `I` outside a transaction, `T` inside one, and `E` inside one that has failed. Null between a `Flush` and its `Sync`. */
   status: string | null = 'I';
   isClosed = false;
+  readonly #host: PostgresHost;
   readonly #socket: Socket;
   #buffer: Buffer = Buffer.alloc(0);
   #messages: PostgresMessage[] = [];
@@ -27,9 +29,14 @@ export class PostgresBackend {
   #isSkipping = false;
   #wake: () => void = () => undefined;
 
-  /** Connects to a Unix socket and requests a session. `parameters` are those of the startup message, such as `user`. */
-  constructor(path: string, parameters: Iterable<readonly [name: string, value: string]>) {
-    this.#socket = connect({ path });
+  /** Connects to a server and requests a session. `parameters` are those of the startup message, such as `user`. */
+  constructor(
+    host: PostgresHost,
+    address: NetConnectOpts,
+    parameters: Iterable<readonly [name: string, value: string]>,
+  ) {
+    this.#host = host;
+    this.#socket = connect(address);
     this.#socket.on('data', (bytes) => this.#onData(bytes));
     // `close` follows every error.
     this.#socket.on('error', () => undefined);
@@ -56,7 +63,7 @@ export class PostgresBackend {
       };
       this.#isFinalReply = pendingReplies === 0 ? null : isFinalReply;
     } else this.#isFinalReply = (type) => type === 'Z' || (type === 'G' && !types.includes('Q'));
-    this.#socket.write(Buffer.concat(messages));
+    this.#host.afterPending(() => this.#socket.write(Buffer.concat(messages)));
   }
 
   /** Resolves to true once the response is complete or the backend has exited, or to false after `timeoutMs` of real time. */
@@ -95,18 +102,13 @@ export class PostgresBackend {
   async close(): Promise<void> {
     if (this.isClosed) return;
     this.#isFinalReply = () => false;
-    this.#socket.write(encodeMessage('X'));
+    this.#host.afterPending(() => this.#socket.write(encodeMessage('X')));
     await this.readResponse();
   }
 
   /** Sends a signal to the backend process, unless it has ended. */
   signal(signal: NodeJS.Signals): void {
-    if (this.isClosed || this.pid === 0) return;
-    try {
-      process.kill(this.pid, signal);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-    }
+    if (!this.isClosed && this.pid !== 0) this.#host.signal(this.pid, signal);
   }
 
   #onData(bytes: Buffer): void {

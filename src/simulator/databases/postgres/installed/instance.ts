@@ -1,6 +1,3 @@
-import { closeSync, constants, openSync, writeSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { present } from '../../../../base/assert.ts';
 import { UsageError } from '../../../../base/errors.ts';
@@ -8,7 +5,10 @@ import { getOrCreate } from '../../../../base/multimap.ts';
 import { loadScaledDeadline } from '../../../../base/real/load-scaling.ts';
 import { type InitialContent, initialContentTimeUs } from '../content.ts';
 import { PostgresBackend } from './backend.ts';
-import { PostgresPrograms, type RunningProgram } from './programs.ts';
+import { confinementSql, rejectServerSideCopy } from './confinement.ts';
+import { ContainerHost } from './container.ts';
+import type { Endpoint, PostgresHost, RunningProgram } from './host.ts';
+import { InstalledHost } from './programs.ts';
 import {
   clockFile,
   defaultTimeouts,
@@ -26,8 +26,7 @@ const startTimeoutMs = 60_000;
 
 /** Settings that keep the server private, and keep it from acting on its own in real time. They override the user's settings. */
 const forcedSettings = {
-  listen_addresses: '',
-  port: '5432',
+  archive_mode: 'off',
   dynamic_shared_memory_type: 'mmap',
   restart_after_crash: 'off',
   autovacuum: 'off',
@@ -44,47 +43,54 @@ const forcedSettings = {
   log_min_error_statement: 'panic',
 };
 
-const initScript = `initdb -D "$1" -U "$2" -A trust -E UTF8 --locale C.UTF-8 --wal-segsize 1 --no-sync && : > "$1/${clockFile}"`;
+const initScript = `initdb -D "$1" -U "$2" -A trust -E UTF8 --locale C.UTF-8 --wal-segsize 1 --no-sync && : > "$1/${clockFile}" &&
+  echo 'host all all all trust' >> "$1/pg_hba.conf"`;
 const serverScript =
   'data=$1 first=$2; shift 2; [ -d "$data" ] || cp -Rp "$first" "$data" && exec postgres -D "$data" -k "$data" "$@"';
 
-let programsPromise: Promise<PostgresPrograms> | null = null;
-/** The data directories from which new servers are copied, keyed by their content. They are built once per thread. */
+/** This thread's hosts, keyed by their image, or by null for this machine. */
+const hosts = new Map<string | null, Promise<PostgresHost>>();
+/** The data directories from which new servers are copied, keyed by their image and content. They are built once per thread. */
 const templates = new Map<string, Promise<string>>();
 let directoryCount = 0;
 
 /** A real PostgreSQL server with a data directory of its own. Each run gets a new one, so even the IDs of tables and transactions repeat. */
 export class PostgresInstance {
-  readonly #programs: PostgresPrograms;
+  readonly #host: PostgresHost;
   readonly #content: InitialContent;
   readonly #directory: string;
   readonly #template: string;
-  #running: { readonly program: RunningProgram; readonly monitor: PostgresBackend; readonly clock: number } | null =
-    null;
+  #running: {
+    readonly program: RunningProgram;
+    readonly monitor: PostgresBackend;
+    readonly endpoint: Endpoint;
+  } | null = null;
   readonly #stopped = new Set<PostgresBackend>();
 
-  private constructor(programs: PostgresPrograms, content: InitialContent, template: string) {
+  private constructor(host: PostgresHost, content: InitialContent, template: string) {
     directoryCount += 1;
-    this.#programs = programs;
+    this.#host = host;
     this.#content = content;
-    this.#directory = join(programs.folder, String(directoryCount));
+    this.#directory = `${host.folder}/${directoryCount}`;
     this.#template = template;
   }
 
-  /** Creates a server that has not been started. Rejects with a UsageError if PostgreSQL is not installed, or if the content's SQL fails. */
-  static async create(content: InitialContent): Promise<PostgresInstance> {
-    programsPromise ??= PostgresPrograms.find();
-    const programs = await programsPromise;
-    const template = getOrCreate(templates, JSON.stringify(content), () =>
-      new PostgresInstance(programs, content, '').#initialize(),
+  /** Creates a server that has not been started, in a container if `image` is given. Rejects if it is unavailable, or if the content's SQL fails. */
+  static async create(content: InitialContent, image: string | null = null): Promise<PostgresInstance> {
+    rejectServerSideCopy(content.sql);
+    const host = await getOrCreate(hosts, image, () =>
+      image === null ? InstalledHost.create() : ContainerHost.create(image),
     );
-    return new PostgresInstance(programs, content, await template);
+    const template = getOrCreate(templates, JSON.stringify([image, content]), () =>
+      new PostgresInstance(host, content, '').#initialize(),
+    );
+    return new PostgresInstance(host, content, await template);
   }
 
   /** Initializes the data directory, and resolves to its path. */
   async #initialize(): Promise<string> {
     const { database, user, sql } = this.#content;
-    const initdb = this.#programs.start(initScript, [this.#directory, user]);
+    const initdb = this.#host.start(initScript, [this.#directory, user]);
     if ((await initdb.exited) !== 0) throw new Error(`initdb failed: ${initdb.lastOutput()}`);
     try {
       if (database !== 'postgres') {
@@ -96,7 +102,7 @@ export class PostgresInstance {
       // Removing the template databases leaves only a third of the files for each run to copy.
       await this.query('update pg_database set datistemplate = false');
       for (const name of ['template0', 'template1']) await this.query(`drop database ${name}`);
-      await this.query(`${virtualFunctions}; select setseed(0)`);
+      await this.query(`${confinementSql}; ${virtualFunctions}; select setseed(0)`);
       this.setClock([initialContentTimeUs, initialContentTimeUs, initialContentTimeUs]);
       await this.query(rewriteSql(sql).sql).catch(({ message }: Error) => {
         throw new UsageError('bad-system', `the SQL of postgres() failed: ${message}`, {
@@ -124,11 +130,12 @@ export class PostgresInstance {
   /** Ends the server and removes its files. */
   async discard(): Promise<void> {
     await this.#shutdown('SIGQUIT');
-    await rm(this.#directory, { recursive: true, force: true });
+    await this.#host.remove(this.#directory);
   }
 
   connect(parameters: Iterable<readonly [name: string, value: string]>): PostgresBackend {
-    return new PostgresBackend(join(this.#directory, `.s.PGSQL.${forcedSettings.port}`), parameters);
+    const { endpoint } = present(this.#running, 'the server is not running');
+    return new PostgresBackend(this.#host, endpoint.address, parameters);
   }
 
   /** Runs SQL in a session that belongs to the simulation itself. */
@@ -146,7 +153,7 @@ export class PostgresInstance {
 
   /** Sets the time that SQL sees. */
   setClock(times: SqlTimes): void {
-    writeSync(present(this.#running, 'the server is not running').clock, formatClockFile(times), 0);
+    this.#host.overwrite(`${this.#directory}/${clockFile}`, formatClockFile(times));
   }
 
   /** Stops a backend process, so that it does not continue on its own when it gets the lock that it is waiting for. */
@@ -168,24 +175,27 @@ export class PostgresInstance {
       ...settings,
       max_connections: Number(settings['max_connections'] ?? 100) + 1,
     };
+    const endpoint = this.#host.reserveEndpoint(this.#directory);
     const allSettings = [
       ...Object.entries(baseSettings).map(([name, value]) => [realSettingName(name), value]),
-      ...Object.entries(forcedSettings),
+      ...Object.entries({ ...forcedSettings, ...endpoint.settings }),
     ];
     const args = allSettings.flatMap(([name, value]) => ['-c', `${name}=${value}`]);
-    const program = this.#programs.start(serverScript, [this.#directory, this.#template, ...args]);
+    const program = this.#host.start(serverScript, [this.#directory, this.#template, ...args]);
+    void program.exited.then(endpoint.release);
     for (
       const deadline = loadScaledDeadline(startTimeoutMs);
       !program.hasExited() && !deadline.isExpired();
       await sleep(5)
     ) {
-      const monitor = this.connect(
+      const monitor = new PostgresBackend(
+        this.#host,
+        endpoint.address,
         Object.entries({ user: this.#content.user, database, default_transaction_isolation: 'read committed' }),
       );
       await monitor.readResponse();
       if (monitor.isClosed) continue;
-      const clock = openSync(join(this.#directory, clockFile), constants.O_WRONLY | constants.O_NOFOLLOW);
-      this.#running = { program, monitor, clock };
+      this.#running = { program, monitor, endpoint };
       return;
     }
     await program.stop('SIGQUIT');
@@ -197,7 +207,6 @@ export class PostgresInstance {
     const running = this.#running;
     if (running === null) return;
     this.#running = null;
-    closeSync(running.clock);
     for (const backend of this.#stopped) backend.signal('SIGKILL');
     this.#stopped.clear();
     await running.program.stop(signal);

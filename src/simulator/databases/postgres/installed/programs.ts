@@ -1,12 +1,11 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, realpathSync } from 'node:fs';
+import { closeSync, constants, existsSync, openSync, readdirSync, realpathSync, writeSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { delimiter, dirname, join } from 'node:path';
 import { UsageError } from '../../../../base/errors.ts';
-
-/** The oldest major version of PostgreSQL that signals listeners before it acknowledges the commit of a `NOTIFY`. */
-const minVersion = 14;
+import { type Endpoint, minVersion, type PostgresHost, type RunningProgram } from './host.ts';
 
 /** Debian and Ubuntu install each version in a folder below this one, and none of them on the PATH. */
 const debianFolder = '/usr/lib/postgresql';
@@ -53,20 +52,8 @@ function defaultSearchPath(): readonly string[] {
   ];
 }
 
-/** A running PostgreSQL binary, such as `initdb`. */
-export interface RunningProgram {
-  /** Resolves to the exit status once the program has ended, or to null if a signal ended it. */
-  readonly exited: Promise<number | null>;
-  hasExited(): boolean;
-  /** The last lines of the program's error output. */
-  lastOutput(): string;
-  /** Sends a signal that ends the program, and waits for that. */
-  stop(signal: 'SIGINT' | 'SIGQUIT'): Promise<void>;
-}
-
 /** Runs the installed programs of PostgreSQL in a temporary folder. Neither they nor the folder outlast this thread. */
-export class PostgresPrograms {
-  /** The temporary folder, which only the programs' user can enter. */
+export class InstalledHost implements PostgresHost {
   readonly folder: string;
   readonly #cleanupProcess: ChildProcess;
   readonly #options: ReturnType<typeof spawnOptions>;
@@ -77,7 +64,7 @@ export class PostgresPrograms {
     this.#options = options;
   }
 
-  static async find(): Promise<PostgresPrograms> {
+  static async create(): Promise<InstalledHost> {
     const options = spawnOptions(findPrograms());
     const cleanupProcess = spawn('/bin/sh', ['-c', cleanupScript], options);
     const [line] = await Promise.race([
@@ -91,10 +78,39 @@ export class PostgresPrograms {
     cleanupProcess.stderr.destroy();
     (cleanupProcess.stdin as Socket).unref();
     cleanupProcess.unref();
-    return new PostgresPrograms(folder, cleanupProcess, options);
+    return new InstalledHost(folder, cleanupProcess, options);
   }
 
-  /** Starts a shell script in the temporary folder. `args` are its arguments. */
+  reserveEndpoint(directory: string): Endpoint {
+    const address = { path: join(directory, '.s.PGSQL.5432') };
+    return { settings: { listen_addresses: '', port: '5432' }, address, release: () => undefined };
+  }
+
+  signal(pid: number, signal: NodeJS.Signals): void {
+    try {
+      process.kill(pid, signal);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+    }
+  }
+
+  overwrite(path: string, text: string): void {
+    const file = openSync(path, constants.O_WRONLY | constants.O_NOFOLLOW);
+    try {
+      writeSync(file, text, 0);
+    } finally {
+      closeSync(file);
+    }
+  }
+
+  afterPending(action: () => void): void {
+    action();
+  }
+
+  remove(directory: string): Promise<void> {
+    return rm(directory, { recursive: true, force: true });
+  }
+
   start(script: string, args: readonly string[]): RunningProgram {
     const child = spawn('/bin/sh', ['-c', `${watchdogScript}\n${script}`, 'sh', ...args], {
       ...this.#options,

@@ -14,6 +14,7 @@ import {
 import { runInRealTime } from '../../real-time.ts';
 import { PostgresConnection, parseStartupSettings } from '../connection.ts';
 import { wallClockUs } from '../content.ts';
+import { rejectConfinedError } from './confinement.ts';
 import type { PostgresInstance } from './instance.ts';
 import { RequestQueue } from './request-queue.ts';
 import { RelayedSession } from './session.ts';
@@ -230,6 +231,7 @@ export class PostgresRelay {
     // A backend may end with the whole server, which is not the fault of the system under test. In that case this query fails.
     if (backend.isClosed) await instance.query('select');
     for (const fields of replies.filter((item) => messageType(item) === 'E').map(readFields)) {
+      rejectConfinedError(fields.get('M') ?? '');
       machine.log(`${fields.get('V')}:  ${fields.get('M')}`);
     }
     // Drop the server's `CopyInResponse` (type `G`), because the simulated connection has already sent one to the client.

@@ -2,6 +2,7 @@ import type { Timer } from '../../../../base/ports/clock.ts';
 import { encodeMessage, messageType, type PostgresMessage, readStrings } from '../../../tracing/postgres-messages.ts';
 import type { PostgresConnection } from '../connection.ts';
 import type { PostgresBackend } from './backend.ts';
+import { rejectServerSideCopy } from './confinement.ts';
 import type { RequestQueue } from './request-queue.ts';
 import { parseTimeoutMs, rewriteSql, type TimeoutChange, type TimeoutName } from './virtual-sql.ts';
 
@@ -63,6 +64,7 @@ export class RelayedSession {
     const names = type === 'P' ? readStrings(original, 1) : [];
     const start = type === 'P' ? original.indexOf(0, 5) + 1 : 5;
     const [text = ''] = readStrings(original, 1, start);
+    rejectServerSideCopy(text);
     const { sql, changes } = rewriteSql(text);
     this.mayListen ||= /\blisten\b/i.test(sql);
     if (names[0] === undefined) this.#applyChanges(changes);

@@ -7,18 +7,19 @@ import { PostgresInstance } from './instance.ts';
 import { PostgresRelay } from './relay.ts';
 
 /**
- * Starts an installed PostgreSQL server for a simulated machine. Resolves once the server is accepting connections.
+ * Starts a real PostgreSQL server for a simulated machine, in a container unless `image` is null. Resolves once the server is accepting connections.
  *
  * The files are on the real disk. After a kill or a power cut, the server recovers from a real crash in which it has lost no commit.
  */
-export async function simulateInstalledPostgres(
+export async function simulateRealPostgres(
   machine: SimulatedMachine,
   { port, settings, isDurable, content }: ServerConfig,
+  image: string | null,
 ): Promise<void> {
   const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.incarnation}`);
   const instance = await runInRealTime(machine, async () => {
     const created = await machine.runScoped(
-      () => PostgresInstance.create(content),
+      () => PostgresInstance.create(content, image),
       // If this fails, the files are removed when the thread ends.
       (resource) => void resource.then((server) => server.discard()).catch(() => undefined),
     );
@@ -29,7 +30,7 @@ export async function simulateInstalledPostgres(
   });
   const warnNotDurable = (): void =>
     machine.warn(
-      `${machine.node} was not tested for loss of unsynced commits, because an installed PostgreSQL server keeps them through a simulated crash`,
+      `${machine.node} was not tested for loss of unsynced commits, because a real PostgreSQL server keeps them through a simulated crash`,
     );
   if (!isDurable) warnNotDurable();
   const onError = (error: Error): void => machine.exit(toUsageError(error));
@@ -48,9 +49,9 @@ export async function simulateInstalledPostgres(
 /** A failure of the real server is not a bug in the system under test, so it must end the run without a verdict. */
 function toUsageError(error: Error): Error {
   if (error instanceof ChaosError) return error;
-  return new UsageError('not-simulated', `the installed PostgreSQL server cannot be used: ${error.message}`, {
+  return new UsageError('not-simulated', `the real PostgreSQL server cannot be used: ${error.message}`, {
     remedy:
-      "Check `settings`. As root, check that the user nobody can run postgres. Or use postgres({ server: 'pglite' }).",
+      "Check `settings` and `image`, and that the user nobody can run postgres. Or use postgres({ server: 'pglite' }).",
     cause: error,
   });
 }

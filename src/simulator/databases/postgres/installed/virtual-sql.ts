@@ -1,5 +1,5 @@
 /**
- * An installed server knows only the real clock and real randomness. This module replaces the parts of SQL that would show them, so that a seed
+ * A real server knows only the real clock and real randomness. This module replaces the parts of SQL that would show them, so that a seed
  * always gives the same history.
  */
 
@@ -29,14 +29,14 @@ const timeKeywords = {
 
 /** The SQL body of the UUID functions. It hashes `random()` with the virtual time, so that UUIDs stay unique even if an application calls `setseed`. */
 const uuidBody = `returns uuid language sql volatile security definer as $body$ select overlay(overlay(
-  md5(random()::text || random()::text || pg_read_file('${clockFile}')) placing '4' from 13) placing '8' from 17)::uuid $body$`;
+  md5(random()::text || random()::text || real_pg_read_file('${clockFile}')) placing '4' from 13) placing '8' from 17)::uuid $body$`;
 
-/** SQL that makes a new database use the virtual clock, and derive UUIDs from `random()`, which is seeded in each session. */
+/** SQL that makes a new database use the virtual clock, and derive UUIDs from `random()`, which is seeded in each session. It follows `confinementSql`. */
 export const virtualFunctions = [
   ...Object.entries(timeFunctions).flatMap(([name, index]) => [
     `alter function pg_catalog.${name}() rename to real_${name}`,
     `create function pg_catalog.${name}() returns timestamptz language sql ${index === 2 ? 'volatile' : 'stable'} security definer as $$
-      select timestamptz 'epoch' + pg_read_file('${clockFile}', ${index * timeDigits}, ${timeDigits})::int8 * interval '1 microsecond' $$`,
+      select timestamptz 'epoch' + real_pg_read_file('${clockFile}', ${index * timeDigits}, ${timeDigits})::int8 * interval '1 microsecond' $$`,
   ]),
   ...Object.entries(timeKeywords).map(([name, type]) => {
     const rounded = [0, 1, 2, 3, 4, 5].map((digits) => `when ${digits} then now()::${type}(${digits})`).join(' ');

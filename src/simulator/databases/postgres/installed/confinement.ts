@@ -1,0 +1,62 @@
+/**
+ * A real server could reach the real machine's files, programs and network. This module closes the ways that SQL takes by accident.
+ *
+ * Privileges cannot do it: migrations need a superuser for extensions, owners and roles, and a superuser passes every check. So functions and
+ * foreign-data wrappers are replaced in the catalog, which also covers dynamic SQL. Only `COPY` has no entry there, and is found in the text.
+ */
+import { UsageError } from '../../../../base/errors.ts';
+import { refuseFunctionsSql, unsupportedPrefix } from '../limits.ts';
+
+const raise = `begin raise assert_failure using message = '${unsupportedPrefix}%s'; end`;
+
+/** SQL that confines a new database. Extensions and foreign servers can still be created, so that schema dumps load, but they cannot be used. */
+export const confinementSql = `
+  ${refuseFunctionsSql('^(pg_(read_file|read_binary_file|stat_file|ls_dir)|lo_(import|export))$')};
+  create function pg_catalog.confine_extensions() returns event_trigger language plpgsql security definer as $$ begin
+    update pg_foreign_data_wrapper set fdwhandler = 0 where fdwhandler <> 0;
+    update pg_proc set prolang = (select oid from pg_language where lanname = 'plpgsql'), probin = null,
+      prosrc = format($body$${raise}$body$, proname || '()')
+      where probin ~ '(dblink|adminpack)$' and proname !~ 'validator';
+  end $$;
+  create event trigger confine_extensions on ddl_command_end
+    when tag in ('CREATE EXTENSION', 'ALTER EXTENSION', 'CREATE FOREIGN DATA WRAPPER', 'ALTER FOREIGN DATA WRAPPER')
+    execute function confine_extensions();
+  alter event trigger confine_extensions enable always;
+  create function pg_catalog.refuse_subscription() returns event_trigger language plpgsql as $$${raise.replace('%s', 'a subscription')}$$;
+  create event trigger refuse_subscription on ddl_command_start when tag in ('CREATE SUBSCRIPTION') execute function refuse_subscription();
+  alter event trigger refuse_subscription enable always`;
+
+function confinementError(feature: string): UsageError {
+  return new UsageError('not-simulated', `postgres() refuses ${feature}, which would reach outside the simulation`, {
+    remedy: 'Leave it out of the SQL under test, or use `--backend docker`. COPY works with STDIN and STDOUT.',
+  });
+}
+
+/** Throws `not-simulated` if an error message of the server comes from the confinement, so that the system is not blamed for it. */
+export function rejectConfinedError(message: string): void {
+  if (message.startsWith(unsupportedPrefix)) throw confinementError(message.slice(unsupportedPrefix.length));
+  if (/^foreign-data wrapper .* has no handler/.test(message)) throw confinementError('a foreign table');
+}
+
+/** Matches comments and quoted text. Quoted text is `code` if it is the body of a function, or looks like dynamic SQL. */
+const quotedPattern = new RegExp(
+  String.raw`--.*|/\*[\s\S]*?\*/|(?<name>"[^"]*")|(?<code>(?:\b(?:as|do|plpgsql|execute|format\s*\()|:=)\s*)?` +
+    String.raw`(?:\be'(?<escaped>(?:[^'\\]|\\[\s\S]|'')*)'|'(?<plain>[^']*(?:''[^']*)*)'|(?<quote>\$(?:[a-z_]\w*)?\$)(?<body>[\s\S]*?)\k<quote>)`,
+  'gi',
+);
+/** In dynamic SQL, the file may be a placeholder of `format`, or be appended to the text. */
+const copyPattern =
+  /(?:^|;|\b(?:begin|then|else|loop)\b)\s*copy\b(?![^;]*\b(?:to|from)\s+std(?:in|out)\b)[^;]*\b(?:to|from)\b\s*(?:program\b|(?:u&)?'|%|$)/i;
+
+/** Throws `not-simulated` if the SQL, or a function that it defines, has a `COPY` with a file or a program. */
+export function rejectServerSideCopy(sql: string): void {
+  if (!/\bcopy\b/i.test(sql)) return;
+  const bare = sql.replace(quotedPattern, (_, ...rest) => {
+    const { name, code, escaped, plain, body } = rest.at(-1) as Readonly<Record<string, string | undefined>>;
+    const text = body ?? (escaped ?? plain)?.replaceAll(/['\\]'/g, "'");
+    if (text === undefined) return name === undefined ? ' ' : ' name ';
+    if (code !== undefined) rejectServerSideCopy(text);
+    return " '' ";
+  });
+  if (copyPattern.test(bare)) throw confinementError('COPY with a file or program');
+}
