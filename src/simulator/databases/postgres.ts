@@ -24,9 +24,9 @@ export interface PostgresOptions {
    * - `pglite`: the package @electric-sql/pglite, which runs one transaction at a time. Only its files are on the simulated disk, so it is also the
    *   default for runs with `power:nodes=db` or `disk:nodes=db`. A real server refuses disk faults and crash points with the UsageError `not-simulated`.
    *
-   * On a real server, `now()`, `current_timestamp`, `random()` and random UUIDs follow from the seed. So do the timeouts for statements, locks, deadlocks
+   * On a real server, `now()`, `current_timestamp`, `pg_sleep`, `random()` and random UUIDs follow from the seed. So do the timeouts for statements, locks, deadlocks
    * and idle transactions, if they come from `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or a deadlock as `query_canceled`.
-   * Process IDs, statistics views, the literal `'now'` and `pg_sleep` are real. A crash loses no commit.
+   * Process IDs, statistics views and the literal `'now'` are real. A crash loses no commit.
    * SQL that would reach real files, programs or hosts ends the run with `not-simulated` (SECURITY.md).
    */
   readonly server?: PostgresServerKind;

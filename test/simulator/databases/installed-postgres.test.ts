@@ -51,6 +51,7 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
       'pages: 5',
       'copied: 33',
       'cancelled: "57014 1"',
+      'sleeps: ["ok 30","ok 20"]',
       expect.stringContaining('follows from the seed'),
     ]);
     for (let left = isLong ? 10 : 1; left > 0; left--) {
@@ -110,13 +111,12 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
     return withService({ ...withDb(''), 'server.cjs': sameIds }, async (args, folder) => {
       const named = /server: +db: installed/;
       expect(await runCommand(args)).toMatchObject({ status: 1, stdout: expect.stringMatching(named) });
-      const again = (command: string) =>
-        runCommand([command, 'runs/latest', '--system', './system.ts'], {}, folder);
+      const again = (command: string) => runCommand([command, 'runs/latest', '--system', './system.ts'], {}, folder);
       expect((await again('replay')).stdout).toContain('1 of 1 had the same history');
       writeFiles(folder, withDb("{ server: 'pglite' }"));
       for (const command of ['replay', 'shrink']) {
         const stderr = expect.stringContaining("the run used the server 'installed' for db, not 'pglite'");
-        expect(await again(command)).toMatchObject({ status: 2, stderr });
+        expect(await again(command)).toMatchObject({ status: 254, stderr });
       }
     });
   });

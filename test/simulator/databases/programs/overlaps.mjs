@@ -68,6 +68,8 @@ const canceller = new pg.Connection();
 canceller.on('connect', () => canceller.cancel(c.processID, c.secretKey)).connect(5432, 'db');
 say('cancelled', await cancelled);
 await b.query('rollback');
+const sleeps = [(await connect()).query('select pg_sleep(1), pg_sleep(2)'), b.query("select pg_sleep_for('2 s')")];
+say('sleeps', await Promise.all(sleeps.map(timed)));
 
 await c.query('create extension "uuid-ossp"; create table turns (id serial, name int)');
 await c.query('begin; select pg_advisory_xact_lock(1)');

@@ -9,6 +9,7 @@ import {
   splitMessages,
 } from '../../../tracing/postgres-messages.ts';
 import type { PostgresHost } from './host.ts';
+import { sleepCode } from './virtual-sql.ts';
 
 const protocolVersion = 3 << 16;
 
@@ -19,6 +20,8 @@ export class PostgresBackend {
   /** The transaction status: `I` outside a transaction, `T` inside one, and `E` inside one that has failed. Null between a `Flush` and its `Sync`. */
   status: string | null = 'I';
   isClosed = false;
+  /** The duration of the `pg_sleep` that the backend is in, in virtual milliseconds. The relay resets it to null when it ends the sleep. */
+  sleepMs: number | null = null;
   readonly #host: PostgresHost;
   readonly #socket: Socket;
   #buffer: Buffer = Buffer.alloc(0);
@@ -116,6 +119,10 @@ export class PostgresBackend {
     this.#buffer = rest;
     for (const message of messages) {
       const type = messageType(message);
+      if (type === 'N' && readFields(message).get('C') === sleepCode) {
+        this.sleepMs = Number(readFields(message).get('M'));
+        continue;
+      }
       if (type === 'K') this.pid = message.readInt32BE(5);
       if (type === 'Z') {
         this.status = message.toString('latin1', 5);

@@ -13,6 +13,7 @@ import {
   clockFile,
   defaultTimeouts,
   formatClockFile,
+  monitorSetting,
   realSettingName,
   rewriteSql,
   type SqlTimes,
@@ -191,7 +192,12 @@ export class PostgresInstance {
       const monitor = new PostgresBackend(
         this.#host,
         endpoint.address,
-        Object.entries({ user: this.#content.user, database, default_transaction_isolation: 'read committed' }),
+        Object.entries({
+          user: this.#content.user,
+          database,
+          default_transaction_isolation: 'read committed',
+          [monitorSetting]: 'on',
+        }),
       );
       await monitor.readResponse();
       if (monitor.isClosed) continue;

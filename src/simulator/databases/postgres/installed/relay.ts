@@ -51,7 +51,7 @@ export interface RelayDeps {
 export class PostgresRelay {
   readonly #deps: RelayDeps;
   readonly #sessions = new Map<PostgresConnection, RelayedSession>();
-  /** The sessions that wait for a lock, in the order in which they began to. */
+  /** The sessions that wait for a lock or sleep, in the order in which they began to. */
   readonly #waiting = new Set<RelayedSession>();
   /** Queued tasks that must all finish before virtual time may advance. The first one is in progress. */
   readonly #steps: (() => Promise<void>)[] = [];
@@ -126,7 +126,7 @@ export class PostgresRelay {
     }
   }
 
-  /** Lets a backend run until it has responded or waits for a lock. */
+  /** Lets a backend run until it has responded, waits for a lock, or sleeps. */
   async #run(session: RelayedSession): Promise<void> {
     const { instance } = this.#deps;
     const { backend } = session;
@@ -137,8 +137,8 @@ export class PostgresRelay {
         throw new AbortedError('did-not-yield', description, { remedy: yieldRemedy });
       }
       const [blockers = []] = await instance.blockersOf([backend]);
-      if (blockers.length === 0) continue;
-      instance.stop(backend);
+      if (blockers.length > 0) instance.stop(backend);
+      else if (backend.sleepMs === null) continue;
       this.#waiting.add(session);
       this.#startWaitTimeouts(session);
       break;
@@ -149,17 +149,28 @@ export class PostgresRelay {
 
   async #resumeWaiters(): Promise<void> {
     while (this.#waiting.size > 0) {
-      const [unblocked] = [...(await this.#blockers())].find(([, blockers]) => blockers.length === 0) ?? [];
+      const blockers = await this.#blockers();
+      const unblocked = [...this.#waiting].find(
+        (session) => session.backend.sleepMs === null && blockers.get(session)?.length === 0,
+      );
       if (unblocked === undefined) return;
-      this.#resume(unblocked);
-      await this.#run(unblocked);
-      await this.#serve(unblocked);
+      await this.#continue(unblocked);
     }
+  }
+
+  /** Lets a session go on that has got its lock, or has slept long enough. */
+  async #continue(session: RelayedSession): Promise<void> {
+    const isAsleep = session.backend.sleepMs !== null;
+    this.#resume(session);
+    if (isAsleep) session.backend.signal('SIGINT');
+    await this.#run(session);
+    await this.#serve(session);
   }
 
   #resume(session: RelayedSession): void {
     const { instance, machine } = this.#deps;
     this.#waiting.delete(session);
+    session.backend.sleepMs = null;
     session.cancelTimers();
     instance.setClock([session.transactionUs, session.requestUs, wallClockUs(machine.clock)]);
     instance.resume(session.backend);
@@ -183,6 +194,11 @@ export class PostgresRelay {
     this.#setTimeout(session, statementMs && Math.max(statementMs - elapsedMs, 0.001), () =>
       this.#interrupt(session, lockWaitErrors.statement),
     );
+    const { sleepMs } = session.backend;
+    if (sleepMs !== null) {
+      this.#setTimeout(session, sleepMs, () => this.#continue(session));
+      return;
+    }
     this.#setTimeout(session, session.timeoutMs('lock_timeout'), () => this.#interrupt(session, lockWaitErrors.lock));
     this.#setTimeout(session, session.timeoutMs('deadlock_timeout'), async () => {
       const blockers = await this.#blockers();

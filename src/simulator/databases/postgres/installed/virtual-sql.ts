@@ -31,6 +31,33 @@ const timeKeywords = {
 const uuidBody = `returns uuid language sql volatile security definer as $body$ select overlay(overlay(
   md5(random()::text || random()::text || real_pg_read_file('${clockFile}')) placing '4' from 13) placing '8' from 17)::uuid $body$`;
 
+/** The SQLSTATE of the notice by which `pg_sleep` asks to be woken. Its message is a duration in milliseconds. */
+export const sleepCode = 'RC002';
+
+/** The setting that marks the simulation's own session. Virtual time stands still for that session, so it never sleeps. */
+export const monitorSetting = 'virtual.is_monitor';
+
+/** `pg_sleep` sleeps until it is cancelled. A cancellation after the virtual deadline is the relay's way to wake it. */
+const sleepFunctions = [
+  'alter function pg_catalog.pg_sleep(float8) rename to real_pg_sleep',
+  `create function pg_catalog.pg_sleep(float8) returns void language plpgsql strict as $$
+    declare seconds float8 := least($1, 1e6); deadline timestamptz := clock_timestamp() + make_interval(secs => seconds);
+    begin
+      if seconds <= 0 or current_setting('${monitorSetting}', true) = 'on' then return; end if;
+      raise info '%', 1000 * seconds + 0.01 using errcode = '${sleepCode}';
+      perform real_pg_sleep(1e9);
+    exception when query_canceled then
+      if clock_timestamp() <= deadline then raise; end if;
+    end $$`,
+  ...Object.entries({ 'for(interval)': 'clock_timestamp() + $1', 'until(timestamptz)': '$1' }).map(
+    ([
+      signature,
+      deadline,
+    ]) => `create or replace function pg_catalog.pg_sleep_${signature} returns void language sql strict as $$
+      select pg_sleep(extract(epoch from ${deadline} - clock_timestamp())) $$`,
+  ),
+];
+
 /** SQL that makes a new database use the virtual clock, and derive UUIDs from `random()`, which is seeded in each session. It follows `confinementSql`. */
 export const virtualFunctions = [
   ...Object.entries(timeFunctions).flatMap(([name, index]) => [
@@ -43,6 +70,11 @@ export const virtualFunctions = [
     const value = type === 'date' ? 'now()::date' : `case $1 ${rounded} else now()::${type} end`;
     return `create function pg_catalog."${name}"(int default 6) returns ${type} language sql stable as $$ select ${value} $$`;
   }),
+  ...['timestamptz', 'timestamp'].map(
+    (type) => `create or replace function pg_catalog.age(${type}) returns interval language sql stable strict as $$
+      select age(now()::date::${type}, $1) $$`,
+  ),
+  ...sleepFunctions,
   'alter function pg_catalog.gen_random_uuid() rename to real_gen_random_uuid',
   `create function pg_catalog.gen_random_uuid() ${uuidBody}`,
   `create function pg_catalog.seed_extensions() returns event_trigger language plpgsql security definer as $$
