@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import { PassThrough } from 'node:stream';
 import { present } from '../../../../base/assert.ts';
 import { shellQuote } from '../../../../base/escape.ts';
-import { type Endpoint, minVersion, type PostgresHost, type RunningProgram } from './host.ts';
+import { minVersion, type PostgresEndpoint, type PostgresHost, type RunningProgram } from './host.ts';
 
 /** The container's ports. Each running server takes one, and the servers of the previous run may still be shutting down. */
 const ports = [5432, 5433, 5434, 5435, 5436, 5437];
@@ -106,7 +106,7 @@ export class ContainerHost implements PostgresHost {
     };
   }
 
-  reserveEndpoint(): Endpoint {
+  reserveEndpoint(): PostgresEndpoint {
     const pair = this.#freePorts.shift();
     const [port, published] = present(pair, `a container has room for ${ports.length} servers`);
     return {

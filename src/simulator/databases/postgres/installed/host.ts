@@ -10,7 +10,7 @@ export interface PostgresHost {
   /** Starts a shell script in the temporary folder. `args` are its arguments. */
   start(script: string, args: readonly string[]): RunningProgram;
   /** Reserves an address for the server with this data directory. */
-  reserveEndpoint(directory: string): Endpoint;
+  reserveEndpoint(directory: string): PostgresEndpoint;
   /** Sends a signal to a process, unless it has ended. */
   signal(pid: number, signal: NodeJS.Signals): void;
   /** Writes over the beginning of an existing file. */
@@ -20,7 +20,7 @@ export interface PostgresHost {
   remove(directory: string): Promise<void>;
 }
 
-export interface Endpoint {
+export interface PostgresEndpoint {
   /** The settings that make a server listen at `address`. */
   readonly settings: { readonly listen_addresses: string; readonly port: string };
   readonly address: NetConnectOpts;

@@ -7,7 +7,7 @@ import { type InitialContent, initialContentTimeUs } from '../content.ts';
 import { PostgresBackend } from './backend.ts';
 import { confinementSql, rejectServerSideCopy } from './confinement.ts';
 import { ContainerHost } from './container.ts';
-import type { Endpoint, PostgresHost, RunningProgram } from './host.ts';
+import type { PostgresEndpoint, PostgresHost, RunningProgram } from './host.ts';
 import { InstalledHost } from './programs.ts';
 import {
   clockFile,
@@ -64,7 +64,7 @@ export class PostgresInstance {
   #running: {
     readonly program: RunningProgram;
     readonly monitor: PostgresBackend;
-    readonly endpoint: Endpoint;
+    readonly endpoint: PostgresEndpoint;
   } | null = null;
   readonly #stopped = new Set<PostgresBackend>();
 

@@ -5,7 +5,7 @@ import { rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { delimiter, dirname, join } from 'node:path';
 import { UsageError } from '../../../../base/errors.ts';
-import { type Endpoint, minVersion, type PostgresHost, type RunningProgram } from './host.ts';
+import { minVersion, type PostgresEndpoint, type PostgresHost, type RunningProgram } from './host.ts';
 
 /** Debian and Ubuntu install each version in a folder below this one, and none of them on the PATH. */
 const debianFolder = '/usr/lib/postgresql';
@@ -81,7 +81,7 @@ export class InstalledHost implements PostgresHost {
     return new InstalledHost(folder, cleanupProcess, options);
   }
 
-  reserveEndpoint(directory: string): Endpoint {
+  reserveEndpoint(directory: string): PostgresEndpoint {
     const address = { path: join(directory, '.s.PGSQL.5432') };
     return { settings: { listen_addresses: '', port: '5432' }, address, release: () => undefined };
   }
