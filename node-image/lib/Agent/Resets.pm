@@ -40,28 +40,28 @@ sub counters {
   return map { $counts_by_address{$address}{$_} // 0 } FAULTS;
 }
 
-# Returns what to deliver in place of a packet, or undef to deliver it unchanged.
+# Returns what to deliver in place of a packet, or nothing to deliver it unchanged.
 sub replacement {
   my ($packet) = @_;
-  my $tcp    = parse_tcp($packet) or return undef;
+  my $tcp    = parse_tcp($packet) or return;
   my $ratios = $ratios_by_address{ $tcp->{server} };
   my $key    = _key($tcp);
   $is_active{$key} = 1 if $ratios->{'reset-idle'} > 0;
   if ($tcp->{flags} & (TCP_SYN | TCP_RST)) {
     delete $doomed{$key};
     $response_count{$key} = 0 if $ratios->{'reset-handshakes'} > 0;
-    return undef;
+    return;
   }
   if (my $doom = delete $doomed{$key}) {
     return _reset($packet, $tcp, @{$doom}{qw(fault sequence)});
   }
-  return undef if $tcp->{payload_bytes} == 0;
+  return if $tcp->{payload_bytes} == 0;
   my $is_handshake = !exists $response_count{$key} || $response_count{$key}++ < HANDSHAKE_RESPONSES;
   my $is_chosen    = sub { rand() < $ratios->{ $_[0] } && _is_client($tcp) };
   for my $fault ('drop-responses', $is_handshake ? 'reset-handshakes' : ()) {
     return _reset($packet, $tcp, $fault) if $is_chosen->($fault);
   }
-  return undef if $tcp->{copied_bytes} < 2 || !$is_chosen->('cut-responses');
+  return if $tcp->{copied_bytes} < 2 || !$is_chosen->('cut-responses');
   my $kept_bytes = 1 + int rand $tcp->{copied_bytes} - 1;
   _doom($tcp, fault => 'cut-responses', sequence => ($tcp->{sequence} + $kept_bytes) % 2**32);
   return truncate_payload($packet, $kept_bytes);
