@@ -445,7 +445,7 @@ export const rows = [
     simulations: 30,
   },
   {
-    ...resets('drop-responses', 'hub'),
+    ...resets('cut-responses', 'hub'),
     name: 'socketio',
     system: 'socket.io-client 4.8.4',
     anomaly:
@@ -468,7 +468,7 @@ export const rows = [
     correction: { lib: 'batched' },
   },
   {
-    ...resets('drop-responses', 'db'),
+    ...resets('cut-responses', 'db'),
     name: 'knex',
     system: 'knex 3.3.0',
     anomaly: '`commit()` resolves although the connection broke and nothing was committed.',

@@ -4,7 +4,7 @@
  * The faults that reset connections. Any message to the host that opened a connection counts as a response, and the server has processed the request.
  *
  * - `drop-responses`: instead of a response.
- * - `cut-responses`: after a part of a response.
+ * - `cut-responses`: after a part of a response, or right after all of it.
  * - `reset-handshakes`: instead of one of a connection's first responses, or of any on a connection older than the fault, which forces a new handshake.
  * - `reset-idle`: while neither end sends anything.
  * - `drop-commits`: instead of a response that acknowledges a commit.

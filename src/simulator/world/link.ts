@@ -151,7 +151,9 @@ export class Degradation {
     if (this.#resets('drop-responses')) return 0;
     if (earlierCount < handshakeResponseCount && this.#resets('reset-handshakes')) return 0;
     if (this.#acknowledgesCommit?.(from, response) === true && this.#resets('drop-commits')) return 0;
-    return response.length > 1 && this.#resets('cut-responses') ? random.integer(1, response.length - 1) : null;
+    if (response.length < 2 || !this.#resets('cut-responses')) return null;
+    // A reset right after a whole response is the only one that loses the next request, such as a COMMIT.
+    return random.integer(1, 3) === 1 ? response.length : random.integer(1, response.length - 1);
   }
 
   shouldResetIdle(): boolean {

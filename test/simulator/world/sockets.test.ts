@@ -452,13 +452,16 @@ it('drops a response and resets the connection after the server has read the req
   expect(world.network.traffic('a', 'b')).toMatchObject({ 'drop-responses': 0 });
 });
 
-it('delivers a proper prefix of a response before the reset', async () => {
+it('delivers part or all of a response before the reset', async () => {
   const { world, runFor, pair } = hosts();
-  const [client, server] = await pair();
+  const pairs = [];
+  for (let count = 0; count < 20; count++) pairs.push(await pair());
   world.network.degrade('cut', 'b', 'a', { resetRatios: { 'cut-responses': 1 } });
-  server.write(2);
+  for (const [, server] of pairs) server.write(2);
   await runFor(10);
-  expect([client.readBytes, client.log, server.log]).toEqual([1, ['received', 'ECONNRESET'], ['ECONNRESET']]);
+  expect(new Set(pairs.map(([client]) => client.readBytes))).toEqual(new Set([1, 2]));
+  for (const [client, server] of pairs)
+    expect([client.log, server.log]).toEqual([['received', 'ECONNRESET'], ['ECONNRESET']]);
 });
 
 it('resets a connection only once both directions are silent, and only while the fault lasts', async () => {
