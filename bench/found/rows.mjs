@@ -57,8 +57,8 @@ const raftLite = {
 
 /** The settings of a simulated row whose connections to `nodes` are reset. */
 const resets = (fault, nodes) => ({
-  settings: `--nemesis network:fault=${fault}:nodes=${nodes}:every=4:for=3 ${shortLoad}`,
-  simulations: 5,
+  settings: `--nemesis network:fault=${fault}:nodes=${nodes}:every=4:for=3 --rate 50 --time-limit 8`,
+  simulations: 2,
 });
 
 export const rows = [
@@ -501,6 +501,6 @@ export const rows = [
     workload: 'set',
     correction: { lib: 'locked' },
     settings: '--nemesis none --rate 30 --time-limit 3',
-    simulations: 3,
+    simulations: 2,
   },
 ];
