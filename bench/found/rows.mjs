@@ -488,6 +488,7 @@ export const rows = [
     report: 'https://github.com/drizzle-team/drizzle-orm/issues/6023',
     standing: 'reported',
     module: 'bench/npm-bugs/drizzle.mjs',
+    nodes: 1,
     workload: 'set',
     options: { lib: 'newest' },
     correction: { lib: 'control' },

@@ -38,7 +38,14 @@ export const cases = [
     secondBug: 'completeJob is not awaited (graphile-rejection.js)',
   },
   { name: 'bullmq', report: 'bullmq#4585', kinds: ['lost'], control: 'newest' },
-  { name: 'sequelize', report: 'sequelize#14902', kinds: ['duplicated'], control: 'fixed' },
+  {
+    name: 'sequelize',
+    report: 'sequelize#14902',
+    kinds: ['duplicated'],
+    control: 'fixed',
+    secondBug: "a connection's second error is not handled (sequelize-crash.js)",
+    correct: 'guarded',
+  },
   { name: 'ioredis', report: 'ioredis#800', kinds: ['lost', 'unexpected', 'stale', 'vanished'], control: 'fixed' },
 ];
 

@@ -1,9 +1,17 @@
 import Redis from 'ioredis';
+import pg from 'pg';
 import { serve } from './serve.js';
 
 const { Sequelize } = await import('sequelize-old');
 const hook = process.env.LIB === 'old'; // the fix is only in version 7, so the control does without the hook
-const db = new Sequelize('postgres://postgres@db/postgres', { logging: false });
+// Sequelize listens for only one error of a connection, but a reset emits two. `guarded` listens for all.
+class Client extends pg.Client {
+  constructor(config) {
+    super(config).on('error', () => {});
+  }
+}
+const dialectModule = process.env.LIB === 'guarded' ? { ...pg, Client } : undefined;
+const db = new Sequelize('postgres://postgres@db/postgres', { logging: false, dialectModule });
 const mails = new Redis({ host: 'cache', autoResendUnfulfilledCommands: false }).on('error', () => {});
 async function request({ key }) {
   for (;;) {

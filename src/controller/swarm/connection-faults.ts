@@ -20,7 +20,7 @@ export interface ConnectionRun extends Pick<RunRequest, 'recoveryTimeoutMs'> {
 /** In a `refusing` outage, connections fail at once. In a `silent` one, they hang. A `random` run is an ordinary run of the swarm. */
 type Turn = ResetFault | 'all-resets' | 'mixed-resets' | 'refusing' | 'silent' | 'random';
 
-const dependencyTurns: readonly Turn[] = [
+export const dependencyTurns: readonly Turn[] = [
   'random',
   'drop-responses',
   'random',

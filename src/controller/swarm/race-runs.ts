@@ -6,12 +6,7 @@ import type { RunRequest } from '../spec/resolve.ts';
 import { canDelayWrites, chooseServers } from '../spec/servers.ts';
 
 /** The number of race runs with which a swarm begins. Races are the most common bugs of services, and the cheapest to find. */
-const firstRaceRuns = 2;
-
-/** Whether the run with this zero-based index goes before all others of its swarm. */
-export function isFirstRaceRun(request: RunRequest, index: number): boolean {
-  return index < firstRaceRuns && searchesRaces(request);
-}
+export const firstRaceRuns = 2;
 
 /**
  * Turns the first runs of a swarm, and a tenth of the others, into race runs: short ones with bursts and late writes, but no other faults. Options that

@@ -1,12 +1,14 @@
 import { AbortedError, asChaosError, UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
+import { dependenciesOf } from '../../system/definition.ts';
 import { simulationCost } from '../simulation.ts';
 import type { SimulationPool } from '../simulation-pool.ts';
 import type { RunRequest } from '../spec/resolve.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
+import { dependencyTurns } from './connection-faults.ts';
 import { CoverageGuide, type OptionSeeds } from './coverage-guide.ts';
 import { drawSpec } from './draw.ts';
-import { isFirstRaceRun, withRaceSearch } from './race-runs.ts';
+import { firstRaceRuns, withRaceSearch } from './race-runs.ts';
 import type { SwarmRun, SwarmTask } from './worker.ts';
 
 export interface SwarmRequest {
@@ -54,6 +56,9 @@ export async function swarm(request: SwarmRequest): Promise<void> {
     }
   };
   const coverageGuide = new CoverageGuide();
+  // The race runs and one run of each connection fault go first, whatever they cost.
+  const isAimed = runRequest.nemeses === undefined && dependenciesOf(runRequest.system.definition).size > 0;
+  const unsortedCount = isAimed ? firstRaceRuns + dependencyTurns.length : 0;
   let stopped = false;
   const runOne = async ({ index, options }: PendingRun): Promise<SwarmRun | null> => {
     const run =
@@ -77,7 +82,7 @@ export async function swarm(request: SwarmRequest): Promise<void> {
       const options = drawSpec(withRaceSearch(runRequest, index, optionSeeds.faults), seed, optionSeeds);
       return { index, optionSeeds, options };
     });
-    const rank = ({ index, options }: PendingRun): number => (isFirstRaceRun(runRequest, index) ? 0 : rankOf(options));
+    const rank = ({ index, options }: PendingRun): number => (index < unsortedCount ? 0 : rankOf(options));
     const queue = pending.toSorted((a, b) => rank(a) - rank(b));
     const results = new Map<PendingRun, SwarmRun>();
     const runWorker = async (): Promise<void> => {
