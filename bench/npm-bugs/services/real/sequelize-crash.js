@@ -7,7 +7,7 @@ import { Sequelize } from 'sequelize-old';
 const proxy = createServer((near) => {
   const far = connect(process.argv[2], '127.0.0.1').on('error', () => {});
   far.pipe(near.on('error', () => {}));
-  near.on('data', (bytes) => (/SELECT 42/.test(bytes) ? near.resetAndDestroy() : far.write(bytes)));
+  near.on('data', (bytes) => (/client_min_messages/.test(bytes) ? near.resetAndDestroy() : far.write(bytes)));
 }).listen(0, '127.0.0.1');
 await once(proxy, 'listening');
 const db = new Sequelize(`postgres://postgres@127.0.0.1:${proxy.address().port}/postgres`, { logging: false });
