@@ -14,14 +14,14 @@ function isLinearizable({ system }: RunSpec): boolean {
   return system.guarantee === 'linearizable';
 }
 
-/**
- * How long to wait for replicas to converge. The default exceeds common cache lifetimes, and a background worker may back off for as long as a node
- * may. It is shorter for linearizable systems, which must not lag.
- */
+/** How long to wait for background work. The default exceeds common cache lifetimes, and a worker may back off for as long as a node may. */
+export function backgroundTimeoutMsOf({ system, recoveryTimeoutMs }: RunSpec): number {
+  return system.convergenceMs ?? Math.max(120_000, recoveryTimeoutMs);
+}
+
+/** How long to wait for replicas to converge. The default is shorter for linearizable systems, which must not lag. */
 export function convergenceTimeoutMsOf(options: RunSpec): number {
-  return (
-    options.system.convergenceMs ?? (isLinearizable(options) ? 30_000 : Math.max(120_000, options.recoveryTimeoutMs))
-  );
+  return isLinearizable(options) ? (options.system.convergenceMs ?? 30_000) : backgroundTimeoutMsOf(options);
 }
 
 interface ConvergenceDeps {

@@ -6,13 +6,13 @@ import type { Cluster } from '../cluster/cluster.ts';
 import type { FinalCheck } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import type { RecordOperation } from './clients.ts';
-import { convergenceTimeoutMsOf } from './convergence.ts';
+import { backgroundTimeoutMsOf } from './convergence.ts';
 import type { LoadMonitor } from './load-monitor.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
 const maxQuotedViolations = 3;
 
-/** Repeats each of the system's final checks until it holds or the convergence timeout has passed, and records the last outcomes. */
+/** Repeats each of the system's final checks until it holds or background work has had its time, and records the last outcomes. */
 export async function runFinalChecks(
   options: RunSpec,
   cluster: Cluster,
@@ -21,7 +21,7 @@ export async function runFinalChecks(
   interrupt: Interrupt,
 ): Promise<void> {
   record({ type: 'invoke', process: 'nemesis', f: finalChecksOpName });
-  const deadline = machine.deadline(convergenceTimeoutMsOf(options));
+  const deadline = machine.deadline(backgroundTimeoutMsOf(options));
   const repeat = async ([name, check]: [string, FinalCheck]): Promise<FinalCheckOutcome> => {
     for (let delayMs = 250; !interrupt.requested; delayMs = Math.min(5000, 2 * delayMs)) {
       // Only an attempt that begins after the deadline proves that the system missed it.

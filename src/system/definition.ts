@@ -127,7 +127,7 @@ export interface SystemDefinition<Options extends string = string> {
   readonly failoverMs?: number;
   /**
    * How long final reads that miss data are retried while the replicas make no progress, in milliseconds. Defaults to 120,000 or the recovery timeout,
-   * whichever is longer, or to 30,000 if the system is linearizable.
+   * whichever is longer, or to 30,000 if the system is linearizable. Final checks always get the longer default.
    */
   readonly convergenceMs?: number;
 
