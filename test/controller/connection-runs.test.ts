@@ -48,6 +48,12 @@ describe('a swarm of a system with dependencies', () => {
     expect(faultsOf({ dependencies: { db }, survives: ['kill:target=one'] })).not.toContain('nodes=db');
   });
 
+  it("does not shorten the system's own recovery timeout", () => {
+    const tuning = { defaults: { opTimeoutMs: 2000, recoveryTimeoutMs: 600_000, clientsPerNode: 2 } };
+    const timeoutsMs = drawn({ dependencies: { db }, tuning }, {}, 0, 12).map((spec) => spec.recoveryTimeoutMs);
+    expect(new Set(timeoutsMs)).toEqual(new Set([600_000, 640_000]));
+  });
+
   it("keeps the user's settings", () => {
     for (const settings of [{ timeLimitMs: 3000 }, { rate: 7 }, { recoveryTimeoutMs: 5000 }]) {
       for (const spec of drawn({ dependencies: { db } }, settings, 0, 12)) expect(spec).toMatchObject(settings);

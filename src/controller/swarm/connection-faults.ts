@@ -121,7 +121,7 @@ function outage(turn: 'refusing' | 'silent', round: number, config: SystemConfig
     // The load ends before a client that is still backing off could miss `failoverMs`.
     timeLimitMs: (atS + forS) * 1000 + Math.min(4000, config.system.failoverMs ?? 4000),
     // A client that triples its delay after each attempt may sleep for twice as long as the outage has lasted.
-    recoveryTimeoutMs: 30_000 + 2 * forS * 1000,
+    recoveryTimeoutMs: (config.system.tuning?.defaults?.recoveryTimeoutMs ?? 30_000) + 2 * forS * 1000,
   };
 }
 
