@@ -15,6 +15,9 @@ it.each([
   "create function f() returns void language sql as 'copy t to ''/tmp/a'''",
   "do $$ begin execute format('COPY %I TO %L', t, f); end $$",
   "do $$ begin command := 'copy t to ' || quote_literal(f); end $$",
+  "do $$ begin execute 'copy ' || quote_ident(t) || ' to ''' || f || ''''; end $$",
+  "do $$ begin execute ('copy t to ''x'''); end $$",
+  "create function f() returns void as -- export\n $$ copy t to 'x' $$ language sql",
 ])('refuses %s', (sql) => {
   expect(() => rejectServerSideCopy(sql)).toThrow('COPY with a file or program');
 });
@@ -25,6 +28,7 @@ it.each([
   "copy (select extract(epoch from '1 s'::interval) from t where a similar to 'x') to stdout",
   "insert into notes values ('first; copy it to ''x''')",
   "select copy from t -- ; copy t to 'x'",
+  "do $$ begin title := 'Copy of ' || title || ' (new)'; end $$",
 ])('accepts %s', (sql) => {
   expect(() => rejectServerSideCopy(sql)).not.toThrow();
 });

@@ -40,10 +40,12 @@ export function rejectConfinedError(message: string): void {
 
 /** Matches comments and quoted text. Quoted text is `code` if it is the body of a function, or looks like dynamic SQL. */
 const quotedPattern = new RegExp(
-  String.raw`--.*|/\*[\s\S]*?\*/|(?<name>"[^"]*")|(?<code>(?:\b(?:as|do|plpgsql|execute|format\s*\()|:=)\s*)?` +
+  String.raw`--.*|/\*[\s\S]*?\*/|(?<name>"[^"]*")|(?<code>(?:\b(?:as|do|plpgsql|execute|format)|:=)(?:[\s(]|--.*\n|/\*[^*]*\*/)*)?` +
     String.raw`(?:\be'(?<escaped>(?:[^'\\]|\\[\s\S]|'')*)'|'(?<plain>[^']*(?:''[^']*)*)'|(?<quote>\$(?:[a-z_]\w*)?\$)(?<body>[\s\S]*?)\k<quote>)`,
   'gi',
 );
+/** Matches what lies between two concatenated strings, as in `'COPY ' || name || ' TO '`. */
+const concatenationPattern = /'\s*\|\|(?:[^';]*\|\|)?\s*'/g;
 /** In dynamic SQL, the file may be a placeholder of `format`, or be appended to the text. */
 const copyPattern =
   /(?:^|;|\b(?:begin|then|else|loop)\b)\s*copy\b(?![^;]*\b(?:to|from)\s+std(?:in|out)\b)[^;]*\b(?:to|from)\b\s*(?:program\b|(?:u&)?'|%|$)/i;
@@ -55,7 +57,8 @@ export function rejectServerSideCopy(sql: string): void {
     const { name, code, escaped, plain, body } = rest.at(-1) as Readonly<Record<string, string | undefined>>;
     const text = body ?? (escaped ?? plain)?.replaceAll(/['\\]'/g, "'");
     if (text === undefined) return name === undefined ? ' ' : ' name ';
-    if (code !== undefined) rejectServerSideCopy(text);
+    if (code !== undefined)
+      for (const variant of new Set([text, text.replace(concatenationPattern, ' ')])) rejectServerSideCopy(variant);
     return " '' ";
   });
   if (copyPattern.test(bare)) throw confinementError('COPY with a file or program');
