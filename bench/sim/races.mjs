@@ -7,12 +7,14 @@
 // `--shrinks` is for each race, and `--corrected-runs` for all handlers together. Only shrinking uses a second process.
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import recordScript from '../../dist/controller/shrink/record-script.js';
 import { shrinkScript } from '../../dist/controller/shrink/shrink.js';
-import { recordScript } from '../../dist/controller/shrink/trial.js';
 import { simulateRun } from '../../dist/controller/simulation.js';
+import { withPool } from '../../dist/controller/simulation-pool.js';
 import { definitionsOf, loadCode } from '../../dist/controller/spec/user-module.js';
 import { drawSpec } from '../../dist/controller/swarm/draw.js';
 import { withRaceSearch } from '../../dist/controller/swarm/race-runs.js';
+import { formatOperation } from '../../dist/history/writer.js';
 import { handlers } from '../accuracy/systems/races-workload.mjs';
 
 const maxCalls = 4;
@@ -75,18 +77,17 @@ async function findInTwoRuns(handler, firstSeed) {
 
 /** Returns the number of calls. The search stops at `maxCalls`. It has no time limit, so that the machine's speed does not matter. */
 async function shrink({ spec, results, operations }) {
-  const script = await recordScript(spec, results, operations, definitions);
+  const script = await recordScript({ options: spec, results, lines: operations.map(formatOperation) }, definitions);
   if (script === null) throw new Error(`the run of seed ${spec.seed} does not replay`);
   let calls = Number.POSITIVE_INFINITY;
-  const { smallest } = await shrinkScript({
+  const request = {
     ...script,
-    code,
-    threads: 1,
     shouldStop: () => calls <= maxCalls,
     onProgress: ({ size }) => {
       calls = size.operations;
     },
-  });
+  };
+  const { smallest } = await withPool(code, (pool) => shrinkScript({ ...request, pool }), 1);
   return smallest?.size.operations ?? Number.POSITIVE_INFINITY;
 }
 
