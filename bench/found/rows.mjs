@@ -480,7 +480,6 @@ export const rows = [
     correction: { lib: 'fixed' },
   },
   {
-    ...resets('drop-responses', 'db'),
     name: 'drizzle',
     system: 'drizzle-orm 0.45.4',
     anomaly: 'Each failed BEGIN leaks a connection, until the pool is empty for good.',
@@ -492,6 +491,9 @@ export const rows = [
     workload: 'set',
     options: { lib: 'newest' },
     correction: { lib: 'control' },
+    // The pool has ten connections, so it takes more resets than the other rows.
+    settings: '--nemesis network:fault=drop-responses:nodes=db:percent=50:every=2:for=1.5 --rate 60 --time-limit 20',
+    simulations: 2,
   },
   {
     name: 'dbos',
