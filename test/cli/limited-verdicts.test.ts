@@ -128,7 +128,7 @@ describe('a swarm', () => {
       const add = (workload: string, verdict: true | 'unknown') =>
         tally.add({
           valid: verdict,
-          options: { workload: { name: workload }, seed: 1 },
+          options: { workload: { name: workload }, seed: 1, system: {} },
           reachedStates: [],
         } as unknown as SwarmRun);
       for (let count = 0; count < valid; count++) add('set', true);

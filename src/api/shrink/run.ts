@@ -58,7 +58,6 @@ const noReturnBudgetRatio = 1 / 2;
 export async function shrinkRun(request: RunShrinkRequest, context: Context): Promise<RunShrinkResult> {
   const { spec, pool, budgetMs, runsDirectory, results, operations } = request;
   const { interrupt, emit } = context;
-  const endMs = performance.now() + budgetMs;
   const from = sizeOf(spec, results, operations);
   const lines = operations.map(formatOperation);
   const original = await raceForcedStop(interrupt, recordScriptIn(pool, { options: spec, results, lines }));
@@ -67,6 +66,8 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     throw new ChaosError('replay-differs', 'the run cannot be replayed exactly, so it cannot be shrunk', { remedy });
   }
   emit({ type: 'log', message: `shrinking ${describeSize(from)}: ${original.sentence}` });
+  // The budget begins after the recording, which could otherwise use all of a short one on a busy machine.
+  const endMs = performance.now() + budgetMs;
   const stopAt = (deadlineMs: number) => () => interrupt.requested || performance.now() > deadlineMs;
   const { smallest, attempts, isMinimal } = await raceForcedStop(
     interrupt,
