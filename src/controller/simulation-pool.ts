@@ -33,8 +33,13 @@ export async function withPool<Value>(
   return use(pool).finally(() => pool.close());
 }
 
-/** Simulations allocate many short-lived objects. A larger young generation reduces garbage collection overhead. */
-const execArgv = ['--max-semi-space-size=22', ...process.execArgv.filter((flag) => /^--(max|cpu-prof)/.test(flag))];
+const execArgv = [
+  // Simulations allocate many short-lived objects. A larger young generation reduces garbage collection overhead.
+  '--max-semi-space-size=22',
+  // Node.js 20 spends a third of a short swarm in the optimizing compiler, so it must wait for hotter code. Later versions refuse this flag.
+  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1500000'] : []),
+  ...process.execArgv.filter((flag) => /^--(max|cpu-prof)/.test(flag)),
+];
 
 /** The entry point of the bundle that `packages/bundle-worker.mjs` builds. It has a copy of everything that a worker loads. */
 const bundledMain = new URL('../bundle/subprocess-main.mjs', builtModule(import.meta.url)).href;
