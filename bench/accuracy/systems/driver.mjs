@@ -7,6 +7,6 @@ export default defineSystem({
   program: '../services/driver.js',
   nodes: 1,
   dependencies: { store: { program: '../services/id-store.js', port: 4000 } },
-  survives: ['cut-responses', 'reset-handshakes', 'reset-idle'].map((fault) => `network:fault=${fault}:nodes=store`),
+  survives: ['network'],
   clients: { 'unique-ids': (node) => ({ generate: method(node, 'generate') }) },
 });
