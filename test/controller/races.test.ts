@@ -107,6 +107,8 @@ describe.runIf(needsPostgres())('a swarm', () => {
     const indexes = Array.from({ length: 1000 }, (_, index) => index);
     const races = indexes.filter((index) => withRaceSearch(request, index, index).burst !== undefined);
     expect(races.slice(0, 2)).toEqual([0, 1]);
+    // The next runs belong to the connection faults.
+    expect(races[2]).toBeGreaterThanOrEqual(14);
     expect(Math.abs(races.length - 100)).toBeLessThan(30);
     expect(nemesesIn(drawn(service(withServer), 0))).toEqual(['late-writes:at=0:for=3']);
   });

@@ -4,17 +4,21 @@ import { nemesisSpec } from '../../nemesis/spec.ts';
 import { dependenciesOf } from '../../system/definition.ts';
 import type { RunRequest } from '../spec/resolve.ts';
 import { canDelayWrites, chooseServers } from '../spec/servers.ts';
+import { dependencyTurns } from './connection-faults.ts';
 
 /** The number of race runs with which a swarm begins. Races are the most common bugs of services, and the cheapest to find. */
-export const firstRaceRuns = 2;
+const firstRaceRuns = 2;
+/** The number of runs at the start of a swarm that have a fixed purpose: the race runs, and one turn of each connection fault. */
+export const firstAimedRuns = firstRaceRuns + dependencyTurns.length;
 
 /**
- * Turns the first runs of a swarm, and a tenth of the others, into race runs: short ones with bursts and late writes, but no other faults. Options that
+ * Turns the first runs of a swarm, and a tenth of those after `firstAimedRuns`, into race runs: short ones with bursts and late writes, but no other faults. Options that
  * the user has set are kept.
  */
 export function withRaceSearch(request: RunRequest, index: number, seed: number): RunRequest {
   if (!searchesRaces(request)) return request;
-  if (index >= firstRaceRuns && seededRandom(seed).fork('races').integer(1, 10) > 1) return request;
+  const isDrawn = index >= firstAimedRuns && seededRandom(seed).fork('races').integer(1, 10) === 1;
+  if (index >= firstRaceRuns && !isDrawn) return request;
   const { timeLimitMs = 3000 } = request;
   const system = request.system.definition;
   const isAllowed = system.survives?.includes(lateWrites.name) ?? true;

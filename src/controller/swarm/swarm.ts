@@ -5,10 +5,9 @@ import { simulationCost } from '../simulation.ts';
 import type { SimulationPool } from '../simulation-pool.ts';
 import type { RunRequest } from '../spec/resolve.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
-import { dependencyTurns } from './connection-faults.ts';
 import { CoverageGuide, type OptionSeeds } from './coverage-guide.ts';
 import { drawSpec } from './draw.ts';
-import { firstRaceRuns, withRaceSearch } from './race-runs.ts';
+import { firstAimedRuns, withRaceSearch } from './race-runs.ts';
 import type { SwarmRun, SwarmTask } from './worker.ts';
 
 export interface SwarmRequest {
@@ -58,7 +57,7 @@ export async function swarm(request: SwarmRequest): Promise<void> {
   const coverageGuide = new CoverageGuide();
   // The race runs and one run of each connection fault go first, whatever they cost.
   const isAimed = runRequest.nemeses === undefined && dependenciesOf(runRequest.system.definition).size > 0;
-  const unsortedCount = isAimed ? firstRaceRuns + dependencyTurns.length : 0;
+  const unsortedCount = isAimed ? firstAimedRuns : 0;
   let stopped = false;
   const runOne = async ({ index, options }: PendingRun): Promise<SwarmRun | null> => {
     const run =
