@@ -127,7 +127,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
     await withDirectory(async (runs) => {
       const args = ['run', '--backend', 'sim', '--seeds', '200', '--seed', '1', '--bug', 'lost-ack', '--nodes', '3'];
       const nemesis = 'partition:shape=isolate-leader:every=2:for=1.5';
-      const faultArgs = ['--nemesis', nemesis, '--time-limit', '4', '--shrink', '30', '--runs-dir', runs, '--json'];
+      const faultArgs = ['--nemesis', nemesis, '--time-limit', '4', '--shrink', '90', '--runs-dir', runs, '--json'];
       const { status, stdout, stderr } = await runInProcess([...args, ...faultArgs, ...light]);
       expect(status, stderr).toBe(1);
       const found = JSON.parse(stdout) as SwarmJson;
