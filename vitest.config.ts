@@ -25,6 +25,8 @@ const isLong = process.env['RAFT_CHAOS_LONG'] === 'true';
 
 /** Tests that need a Docker engine. */
 const onDocker = 'test/**/*.docker.test.ts';
+/** Tests that need the cluster of `test/kubernetes/cluster.sh`. Only `npm run test:kubernetes` runs them. */
+const onKubernetes = 'test/**/*.kubernetes.test.ts';
 /** Tests of the Raft library on real sockets and disks, which run both with and without `thread`. */
 const inBothModes = 'test/**/*.thread.test.ts';
 /** Searches of the model checker, and simulated programs that may end their process. */
@@ -84,7 +86,7 @@ export default defineConfig({
         test: {
           name: 'local',
           include: ['test/**/*.test.ts'],
-          exclude: [onDocker, ...isolated],
+          exclude: [onDocker, onKubernetes, ...isolated],
           // A process for each file would take half a second of processor time, which is more than most of them need.
           isolate: false,
           maxWorkers: 2,
@@ -111,6 +113,17 @@ export default defineConfig({
           // Each search reserves a gigabyte that is given back late. A process that holds many can start no others.
           maxWorkers: 2,
           sequence: { groupOrder: 2 },
+        },
+      },
+      {
+        extends: true,
+        test: {
+          name: 'kubernetes',
+          include: [onKubernetes],
+          testTimeout: 1_200_000,
+          hookTimeout: 600_000,
+          maxWorkers: 1,
+          sequence: { groupOrder: 3 },
         },
       },
     ],
