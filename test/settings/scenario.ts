@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -50,11 +50,11 @@ export function invocations({ history }: Outcome): readonly Operation[] {
   return history().filter(({ type, process }) => type === 'invoke' && process !== 'nemesis');
 }
 
-/** Declares a test for each setting. If `quick` is given, only those in it run. */
+/** Declares a test for each setting. `isSelected` gets its table and name, such as `option --seed`. */
 export function describeSettings(
   backend: Backend,
   tables: Readonly<Record<string, Readonly<Record<string, Case>>>>,
-  quick?: readonly string[],
+  isSelected: (setting: string) => boolean,
 ): void {
   const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -62,8 +62,7 @@ export function describeSettings(
   for (const [title, cases] of Object.entries(tables)) {
     describe(`${title} on the ${backend} backend`, () => {
       for (const [name, check] of Object.entries(cases)) {
-        const isSelected = quick === undefined || quick.includes(`${title} ${name}`);
-        it.runIf(isSelected)(`${name} takes effect or is rejected`, () =>
+        it.runIf(isSelected(`${title} ${name}`))(`${name} takes effect or is rejected`, () =>
           (typeof check === 'function' ? check : check[backend])(runner),
         );
       }
@@ -71,7 +70,14 @@ export function describeSettings(
   }
 }
 
+/** Inside the repository, the probe's image would include all of raft-chaos's dependencies, and every run would hash them. */
+function copyProbe(directory: string): string {
+  cpSync(join(import.meta.dirname, 'app'), join(directory, 'app'), { recursive: true });
+  return JSON.stringify(join(directory, 'app/probe.js'));
+}
+
 function createRunner(backend: Backend, directory: string): Runner {
+  const program = backend === 'docker' ? copyProbe(directory) : probeProgram;
   const outcomes = new Map<string, Promise<Outcome>>();
   const memoized = (args: string, fields: string | null): Promise<Outcome> => {
     const key = `${args} ${fields}`;
@@ -90,7 +96,7 @@ function createRunner(backend: Backend, directory: string): Runner {
       '--runs-dir': join(directory, 'runs'),
       ...(fields === null ? { '--nodes': '3' } : { '--system': join(directory, module) }),
     }).filter(([flag]) => !explicit.includes(flag) && !explicit.includes(`no${flag}`));
-    if (fields !== null) writeFileSync(join(directory, module), systemSource(fields));
+    if (fields !== null) writeFileSync(join(directory, module), systemSource(fields).replaceAll(probeProgram, program));
     const argv = ['run', ...defaults.flat(), ...explicit.filter((arg) => !arg.startsWith('no--')), '--json'];
     const finished = await (backend === 'sim' ? runInProcess(argv) : run(argv));
     const json = JSON.parse(finished.stdout);

@@ -1,11 +1,11 @@
 import { describe } from 'vitest';
-import { isLong } from '../support/long.ts';
+import { isFull } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { administrationCases, definitionCases, dependencyCases, readyCases } from './definition-cases.ts';
 import { latencyCases, optionCases, raftOptionCases } from './option-cases.ts';
 import { describeSettings } from './scenario.ts';
 
-/** These share one run, so they fit into the short form. */
+/** These share one run, so they fit into the short form. All cases together take many minutes. */
 const quick = ['name', 'command', 'environment', 'port', 'nodes', 'status', 'version', 'keepFiles'];
 
 describe.skipIf(!(await needsDocker()))('settings', () => {
@@ -18,5 +18,5 @@ describe.skipIf(!(await needsDocker()))('settings', () => {
     latency: latencyCases,
     'option of raft': raftOptionCases,
   };
-  describeSettings('docker', tables, isLong ? undefined : quick.map((name) => `definition ${name}`));
+  describeSettings('docker', tables, (setting) => isFull || quick.some((name) => setting === `definition ${name}`));
 });
