@@ -80,7 +80,7 @@ describe('options are values', () => {
 });
 
 describe('a swarm in a test', () => {
-  it('fails with the shrunk run, which can be checked and replayed', async () => {
+  it.runIf(isLong)('fails with the shrunk run, which can be checked and replayed', async () => {
     await withDirectory(async (runsDir) => {
       const types = new Set<ProgressEvent['type']>();
       const nemesis = 'partition:shape=isolate-leader:every=1:for=0.9';
@@ -123,7 +123,7 @@ describe('a swarm in a test', () => {
     });
   });
 
-  it('has no verdict if it is aborted', async () => {
+  it.runIf(isLong)('has no verdict if it is aborted', async () => {
     await withDirectory(async (runsDir) => {
       const abort = new AbortController();
       const onProgress = ({ type }: ProgressEvent) => type === 'swarm' && abort.abort();

@@ -6,6 +6,7 @@ import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { SwarmRun } from '../../src/controller/swarm/worker.ts';
 import { getWorkload } from '../../src/workload/workloads.ts';
 import { probeProgram } from '../settings/scenario.ts';
+import { isLong } from '../support/long.ts';
 import { run, runInProcess, start, withDirectory, writeFiles } from './command-line.ts';
 
 const simulated = ['run', '--backend', 'sim', '--seed', '1'];
@@ -45,7 +46,7 @@ describe('a crash during the first start', () => {
     const racing = `environment: ({ name }) => (name === 'n2' ? { CRASH: 'at-start' } : {})`;
     const { status, stdout } = await runSystem(racing);
     expect([status, stdout]).toEqual([1, expect.stringMatching(/node-crash.*n2 lost a race/)]);
-    expect((await runSystem(racing, '--seeds 2 --shrink 0')).status).toBe(1);
+    if (isLong) expect((await runSystem(racing, '--seeds 2 --shrink 0')).status).toBe(1);
   });
 
   it('is bad usage if no node starts', async () => {
@@ -64,7 +65,7 @@ it('names an undefined environment variable', async () => {
   expect([status, stderr]).toEqual([254, expect.stringContaining('found undefined for B')]);
 });
 
-it('gives up on a queue that never removes its elements', async () => {
+it.runIf(isLong)('gives up on a queue that never removes its elements', async () => {
   const fields = `nodes: 1, guarantees: () => ({ queue: 'at-least-once' }), clients: { queue: (node) => {
     return { enqueue: () => node.get('/id'), dequeue: () => node.get('/id').then(() => 1) } } }`;
   const { status, stdout } = await runSystem(fields, '--workload queue --nemesis none --time-limit 1 --rate 20');
@@ -72,7 +73,7 @@ it('gives up on a queue that never removes its elements', async () => {
   expect(Number(/enqueued before \((\d+)\)/.exec(stdout)?.[1])).toBeLessThan(2000);
 });
 
-it('points runs/latest at the run if the package of the program is not the current folder', () =>
+it.runIf(isLong)('points runs/latest at the run if the package of the program is not the current folder', () =>
   withDirectory(async (directory) => {
     writeFiles(directory, { 'system.mjs': system('') });
     const args = [...simulated, '--system', './system.mjs', '--nemesis', 'none', '--time-limit', '1', '--json'];
@@ -80,7 +81,8 @@ it('points runs/latest at the run if the package of the program is not the curre
     expect(realpathSync(join(directory, 'runs/latest'))).toBe(realpathSync(folder));
     const { startedAt } = JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8'));
     expect(Math.abs(Date.now() - Date.parse(startedAt))).toBeLessThan(600_000);
-  }));
+  }),
+);
 
 describe('a bug in a client', () => {
   const client = (methods: string) => `nodes: 1, clients: { set: (node) => ({
@@ -110,13 +112,13 @@ describe('a bug in a client', () => {
     expect([status, stderr]).toEqual([254, expect.stringContaining('node.gett is not a function')]);
   });
 
-  it('is bad usage in a swarm too', async () => {
+  it.runIf(isLong)('is bad usage in a swarm too', async () => {
     expect((await runSystem(client('add: (key) => nod.get(key)'), '--seeds 2')).status).toBe(254);
   });
 });
 
 describe('a swarm', () => {
-  it('shows the warnings of its runs', async () => {
+  it.runIf(isLong)('shows the warnings of its runs', async () => {
     const fields = `environment: () => ({ CRASH: 'once' }), restart: 'on-failure'`;
     const { status, stdout } = await runSystem(fields, '--seeds 2 --nemesis none --rate 30 --time-limit 5');
     expect([status, stdout]).toEqual([0, expect.stringMatching(/warning: +nodes crashed/)]);

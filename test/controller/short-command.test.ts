@@ -12,6 +12,7 @@ import { shortCommandOf } from '../../src/controller/spec/short-command.ts';
 import { definitionsOf } from '../../src/controller/spec/user-module.ts';
 import { drawSpec } from '../../src/controller/swarm/draw.ts';
 import { run, withDirectory } from '../cli/command-line.ts';
+import { isLong } from '../support/long.ts';
 
 const etcd = join(import.meta.dirname, '../../systems/etcd.ts');
 
@@ -92,7 +93,7 @@ it('does not trust a stored command', async () => {
     expect(restoreCommand(spec, stored)).toBe(commandOf(spec));
 });
 
-it('ignores the configuration file of a folder only if that would change the run', async () => {
+it.runIf(isLong)('ignores the configuration file of a folder only if that would change the run', async () => {
   await withDirectory(async (directory) => {
     const config = "export default { nodes: 1, timeLimit: 1, nemesis: 'none', rate: 10 };";
     writeFileSync(join(directory, 'raft-chaos.config.ts'), config);

@@ -148,7 +148,7 @@ it.each([
   });
 });
 
-it('reports the messages between services that preceded an anomaly', async () => {
+it.runIf(isLong)('reports the messages between services that preceded an anomaly', async () => {
   await withDirectory(async (directory) => {
     const args = ['--backend', 'sim', '--seed', '1', '--time-limit', '5', '--nemesis', 'partition:every=2:for=1.5'];
     const result = await run(['run', '--system', gossip, ...args, '--runs-dir', directory]);

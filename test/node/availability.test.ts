@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
+import { isLong } from '../support/long.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 
 interface Mutation {
@@ -22,11 +23,13 @@ const transfers = 'transfer:every=0.5:for=0.2';
 const removals = 'membership:target=leader:shape=remove:every=1:for=0.5';
 
 describe('a bug that affects only availability is found in one run', () => {
-  it.each([
+  const bugs = [
     ['transfer-abandons-forwarded', transfers, 'spurious-error'],
     ['removed-leader-names-no-successor', removals, 'spurious-election'],
     ['transfer-never-times-out', `${transfers},kill:target=one:every=2:for=1.5`, 'stalled'],
-  ])('%s', (name, nemesis, rule) => {
+  ] as const;
+
+  it.each(isLong ? bugs : bugs.slice(0, 1))('%s', (name, nemesis, rule) => {
     const dist = plant(
       mistakes.find((mutation) => mutation.name === name),
       folder,

@@ -149,7 +149,7 @@ describe('an inbound connection', () => {
     ]);
   });
 
-  it('is accepted although others open idle connections', async () => {
+  it.runIf(isLong)('is accepted although others open idle connections', async () => {
     const world = memoryWorld(7);
     const b = start(world, 'b', ['a']);
     const visit = probe(world);

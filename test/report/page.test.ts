@@ -165,7 +165,7 @@ describe('size', () => {
     expect(Buffer.byteLength(page)).toBeLessThan(2 * MEGABYTE);
   });
 
-  it('stays below 5 MB with endless anomalies and enormous values', () => {
+  it.runIf(isLong)('stays below 5 MB with endless anomalies and enormous values', () => {
     const run = lostRun();
     const operations = run.operations.map((operation) => ({ ...operation, value: 'v'.repeat(20_000) }));
     const all = operations.map((operation) => operation.index);
