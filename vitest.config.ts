@@ -25,6 +25,26 @@ const isLong = process.env['RAFT_CHAOS_LONG'] === 'true';
 
 /** Tests that need a Docker engine. */
 const onDocker = 'test/**/*.docker.test.ts';
+/**
+ * Docker tests whose short form runs in the gate, so that their long form need not run for every commit. Each may take minutes, so they are
+ * dealt out evenly: vitest's own sharding goes by a hash, and could put the slowest together. The other Docker tests are in every shard.
+ */
+const shardedOnDocker = [
+  'cli/controller-killed',
+  'cli/init',
+  'cli/run',
+  'cli/run-shutdown',
+  'cli/run-thread',
+  'cluster/cluster',
+  'cluster/compose-project',
+  'cluster/conformance',
+  'cluster/images',
+  'cluster/processes',
+  'cluster/program',
+  'cluster/systems',
+].map((name) => `test/${name}.docker.test.ts`);
+const [shard = 1, shardCount = 1] = process.env['RAFT_CHAOS_TEST_SHARD']?.split('/').map(Number) ?? [];
+const inOtherShards = shardedOnDocker.filter((_, index) => index % shardCount !== shard - 1);
 /** Tests that need the cluster of `test/kubernetes/cluster.sh`. Only `npm run test:kubernetes` runs them. */
 const onKubernetes = 'test/**/*.kubernetes.test.ts';
 /** Tests of the Raft library on real sockets and disks, which run both with and without `thread`. */
@@ -48,10 +68,10 @@ const compiledSources = {
   },
 };
 
-/** The long form of the settings in Docker takes ten minutes. Neither its size nor its short form shows that, so it would start last and run alone. */
+/** The settings and tutorials in Docker take many minutes. Neither their size nor their short form shows that, so they would start last and run alone. */
 class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isSlowest = ({ moduleId }: TestSpecification) => Number(moduleId.endsWith('/settings.docker.test.ts'));
+    const isSlowest = ({ moduleId }: TestSpecification) => Number(/\/(settings|tutorials)\.docker\./.test(moduleId));
     return (await super.sort(files)).toSorted((a, b) => isSlowest(b) - isSlowest(a));
   }
 }
@@ -62,7 +82,7 @@ export default defineConfig({
     env: isLong ? { ...longForm, ...process.env } : {},
     globalSetup: ['test/support/global-setup.ts'],
     testTimeout: isLong ? 1_200_000 : 120_000,
-    hookTimeout: 180_000,
+    hookTimeout: isLong ? 600_000 : 180_000,
     sequence: { sequencer: SlowestFirst },
     // The default of one second is too short for a busy machine. A condition that holds ends the wait at once.
     expect: { poll: { timeout: 30_000 } },
@@ -75,6 +95,7 @@ export default defineConfig({
           name: 'docker',
           globalSetup: ['test/support/docker-setup.ts'],
           include: [onDocker],
+          exclude: isLong ? inOtherShards : [],
           // Clusters in containers mostly wait. So `npm run check` runs them beside the other projects.
           maxWorkers: isLong ? 3 : 2,
           maxConcurrency: 3,

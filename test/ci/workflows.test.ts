@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { withDirectory } from '../cli/command-line.ts';
 import { withGitHub } from '../report/nightly/github-api.ts';
-import { isLong } from '../support/long.ts';
+import { isFull, isLong } from '../support/long.ts';
 import {
   action,
   gitHubRecipe,
@@ -102,7 +102,7 @@ const nemesis = 'partition:shape=isolate-leader:every=1:for=0.9';
 const test = { backend: 'sim', nodes: 3, timeLimit: 2, rate: 50, nemesis, bug: 'lost-ack', seed: 5 };
 const settings = JSON.stringify({ nightly: { tests: [test] } });
 
-it.runIf(isLong)('mutation testing lists each mutant in the table, and fails if one survives', async () => {
+it.runIf(isFull)('mutation testing lists each mutant in the table, and fails if one survives', async () => {
   await withDirectory(async (directory) => {
     const page = join(directory, 'mistakes.md');
     const plant = (...args: readonly string[]) =>

@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest';
-import { isLong } from '../support/long.ts';
+import { isFull, isLong } from '../support/long.ts';
 import { needsDocker, needsProgram } from '../support/needs.ts';
 import { root } from '../support/pages.ts';
 import { followTutorial } from './tutorial.ts';
@@ -10,7 +10,7 @@ describe.runIf(isLong && (await needsDocker())).concurrent('a reader can follow'
   });
 
   // The page's runs take half an hour, and pysyncobj does not fail in each. `npm run found` reproduces its bugs.
-  it.runIf(isLong && needsProgram('go', 'version') && needsProgram('pip', '--version'))(
+  it.runIf(isFull && needsProgram('go', 'version') && needsProgram('pip', '--version'))(
     'your-own-raft, with single short runs, and without faults for pysyncobj',
     async () => {
       const partition = '--nemesis partition:nodes=n1:at=1:for=1';
