@@ -1,19 +1,30 @@
 // The steps of a release, which .github/workflows/release.yml calls in the order of `commands`. CONTRIBUTING.md describes it.
 // Each step can be repeated. The version's tag is created last, so a release is finished exactly if its tag exists.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
 
-const commands = { prepare, pack, push, npm: publishPackages, image: publishImage, github: publishRelease };
+const commands = {
+  prepare,
+  pack,
+  push,
+  npm: publishPackages,
+  image: publishImage,
+  runner: publishRunner,
+  github: publishRelease,
+};
 const versionPattern = /^(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)$/;
 const author = ['-c', 'user.name=github-actions[bot]', '-c', 'user.email=github-actions[bot]@users.noreply.github.com'];
 
 process.chdir(join(import.meta.dirname, '..'));
 try {
-  const [name = '', argument] = process.argv.slice(2);
+  const [name = '', ...args] = process.argv.slice(2);
   if (!Object.hasOwn(commands, name))
-    throw new Error('usage: release.mjs prepare VERSION | pack | push | npm | image NAME | github');
-  await commands[name](argument);
+    throw new Error(
+      'usage: release.mjs prepare VERSION | pack | push | npm | image NAME | runner NAME [TARBALL] | github',
+    );
+  await commands[name](...args);
 } catch (error) {
   process.stderr.write(`release: ${error.message}\n`);
   process.exitCode = 1;
@@ -126,6 +137,24 @@ async function publishImage(name) {
   // GitHub allows capitals in the names of repositories, and Docker does not.
   const reference = `${name.toLowerCase()}:${currentVersion()}`;
   run('docker', 'tag', agent.id, reference);
+  run('docker', 'push', reference);
+}
+
+/** Builds the base of users' runner images from the package's tarball, and pushes it as `name:VERSION`. */
+async function publishRunner(name, tarball = `packages/raft-chaos-${currentVersion()}.tgz`) {
+  if (!name) throw new Error('the image needs a name, such as REGISTRY/OWNER/REPOSITORY/runner');
+  const { connectEngine } = await import('../dist/cluster/docker/engine.js');
+  const { baseImage } = await import('../dist/cluster/docker/images/base-image.js');
+  const base = await baseImage((await connectEngine()).docker, process.env, log);
+  const reference = `${name.toLowerCase()}:${currentVersion()}`;
+  const context = mkdtempSync(join(tmpdir(), 'raft-chaos-runner-'));
+  try {
+    run('npm', 'install', '--prefix', context, '--ignore-scripts', '--no-audit', '--prefer-offline', resolve(tarball));
+    const options = ['--file=kubernetes/base.Dockerfile', `--build-arg=BASE_IMAGE=${base.reference}`];
+    run('docker', 'build', ...options, '--tag', reference, context);
+  } finally {
+    rmSync(context, { recursive: true });
+  }
   run('docker', 'push', reference);
 }
 

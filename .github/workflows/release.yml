@@ -93,6 +93,11 @@ jobs:
       - name: Publish the agent's image
         env: { REGISTRY: ghcr.io }
         run: node packages/release.mjs image "$REGISTRY/$GITHUB_REPOSITORY/agent"
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with: { name: packages, path: packages }
+      - name: Publish the base of runner images
+        env: { REGISTRY: ghcr.io }
+        run: node packages/release.mjs runner "$REGISTRY/$GITHUB_REPOSITORY/runner"
 
   site:
     needs: [npm, image]

@@ -39,6 +39,7 @@ const skippedSteps = {
   'Install PostgreSQL, and the compiler for the simulated Redis': 'it changes the machine',
   'Check the verdicts of correct and broken systems': 'it takes minutes, and test/accuracy.test.ts tests its runner',
   'Run the benchmarks beside their peers': 'it takes minutes, and test/benchmarks.test.ts tests when it fails',
+  'Publish the base of runner images': 'test/kubernetes/runner-image.mjs runs its script, with another tarball',
   'Run mutation tests': 'it takes hours, and one of these tests runs a single mutant',
 };
 const testedSteps = [
