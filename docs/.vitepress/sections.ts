@@ -10,6 +10,7 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
   Guides: {
     'guides/running.md': 'Where tests run',
     'guides/nightly.md': 'Nightly runs and CI',
+    'guides/kubernetes.md': 'Kubernetes',
     'guides/simulator.md': 'Simulate, replay and shrink',
     'guides/databases.md': 'Simulated databases',
     'guides/client-programs.md': 'Clients in other languages',

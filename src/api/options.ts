@@ -10,7 +10,7 @@ import {
   optionNames,
   stringType,
 } from '../base/options.ts';
-import { isRecord, tryParseJson } from '../base/value-checks.ts';
+import { type Fields, isRecord, tryParseJson } from '../base/value-checks.ts';
 import type { Shard } from '../controller/nightly/scheduler.ts';
 import { codeOptions, type RunOptions, runOptions } from '../controller/spec/run-options.ts';
 import { checkOptions, historyOptions } from './check/options.ts';
@@ -154,7 +154,49 @@ export const nightlyOnlyOptions = {
   ...nightlyOutputOptions,
 } as const satisfies OptionTable;
 
-export const nightlyOptions = { ...inGroup('Nightly run', nightlyOnlyOptions), ...runOptions };
+export const jobOptions = inGroup('Kubernetes Job', {
+  kubernetes: {
+    name: 'kubernetes',
+    type: stringType('context/namespace'),
+    description: 'the kubectl context and the namespace of the Job',
+  },
+  shards: {
+    name: 'shards',
+    type: integerType(1, 1000),
+    description: 'spread the simulated runs over this many pods of a Job; requires --kubernetes',
+  },
+  runnerImage: {
+    name: 'runnerImage',
+    type: stringType('image'),
+    description: "the image of the Job's pods, with raft-chaos and your project",
+  },
+  pendingTimeoutMs: {
+    name: 'pendingTimeout',
+    type: durationType(1),
+    description: 'how long to wait while no pod of the Job is running',
+    default: 300_000,
+  },
+} as const satisfies OptionTable);
+
+/** Only the command line has this option, because its result is no verdict. */
+export const dryRunOption = inGroup('Kubernetes Job', {
+  dryRun: { name: 'dryRun', type: booleanType, description: "print the Job's manifest, and start nothing" },
+} as const satisfies OptionTable);
+
+/** Whether any option asks for a Job. `kubernetes` alone does not: it says where real nodes run. */
+export function wantsJob(options: Fields): boolean {
+  return ['shards', 'runnerImage', 'pendingTimeout', 'dryRun'].some((name) => (options[name] ?? false) !== false);
+}
+
+export const swarmJobOptions = { ...runCommandOptions, ...jobOptions, ...runOptions };
+
+export const collectOptions = {
+  kubernetes: jobOptions.kubernetes,
+  pendingTimeoutMs: jobOptions.pendingTimeoutMs,
+  ...nightlyOutputOptions,
+};
+
+export const nightlyOptions = { ...inGroup('Nightly run', nightlyOnlyOptions), ...jobOptions, ...runOptions };
 
 export type NightlyOptions = InputOf<typeof nightlyOptions>;
 

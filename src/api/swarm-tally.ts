@@ -1,9 +1,7 @@
 import { describeServers } from '../controller/spec/servers.ts';
+import { maxUnknownRatio } from '../controller/swarm/swarm.ts';
 import type { SwarmRun } from '../controller/swarm/worker.ts';
 import { exitStatus, exitStatusOf, mergeStatuses } from './status.ts';
-
-/** The share of a swarm's runs that may be unknown without making the swarm unknown. Random faults leave too little to check in a few runs. */
-const maxUnknownRatio = 0.1;
 
 /** A caveat on a swarm's verdict, with the number of runs that it applies to and the seed of one. */
 export interface SwarmWarning {

@@ -15,6 +15,10 @@ export default async function executeCall(call: ApiCall, context: Context): Prom
     case 'check':
       return (await import('./check/check.ts')).checkRunOrFile(call.path, call.options, context);
     case 'nightly':
+      if ((await import('./options.ts')).wantsJob(call.options)) {
+        const job = await (await import('./nightly/prepare-job.ts')).prepareNightlyJob(call.options, context);
+        return (await import('./nightly/job.ts')).runJob(job, context);
+      }
       return (await import('./nightly/nightly.ts')).runNightly(call.options, context);
   }
 }

@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { AbortedError, ChaosError } from '../base/errors.ts';
 import { getOrCreate } from '../base/multimap.ts';
+import { integerType, parseOption } from '../base/options.ts';
 import { builtModule } from '../base/real/built-module.ts';
 import { loadScaledTimeout } from '../base/real/load-scaling.ts';
 import { Subprocess, type TaskContext } from '../base/subprocess/subprocess.ts';
@@ -67,7 +68,10 @@ export class SimulationPool {
     this.#isInProcess = modules.some(isInline);
     // Node.js itself loads JavaScript modules, and would give them a second copy of the harness.
     this.#usesBundle = !modules.some((module) => /\.[cm]?js$/.test(module ?? ''));
-    this.size = this.#isInProcess ? 1 : Math.min(maxSize, availableParallelism());
+    const workers = process.env['RAFT_CHAOS_SIM_WORKERS'] || availableParallelism();
+    this.size = this.#isInProcess
+      ? 1
+      : Math.min(maxSize, parseOption('RAFT_CHAOS_SIM_WORKERS', integerType(1), workers));
     this.code = code;
   }
 

@@ -1,6 +1,13 @@
 import { expect, it } from 'vitest';
 import { checkOptions } from '../../src/api/check/options.ts';
-import { nightlyOnlyOptions, replayOptions, runCommandOptions, shrinkOptions } from '../../src/api/options.ts';
+import {
+  dryRunOption,
+  jobOptions,
+  nightlyOnlyOptions,
+  replayOptions,
+  runCommandOptions,
+  shrinkOptions,
+} from '../../src/api/options.ts';
 import { describeDefault, flagOf, type OptionTable } from '../../src/base/options.ts';
 import { raftOptions } from '../../src/node/options.ts';
 
@@ -32,6 +39,11 @@ it('docs/reference/options.md is generated from the option tables (update it wit
     section('run', runCommandOptions),
     ['## The built-in node', '', 'Set these with `--option NAME=VALUE`.', '', ...header, ...ofRaft].join('\n'),
     section('nightly', nightlyOnlyOptions, 'The options of a single run apply to all tests. In addition:'),
+    section(
+      'Kubernetes Jobs',
+      { ...jobOptions, ...dryRunOption },
+      'For [`nightly` and swarms](../guides/kubernetes.md). The API and the configuration have them only for `nightly`, without `dryRun`.',
+    ),
     section('check', checkOptions),
     section('replay', replayOptions),
     section(

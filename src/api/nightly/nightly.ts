@@ -36,7 +36,7 @@ import { investigate } from './investigate.ts';
 import { finalizeNightly, type NightlyResult } from './result.ts';
 import { createTestCase, expandTests } from './tests.ts';
 
-type NightlyValues = WithDefaults<typeof nightlyOptions>;
+export type NightlyValues = WithDefaults<typeof nightlyOptions>;
 
 /**
  * Runs tests until the time budget ends, and groups their failures. Run options in `options` override those of the tests. Those in `defaults`, which
@@ -92,24 +92,30 @@ function requireSameOptions({ folder, manifest }: StoredNightly, options: Nightl
   }
 }
 
-async function createManifest(
+/** Validates the options of a nightly run, and lists its tests. */
+export async function createManifest(
   values: NightlyValues,
   options: NightlyOptions,
   defaults: NightlyOptions,
   known: readonly KnownFailure[],
   context: Context,
 ): Promise<NightlyManifest> {
-  const startedAt = new Date().toISOString();
+  const start = describeStart();
+  const isJob = values.shards !== undefined;
   const { budgetMs, shard } = values;
   const { definition: system } = await loadSystem(values.system);
   // A system that needs Docker is tested even if no engine responds. The report then shows the problem.
-  const mayUseDocker = canRunInDocker(system) && values.backend !== 'sim';
+  const mayUseDocker = canRunInDocker(system) && values.backend !== 'sim' && !isJob;
   const hasDocker = !canBeSimulated(system) || (mayUseDocker && (await detectBackend(loggerOf(context))) === 'docker');
-  const shared = { defaults: pickRunOptions(defaults), overrides: pickRunOptions(options) };
+  const shared = { defaults: pickRunOptions(defaults, isJob), overrides: pickRunOptions(options, isJob) };
   const tests = [
     ...(await regressionTests(known, hasDocker, context)),
     ...(await expandTests(values.tests, shared, hasDocker)),
   ];
+  if (isJob && !tests.some(({ backend, seed }) => backend === 'sim' && seed === undefined)) {
+    const remedy = 'Omit --shards, or use --backend sim with a system that can be simulated.';
+    throw new UsageError('bad-option', '--shards requires a simulated test', { remedy });
+  }
   const minMs = Math.min(...tests.map(estimateDurationMs));
   if (budgetMs < minMs) {
     throw new UsageError('bad-option', `--budget ${budgetMs / 1000} is too short for a single run`, {
@@ -117,17 +123,14 @@ async function createManifest(
     });
   }
   return {
-    id: startedAt.replaceAll(/[-:]/g, ''),
-    startedAt,
+    ...start,
     commit: currentCommit(),
-    versions: versions(),
-    machines: [`${availableParallelism()} cores, ${Math.round(totalmem() / 2 ** 30)} GB`],
     command: [
       'raft-chaos nightly',
       ...argsOf(nightlyOptions, parseOptions(nightlyOptions, options)).map(shellQuote),
     ].join(' '),
     // The default seed is today's date, so the machines of one nightly run get the same seed without coordinating.
-    seed: values.seed ?? Number(startedAt.slice(0, 10).replaceAll('-', '')),
+    seed: values.seed ?? Number(start.startedAt.slice(0, 10).replaceAll('-', '')),
     runsPerTest: values.seeds ?? null,
     missingShards: [],
     shard,
@@ -137,9 +140,16 @@ async function createManifest(
   };
 }
 
-/** The options that the tests share. The seed is not one of them: each batch gets its own. */
-function pickRunOptions(options: NightlyOptions): RunOptions {
-  const names = optionNames(runOptions).filter((name) => name !== 'seed');
+/** When and where a nightly run starts. */
+export function describeStart(): Pick<NightlyManifest, 'id' | 'startedAt' | 'versions' | 'machines'> {
+  const startedAt = new Date().toISOString();
+  const machines = [`${availableParallelism()} cores, ${Math.round(totalmem() / 2 ** 30)} GB`];
+  return { id: startedAt.replaceAll(/[-:]/g, ''), startedAt, versions: versions(), machines };
+}
+
+/** The options that the tests share. The seed is not one of them: each batch gets its own. Nor is the cluster of a Job. */
+function pickRunOptions(options: NightlyOptions, isJob: boolean): RunOptions {
+  const names = optionNames(runOptions).filter((name) => name !== 'seed' && !(isJob && name === 'kubernetes'));
   return Object.fromEntries(
     Object.entries(options).filter(([name, value]) => names.includes(name) && value !== undefined),
   );
@@ -168,7 +178,7 @@ async function regressionTests(
 }
 
 /** Executes the remaining runs, and resolves to all batches. If one cannot be stored, waits for the runs in progress and then rejects. */
-async function executeBatches(
+export async function executeBatches(
   nightly: StoredNightly,
   parallel: number | null,
   { interrupt, emit }: Context,

@@ -6,7 +6,6 @@ import {
   createNightly,
   dedupeBatches,
   nightlyFiles,
-  readNightly,
   type StoredNightly,
 } from '../../controller/nightly/folder.ts';
 import {
@@ -42,7 +41,7 @@ export function finalizeNightly(
 ): NightlyResult {
   const pastNightlies = readPastNightlies(nightlyDir).filter(({ id }) => id !== manifest.id);
   const endTimesMs = batches.map(({ startedAt, seconds }) => Date.parse(startedAt) + seconds * 1000);
-  const endedAt = new Date(Math.max(Date.parse(manifest.startedAt), ...endTimesMs)).toISOString();
+  const endedAt = new Date(endTimesMs.reduce((a, b) => Math.max(a, b), Date.parse(manifest.startedAt))).toISOString();
   const record = triage({ ...manifest, endedAt, wasInterrupted }, manifest.tests, batches, pastNightlies);
   writeNightlyReport(folder, record, pastNightlies);
   saveToHistory(nightlyDir, record);
@@ -54,13 +53,18 @@ export function finalizeNightly(
 }
 
 /** Merges the shards of a nightly run into a new folder. Throws a UsageError if they do not belong together. */
-export function mergeShards(folders: readonly string[], output: NightlyOutput, context: Context): NightlyResult {
-  const shards = folders.map(readNightly).sort((a, b) => a.manifest.shard.number - b.manifest.shard.number);
+export function mergeShards(
+  unsorted: readonly StoredNightly[],
+  output: NightlyOutput,
+  context: Context,
+): NightlyResult {
+  const shards = unsorted.toSorted((a, b) => a.manifest.shard.number - b.manifest.shard.number);
   const [first] = shards;
   const manifests = shards.map(({ manifest }) => manifest);
   const numbers = new Set(manifests.map(({ shard }) => shard.number));
   const seedsAndCounts = new Set(manifests.map(({ seed, shard }) => `${seed} ${shard.count}`));
   if (first === undefined || seedsAndCounts.size > 1 || numbers.size < shards.length) {
+    const folders = unsorted.map(({ folder }) => folder);
     throw new UsageError('bad-shards', `${folders.join(', ')} are not the shards of one nightly run`, {
       remedy: 'Pass one folder for each --shard, such as 1/2 and 2/2. All shards must have the same --seed.',
     });

@@ -1,20 +1,32 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { executeBatch } from '../../api/batch.ts';
+import { collectJob } from '../../api/nightly/job.ts';
 import { runNightly } from '../../api/nightly/nightly.ts';
+import { prepareNightlyJob } from '../../api/nightly/prepare-job.ts';
 import { mergeShards, type NightlyResult } from '../../api/nightly/result.ts';
-import { type NightlyOptions, nightlyOptions, nightlyOutputOptions } from '../../api/options.ts';
+import { runShard } from '../../api/nightly/shard.ts';
+import {
+  collectOptions,
+  dryRunOption,
+  type NightlyOptions,
+  nightlyOptions,
+  nightlyOutputOptions,
+  wantsJob,
+} from '../../api/options.ts';
 import { type Context, loggerOf } from '../../api/progress.ts';
 import { exitStatus } from '../../api/status.ts';
 import { UsageError } from '../../base/errors.ts';
 import { parseOptions, withDefaults } from '../../base/options.ts';
+import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
 import { type BisectResult, bisect } from '../../controller/nightly/bisect.ts';
-import { readNightlyRecord } from '../../controller/nightly/folder.ts';
+import { readNightly, readNightlyRecord } from '../../controller/nightly/folder.ts';
 import { optionsOfSpec } from '../../controller/spec/command.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
 import { reportFailures } from '../../report/nightly/issues.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';
+import { executeJob } from '../job.ts';
 import { parseIntegerOption } from '../option-values.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printNightly } from '../print-results.ts';
@@ -30,12 +42,16 @@ Exit status: 0 all runs were valid, 1 a run was invalid, 2 a test had no verdict
 const recordOf = ({ record }: NightlyResult) => record;
 
 export function configure(command: Command, exit: Exit): void {
-  addOptions(command, nightlyOptions)
+  addOptions(command, { ...nightlyOptions, ...dryRunOption })
     .addHelpText('after', helpText(help))
-    .action(async ({ json, ...options }: WithJsonFlag<NightlyOptions>) => {
+    .action(async ({ json, dryRun, ...options }: WithJsonFlag<NightlyOptions> & { dryRun?: boolean }) => {
       const entries = Object.entries(options);
       const optionsFrom = (isConfig: boolean): NightlyOptions =>
         Object.fromEntries(entries.filter(([name]) => (command.getOptionValueSource(name) === 'config') === isConfig));
+      if (wantsJob({ ...options, dryRun })) {
+        const prepare = (context: Context) => prepareNightlyJob(optionsFrom(false), context, optionsFrom(true));
+        return exit(await executeJob({ json, dryRun }, prepare));
+      }
       exit(
         await callAndPrint(
           json,
@@ -50,8 +66,23 @@ export function configure(command: Command, exit: Exit): void {
     .argument('<folders...>', 'the shard folders')
     .action(async (folders: readonly string[], { json, ...options }: WithJsonFlag<NightlyOptions>) => {
       const output = withDefaults(nightlyOutputOptions, parseOptions(nightlyOutputOptions, options));
-      exit(await callAndPrint(json, async (context) => mergeShards(folders, output, context), printNightly, recordOf));
+      const merge = async (context: Context) => mergeShards(folders.map(readNightly), output, context);
+      exit(await callAndPrint(json, merge, printNightly, recordOf));
     });
+  addOptions(command.command('collect'), collectOptions)
+    .description('wait for a Kubernetes Job that was made from --dry-run, and merge its shards')
+    .argument('<job>', 'the name of the Job, which is not deleted')
+    .action(async (name: string, { json, ...options }: WithJsonFlag<NightlyOptions>) => {
+      const values = withDefaults(collectOptions, parseOptions(collectOptions, options));
+      const kubectl = new Kubectl(values.kubernetes ?? '');
+      exit(await callAndPrint(json, (context) => collectJob(kubectl, name, values, context), printNightly, recordOf));
+    });
+  command
+    .command('shard', { hidden: true })
+    .description('execute one shard, in a pod of a Kubernetes Job')
+    .action(async () =>
+      exit(await callAndPrint(false, runShard, (_, { lines }) => process.stdout.write(`\n${lines.join('\n')}\n`))),
+    );
   addOptions(command.command('issues'), {})
     .description('open or update a GitHub issue for each failure of a nightly run')
     .argument('<folder>', 'the folder of the nightly run')

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { type ChaosOptions, runCommandOptions, runsDirOption } from '../../api/options.ts';
+import { type ChaosOptions, dryRunOption, runsDirOption, swarmJobOptions, wantsJob } from '../../api/options.ts';
 import { executeRuns } from '../../api/run.ts';
 import { runOptions } from '../../controller/spec/run-options.ts';
 import { callAndPrint } from '../call-api.ts';
@@ -31,9 +31,15 @@ export function configure(command: Command, exit: Exit): void {
       await callAndPrint(json, (context) => executeRuns({ backend, ...options }, context, { configured }), printRuns),
     );
   };
-  addOptions(command, runCommandOptions)
+  addOptions(command, { ...swarmJobOptions, ...dryRunOption })
     .addHelpText('after', helpText(help))
-    .action((options: WithJsonFlag<ChaosOptions>) => {
+    .action(async ({ dryRun, ...options }: WithJsonFlag<ChaosOptions> & { dryRun?: boolean }) => {
+      if (wantsJob({ ...options, dryRun })) {
+        const { json, ...swarm } = options;
+        const { prepareSwarmJob } = await import('../../api/nightly/prepare-job.ts');
+        const { executeJob } = await import('../job.ts');
+        return exit(await executeJob({ json, dryRun }, (context) => prepareSwarmJob(swarm, context)));
+      }
       // `shrink` from the configuration or the environment applies only to swarms.
       const isFromConfig = command.getOptionValueSource('shrink') !== 'cli';
       const isSwarm = Number(options.seeds ?? 1) > 1 && options.backend !== 'docker';

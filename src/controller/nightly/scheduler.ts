@@ -11,6 +11,8 @@ export interface TestCase extends Omit<NightlyTest, 'counts' | 'recoveryMs' | 'd
   readonly timeLimitMs: number;
   /** The seed that triggered a known failure, if this test replays one. Such a test has only one run. */
   readonly seed?: number;
+  /** Set if the test is a swarm of exactly this many consecutive seeds, which begin with the nightly run's. */
+  readonly swarmSize?: number;
 }
 
 /** A group of runs of the same test, executed in one process. */
@@ -122,11 +124,18 @@ export class BatchScheduler {
     // A test's batches are assigned to machines round-robin, starting with a different machine for each test.
     let index = (number - 1 - (this.#tests.indexOf(test) % count) + count) % count;
     while (started.has(index)) index += count;
+    if (test.swarmSize !== undefined) return index < Math.ceil(test.swarmSize / simBatchSize) ? index : null;
     const limit = test.seed === undefined ? this.#runsPerTest : 1;
     return index * batchSizeOf(test, index, limit) < limit || this.#needsMoreSamples(test) ? index : null;
   }
 
   #batchAt(test: TestCase, index: number): Batch {
+    const { swarmSize } = test;
+    if (swarmSize !== undefined) {
+      const offsetOf = (batch: number): number => Math.floor((batch * swarmSize) / Math.ceil(swarmSize / simBatchSize));
+      const offset = offsetOf(index);
+      return { test, index, runs: offsetOf(index + 1) - offset, firstSeed: (this.#seed + offset) % 2 ** 32 };
+    }
     const runs = batchSizeOf(test, index, this.#runsPerTest);
     const baseSeed = seededRandom(this.#seed).fork(test.name).integer(0, 0x7fffffff);
     return { test, index, runs, firstSeed: test.seed ?? (baseSeed + index * runs) % 2 ** 32 };

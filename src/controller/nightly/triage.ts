@@ -4,6 +4,7 @@ import { quantile } from '../../base/quantile.ts';
 import { isProtocolRule, nodeRules } from '../../checker/protocol.ts';
 import { formatList, pluralize, type Validity } from '../../checker/verdict.ts';
 import { wilsonInterval } from '../store/replay.ts';
+import { maxUnknownRatio } from '../swarm/swarm.ts';
 import type { BatchRecord } from './outcome.ts';
 import type {
   FailureGroup,
@@ -56,6 +57,8 @@ export function triage(
   const unknownTests = tests.filter((test) => isUnknownTest(test, inconclusive));
   const valid = groups.length > 0 ? false : tests.length === 0 || unknownTests.length > 0 ? 'unknown' : true;
   const { id, startedAt, endedAt, commit, versions, machines, command, missingShards } = metadata;
+  const swarmGaps = testCases.flatMap((test) => describeSwarmGap(test, tests));
+  const isIncomplete = metadata.wasInterrupted || missingShards.length > 0 || swarmGaps.length > 0;
   return {
     format: 1,
     id,
@@ -65,11 +68,11 @@ export function triage(
     versions,
     machines,
     command,
-    // A nightly run that was interrupted or is missing a shard is incomplete.
-    valid: valid === true && (metadata.wasInterrupted || missingShards.length > 0) ? 'unknown' : valid,
+    valid: valid === true && isIncomplete ? 'unknown' : valid,
     summary: [
       summaryOf(valid, tests, groups, unknownTests.length, [...inconclusive.filter(isAbort), ...inconclusive]),
       ...describeGaps(tests.length === 0 ? [] : skippedTests, metadata),
+      ...swarmGaps,
       ...new Set(batches.flatMap(({ warnings = [] }) => warnings.map((warning) => `Warning: ${warning}.`))),
     ].join(' '),
     tests,
@@ -115,16 +118,16 @@ export function groupByCause(
   allRuns: readonly RunSummary[],
   testCases: readonly TestCase[],
 ): readonly (readonly RunSummary[])[] {
-  const groups: { readonly causes: readonly string[]; readonly runs: readonly RunSummary[] }[] = [];
+  const groups: { readonly causes: readonly string[]; readonly runs: RunSummary[] }[] = [];
   for (const run of allRuns.filter(({ valid }) => valid === false)) {
     const { system = '', bug = null } = testCases.find(({ name }) => name === run.test) ?? {};
     const causes = (bug === null ? rootCauseKinds(run) : [bug]).map((kind) => JSON.stringify([system, bug, kind]));
     const overlapping = groups.filter((group) => causes.some((cause) => group.causes.includes(cause)));
     for (const group of overlapping) groups.splice(groups.indexOf(group), 1);
-    groups.push({
-      causes: [...new Set([...overlapping.flatMap((group) => group.causes), ...causes])],
-      runs: [...overlapping.flatMap(({ runs }) => runs), run],
-    });
+    // The array is reused, because copying it for each run would take quadratic time.
+    const runs = overlapping.length > 1 ? overlapping.flatMap((group) => group.runs) : (overlapping[0]?.runs ?? []);
+    runs.push(run);
+    groups.push({ causes: [...new Set([...overlapping.flatMap((group) => group.causes), ...causes])], runs });
   }
   return groups.map(({ runs }) => runs);
 }
@@ -142,8 +145,8 @@ function rootCauseKinds({ anomalies, findings }: RunSummary): readonly string[] 
   return causes.length > 0 ? causes : names;
 }
 
-/** How well a run shows its failure. */
-function exampleRank({ shrunk, cause, folder }: RunSummary): number {
+/** How well a run shows its failure. Lower is better. */
+export function exampleRank({ shrunk, cause, folder }: RunSummary): number {
   return [shrunk, cause, folder, true].findIndex(Boolean);
 }
 
@@ -172,7 +175,7 @@ function toFailureGroup(
   const randomized = affected.filter(({ name }) => !regressionTests.has(name));
   const rate = highestRate(runs, randomized.length > 0 ? randomized : affected);
   const sampled = runs.filter(({ test }) => test === rate.test);
-  const examples = [...sampled, ...runs.filter((run) => !sampled.includes(run))].sort(
+  const examples = [...sampled, ...runs.filter((run) => run.test !== rate.test)].sort(
     (a, b) => exampleRank(a) - exampleRank(b),
   );
   const { findings, anomalies, summary, cause = null } = present(examples[0], 'a failure has no runs');
@@ -286,6 +289,14 @@ function describeGaps(
     ...(skippedTests.length === 0 ? [] : [`${pluralize(skippedTests.length, 'test')} did not run.`]),
     ...(missingShards.length > 0 ? [`Missing shards: ${formatList(missingShards)}.`] : []),
   ];
+}
+
+/** A swarm must run all its seeds, and check nearly all of them. */
+function describeSwarmGap({ name, swarmSize }: TestCase, tests: readonly NightlyTest[]): readonly string[] {
+  if (swarmSize === undefined) return [];
+  const { valid, invalid, inconclusive } = sumCounts(tests.filter((test) => test.name === name));
+  const isChecked = valid + invalid + inconclusive >= swarmSize && inconclusive <= maxUnknownRatio * swarmSize;
+  return isChecked ? [] : [`Only ${formatCount(valid + invalid)} of ${plural(swarmSize, 'seed')} were checked.`];
 }
 
 /** Extracts the results that later nightly runs need from this nightly run. */

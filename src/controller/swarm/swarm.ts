@@ -27,6 +27,9 @@ export interface SwarmRequest {
   readonly runTimeoutMs?: number;
 }
 
+/** The share of a swarm's runs that may be unknown without making the swarm unknown. Random faults leave too little to check in a few runs. */
+export const maxUnknownRatio = 0.1;
+
 /** One run in 50 is repeated to check that it is reproducible. */
 const verifyInterval = 50;
 const runsPerBatch = 50;

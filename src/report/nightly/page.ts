@@ -68,7 +68,11 @@ ${Number.isFinite(durationMs) && fact('Duration', formatDuration(durationMs * 1e
 }
 
 function aboutSection({ machines, versions, command }: NightlyRecord): Html {
-  const facts = [...machines.map((machine) => ['machine', machine]), ...Object.entries(versions), ['command', command]];
+  const machineFacts = [...new Set(machines)].map((machine) => {
+    const count = machines.filter((other) => other === machine).length;
+    return [count === 1 ? 'machine' : plural(count, 'shard'), machine];
+  });
+  const facts = [...machineFacts, ...Object.entries(versions), ['command', command]];
   return html`<section aria-labelledby="about-title"><h2 id="about-title">About this nightly run</h2>
 <dl class="environment">${facts.map(([name = '', value = '']) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl></section>`;
 }

@@ -1,0 +1,22 @@
+import { stringify } from 'yaml';
+import { runJob } from '../api/nightly/job.ts';
+import { type PreparedJob, reusableManifestOf } from '../api/nightly/prepare-job.ts';
+import type { Context } from '../api/progress.ts';
+import { callAndPrint } from './call-api.ts';
+import { printNightly } from './print-results.ts';
+
+/** Runs a Job and prints its result, or only prints its manifest. Resolves to the exit status. */
+export function executeJob(
+  { json, dryRun }: { readonly json: boolean | undefined; readonly dryRun: boolean | undefined },
+  prepare: (context: Context) => Promise<PreparedJob>,
+): Promise<number> {
+  const run = async (context: Context) => runJob(await prepare(context), context);
+  if (!dryRun) return callAndPrint(json, run, printNightly, ({ record }) => record);
+  return callAndPrint(
+    json,
+    async (context) => ({ status: 0, manifest: reusableManifestOf(await prepare(context)) }),
+    // kubectl reads YAML 1.1, in which a namespace such as `no` needs quotes.
+    (_, { manifest }) => process.stdout.write(stringify(manifest, { version: '1.1' })),
+    ({ manifest }) => manifest,
+  );
+}

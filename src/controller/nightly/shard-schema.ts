@@ -1,0 +1,82 @@
+import * as v from 'valibot';
+import { shellQuote, shellSplit } from '../../base/escape.ts';
+
+/* Schemas of what a shard's pod reports. It runs the tested code, so its paths must stay in their folder, and its commands must be safe to paste. */
+
+const string = v.string();
+const strings = v.array(string);
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const duration = v.pipe(v.number(), v.minValue(0), v.maxValue(2 ** 32));
+const timestamp = v.pipe(string, v.isoTimestamp());
+const path = v.pipe(
+  string,
+  v.check((path) => !/[\\\0]/.test(path) && !path.split('/').includes('..'), 'a path leaves its folder'),
+);
+const command = v.pipe(
+  string,
+  v.transform((command) => ['raft-chaos run', ...shellSplit(command).slice(2).map(shellQuote)].join(' ')),
+);
+
+const test = v.object({
+  name: string,
+  backend: v.picklist(['docker', 'sim']),
+  system: string,
+  workload: v.nullable(string),
+  nemesis: v.nullable(string),
+  nodes: v.nullable(count),
+  bug: v.nullable(string),
+  options: v.looseObject({}),
+  timeLimitMs: duration,
+  seed: v.exactOptional(count),
+  swarmSize: v.exactOptional(count),
+});
+
+const manifest = v.object({
+  id: v.pipe(string, v.regex(/^\w[\w.]*$/)),
+  startedAt: timestamp,
+  commit: v.nullable(string),
+  versions: v.record(string, string),
+  machines: strings,
+  command: string,
+  seed: count,
+  runsPerTest: v.nullable(count),
+  missingShards: strings,
+  shard: v.object({ number: count, count }),
+  budgetMs: duration,
+  tests: v.array(test),
+  options: v.looseObject({}),
+  isFinished: v.literal(true),
+});
+
+const run = v.object({
+  test: string,
+  workload: string,
+  seed: count,
+  valid: v.union([v.boolean(), v.literal('unknown')]),
+  summary: string,
+  anomalies: v.array(v.object({ kind: string, sentence: string })),
+  findings: v.array(v.object({ name: string, title: string })),
+  cause: v.exactOptional(string),
+  shrunk: v.exactOptional(v.nullable(path)),
+  command,
+  folder: v.nullable(path),
+});
+
+const batch = v.object({
+  test: string,
+  index: count,
+  startedAt: timestamp,
+  seconds: duration,
+  valid: count,
+  invalid: count,
+  runs: v.array(run),
+  inconclusive: v.array(v.object({ code: string, sentence: string, remedy: v.nullable(string), runs: count })),
+  warnings: v.exactOptional(strings),
+  recoveryMs: v.array(v.number()),
+  duringFaults: v.record(string, v.object({ ok: count, all: count })),
+  wasOverloaded: v.boolean(),
+  wasInterrupted: v.boolean(),
+});
+
+export const shardSchema = v.object({ manifest, batches: v.array(batch) });
+export const runFilesSchema = v.object({ path, files: v.array(v.tuple([path, string])) });

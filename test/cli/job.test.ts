@@ -1,0 +1,142 @@
+import { randomBytes } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { brotliCompressSync } from 'node:zlib';
+import { describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { describeStart } from '../../src/api/nightly/nightly.ts';
+import { mergeShards } from '../../src/api/nightly/result.ts';
+import type { ShardInput } from '../../src/api/nightly/shard.ts';
+import { Interrupt } from '../../src/base/interrupt.ts';
+import type { StoredNightly } from '../../src/controller/nightly/folder.ts';
+import type { BatchRecord } from '../../src/controller/nightly/outcome.ts';
+import { BatchScheduler } from '../../src/controller/nightly/scheduler.ts';
+import { decodeShard, encodeShard } from '../../src/controller/nightly/shard-log.ts';
+import { runInProcess, withDirectory, writeFiles } from './command-line.ts';
+
+const job = '--kubernetes ci/chaos --shards 2 --runner-image runner:1 --dry-run';
+
+async function dryRun(args: string) {
+  const { status, stdout, stderr } = await runInProcess(`${args} ${job}`.split(' '));
+  expect(status, stderr).toBe(0);
+  const manifest = parse(stdout);
+  const input: ShardInput = JSON.parse(manifest.spec.template.spec.containers[0].env[0].value);
+  return { manifest, input, stderr };
+}
+
+describe('--dry-run', () => {
+  it('prints an Indexed Job of simulated tests, without a seed or a commit that would become stale', async () => {
+    const { manifest, input } = await dryRun('nightly --budget 1h --nodes 3');
+    expect(manifest).toMatchObject({
+      metadata: { namespace: 'chaos' },
+      spec: { completionMode: 'Indexed', completions: 2 },
+    });
+    expect([input.seed, input.commit, input.budgetMs]).toEqual([undefined, null, 3_600_000]);
+    expect(input.tests[0]?.options).toEqual({ backend: 'sim', nodes: '3' });
+  });
+
+  it('warns of tests that need Docker', async () => {
+    expect((await dryRun('nightly --tests [{"backend":["sim","docker"]}]')).stderr).toContain('is not simulated');
+  });
+
+  it.each([
+    ['nightly --shards 2', '--runner-image'],
+    [`nightly ${job.replace('ci/', '')}`, 'CONTEXT/NAMESPACE'],
+    ['nightly collect name', 'CONTEXT/NAMESPACE'],
+    [`nightly ${job} --resume`, '--resume'],
+    [`nightly ${job} --shard 1/2`, '--shard '],
+    [`nightly ${job} --parallel 2`, '--parallel'],
+    [`nightly ${job} --backend docker`, 'requires a simulated test'],
+    [`run ${job}`, 'requires a swarm'],
+    [`run ${job} --seeds 9 --backend docker`, 'requires a simulated test'],
+    [`run ${job} --seeds 9 --keep`, '--keep'],
+    [`run ${job} --seeds 9 --shrink 5`, '--shrink'],
+  ])('refuses %s', async (args, message) => {
+    const result = await runInProcess(args.split(' '));
+    expect(result).toMatchObject({ status: 254, stderr: expect.stringContaining(message) });
+  });
+});
+
+it.each([2, 401, 40_001])('the shards of a swarm run each of its %i seeds once', async (seeds) => {
+  const { tests, seed = 0 } = (await dryRun(`run --seed 7 --seeds ${seeds}`)).input;
+  const all: number[] = [];
+  for (const number of [1, 2]) {
+    const scheduler = new BatchScheduler(tests, seed, seeds, { number, count: 2 });
+    for (let batch = scheduler.next('sim', Boolean); batch !== null; batch = scheduler.next('sim', Boolean))
+      for (let offset = 0; offset < batch.runs; offset++) all.push(batch.firstSeed + offset);
+  }
+  expect(all.sort((a, b) => a - b).join()).toBe(Array.from({ length: seeds }, (_, index) => 7 + index).join());
+});
+
+describe("a shard's log", () => {
+  const first = { number: 1, count: 2 };
+  const test = 'raft, simulated';
+  const failure = {
+    test,
+    workload: 'set',
+    seed: 1,
+    valid: false,
+    summary: '',
+    anomalies: [],
+    findings: [],
+    command: '',
+  };
+  const logOf = (shard: StoredNightly) => ['progress', ...encodeShard(shard), ''].join('\n');
+
+  async function shardOf(folder: string, number: number, change: Partial<BatchRecord> = {}): Promise<StoredNightly> {
+    const { input } = await dryRun('run --seeds 400');
+    const manifest = { ...input, ...describeStart(), seed: 1, shard: { number, count: 2 }, isFinished: true as const };
+    const outcome = { valid: 200, invalid: 0, runs: [], inconclusive: [], recoveryMs: [], duringFaults: {} };
+    const timing = { startedAt: manifest.startedAt, seconds: 1, wasOverloaded: false, wasInterrupted: false };
+    return { folder, manifest, batches: [{ test, index: number - 1, ...outcome, ...timing, ...change }] };
+  }
+
+  it.each([
+    ['all seeds were checked', true, [{}, {}]],
+    ['a shard is missing', 'unknown', [{}]],
+    ['a seed did not run', 'unknown', [{}, { valid: 199 }]],
+    [
+      'many runs have no verdict',
+      'unknown',
+      [{}, { valid: 159, inconclusive: [{ code: 'no-verdict', sentence: '', remedy: null, runs: 41 }] }],
+    ],
+    ['a shard is missing, and the other found a bug', false, [{ invalid: 1, runs: [{ ...failure, folder: null }] }]],
+  ])('is merged: if %s, valid is %s', (_, valid, changes) =>
+    withDirectory(async (nightlyDir) => {
+      const shards: StoredNightly[] = [];
+      for (const change of changes) {
+        const shard = await shardOf(nightlyDir, shards.length + 1, change);
+        shards.push(decodeShard(logOf(shard), shard.manifest.shard, nightlyDir));
+      }
+      const output = { nightlyDir, knownFailures: join(nightlyDir, 'failures.json') };
+      expect(mergeShards(shards, output, { interrupt: new Interrupt(), emit: () => {} }).record.valid).toBe(valid);
+    }),
+  );
+
+  it('has the folders that fit, and lists the other failures without one', () =>
+    withDirectory(async (folder) => {
+      const bytes = randomBytes(1000);
+      writeFiles(folder, { 'runs/large/file': Buffer.alloc(33 * 2 ** 20), 'runs/small/file': bytes });
+      const runs = ['runs/large', 'runs/small'].map((path) => ({ ...failure, folder: path }));
+      const { batches } = decodeShard(logOf(await shardOf(folder, 1, { runs })), first, join(folder, 'copy'));
+      expect(batches[0]?.runs.map((run) => run.folder)).toEqual([null, 'runs/small']);
+      expect(readFileSync(join(folder, 'copy/runs/small/file'))).toEqual(bytes);
+    }));
+
+  it('is untrusted', () =>
+    withDirectory(async (folder) => {
+      const decode = (log: string) => decodeShard(log, first, join(folder, 'copy'));
+      const shard = await shardOf(folder, 1, { runs: [{ ...failure, folder: null, command: 'rm -r $(x)' }] });
+      expect(decode(logOf(shard)).batches[0]?.runs[0]?.command).toBe("raft-chaos run '$(x)'");
+      const outside = brotliCompressSync(JSON.stringify({ path: 'runs', files: [['../../x', '']] })).toString('base64');
+      for (const log of [
+        'killed',
+        logOf(shard).slice(0, -20),
+        logOf(await shardOf(folder, 2)),
+        logOf({ ...shard, manifest: { ...shard.manifest, id: '../x' } }),
+        `raft-chaos-run ${outside}\n${logOf(shard)}`,
+      ])
+        expect(() => decode(log)).toThrow('its log has no results');
+      expect(readdirSync(folder)).toEqual([]);
+    }));
+});
