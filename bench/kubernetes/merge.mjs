@@ -1,0 +1,67 @@
+// Measures `raft-chaos nightly merge` on 1,000 generated shards with a million runs. It must take less than a minute and 1 GB.
+// Usage: npm run build && node bench/kubernetes/merge.mjs
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { linkSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { listFilesRecursive } from '../../dist/base/real/folder-files.js';
+import { createNightly, readNightly, writeBatches } from '../../dist/controller/nightly/folder.js';
+
+const [shardCount, batchesPerShard, batchSize] = [1000, 5, 200];
+/** Valid runs are only counted, so the work depends on how many fail. */
+const failureRates = [0.01, 0.1];
+const program = join(import.meta.dirname, '../../dist/cli/main.js');
+const printMemory = 'data:text/javascript,process.on("exit",()=>console.error("rss",process.resourceUsage().maxRSS))';
+const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-merge-'));
+
+try {
+  const test = { backend: 'sim', nodes: 3, timeLimit: 2, bug: 'lost-ack' };
+  const nemesis = 'partition:shape=isolate-leader:every=1:for=0.9';
+  const { record } = nightly('--tests', JSON.stringify([{ ...test, nemesis }]), '--seeds', '20', '--seed', '5');
+  const template = readNightly(join(directory, 'nightly-runs', record.id));
+  for (const rate of failureRates) measure(template, rate);
+} finally {
+  rmSync(directory, { recursive: true });
+}
+
+function measure(template, rate) {
+  const folders = Array.from({ length: shardCount }, (_, index) => generateShard(template, index, rate));
+  const { record, seconds, megabytes } = nightly('merge', ...folders, '--nightly-dir', 'shards');
+  rmSync(join(directory, 'shards'), { recursive: true });
+  assert.deepEqual(record.tests[0].counts, { valid: 1e6 * (1 - rate), invalid: 1e6 * rate, inconclusive: 0 });
+  process.stdout.write(`${100 * rate} % of the runs failed: ${seconds.toFixed(1)} s, ${megabytes.toFixed(0)} MB\n`);
+  if (!(seconds < 60 && megabytes < 1000)) process.exitCode = 1;
+}
+
+/** Writes a shard whose failures are copies of a real one. The first has its folder. */
+function generateShard({ folder: source, manifest, batches: [batch] }, shardIndex, rate) {
+  const { shrunk: _, ...failure } = batch.runs.find(({ valid, folder }) => valid === false && folder !== null);
+  const shard = { number: shardIndex + 1, count: shardCount };
+  const { folder } = createNightly(join(directory, 'shards'), { ...manifest, id: `shard-${shard.number}`, shard });
+  const invalid = rate * batchSize;
+  const batches = Array.from({ length: batchesPerShard }, (_, round) => {
+    const index = round * shardCount + shardIndex;
+    const runs = Array.from({ length: invalid }, (_, offset) => {
+      return { ...failure, seed: index * batchSize + offset, folder: round + offset === 0 ? failure.folder : null };
+    });
+    return { ...batch, index, valid: batchSize - invalid, invalid, inconclusive: [], runs };
+  });
+  writeBatches({ folder, batches });
+  for (const { path } of listFilesRecursive(join(source, failure.folder))) {
+    const copy = join(folder, failure.folder, path);
+    mkdirSync(dirname(copy), { recursive: true });
+    linkSync(join(source, failure.folder, path), copy);
+  }
+  return folder;
+}
+
+function nightly(...args) {
+  const startMs = performance.now();
+  const command = ['--import', printMemory, program, 'nightly', ...args, '--json'];
+  const options = { cwd: directory, encoding: 'utf8', maxBuffer: 2 ** 28 };
+  const { status, stdout, stderr } = spawnSync(process.execPath, command, options);
+  assert.equal(status, 1, stderr);
+  const megabytes = (Number(/^rss (\d+)$/m.exec(stderr)[1]) * 1024) / 1e6;
+  return { record: JSON.parse(stdout), seconds: (performance.now() - startMs) / 1000, megabytes };
+}

@@ -1,0 +1,42 @@
+// Compares two shards of a Job with a local swarm on two cores, on the same seeds. They must reach 0.8 of its runs per second.
+// It needs an idle machine with two cores, and the cluster of test/kubernetes/cluster.sh.
+// Usage: npm run build && node bench/kubernetes/throughput.mjs [SEEDS]. A multiple of 400 gives both shards equal work.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Kubectl } from '../../dist/cluster/kubernetes/kubectl.js';
+import { readNightly, timeUsedMs } from '../../dist/controller/nightly/folder.js';
+
+const [seeds = '800'] = process.argv.slice(2);
+const root = join(import.meta.dirname, '../..');
+const target = `test/throughput-${process.pid}`;
+const kubectl = new Kubectl(target);
+await kubectl.run(['create', 'namespace', kubectl.namespace]);
+const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-throughput-'));
+const node = (script, ...args) =>
+  execFileSync(process.execPath, [join(root, script), ...args], {
+    cwd: directory,
+    encoding: 'utf8',
+    stdio: 'pipe',
+    maxBuffer: 2 ** 28,
+  });
+const swarm = (...args) =>
+  JSON.parse(node('dist/cli/main.js', 'run', '--backend=sim', '--seed=1', `--seeds=${seeds}`, '--json', ...args));
+
+try {
+  writeFileSync(join(directory, 'package.json'), '{}');
+  const image = node('test/kubernetes/runner-image.mjs', directory);
+  const local = swarm();
+  assert.equal(local.completed, Number(seeds));
+  const { id } = swarm('--kubernetes', target, '--shards=2', '--runner-image', image);
+  // This excludes the start of the pods, but not that of each batch's processes.
+  const seconds = timeUsedMs(readNightly(join(directory, 'runs/swarms', id)).batches) / 1000;
+  const ratio = local.seconds / seconds;
+  process.stdout.write(`${seeds} runs: local ${local.seconds} s, two shards ${seconds} s, ratio ${ratio.toFixed(2)}\n`);
+  if (!(ratio >= 0.8)) process.exitCode = 1;
+} finally {
+  rmSync(directory, { recursive: true });
+  await kubectl.run(['delete', 'namespace', kubectl.namespace, '--wait=false']);
+}
