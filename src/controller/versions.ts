@@ -28,7 +28,9 @@ function buildDigest(): string {
 
 function hashSourceFiles(): string {
   const root = fileURLToPath(new URL('..', import.meta.url));
-  const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((name) => /\.[jt]s$/.test(name));
+  // The package lacks the examples, but is the same build as the clone that it was packed from.
+  const isProgram = (name: string): boolean => /\.[jt]s$/.test(name) && !name.startsWith('examples');
+  const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter(isProgram);
   const hash = createHash('sha256');
   for (const name of files.sort()) hash.update(`${name}\0`).update(readFileSync(join(root, name)));
   return hash.digest('hex').slice(0, 16);
