@@ -6,4 +6,4 @@ RUN (command -v nft && command -v iptables && perl -MTime::HiRes -e 1) || \
     (apt-get update && apt-get install -y --no-install-recommends nftables iptables perl && rm -rf /var/lib/apt/lists/*)
 WORKDIR /app
 COPY . /app/
-ENTRYPOINT ["node", "/app/dist/cluster/docker/agent/main.js"]
+ENTRYPOINT ["node", "/app/dist/cluster/agent/main.js"]

@@ -1,5 +1,5 @@
 # The functions that take the place of the kernel's clock functions (vDSO) in the processes of a node while its clocks are wrong.
-# cluster/docker/agent/clocks.ts puts them into the unused end of the vDSO, and fills in `shifts`. `assemble.sh` makes the .bin file of this one.
+# cluster/agent/clocks.ts puts them into the unused end of the vDSO, and fills in `shifts`. `assemble.sh` makes the .bin file of this one.
 #
 # Each function makes the real system call, and then adds to the time t, in nanoseconds: offset + (t - anchor) * gain.
 # The process cannot write to these pages. System V calling convention: rdi and rsi are the arguments; rax, rcx, rdx, rsi, rdi and r8 to r11 may be

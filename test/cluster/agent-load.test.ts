@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { loadMeter } from '../../src/cluster/docker/agent/load.ts';
+import { loadMeter } from '../../src/cluster/agent/load.ts';
 
 let proc: string;
 beforeEach(() => {

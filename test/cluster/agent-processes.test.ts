@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { parseStat } from '../../src/cluster/docker/agent/process-stat.ts';
-import { nodeProcesses } from '../../src/cluster/docker/agent/processes.ts';
+import { parseStat } from '../../src/cluster/agent/process-stat.ts';
+import { nodeProcesses } from '../../src/cluster/agent/processes.ts';
 
 /** Uses a directory with the same files as `/proc`, to test the behaviour of other kernels. */
 describe('process discovery by the agent', () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { listeningAddresses, outboundAddresses } from '../../src/cluster/docker/agent/sockets.ts';
+import { listeningAddresses, outboundAddresses } from '../../src/cluster/agent/sockets.ts';
 
 it('finds the listening port and outbound connections of a node, ignoring inbound and local ones', () => {
   const table = [

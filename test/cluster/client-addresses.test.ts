@@ -6,12 +6,12 @@ import { Duplex, PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { builtFolder } from '../../src/base/real/package-folder.ts';
-import type { AgentLink } from '../../src/cluster/docker/agent-link.ts';
-import { type ClientAddresses, clientAddresses } from '../../src/cluster/docker/client-addresses.ts';
+import type { AgentLink } from '../../src/cluster/containers/agent-link.ts';
+import { type ClientAddresses, clientAddresses } from '../../src/cluster/containers/client-addresses.ts';
 
 /** The relay program of a pod, running on this machine. */
 function relayHere() {
-  const relay = spawn(process.execPath, [join(builtFolder, 'cluster/docker/agent/relay.js')], {
+  const relay = spawn(process.execPath, [join(builtFolder, 'cluster/agent/relay.js')], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   // Closes the stream without ending it, like the engine does.

@@ -1,6 +1,6 @@
 import type Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { noLinkFaults } from '../../src/cluster/docker/agent/protocol.ts';
+import { noLinkFaults } from '../../src/cluster/agent/protocol.ts';
 import { attachPods, type ComposeAgent } from '../../src/cluster/docker/compose/attach-pods.ts';
 import { clientNetworks, findServices, restoreServices } from '../../src/cluster/docker/compose/compose-project.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { processors, readSyscallNumbers } from '../../src/cluster/docker/agent/system-calls.ts';
+import { processors, readSyscallNumbers } from '../../src/cluster/agent/system-calls.ts';
 import { launcherFile } from '../../src/cluster/docker/launcher.ts';
 import { needsProgram } from '../support/needs.ts';
 

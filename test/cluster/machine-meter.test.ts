@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { AgentLoad } from '../../src/cluster/docker/agent/protocol.ts';
-import type { AgentLink } from '../../src/cluster/docker/agent-link.ts';
-import { AgentMeter } from '../../src/cluster/docker/machine-meter.ts';
+import type { AgentLoad } from '../../src/cluster/agent/protocol.ts';
+import type { AgentLink } from '../../src/cluster/containers/agent-link.ts';
+import { AgentMeter } from '../../src/cluster/containers/machine-meter.ts';
 
 function agent(load: AgentLoad | null): AgentLink {
   const request = () => (load === null ? Promise.reject(new Error('gone')) : Promise.resolve(load));

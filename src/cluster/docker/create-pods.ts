@@ -10,9 +10,9 @@ import {
   programOf,
   type SystemDefinition,
 } from '../../system/definition.ts';
-import { settleAll } from './agent/promises.ts';
-import type { AgentState } from './agent/protocol.ts';
-import { type AgentLink, attachAgent } from './agent-link.ts';
+import { settleAll } from '../agent/promises.ts';
+import type { AgentState } from '../agent/protocol.ts';
+import { type AgentLink, attachAgent } from '../containers/agent-link.ts';
 import { dataDirectory, getDataArchive, hasDataDirectory } from './collect.ts';
 import { type Engine, type Engines, engineForNode, engineMessage, type Labels, labelNames } from './engine.ts';
 import type { BaseImage } from './images/base-image.ts';

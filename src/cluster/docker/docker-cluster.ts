@@ -17,6 +17,7 @@ import {
 } from '../../system/definition.ts';
 import { runOutsideDrivers } from '../../system/driver-errors.ts';
 import { TestedNode } from '../../system/tested-node.ts';
+import { settleAll } from '../agent/promises.ts';
 import {
   type ClientAddressKind,
   type Cluster,
@@ -32,26 +33,25 @@ import {
   type PowerFaults,
   servingNodes,
 } from '../cluster.ts';
-import { settleAll } from './agent/promises.ts';
-import type { AgentLink } from './agent-link.ts';
+import type { AgentLink } from '../containers/agent-link.ts';
+import { type ClientAddresses, clientAddresses, clientAddressKindOf } from '../containers/client-addresses.ts';
+import { AgentLinkFaults } from '../containers/link-faults.ts';
+import { AgentMeter } from '../containers/machine-meter.ts';
+import { DockerNodes } from '../containers/pod-set.ts';
+import { waitUntilReady } from '../containers/readiness.ts';
 import { removeFromEngines } from './cleanup/removal.ts';
 import { armWatchdog, type Watchdog } from './cleanup/watchdog-link.ts';
-import { type ClientAddresses, clientAddresses, clientAddressKindOf } from './client-addresses.ts';
 import { collectNode } from './collect.ts';
 import { describeReplicaLimit, requireLauncher } from './compose/compose-override.ts';
 import { findServices, restoreServices, type ServiceContainer } from './compose/compose-project.ts';
 import { findConnections } from './connections.ts';
 import type { Pod } from './create-pods.ts';
-import { DockerNodes } from './docker-nodes.ts';
 import { connectEngine, connectEngines, type Engines } from './engine.ts';
 import { AgentClockFaults } from './faults/clock-faults.ts';
 import { AgentDiskFaults } from './faults/disk-faults.ts';
-import { AgentLinkFaults } from './faults/link-faults.ts';
 import { podImages } from './images/images.ts';
-import { AgentMeter } from './machine-meter.ts';
 import { collectMetadata, detachedNode } from './metadata.ts';
 import type { NodeProcess } from './node-process.ts';
-import { waitUntilReady } from './readiness.ts';
 
 export interface DockerOptions {
   /** Receives progress messages, one line each, about slow steps such as building images. */

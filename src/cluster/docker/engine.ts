@@ -6,8 +6,8 @@ import type Docker from 'dockerode';
 import { ChaosError, errorCode } from '../../base/errors.ts';
 import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
 import { tryParseJson } from '../../base/value-checks.ts';
-import { parseStat } from './agent/process-stat.ts';
-import { readOrEmpty } from './agent/processes.ts';
+import { parseStat } from '../agent/process-stat.ts';
+import { readOrEmpty } from '../agent/processes.ts';
 
 export interface Engine {
   readonly docker: Docker;

@@ -8,7 +8,7 @@ import {
   type Processor,
   processors,
   readSyscallNumbers,
-} from './agent/system-calls.ts';
+} from '../agent/system-calls.ts';
 import { nodeImageFolder } from './images/images.ts';
 
 /**

@@ -3,7 +3,7 @@ import type Docker from 'dockerode';
 import { ChaosError } from '../../../base/errors.ts';
 import type { Deadline } from '../../../base/ports/clock.ts';
 import { loadScaledDeadline } from '../../../base/real/load-scaling.ts';
-import { settleAll } from '../agent/promises.ts';
+import { settleAll } from '../../agent/promises.ts';
 import { type Engine, type Engines, engineMessage, engineStatus, labelNames, withEngineTimeout } from '../engine.ts';
 
 export interface RemovedResource {

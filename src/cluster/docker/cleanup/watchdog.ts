@@ -3,7 +3,7 @@
  * received `done` first, there is nothing to clean up. Its only argument is a JSON-encoded `GuardedCluster`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { succeeds } from '../agent/promises.ts';
+import { succeeds } from '../../agent/promises.ts';
 import { restoreServices } from '../compose/compose-project.ts';
 import { connectEngines } from '../engine.ts';
 import { removeFromEngines } from './removal.ts';

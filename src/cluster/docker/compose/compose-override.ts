@@ -107,7 +107,7 @@ function overrideLines(
   };
   const sidecarService = {
     image,
-    entrypoint: ['node', '/app/dist/cluster/docker/agent/sidecar.js'],
+    entrypoint: ['node', '/app/dist/cluster/agent/sidecar.js'],
     init: true,
     cap_add: ['SYS_PTRACE'],
     network_mode: 'none',

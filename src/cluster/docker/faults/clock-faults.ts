@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../../base/errors.ts';
 import type { ClockChange } from '../../../base/ports/conditions.ts';
+import { type ClockShifts, type NodeTime, unshiftedClocks } from '../../agent/protocol.ts';
 import type { ClockFaults } from '../../cluster.ts';
-import { type ClockShifts, type NodeTime, unshiftedClocks } from '../agent/protocol.ts';
 import type { Pod } from '../create-pods.ts';
 
 /** The number of attempts to stop a node at a moment at which none of its threads is reading the clock. Together they outlast a pause of 30 s. */

@@ -3,7 +3,7 @@ import type { DiskCounters, DiskFault } from '../../../base/ports/conditions.ts'
 import { realClock } from '../../../base/real/clock.ts';
 import type { FlippedBit } from '../../../system/observer.ts';
 import type { DiskFaults } from '../../cluster.ts';
-import type { AgentLink } from '../agent-link.ts';
+import type { AgentLink } from '../../containers/agent-link.ts';
 
 type ActiveDiskFault =
   | { readonly kind: 'impaired'; readonly diskFault: DiskFault }

@@ -106,7 +106,7 @@ function agentContext(): Promise<BuildContext> {
     'package.json': join(nodeImageFolder, 'node-package.json'),
     'dist/base': join(builtFolder, 'base'),
     'dist/cluster/echoes.js': join(builtFolder, 'cluster', 'echoes.js'),
-    'dist/cluster/docker/agent': join(builtFolder, 'cluster', 'docker', 'agent'),
+    'dist/cluster/agent': join(builtFolder, 'cluster', 'agent'),
     ...Object.fromEntries(helperFiles.map((name) => [name, join(nodeImageFolder, name)])),
   });
 }

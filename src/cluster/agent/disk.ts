@@ -1,4 +1,4 @@
-import type { DiskFault } from '../../../base/ports/conditions.ts';
+import type { DiskFault } from '../../base/ports/conditions.ts';
 import { formatDelay, type HelperProcess } from './helper.ts';
 import type { PacketFilter } from './packet-filter.ts';
 import type { AgentHandlers, DiskReport } from './protocol.ts';

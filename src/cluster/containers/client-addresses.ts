@@ -10,10 +10,10 @@ import { pollUntil } from '../../base/ports/clock.ts';
 import type { Address } from '../../base/ports/network.ts';
 import { realClock } from '../../base/real/clock.ts';
 import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
+import { pipeBothWays } from '../agent/pipe.ts';
+import { probePayload, probePort } from '../agent/protocol.ts';
 import { type ClientAddressKind, clientAddressKinds } from '../cluster.ts';
-import { pipeBothWays } from './agent/pipe.ts';
-import { probePayload, probePort } from './agent/protocol.ts';
-import type { Pod } from './create-pods.ts';
+import type { Pod } from '../docker/create-pods.ts';
 
 /** A node that clients connect to. Its address may change. */
 export type ClientTarget = Pick<Pod, 'node' | 'address' | 'link'>;

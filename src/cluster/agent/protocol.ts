@@ -1,4 +1,4 @@
-import type { ChaosError } from '../../../base/errors.ts';
+import type { ChaosError } from '../../base/errors.ts';
 import type {
   ClockChange,
   CombinedCondition,
@@ -6,10 +6,10 @@ import type {
   DiskFault,
   LinkTraffic,
   PowerCutFiles,
-} from '../../../base/ports/conditions.ts';
-import type { Address } from '../../../base/ports/network.ts';
-import type { FlippedBit } from '../../../system/observer.ts';
-import type { EchoStats } from '../../cluster.ts';
+} from '../../base/ports/conditions.ts';
+import type { Address } from '../../base/ports/network.ts';
+import type { FlippedBit } from '../../system/observer.ts';
+import type { EchoStats } from '../cluster.ts';
 
 /**
  * The protocol between the controller and a node's agent. The agent reads requests from stdin and writes replies to stdout, one JSON object per line.

@@ -9,8 +9,8 @@
 import { readFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { createInterface } from 'node:readline';
-import { asChaosError } from '../../../base/errors.ts';
-import { noTraffic } from '../../../base/ports/conditions.ts';
+import { asChaosError } from '../../base/errors.ts';
+import { noTraffic } from '../../base/ports/conditions.ts';
 import { nodeClocks } from './clocks.ts';
 import { tryConnection } from './connection.ts';
 import { diskHandlers } from './disk.ts';

@@ -1,6 +1,6 @@
 import { createSocket } from 'node:dgram';
-import { realClock } from '../../../base/real/clock.ts';
-import { measureEchoes } from '../../echoes.ts';
+import { realClock } from '../../base/real/clock.ts';
+import { measureEchoes } from '../echoes.ts';
 import { type AgentHandlers, probePayload, probePort, probePrefix } from './protocol.ts';
 
 /** The interval between probes to a peer, in milliseconds. Probes are repeated so that a lost packet is not mistaken for a cut link. */

@@ -3,7 +3,7 @@ import { Duplex, PassThrough } from 'node:stream';
 import type Docker from 'dockerode';
 import { ChaosError } from '../../base/errors.ts';
 import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
-import type { AgentCalls, AgentOperation, AgentReply } from './agent/protocol.ts';
+import type { AgentCalls, AgentOperation, AgentReply } from '../agent/protocol.ts';
 
 /**
  * The controller's connection to the standard streams of a node's agent. When `close` is called or the controller dies, the Docker engine closes the
@@ -24,7 +24,7 @@ export interface AgentLink {
   close(): Promise<void>;
 }
 
-const relayCommand = ['node', '/app/dist/cluster/docker/agent/relay.js'];
+const relayCommand = ['node', '/app/dist/cluster/agent/relay.js'];
 const replyTimeoutMs = 10_000;
 
 /**

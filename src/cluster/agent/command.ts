@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { ChaosError } from '../../../base/errors.ts';
+import { ChaosError } from '../../base/errors.ts';
 
 /** Runs a command with `input` on its stdin, and resolves to its stdout. If the command fails, rejects with its stderr. */
 export function exec(command: string, args: readonly string[], input = ''): Promise<string> {

@@ -1,15 +1,15 @@
-import { present } from '../../../base/assert.ts';
+import { present } from '../../base/assert.ts';
 import {
   type CombinedCondition,
   combineConditions,
   type LinkCondition,
   type LinkTraffic,
   noTraffic,
-} from '../../../base/ports/conditions.ts';
-import type { EchoStats, Link, LinkDropCount, NetworkFaults, PartitionFaults } from '../../cluster.ts';
-import { CutLinkTable } from '../../cut-table.ts';
+} from '../../base/ports/conditions.ts';
 import type { NodeLinkFaults } from '../agent/protocol.ts';
-import type { Pod } from '../create-pods.ts';
+import type { EchoStats, Link, LinkDropCount, NetworkFaults, PartitionFaults } from '../cluster.ts';
+import { CutLinkTable } from '../cut-table.ts';
+import type { Pod } from '../docker/create-pods.ts';
 
 /** How long agents wait for probe packets, in milliseconds. Packets that arrive later count as lost. */
 const probeWaitMs = 300;

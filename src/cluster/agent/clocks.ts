@@ -1,9 +1,9 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { present } from '../../../base/assert.ts';
-import { ChaosError } from '../../../base/errors.ts';
-import type { ClockChange } from '../../../base/ports/conditions.ts';
+import { present } from '../../base/assert.ts';
+import { ChaosError } from '../../base/errors.ts';
+import type { ClockChange } from '../../base/ports/conditions.ts';
 import { type AbsoluteWait, readAbsoluteWait } from './absolute-waits.ts';
 import type { LauncherHelper } from './helper.ts';
 import type { NodeProcesses } from './processes.ts';

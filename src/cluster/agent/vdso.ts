@@ -1,5 +1,5 @@
 import { closeSync, openSync, readFileSync, readSync, writeSync } from 'node:fs';
-import { ChaosError } from '../../../base/errors.ts';
+import { ChaosError } from '../../base/errors.ts';
 import { listOrEmpty, readOrEmpty } from './processes.ts';
 import type { ClockShifts } from './protocol.ts';
 import type { Processor } from './system-calls.ts';

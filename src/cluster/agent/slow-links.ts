@@ -5,7 +5,7 @@ import {
   type LinkTraffic,
   noTraffic,
   resetFaults,
-} from '../../../base/ports/conditions.ts';
+} from '../../base/ports/conditions.ts';
 import { exec } from './command.ts';
 import { formatDelay, type HelperProcess, startHelper } from './helper.ts';
 import { serialQueue, succeeds } from './promises.ts';

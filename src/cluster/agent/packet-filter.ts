@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { asChaosError, ChaosError } from '../../../base/errors.ts';
+import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { exec } from './command.ts';
 import { serialQueue } from './promises.ts';
 import { type DroppedCounts, type NodeLinkFaults, noLinkFaults } from './protocol.ts';

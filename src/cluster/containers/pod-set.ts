@@ -9,20 +9,20 @@ import {
   programOf,
   type SystemDefinition,
 } from '../../system/definition.ts';
+import { succeeds } from '../agent/promises.ts';
+import { noLinkFaults } from '../agent/protocol.ts';
 import type { ClusterOptions, NodeCrash } from '../cluster.ts';
+import { lastOutput, oomCause } from '../docker/collect.ts';
+import { attachPods } from '../docker/compose/attach-pods.ts';
+import type { ServiceContainer } from '../docker/compose/compose-project.ts';
+import { createPods, type Pod } from '../docker/create-pods.ts';
+import { clusterLabels, type Engine, type Engines, labelNames, withEngineTimeout } from '../docker/engine.ts';
+import type { AgentDiskFaults } from '../docker/faults/disk-faults.ts';
+import type { PodImages } from '../docker/images/images.ts';
+import { type NodeExit, type NodeWatch, watchNodes } from '../docker/node-watch.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
-import { succeeds } from './agent/promises.ts';
-import { noLinkFaults } from './agent/protocol.ts';
 import type { AgentLink } from './agent-link.ts';
-import { lastOutput, oomCause } from './collect.ts';
-import { attachPods } from './compose/attach-pods.ts';
-import type { ServiceContainer } from './compose/compose-project.ts';
-import { createPods, type Pod } from './create-pods.ts';
-import { clusterLabels, type Engine, type Engines, labelNames, withEngineTimeout } from './engine.ts';
-import type { AgentDiskFaults } from './faults/disk-faults.ts';
-import type { AgentLinkFaults } from './faults/link-faults.ts';
-import type { PodImages } from './images/images.ts';
-import { type NodeExit, type NodeWatch, watchNodes } from './node-watch.ts';
+import type { AgentLinkFaults } from './link-faults.ts';
 
 interface DockerNodesOptions {
   readonly clusterId: string;

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ChaosError } from '../../../base/errors.ts';
-import type { DelayDistribution } from '../../../base/ports/conditions.ts';
-import { loadScaledDeadline } from '../../../base/real/load-scaling.ts';
+import { ChaosError } from '../../base/errors.ts';
+import type { DelayDistribution } from '../../base/ports/conditions.ts';
+import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 
 /** A Perl program that does things the agent cannot do from Node.js. It replies to each request with a single line. */
 export interface HelperProcess {

@@ -4,10 +4,10 @@ import { formatList } from '../../checker/verdict.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import type { ClusterInfo, SystemDefinition } from '../../system/definition.ts';
 import type { TestedNode } from '../../system/tested-node.ts';
+import { lastOutput } from '../docker/collect.ts';
+import type { Pod } from '../docker/create-pods.ts';
+import { launcherFailure } from '../docker/launcher.ts';
 import { awaitStarts, StartupExitError } from '../startup.ts';
-import { lastOutput } from './collect.ts';
-import type { Pod } from './create-pods.ts';
-import { launcherFailure } from './launcher.ts';
 
 export interface ReadinessRequest {
   readonly system: SystemDefinition;

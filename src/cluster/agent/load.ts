@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startLagMonitor } from '../../../base/real/lag-monitor.ts';
+import { startLagMonitor } from '../../base/real/lag-monitor.ts';
 import { readOrEmpty } from './processes.ts';
 import type { AgentLoad } from './protocol.ts';
 

@@ -1,4 +1,4 @@
-import type { Address } from '../../../base/ports/network.ts';
+import type { Address } from '../../base/ports/network.ts';
 
 /** The state code for a listening socket in `/proc/net/tcp`. */
 const listenState = '0A';

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ChaosError } from '../../../base/errors.ts';
-import { loadScaledDeadline } from '../../../base/real/load-scaling.ts';
+import { ChaosError } from '../../base/errors.ts';
+import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 import { type ProcessStat, parseStat } from './process-stat.ts';
 import type { NodeSignal, ProcessStatus } from './protocol.ts';
 
