@@ -163,3 +163,25 @@ jobs:
         run: sudo apt-get update && sudo apt-get install -y postgresql redis-server clang lld wasi-libc libclang-rt-dev-wasm32
       - name: Compare programs with simulated ones
         run: npm ci && npm run build && npm run redis && node bench/packages/run.mjs
+
+  # Jobs, and faults in pods, on a real cluster of two nodes.
+  kubernetes:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    permissions: { contents: read }
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with: { node-version: 24, package-manager-cache: false }
+      - name: Install micromamba, which installs Kubernetes
+        run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
+      - name: Test on Kubernetes
+        run: npm ci && npm run build && sudo env "PATH=$PATH" test/kubernetes/run.sh
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        if: ${{ failure() }}
+        with:
+          name: kubernetes
+          path: runs/kubernetes

@@ -9,12 +9,13 @@ import { handlers } from './systems/races-workload.mjs';
  * - `seeds`: the size of its swarm, if not 10. Only the bugs of npm packages have one, the same as in bench/npm-bugs.
  * - `docker`: also run it in Docker, where it must get the same verdict. That is a single run, so a bug must not depend on luck.
  *   `'only'` is for a system that cannot be simulated.
+ * - `kubernetes`: also run it on Kubernetes, if the suite is given a cluster. The value is its `--nemesis`, because `delete-pod` is no default.
  * - `mayBeUnknown`: the reason why no history can prove the verdict. Without it, unknown is a wrong verdict.
  * - `knownMiss`: the reason why a broken system is still valid. It counts as valid in the matrix, and fails the suite once it is found.
  */
 export const cases = [
-  { is: 'correct', system: 'raft', docker: true },
-  { is: 'broken', system: 'raft', bug: 'stale-read', docker: true },
+  { is: 'correct', system: 'raft', docker: true, kubernetes: 'partition,delete-pod' },
+  { is: 'broken', system: 'raft', bug: 'stale-read', docker: true, kubernetes: 'partition,delete-pod' },
   { is: 'broken', system: 'raft', bug: 'lost-ack' },
   { is: 'broken', system: 'raft', bug: 'early-ack' },
   { is: 'broken', system: 'raft', bug: 'half-applied' },

@@ -2,7 +2,7 @@
 // contains it. Needs `npm run build`, `npm run redis`, a PostgreSQL server on this machine, and Docker unless `--no-docker` is given.
 // Exits with 1 if a verdict is wrong or the backends disagree, and with 254 if a filter matches nothing.
 //
-//   node bench/accuracy/run.mjs [--no-docker] [--cases FILE] [--runs-dir FOLDER] [FILTER...]
+//   node bench/accuracy/run.mjs [--no-docker] [--kubernetes CONTEXT/NAMESPACE] [--cases FILE] [--runs-dir FOLDER] [FILTER...]
 import { execFile } from 'node:child_process';
 import { join, parse, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -12,8 +12,9 @@ import { installServices } from '../npm-bugs/cases.mjs';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 /** All cases get the same first seed. Shrinking does not change a verdict. */
 const backendArguments = {
-  sim: ['--seed', '1', '--shrink', '0'],
-  docker: ['--seed', '1'],
+  sim: ['--backend', 'sim', '--seed', '1', '--shrink', '0'],
+  docker: ['--backend', 'docker', '--seed', '1'],
+  kubernetes: ['--seed', '1'],
 };
 /** The first three are in the order of their exit statuses. */
 const outcomes = ['valid', 'invalid', 'unknown', 'harness failure'];
@@ -22,6 +23,7 @@ const { values, positionals: filters } = parseArgs({
   allowPositionals: true,
   options: {
     'no-docker': { type: 'boolean', default: false },
+    kubernetes: { type: 'string' },
     cases: { type: 'string', default: join(root, 'bench/accuracy/cases.mjs') },
     'runs-dir': { type: 'string', default: join(root, 'runs/accuracy') },
   },
@@ -46,6 +48,11 @@ const simulated = await runAll(
   1,
 );
 const inDocker = await runAll(values['no-docker'] ? [] : selected.filter(({ docker }) => docker), 'docker', 2);
+const onKubernetes = await runAll(
+  values.kubernetes ? selected.filter(({ kubernetes }) => kubernetes) : [],
+  'kubernetes',
+  1,
+);
 
 printMatrix('simulated', simulated);
 const inBoth = inDocker.filter(({ entry }) => entry.docker !== 'only');
@@ -57,13 +64,14 @@ if (inDocker.length > 0) {
   printMatrix('in Docker', inDocker);
   print(`The backends agree on ${inBoth.length - disagreements.length} of ${inBoth.length} systems.`);
 }
+if (onKubernetes.length > 0) printMatrix('Kubernetes', onKubernetes);
 print('');
 for (const { entry, outcome } of simulated) {
   if (outcome === 'valid' && entry.knownMiss) print(`Known miss: ${nameOf(entry)}: ${entry.knownMiss}`);
   if (outcome === 'unknown' && entry.mayBeUnknown)
     print(`Accepted as unknown: ${nameOf(entry)}: ${entry.mayBeUnknown}`);
 }
-const problems = [...[...simulated, ...inDocker].filter(isWrong).map(describeWrong), ...disagreements];
+const problems = [...[...simulated, ...inDocker, ...onKubernetes].filter(isWrong).map(describeWrong), ...disagreements];
 print(`Problems: ${problems.length}. Time: ${secondsSince(startMs)} s.`);
 for (const problem of problems) process.stderr.write(`${problem}\n`);
 process.exitCode = problems.length === 0 ? 0 : 1;
@@ -97,8 +105,9 @@ async function run(entry, backend) {
   const options = ['system', 'option', 'workload', 'bug'].flatMap((key) =>
     key in entry ? [`--${key}`, entry[key]] : [],
   );
-  const args = ['run', ...options, '--backend', backend, ...backendArguments[backend]];
+  const args = ['run', ...options, ...backendArguments[backend]];
   if (backend === 'sim') args.push('--seeds', String(entry.seeds ?? 10));
+  if (backend === 'kubernetes') args.push('--kubernetes', values.kubernetes, '--nemesis', entry.kubernetes);
   const runsDirectory = resolve(values['runs-dir'], backend, nameOf(entry));
   const runStartMs = Date.now();
   const result = { entry, args, ...outcomeOf(await execute([...args, '--json', '--runs-dir', runsDirectory])) };

@@ -67,6 +67,11 @@ export const storedCodeOptions = {
 } as const satisfies OptionTable;
 
 export const replayOptions = {
+  kubernetes: {
+    name: 'kubernetes',
+    type: runOptions.kubernetes.type,
+    description: 'where to replay a run whose nodes were on Kubernetes',
+  },
   ...inGroup('Your code', storedCodeOptions),
   times: { name: 'times', type: integerType(1, 10_000), description: 'the number of replays', default: 1 },
   ...runsDirOption,

@@ -1,6 +1,7 @@
-import { ChaosError } from '../base/errors.ts';
+import { ChaosError, UsageError } from '../base/errors.ts';
 import { parseOptions, withDefaults } from '../base/options.ts';
 import type { Results } from '../checker/verdict.ts';
+import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
 import {
   type DockerOriginal,
@@ -56,10 +57,10 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const { times, runsDir: runsDirectory } = values;
   const source = resolveSymlinks(path);
   const test = readTestToReplay(source);
-  const { spec, code } = await loadStoredCode(test, values, context);
+  const { spec, code } = await loadStoredCode(withKubernetes(test, values.kubernetes), values, context);
   const definitions = definitionsOf(code);
   const original = readRunToReplay(source, definitions);
-  const method = 'history' in original ? exactReplay(source, original) : replayInDocker(source, original);
+  const method = 'history' in original ? exactReplay(source, original) : replayInDocker(source, original, spec);
   // The stored path of the larger run's report is untrusted, and relative to another folder.
   const shrunkFrom = test.shrunkFrom && { size: test.shrunkFrom.size, report: null };
   [...caveatsOf(test), ...method.warnings].forEach(loggerOf(context, 'warning'));
@@ -78,6 +79,18 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   };
 }
 
+/** A stored run is untrusted, so only the user names the Kubernetes context of its replay. */
+function withKubernetes(test: TestRecord, kubernetes: string | undefined): TestRecord {
+  const stored = test.options.kubernetes;
+  if (stored === undefined && kubernetes === undefined) return test;
+  if (stored === undefined)
+    throw new UsageError('bad-option', 'the run had no nodes on Kubernetes', { remedy: 'Omit --kubernetes.' });
+  if (kubernetes !== undefined) return { ...test, options: { ...test.options, kubernetes } };
+  throw new UsageError('bad-option', `the run was on Kubernetes, in ${stored}`, {
+    remedy: 'Name the cluster for its replay with --kubernetes CONTEXT/NAMESPACE.',
+  });
+}
+
 /** Returns the reasons why a replay may behave differently from the original run. */
 function caveatsOf(test: TestRecord): readonly string[] {
   const now = versions();
@@ -91,7 +104,11 @@ function caveatsOf(test: TestRecord): readonly string[] {
   ];
 }
 
-function replayInDocker(source: string, { test, faults: scriptedFaults, results }: DockerOriginal): ReplayMethod {
+function replayInDocker(
+  source: string,
+  { faults: scriptedFaults, results }: DockerOriginal,
+  spec: RunSpec,
+): ReplayMethod {
   const compare = (replays: readonly ReportedRun[]): Comparison => {
     const reproduction = summarizeReplays(
       results,
@@ -105,7 +122,7 @@ function replayInDocker(source: string, { test, faults: scriptedFaults, results 
       ...reproduction,
     };
   };
-  return { request: { scriptedFaults, command: replayCommandOf(source, test.options) }, warnings: [], compare };
+  return { request: { scriptedFaults, command: replayCommandOf(source, spec) }, warnings: [], compare };
 }
 
 function exactReplay(source: string, original: SimulatedOriginal): ReplayMethod {

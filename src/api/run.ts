@@ -30,6 +30,8 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
   const values = parseOptions(runCommandOptions, options);
   const { seeds, keepGoing, shrinkMs, keepCluster, runsDir: runsDirectory } = withDefaults(seriesOptions, values);
   const { seed: firstSeed = randomSeed(), backend: choice } = values;
+  if (keepCluster && values.kubernetes !== undefined)
+    throw new UsageError('bad-option', '--keep cannot be combined with --kubernetes', { remedy: 'Omit --keep.' });
   const loaded = await loadRequest(values);
   const backends = possibleBackends(choice, (backend) => {
     requireBackend(backend, loaded.system.definition, seriesOptions, values);

@@ -1,6 +1,5 @@
 import type { RunResult } from '../api/run-result.ts';
 import { exitStatusOf } from '../api/status.ts';
-import { shellQuote } from '../base/escape.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
 import { describeProfile } from '../controller/spec/profiles.ts';
 import { headlineOf, type Note, printNotes, printReportPath, printResults, printVerbatim } from './print-verdict.ts';
@@ -28,17 +27,11 @@ export function printRun(terminal: Terminal, run: RunResult, notes: readonly Not
 function printDetached(terminal: Terminal, detached: readonly DetachedNode[] = []): void {
   const [first] = detached;
   if (first === undefined) return;
-  const engines = [...new Set(detached.map(({ engine }) => engine))];
-  const isMultiEngine = engines.length > 1;
-  const docker = isMultiEngine ? `docker -H ${first.engine}` : 'docker';
   terminal.print('  the cluster is healed and still running. Addresses on its Docker network:');
-  for (const { node, container, address, engine } of detached)
-    terminal.print(`    ${node}  ${address}  ${container}${isMultiEngine ? `  in ${engine}` : ''}`);
-  terminal.print(`  open a shell on a node: ${docker} exec -it ${first.container} sh`);
+  for (const { node, container, address } of detached) terminal.print(`    ${node}  ${address}  ${container}`);
+  terminal.print(`  open a shell on a node: docker exec -it ${first.container} sh`);
   terminal.print(
-    `  if its image has no shell: ${docker} exec -it ${first.agent} sh (same process and network namespaces)`,
+    `  if its image has no shell: docker exec -it ${first.agent} sh (same process and network namespaces)`,
   );
-  terminal.print(
-    `  remove the cluster: raft-chaos doctor clean${isMultiEngine ? ` --engines ${shellQuote(engines.join(','))}` : ''}`,
-  );
+  terminal.print('  remove the cluster: raft-chaos doctor clean');
 }

@@ -46,12 +46,6 @@ export interface LinkDropCount extends Link {
 export const clientAddressKinds = ['auto', 'container', 'loopback'] as const;
 export type ClientAddressKind = (typeof clientAddressKinds)[number];
 
-/** Assigns the nodes to Docker engines round-robin, and returns one group of nodes per engine. An empty `addresses` means a single engine. */
-export function nodesByEngine(nodes: readonly string[], addresses: readonly string[]): readonly (readonly string[])[] {
-  const count = Math.max(1, addresses.length);
-  return nodes.slice(0, count).map((_, engine) => nodes.filter((_, index) => index % count === engine));
-}
-
 /** The nodes that clients talk to. This excludes nodes that only run a service that the system depends on, such as its database. */
 export function servingNodes({ nodes, system }: Pick<Cluster, 'nodes' | 'system'>): readonly string[] {
   const dependencies = dependenciesOf(system);
@@ -74,7 +68,7 @@ export function targetNodes({ nodes, system }: Cluster, nemesis: string): readon
 /** The grace period in milliseconds between asking a node to exit and killing it. Matches `docker stop`. */
 export const terminationGraceMs = 10_000;
 
-/** `freezer` pauses a node with the kernel's cgroup freezer, like `docker pause`. `signal` sends SIGSTOP. */
+/** `freezer` pauses a node with the kernel's cgroup freezer, like `docker pause`. `signal` sends SIGSTOP, or stops it with ptrace in a Kubernetes pod. */
 export type PauseMethod = 'freezer' | 'signal';
 
 export interface NodeObservation {
@@ -176,6 +170,14 @@ export interface AddressFaults {
   move(node: string): Promise<void>;
 }
 
+/** Deletes Kubernetes pods. */
+export interface PodFaults {
+  /** Deletes a node's pod like `kubectl delete pod`, and resolves once it is gone. `restart` waits for the pod that replaces it. */
+  delete(node: string): Promise<void>;
+  /** Describes the node's pod as the API server has it, such as `pod 1f0c9a2e at 10.1.0.7 on worker-2`. */
+  describe(node: string): string;
+}
+
 /** Skews node clocks. */
 export interface ClockFaults {
   /** Makes the node's clocks run at `rate` times their normal speed, and shifts its wall clock by `jumpMs`. The monotonic clock never jumps. */
@@ -224,7 +226,6 @@ export interface ClusterOptions {
 /** A node left running after its run has ended. */
 export interface DetachedNode {
   readonly node: string;
-  readonly engine: string;
   /** The node's container, and the container of its fault-injection agent. The agent's container always has a shell. */
   readonly container: string;
   readonly agent: string;
@@ -240,12 +241,14 @@ export type ClusterMetadata = Readonly<Record<string, unknown>>;
  * Docker backend and the simulator implement. Failed operations reject with a ChaosError.
  */
 export interface Cluster {
+  /** `docker` stands for containers, also on Kubernetes. */
   readonly backend: 'docker' | 'sim';
   readonly system: SystemDefinition;
   /** The nodes' current addresses. Available once the cluster has started. */
   readonly plan: ClusterInfo;
   /** The names of all nodes. Nodes that serve clients come first, followed by nodes that run supporting services, such as a database. */
   readonly nodes: readonly string[];
+  /** The nodes, grouped by the machine that they run on. Available once the cluster has started. */
   readonly hosts: readonly (readonly string[])[];
   readonly clock: Clock;
 
@@ -268,13 +271,13 @@ export interface Cluster {
   /** Heals all faults, resumes paused nodes and restarts dead ones. */
   healAll(): Promise<void>;
 
-  /** The supported ways to pause a node. `pause` falls back to the freezer if the requested method is unsupported. */
-  readonly pauseMethods: readonly PauseMethod[];
+  /** The supported ways to pause a node. `pause` falls back to the first if the requested method is unsupported. */
+  readonly pauseMethods: readonly [PauseMethod, ...PauseMethod[]];
   /** Suspends a node's process, which keeps its memory and connections. Does nothing if the node is dead. */
   pause(node: string, method: PauseMethod): Promise<void>;
   /** Resumes a paused node. Does nothing if the node is not paused. */
   resume(node: string): Promise<void>;
-  /** Kills a node's process with SIGKILL, leaving its files intact. Does nothing if the node is dead. */
+  /** Kills a node's process with SIGKILL, leaving its files intact. Does nothing if the node is dead. Kubernetes restarts it without waiting for `restart`. */
   kill(node: string): Promise<void>;
   /**
    * Asks a node's process to shut down gracefully, like `docker stop`, and kills it if it has not exited within `terminationGraceMs`. Does nothing if
@@ -295,12 +298,13 @@ export interface Cluster {
    * that matches `pattern` since its last start, returns the last such line instead, because databases print much after an error.
    */
   lastOutput(node: string, pattern?: RegExp): Promise<string>;
-  /** Fault injectors for links, power, disks, clocks, addresses and databases. Each is null if the backend does not support it. */
+  /** Fault injectors for links, power, disks, clocks, addresses, pods and databases. Each is null if the backend does not support it. */
   readonly network: NetworkFaults | null;
   readonly power: PowerFaults | null;
   readonly disks: DiskFaults | null;
   readonly clocks: ClockFaults | null;
   readonly addresses: AddressFaults | null;
+  readonly pods: PodFaults | null;
   readonly databases: DatabaseFaults | null;
   /** Measures machine load. Null in simulations, where load does not affect timing. */
   readonly machine: MachineMeter | null;

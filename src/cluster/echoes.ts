@@ -83,3 +83,5 @@ export function measureEchoes(
     });
   });
 }
+
+export const emptyEchoStats: EchoStats = { sent: 0, received: 0, duplicated: 0, reordered: 0, medianMs: null };

@@ -67,3 +67,9 @@ const stackFrameLine =
 
 /** Matches lines that Node.js, Go and Rust print after an error. */
 const exitTrailerLine = /^(Node\.js v\d|exit status \d+$|note: .*`RUST_BACKTRACE|PC=0x|\w{2,6} +0x[\da-f]+$)/;
+
+/** Returns the last line that matches `pattern`, up to 80 characters after the match, or null if there is none. */
+export function lastMatch(text: string, pattern: RegExp): string | null {
+  const match = pattern.exec(text.split('\n').findLast((line) => pattern.test(line)) ?? '');
+  return match === null ? null : match.input.slice(0, match.index + match[0].length + 80);
+}

@@ -1,6 +1,7 @@
 import { asChaosError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { clock } from '../nemesis/faults/clock.ts';
+import { deletePod } from '../nemesis/faults/delete-pod.ts';
 import { getNemesisKind } from '../nemesis/spec.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
@@ -30,16 +31,19 @@ export async function createCluster(
     const { createSimulation } = await import('./simulation.ts');
     return createSimulation(spec, { system: definitions.system, traced: true });
   }
-  const { nodes, seed, engines = [] } = spec;
+  const { nodes, seed, kubernetes } = spec;
   const kinds = spec.nemeses.map(({ name }) => getNemesisKind(name, definitions.userNemeses));
+  const common = { log, system: systemOf(spec, definitions), systemOptions: spec.system.options };
+  if (kubernetes !== undefined) {
+    const { KubernetesCluster } = await import('../cluster/kubernetes/kubernetes-cluster.ts');
+    const options = { ...common, target: kubernetes, podFaultsEnabled: kinds.includes(deletePod) };
+    return new KubernetesCluster({ runId, nodes, seed }, options);
+  }
   const { DockerCluster } = await import('../cluster/docker/docker-cluster.ts');
   return new DockerCluster(
     { runId, nodes, seed },
     {
-      log,
-      system: systemOf(spec, definitions),
-      systemOptions: spec.system.options,
-      engines,
+      ...common,
       diskFaultsEnabled: kinds.some(({ needsDiskFaults }) => needsDiskFaults),
       clockFaultsEnabled: kinds.includes(clock),
     },

@@ -162,7 +162,7 @@ function requireNetwork(downLinks: readonly string[]): void {
   if (downLinks.length === 0) return;
   const links = [...new Set(downLinks)].join(', ');
   throw new ChaosError('network-lost', `links are still down after all faults were healed: ${links}`, {
-    remedy: 'Check the network between the Docker hosts, then run the test again.',
+    remedy: 'Check the network between the machines, and that it lets UDP port 7999 through, then run the test again.',
   });
 }
 

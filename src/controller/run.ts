@@ -14,7 +14,7 @@ import { crashedAtStart } from '../cluster/startup.ts';
 import type { NewOperation, Operation } from '../history/operation.ts';
 import type { FailoverTest, WriteMonitor } from '../nemesis/rounds.ts';
 import { isModule, requestedFaultCount } from '../nemesis/spec.ts';
-import { isComposeProject } from '../system/definition.ts';
+import { existingNodesOf } from '../system/definition.ts';
 import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
 import { finishWorkload } from '../workload/final-reads.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
@@ -115,7 +115,7 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
   // Prevents an unhandled rejection if the workload fails before anything awaits this promise.
   failed.catch(() => {});
   const keyPrefix =
-    cluster.backend === 'docker' && isComposeProject(cluster.system.image) ? `${cluster.plan.id.slice(0, 8)}-` : '';
+    cluster.backend === 'docker' && existingNodesOf(cluster.system) !== null ? `${cluster.plan.id.slice(0, 8)}-` : '';
   const workloadOptions = { ...workload.options, ...options.workload.options };
   const workloadRun = guardedRun(
     workload,

@@ -2,6 +2,7 @@ import { didYouMean, UsageError, unknownNameError } from '../base/errors.ts';
 import { formatPairs } from '../base/options.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { clock } from './faults/clock.ts';
+import { deletePod } from './faults/delete-pod.ts';
 import { disk } from './faults/disk.ts';
 import { kill } from './faults/kill.ts';
 import { lateWrites } from './faults/late-writes.ts';
@@ -16,7 +17,7 @@ import { upgrade } from './faults/upgrade.ts';
 import type { ChosenFault, Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
 import { checkFitsTimeLimit, defaultEvery, parseSchedule, scheduleOptions } from './schedule.ts';
 
-/** The nemeses that need no database. */
+/** The nemeses that need neither a database nor Kubernetes. */
 export const nodeNemesisKinds: readonly NemesisKind[] = [
   partition,
   pause,
@@ -31,7 +32,7 @@ export const nodeNemesisKinds: readonly NemesisKind[] = [
   restart,
 ];
 
-export const nemesisKinds: readonly NemesisKind[] = [...nodeNemesisKinds, lateWrites];
+export const nemesisKinds: readonly NemesisKind[] = [...nodeNemesisKinds, lateWrites, deletePod];
 
 /** A nemesis with its options, as plain data. */
 export interface NemesisSpec {

@@ -52,7 +52,7 @@ export const nameRule: FieldRule = [
 ];
 
 const expectedImage =
-  "the name of an image, or { packages }, { conda }, { files: { '/path/in/image': './source' } }, { dockerfile }, { compose, services } or { container }";
+  "the name of an image, or { packages }, { conda }, { files: { '/path/in/image': './source' } }, { dockerfile }, { compose, services }, { kubernetes, pods } or { container }";
 
 /** Validates and returns the result of a system's `image` function. Throws a UsageError if it is not a valid image. */
 export function requireImage(image: ImageSource): ImageSource {
@@ -160,6 +160,7 @@ const imageSetupFields = { files: objectRule, run: stringArray };
 /** The fields of each kind of image. The first field that an image has, in this order, decides its kind. */
 const imageFields: Readonly<Record<string, Readonly<Record<string, FieldRule>>>> = {
   compose: { compose: stringRule, services: stringArray },
+  kubernetes: { kubernetes: stringRule, pods: stringArray, containerName: stringRule },
   container: { container: functionRule },
   dockerfile: {
     dockerfile: stringRule,
@@ -177,14 +178,15 @@ function validateDefinition(definition: unknown): readonly string[] {
   const { program, image, simulate, administration, ready, observer, options, dependencies, clients } = definition;
   const missing = ['name', 'port', 'clients'].filter((name) => definition[name] === undefined);
   const { upgradeTo } = recordOf(administration);
+  const existing = describeExisting(image);
   const hasNoClients = isRecord(clients) && Object.keys(clients).length === 0;
   return [
     ...missing.map((name) => `${name} is missing`),
     ...((image ?? program ?? simulate) === undefined ? ['program, image or simulate is missing'] : []),
     ...fieldProblems(definition, fields, ''),
     ...validateProgram(definition, ''),
-    ...(upgradeTo !== undefined && recordOf(image)['compose'] !== undefined
-      ? ['administration.upgradeTo: Compose containers cannot be upgraded']
+    ...(upgradeTo !== undefined && existing !== null
+      ? [`administration.upgradeTo: ${existing} cannot be upgraded`]
       : []),
     ...fieldProblems(recordOf(ready), readyFields, 'ready.'),
     ...fieldProblems(recordOf(administration), administrationFields, 'administration.'),
@@ -216,9 +218,9 @@ function validateDependency([name, dependency]: [string, unknown]): readonly str
 /** Returns the fields of a system or dependency that no backend would use. */
 function validateProgram(definition: Fields, prefix: string): readonly string[] {
   const { program, image, simulate } = definition;
-  const isCompose = recordOf(image)['compose'] !== undefined;
-  const isStarted = program !== undefined || (image !== undefined && !isCompose);
-  const reason = isCompose ? 'Compose containers are already configured' : 'it requires program or image';
+  const existing = describeExisting(image);
+  const isStarted = program !== undefined || (image !== undefined && existing === null);
+  const reason = existing === null ? 'it requires program or image' : `${existing} are already configured`;
   const unused = ['command', 'environment', 'files'].filter((name) => !isStarted && definition[name] !== undefined);
   return [
     ...(program !== undefined && simulate !== undefined
@@ -227,6 +229,12 @@ function validateProgram(definition: Fields, prefix: string): readonly string[] 
     ...unused.map((name) => `${prefix}${name} would have no effect: ${reason}`),
     ...validateImage(image, `${prefix}image`),
   ];
+}
+
+/** Names the kind of nodes that an image stands for, if the harness does not start them. */
+function describeExisting(image: unknown): string | null {
+  if (recordOf(image)['compose'] !== undefined) return 'Compose containers';
+  return recordOf(image)['kubernetes'] === undefined ? null : 'Kubernetes pods';
 }
 
 function validateImage(image: unknown, path: string): readonly string[] {
@@ -257,11 +265,10 @@ export function fieldProblems(
 function isImage(value: unknown): boolean {
   if (typeof value === 'string') return /^\w[\w./:@-]*$/.test(value);
   if (!isRecord(value)) return false;
-  if (value['compose'] !== undefined) {
-    const { compose, services } = value;
-    return (
-      stringRule[1](compose) && isTexts(services) && services.length > 0 && new Set(services).size === services.length
-    );
+  if (describeExisting(value) !== null) {
+    const [group, names] =
+      'compose' in value ? [value['compose'], value['services']] : [value['kubernetes'], value['pods']];
+    return stringRule[1](group) && isTexts(names) && names.length > 0 && new Set(names).size === names.length;
   }
   const { files } = value;
   const isValidCopy = ([target, source]: [string, unknown]): boolean => target.startsWith('/') && stringRule[1](source);

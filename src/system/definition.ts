@@ -59,7 +59,7 @@ export interface SystemDefinition<Options extends string = string> {
   readonly nodes?: number;
   /**
    * Programs that the nodes need but that serve no clients, such as a database or a mail server. Nodes reach each dependency by its name. The nodes
-   * are not required to work while a dependency is faulted or cut off. If the nodes are docker-compose services, a list of names is enough.
+   * are not required to work while a dependency is faulted or cut off. If the nodes are docker-compose services or pods, a list of names is enough.
    */
   readonly dependencies?: readonly string[] | Readonly<Record<string, Dependency>>;
 
@@ -234,6 +234,13 @@ export type ImageSource =
    * volumes survives that, and disk faults are not injected into replicas.
    */
   | { readonly compose: string; readonly services: readonly string[] }
+  /**
+   * Pods that already run in the Kubernetes namespace `kubernetes`. Each becomes a node with the same name, as for docker-compose. A run must name the
+   * context, with `--kubernetes CONTEXT/NAMESPACE`. `containerName` selects the container to pause and kill, by default the one that kubectl chooses.
+   *
+   * Pods with `hostNetwork`, `hostPID`, `shareProcessNamespace` or IPv6 addresses are rejected. `keepFiles` sees only volumes in `/data`.
+   */
+  | { readonly kubernetes: string; readonly pods: readonly string[]; readonly containerName?: string }
   /** A container from `testcontainers` or one of its modules. The harness uses the container's image, command, environment and files. */
   | { readonly container: (node: NodeDescriptor, cluster: ClusterInfo) => GenericContainer };
 
@@ -252,6 +259,18 @@ export type ComposeProject = Extract<ImageSource, { readonly compose: string }>;
 
 export function isComposeProject(image: SystemDefinition['image']): image is ComposeProject {
   return typeof image === 'object' && 'compose' in image;
+}
+
+export type KubernetesPods = Extract<ImageSource, { readonly kubernetes: string }>;
+
+export function isKubernetesPods(image: SystemDefinition['image']): image is KubernetesPods {
+  return typeof image === 'object' && 'kubernetes' in image;
+}
+
+/** Returns the nodes that run before the harness starts, and their Compose project or Kubernetes namespace. Null if the harness starts the nodes. */
+export function existingNodesOf({ image }: SystemDefinition) {
+  if (isComposeProject(image)) return { kind: 'services', group: image.compose, names: image.services };
+  return isKubernetesPods(image) ? { kind: 'pods', group: image.kubernetes, names: image.pods } : null;
 }
 
 /** Returns a system's image for the given options, or undefined if the system runs a `program` in an image built by the harness. */
@@ -287,7 +306,7 @@ function allPrograms(system: SystemDefinition): readonly Pick<SystemDefinition, 
 /** Whether a system's nodes and dependencies can run in containers. */
 export function canRunInDocker(system: SystemDefinition): boolean {
   return (
-    isComposeProject(system.image) ||
+    existingNodesOf(system) !== null ||
     allPrograms(system).every(({ image, program }) => (image ?? program) !== undefined)
   );
 }

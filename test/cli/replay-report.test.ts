@@ -57,7 +57,6 @@ it.each([
   ['is a history', () => '{"index":0}\n', 'is not the report of a finished run'],
   ['has broken JSON', () => page.replace('{"test":{', '{"test":'), 'is not JSON'],
   ['has a path as a name', () => page.replaceAll('"bug":"lost-ack"', '"bug":"/../../x"'), 'invalid fields'],
-  ['names an engine', () => page.replace('"backend":"sim"', '$&,"engines":["ssh://evil"]'), 'other Docker engines'],
 ])('refuses a file that %s', async (_, content, message) => {
   const { status, stdout } = await replay(save(content()));
   expect(stdout).toContain(message);

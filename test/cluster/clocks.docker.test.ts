@@ -115,7 +115,7 @@ describe.runIf(isLong && (await needsDocker()) && needsProgram('g++', '--version
       ({ docker } = await connectEngine());
       const { node } = await podImages(docker, { system, environment: process.env, log });
       const labels = { 'com.docker.compose.project': project };
-      await createNetwork(docker, { name: project, labels, nodeCount: 1, engineCount: 1, subnet: null });
+      await createNetwork(docker, { name: project, labels, nodeCount: 1, subnet: null });
       container = await docker.createContainer({
         Image: node?.reference ?? '',
         Labels: { ...labels, 'com.docker.compose.service': 'n1' },

@@ -1,6 +1,7 @@
 import type Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { noLinkFaults } from '../../src/cluster/agent/protocol.ts';
+import { plannedContainer } from '../../src/cluster/containers/planned-container.ts';
 import { attachPods, type ComposeAgent } from '../../src/cluster/docker/compose/attach-pods.ts';
 import { clientNetworks, findServices, restoreServices } from '../../src/cluster/docker/compose/compose-project.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
@@ -8,7 +9,6 @@ import { clusterLabels, connectEngine, labelNames } from '../../src/cluster/dock
 import { podImages } from '../../src/cluster/docker/images/images.ts';
 import { createNetwork } from '../../src/cluster/docker/network.ts';
 import type { NodeWatch } from '../../src/cluster/docker/node-watch.ts';
-import { plannedContainer } from '../../src/cluster/docker/planned-container.ts';
 import { raftSystem } from '../../src/node/raft.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
@@ -29,7 +29,6 @@ async function composeUp(): Promise<void> {
     name: project,
     labels,
     nodeCount: services.length,
-    engineCount: 1,
     subnet: null,
   });
   const nodes = services.map((name, index) => ({ name, host: network.addresses[index] ?? '' }));

@@ -15,20 +15,24 @@ import {
   untilResponds,
 } from './conformance-steps.ts';
 
-type Part = 'network' | 'power' | 'disks' | 'clocks' | 'addresses';
+type Part = 'network' | 'power' | 'disks' | 'clocks' | 'addresses' | 'pods';
 const parts: readonly (readonly [nemesis: string, part: Part])[] = [
   ['network', 'network'],
   ['power', 'power'],
   ['disk', 'disks'],
   ['clock', 'clocks'],
   ['restart:addresses=new', 'addresses'],
+  ['delete-pod', 'pods'],
 ];
 
 /**
  * Tests the faults that only some backends support, such as a power cut. This is part of the conformance suite. All scenarios
  * share a cluster, and each must leave it healthy.
  */
-export function faultConformance(subject: () => Cluster, isAttached: () => boolean): void {
+export function faultConformance(
+  subject: () => Cluster,
+  traits: () => { readonly isAttached?: true; readonly isSupervised?: true },
+): void {
   /** Skipped if the cluster does not support the fault. Another test checks which faults it supports. */
   const scenario = <P extends Part>(
     title: string,
@@ -47,11 +51,38 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
     const cluster = subject();
     const has = parts.filter(([, part]) => cluster[part] !== null).map(([nemesis]) => nemesis);
     const lacks = parts.flatMap(([nemesis]) => (has.includes(nemesis) ? [] : [nemesis]));
-    const unsupportedInDocker = [...(isAttached() ? ['power', 'disk'] : []), 'restart:addresses=new'];
-    expect(lacks).toEqual(cluster.backend === 'sim' ? [] : unsupportedInDocker);
+    const { isAttached, isSupervised } = traits();
+    expect(lacks).toEqual([
+      ...(isAttached ? ['power', 'disk'] : []),
+      ...(isSupervised ? ['clock'] : []),
+      ...(cluster.backend === 'sim' ? [] : ['restart:addresses=new']),
+      ...(isSupervised ? [] : ['delete-pod']),
+    ]);
     const injectable = parts.filter(([nemesis]) => isInjectable(parseNemesis(nemesis), cluster));
     expect(injectable.map(([nemesis]) => nemesis)).toEqual(has);
   });
+
+  scenario(
+    'a deleted pod returns at another address, with its data and its cut links',
+    'pods',
+    async (pods, cluster) => {
+      const [node, peer] = named(cluster.nodes);
+      const address = () => / at (\S+)/.exec(pods.describe(node))?.[1];
+      const before = address();
+      await untilBroadcast(cluster, node, 'before the deletion');
+      await cluster.partitions.cut('kept', [{ from: node, to: peer }]);
+      await cluster.pause(node, 'signal');
+      await pods.delete(node);
+      await cluster.restart(node);
+      expect(address()).not.toBe(before);
+      await untilResponds(cluster, node);
+      const open = await cluster.partitions.probe();
+      expect(open).toContainEqual({ from: peer, to: node });
+      expect(open).not.toContainEqual({ from: node, to: peer });
+      await cluster.healAll();
+      await untilDelivered(cluster, node, ['before the deletion']);
+    },
+  );
 
   describe('degraded links', () => {
     scenario(

@@ -30,6 +30,8 @@ export interface ClusterSubject {
   crash(node: string): Promise<void>;
   /** Set if the nodes are existing containers. Dead nodes then have no address, and no node can be upgraded. */
   readonly isAttached?: true;
+  /** Set if the platform restarts a dead node whenever it likes, as the kubelet does. */
+  readonly isSupervised?: true;
 }
 
 /**
@@ -47,7 +49,17 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       it(title, () => cluster.drive(body()));
     };
 
-    const connectionToDead = () => (subject.isAttached ? 'timeout' : 'refused');
+    /** Expects that the process with this start count has exited. */
+    const expectExited = async (node: string, startCount: number, detail = /./): Promise<void> => {
+      const observed = await cluster.observe(node);
+      if (subject.isSupervised && observed.startCount === startCount + 1) return;
+      expect(observed).toMatchObject({ state: 'dead', pid: null, startCount, detail: expect.stringMatching(detail) });
+      if (!subject.isSupervised) expect(observed.connection).toBe(subject.isAttached ? 'timeout' : 'refused');
+    };
+    /** A scenario in which a dead node must stay dead until `restart`. */
+    const unsupervisedScenario = (title: string, body: () => Promise<void>): void => {
+      it(title, ({ skip }) => (subject.isSupervised ? skip('the platform restarts nodes') : cluster.drive(body())));
+    };
 
     beforeAll(async () => {
       subject = make();
@@ -140,7 +152,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
         const { startCount: starts } = await cluster.observe(node);
         await cluster.pause(node, method);
         await cluster.kill(node);
-        expect(await cluster.observe(node)).toMatchObject({ state: 'dead', pid: null, connection: connectionToDead() });
+        await expectExited(node, starts);
         await cluster.restart(node);
         expect(await cluster.observe(node)).toMatchObject({ state: 'running', startCount: starts + 1 });
         expect(await untilResponds(cluster, node)).toMatchObject({ boot: starts + 1 });
@@ -166,16 +178,9 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       await untilBroadcast(cluster, node, message);
       const before = await cluster.observe(node);
       await cluster.kill(node);
-      expect(await cluster.observe(node)).toMatchObject({
-        state: 'dead',
-        detail: expect.stringMatching(/./),
-        pid: null,
-        startCount: before.startCount,
-        connection: connectionToDead(),
-      });
-      await expect(callNode(cluster, node, status, 2_000)).rejects.toMatchObject({
-        code: expect.stringMatching(/^connection-(refused|lost)$/),
-      });
+      await expectExited(node, before.startCount);
+      if (!subject.isSupervised)
+        expect(await codeOf(callNode(cluster, node, status, 2_000))).toMatch(/^connection-(refused|lost)$/);
       await untilBroadcast(cluster, other, 'written without it');
       await cluster.restart(node);
       const after = await cluster.observe(node);
@@ -189,13 +194,14 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
     scenario('terminates a node gracefully without reporting a crash, even a paused one', async () => {
       const [node, paused] = named(nodes);
       await untilBroadcast(cluster, node, 'written before the end');
+      const [starts, pausedStarts] = [cluster.startCount(node), cluster.startCount(paused)];
       await cluster.terminate(node);
-      expect(await cluster.observe(node)).toMatchObject({ state: 'dead', detail: 'exited with 0' });
+      await expectExited(node, starts, /^exited with 0$/);
       await cluster.terminate(node);
       await cluster.pause(paused, 'freezer');
       await cluster.terminate(paused);
+      await expectExited(paused, pausedStarts);
       for (const each of [node, paused]) {
-        expect(await cluster.observe(each)).toMatchObject({ state: 'dead' });
         await cluster.restart(each);
         await untilResponds(cluster, each);
         await untilDelivered(cluster, each, ['written before the end']);
@@ -217,7 +223,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       }
     });
 
-    scenario('treats redundant calls as no-ops', async () => {
+    unsupervisedScenario('treats redundant calls as no-ops', async () => {
       const [node] = named(nodes);
       const before = await cluster.observe(node);
       await cluster.resume(node);
@@ -236,7 +242,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       expect(await cluster.observe(node)).toMatchObject({ state: 'running', startCount: before.startCount + 1 });
     });
 
-    scenario('runs concurrent calls for one node in call order', async () => {
+    unsupervisedScenario('runs concurrent calls for one node in call order', async () => {
       const [node, , other] = named(nodes);
       const before = await Promise.all([cluster.observe(node), cluster.observe(other)]);
       const [seenPaused, seenDead] = await Promise.all([
@@ -268,8 +274,9 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
     scenario('keeps acknowledged writes when all nodes are killed and restarted', async () => {
       const message = 'before all die';
       await untilBroadcast(cluster, nodes[0] as string, message);
+      const starts = new Map(nodes.map((node) => [node, cluster.startCount(node)]));
       await Promise.all(nodes.map((node) => cluster.kill(node)));
-      for (const node of nodes) expect(await cluster.observe(node)).toMatchObject({ state: 'dead', pid: null });
+      await Promise.all([...starts].map(([node, count]) => expectExited(node, count)));
       await Promise.all(nodes.map((node) => cluster.restart(node)));
       for (const node of nodes) await untilResponds(cluster, node);
       await untilBroadcast(cluster, nodes[1] as string, 'after all died');
@@ -279,10 +286,11 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
     scenario('reports only unexpected exits as crashes, once each', async () => {
       expect(crashes).toEqual([]);
       const [node, other, third] = named(nodes);
+      const starts = cluster.startCount(node);
       // The other nodes are stopped on purpose at the same time.
       await Promise.all([subject.crash(node), cluster.kill(other), cluster.pause(third, 'signal')]);
       await until(cluster, 'a crash is told of', async () => crashes.length > 0);
-      expect(await cluster.observe(node)).toMatchObject({ state: 'dead', connection: connectionToDead() });
+      await expectExited(node, starts);
       await subject.crash(third);
       await until(cluster, 'the second crash is told of', async () => crashes.length > 1);
       await cluster.healAll();
@@ -309,7 +317,8 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       ]);
       const states = async () =>
         (await Promise.all(nodes.map((node) => cluster.observe(node)))).map(({ state }) => state);
-      expect((await states()).slice(0, 5)).toEqual(['running', 'paused', 'paused', 'dead', 'paused']);
+      const killed = subject.isSupervised ? expect.stringMatching(/dead|running/) : 'dead';
+      expect((await states()).slice(0, 5)).toEqual(['running', 'paused', 'paused', killed, 'paused']);
       await cluster.healAll();
       expect(new Set(await states())).toEqual(new Set(['running']));
       expect(await cluster.partitions.dropped()).toEqual([]);
@@ -323,7 +332,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
 
     faultConformance(
       () => cluster,
-      () => subject.isAttached === true,
+      () => subject,
     );
 
     it('collects the files of nodes in every state, across restarts', async () => {

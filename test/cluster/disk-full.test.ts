@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import type Docker from 'dockerode';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { untar } from '../../src/cluster/containers/untar.ts';
 import { collectNode } from '../../src/cluster/docker/collect.ts';
-import { untar } from '../../src/cluster/docker/images/untar.ts';
 import { needsProgram } from '../support/needs.ts';
 
 /** Every write to this device fails, because it is always full. */

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { present } from '../../src/base/assert.ts';
-import { attachAgent } from '../../src/cluster/containers/agent-link.ts';
+import { attachAgent } from '../../src/cluster/docker/attach-agent.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { type PodImages, podImages } from '../../src/cluster/docker/images/images.ts';

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { untar } from '../../src/cluster/containers/untar.ts';
 import { CutLinkTable } from '../../src/cluster/cut-table.ts';
 import {
   clusterLabels,
@@ -11,7 +12,6 @@ import {
   labelNames,
   ownerState,
 } from '../../src/cluster/docker/engine.ts';
-import { untar } from '../../src/cluster/docker/images/untar.ts';
 import {
   addressAt,
   formatSubnet,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { plannedContainer } from '../../src/cluster/docker/planned-container.ts';
+import { plannedContainer } from '../../src/cluster/containers/planned-container.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 
 const [node, other] = [

@@ -31,7 +31,7 @@ wait_for() {
 
 install_packages() {
   local entry missing=()
-  for entry in containerd runc docker-registry iptables openssl curl gcc ip:iproute2 pgrep:procps; do
+  for entry in containerd runc docker-registry iptables openssl curl gcc nft:nftables ip:iproute2 pgrep:procps; do
     command -v "${entry%:*}" >/dev/null || missing+=("${entry#*:}")
   done
   [ -e /usr/include/signal.h ] || missing+=(libc6-dev)

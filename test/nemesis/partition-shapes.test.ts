@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import type { Cluster, Link } from '../../src/cluster/cluster.ts';
-import { nodesByEngine } from '../../src/cluster/cluster.ts';
 import {
   type Connectivity,
   connectivity,
@@ -69,7 +68,7 @@ it.each<[PartitionShape, readonly (readonly string[])[], readonly string[], Conn
 
 it('first partitions machines if there are several, and refuses to if there is one', async () => {
   const random = seededRandom(1);
-  const hosts = nodesByEngine(nodes, ['a', 'b']);
+  const hosts = [0, 1].map((machine) => nodes.filter((_, index) => index % 2 === machine));
   const nemesis = createNemesis(parseNemesis('partition'), { random, nodes, hosts });
   const partitions = { hasLink: () => true };
   const cluster = { nodes, hosts, partitions, system: {} } as unknown as Cluster;

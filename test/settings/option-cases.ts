@@ -143,10 +143,9 @@ export const optionCases: Readonly<Record<string, Case>> = {
     expect(latencyMs(outcome)).toBeGreaterThan(20 + 30);
     await expectUsageError(raft('--latency lnik=1ms'), 'lnik');
   }),
-  '--engines': {
-    sim: ({ raft }) => expectUsageError(raft('--engines unix:///a.sock'), '--engines'),
-    docker: async ({ raft }) =>
-      expect((await raft('--engines unix:///no/such.sock')).stderr).toContain('/no/such.sock'),
+  '--kubernetes': {
+    sim: ({ raft }) => expectUsageError(raft('--kubernetes absent/shop'), '--kubernetes'),
+    docker: async ({ raft }) => expect((await raft('--kubernetes absent/shop')).stderr).toContain('kubectl'),
   },
   '--seed': async ({ raft }) => {
     const target = async (args: string) =>

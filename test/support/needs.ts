@@ -18,12 +18,6 @@ export async function needsDocker(): Promise<boolean> {
   }
 }
 
-/** Whether this machine can start more Docker engines, each in its own network namespace. */
-export function needsEngines(): boolean {
-  if (process.getuid?.() !== 0) return missing('root', 'it is required to start Docker engines');
-  return needsProgram('dockerd', '--version') && needsProgram('ip', '-V') && needsProgram('nsenter', '--version');
-}
-
 /** The path of Chromium, from RAFT_CHAOS_CHROMIUM or the usual places. False if there is none. */
 export function needsChromium(): string | false {
   const configured = process.env['RAFT_CHAOS_CHROMIUM'];

@@ -7,9 +7,10 @@ import { type Anomaly, type CheckerResult, formatList, lastOutputLine, pluralize
  * - `memory-limit`: the kernel killed it for exceeding its container's memory limit.
  * - `machine-memory`: the kernel killed it because the machine ran out of memory.
  * - `operator`: someone ran a command that stopped, killed or removed the container.
+ * - `liveness-probe`: its Kubernetes container has a liveness or startup probe, and exited as if the kubelet had stopped it.
  * - `unknown-signal`: it received SIGKILL from an unknown source.
  */
-export type ExitCause = 'itself' | 'memory-limit' | 'machine-memory' | 'operator' | 'unknown-signal';
+export type ExitCause = 'itself' | 'memory-limit' | 'machine-memory' | 'operator' | 'liveness-probe' | 'unknown-signal';
 
 /** The value of a `node-crash` nemesis operation, which records a node exit that was not caused by a fault. */
 export interface NodeCrashValue {
@@ -104,6 +105,8 @@ function describeCrash({ node, cause, exitCode, output }: NodeCrashValue): strin
   if (cause === 'memory-limit') {
     return `The process of ${node} was OOM-killed for exceeding its container's memory limit.`;
   }
+  if (cause === 'liveness-probe')
+    return `The process of ${node} exited with code ${exitCode}, probably because the kubelet stopped it after a failed probe.`;
   const code = exitCode === null ? '' : ` with exit code ${exitCode}`;
   const line = lastOutputLine(output);
   return `The process of ${node} crashed${code}${line === null ? '. It printed nothing' : `: ${line}`}.`;
@@ -118,8 +121,9 @@ function describeOrigin({ source, connection }: CrashOrigin): string {
 export const externalCauses: Readonly<Record<ExitCause, string | null>> = {
   itself: null,
   'memory-limit': null,
+  'liveness-probe': null,
   'machine-memory': 'the host ran out of memory, and the kernel killed this process',
-  operator: 'its container was stopped, killed or removed by an external Docker command',
+  operator: 'its container was stopped, killed or removed by an external Docker command, or by Kubernetes',
   'unknown-signal': 'it received a SIGKILL that came from neither the harness nor Docker',
 };
 

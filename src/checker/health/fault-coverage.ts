@@ -9,6 +9,7 @@ const faultVerbs: Readonly<Record<string, string>> = {
   partition: 'cut off',
   pause: 'paused',
   kill: 'killed',
+  'delete-pod': 'deleted',
   membership: 'left out',
 };
 

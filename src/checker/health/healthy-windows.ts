@@ -44,7 +44,8 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
  */
 function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord {
   const { nemesis, leavesQuorum, endTime } = fault;
-  if (startNs === 0 || leavesQuorum || endTime === undefined || !['kill', 'power'].includes(nemesis)) return fault;
+  if (startNs === 0 || leavesQuorum || endTime === undefined || !['kill', 'power', 'delete-pod'].includes(nemesis))
+    return fault;
   const firstSuccess = history.find(
     ({ type, process, time = 0 }) => type === 'ok' && process !== 'nemesis' && time > endTime,
   );

@@ -1,9 +1,10 @@
 import type { Command } from 'commander';
 import { exitStatus } from '../../api/status.ts';
-import { asChaosError } from '../../base/errors.ts';
-import { listType, parseOption } from '../../base/options.ts';
+import { asChaosError, UsageError } from '../../base/errors.ts';
+import type { DoctorCheck } from '../../cluster/containers/doctor-checks.ts';
 import { cleanDocker } from '../../cluster/docker/cleanup/clean.ts';
-import { type DoctorCheck, dockerDoctor } from '../../cluster/docker/doctor.ts';
+import { dockerDoctor } from '../../cluster/docker/doctor.ts';
+import { kubernetesDoctor } from '../../cluster/kubernetes/doctor.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import { resolveSpec } from '../../controller/spec/resolve.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
@@ -12,12 +13,12 @@ import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { Terminal } from '../terminal.ts';
 
 export function configure(command: Command, exit: Exit): void {
-  addOptions(command, {}).action(async (args: { json?: boolean }) => {
+  addOptions(command, {})
+    .option('--kubernetes <context/namespace>', 'check a Kubernetes namespace instead of this machine')
+    .option('--system <module>', 'with --kubernetes, the system whose pods to check');
+  command.action(async (args: WithJsonFlag<DoctorFlags>) => {
     const terminal = new Terminal();
-    const checks = [
-      await checkSimulator(),
-      ...(await dockerDoctor({ system: (await loadSystem()).definition, log: (line) => terminal.log(line) })),
-    ];
+    const checks = await runChecks(args, (line) => terminal.log(line));
     if (args.json) terminal.printJson({ checks });
     else {
       for (const { ok, name, detail, remedy } of checks) {
@@ -29,21 +30,33 @@ export function configure(command: Command, exit: Exit): void {
   });
   addOptions(command.command('clean'), {})
     .description('remove containers and networks left behind by earlier runs')
-    .option('--engines <list>', 'the Docker engines to clean, as in `run --engines` (default: DOCKER_HOST)')
     .option('--all', 'also clean up runs that are still in progress')
-    .action(async ({ engines = '', all = false, json }: WithJsonFlag<{ engines?: string; all?: boolean }>) => {
+    .action(async ({ all = false, json }: WithJsonFlag<{ all?: boolean }>) => {
       const terminal = new Terminal();
-      const hosts = parseOption('--engines', listType, engines);
-      const { removed, kept, engineErrors } = await cleanDocker({ all, engines: hosts });
-      if (json) terminal.printJson({ removed, kept, engineErrors });
+      const { removed, kept } = await cleanDocker({ all });
+      if (json) terminal.printJson({ removed, kept });
       else {
         for (const { kind, name } of removed) terminal.print(`removed ${kind} ${name}`);
         for (const { run, reason } of kept) terminal.print(`kept run ${run}: ${reason}`);
-        for (const error of engineErrors) terminal.print(`cleanup failed: ${error}`);
         if (removed.length === 0) terminal.print('nothing to remove');
       }
-      exit(engineErrors.length === 0 ? exitStatus.valid : exitStatus.failure);
+      exit(exitStatus.valid);
     });
+}
+
+interface DoctorFlags {
+  readonly kubernetes?: string;
+  readonly system?: string;
+}
+
+async function runChecks({ kubernetes, system: module }: DoctorFlags, log: (line: string) => void) {
+  if (kubernetes === undefined && module !== undefined)
+    throw new UsageError('bad-option', '--system requires --kubernetes', { remedy: 'Omit it.' });
+  const loaded = await loadSystem(module);
+  const system = loaded.definition;
+  if (kubernetes === undefined) return [await checkSimulator(), ...(await dockerDoctor({ system, log }))];
+  const spec = resolveSpec({ backend: 'docker', kubernetes, system: loaded, nemeses: [] }, 1);
+  return kubernetesDoctor({ target: kubernetes, system, systemOptions: spec.system.options, log });
 }
 
 /** Tests the simulator with a short run that injects every kind of fault. Requires nothing but Node.js. */

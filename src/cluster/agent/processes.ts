@@ -28,6 +28,9 @@ interface NodeProcess extends ProcessStat {
   readonly pid: number;
 }
 
+/** The state in which a pause leaves a process: stopped by a signal, or by a tracer. */
+type StoppedState = 'T' | 't';
+
 const pollMs = 2;
 /** How long to wait for a signal to take effect, in milliseconds. A process blocked on a slow disk reacts only once the I/O completes. */
 const signalTimeoutMs = 8_000;
@@ -37,8 +40,12 @@ const signalTimeoutMs = 8_000;
  */
 const activitySampleMs = 150;
 
-/** Finds and signals the node's processes. Tests can override `proc` and `send`. */
-export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSignal) => void = kill): NodeProcesses {
+/** Finds and signals the node's processes. Tests can override `proc`. */
+export function nodeProcesses(
+  proc = '/proc',
+  send: (pid: number, signal: NodeSignal) => unknown = kill,
+  stoppedState: StoppedState = 'T',
+): NodeProcesses {
   return {
     signal: async (signal) => {
       const signalled = new Set<number>();
@@ -47,11 +54,13 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
         const processes = liveProcesses(proc);
         const unsignalled = processes.filter(({ pid }) => !signalled.has(pid));
         for (const { pid } of unsignalled) {
-          send(pid, signal);
+          await send(pid, signal);
           signalled.add(pid);
         }
         const unaffected = processes.filter(
-          (process) => !hasTakenEffect(process, signal) && !isFrozen(process.state, readWaitChannel(proc, process.pid)),
+          (process) =>
+            !hasTakenEffect(process, signal, stoppedState) &&
+            !isFrozen(process.state, readWaitChannel(proc, process.pid)),
         );
         if (unsignalled.length === 0 && unaffected.length === 0) return signalled.size;
         if (deadline.isExpired()) throw signalTimeoutError(signal, unaffected);
@@ -59,14 +68,14 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
     },
 
     inspect: async () => {
-      const first = readMainProcess(proc);
+      const first = readMainProcess(proc, stoppedState);
       if (first === null || first.isCertain) return first?.status ?? null;
       // Without a wait channel, a frozen process looks like a sleeping one. The kernel omits it while a process is still on a run queue, which
       // a process that was just frozen may be on a busy machine. Some kernels always omit it: then a process is frozen if it is not scheduled.
       const { pid, detail } = first.status;
       const switchesBefore = contextSwitches(proc, pid);
       await sleep(activitySampleMs);
-      const second = readMainProcess(proc);
+      const second = readMainProcess(proc, stoppedState);
       if (second === null || second.isCertain) return second?.status ?? null;
       return contextSwitches(proc, pid) === switchesBefore
         ? { pid, paused: true, detail: `frozen: ${detail}, not scheduled for ${activitySampleMs} ms` }
@@ -104,7 +113,10 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
 }
 
 /** Returns the state of the main process, and whether it proves that the process is paused or is not. Returns null if there is no such process. */
-function readMainProcess(proc: string): { status: ProcessStatus; isCertain: boolean } | null {
+function readMainProcess(
+  proc: string,
+  stoppedState: StoppedState,
+): { status: ProcessStatus; isCertain: boolean } | null {
   const main = mainProcess(liveProcesses(proc));
   if (main === null) return null;
   const { pid, state } = main;
@@ -114,7 +126,8 @@ function readMainProcess(proc: string): { status: ProcessStatus; isCertain: bool
   if (isFrozen(state, waitChannel)) {
     return { status: { pid, paused: true, detail: `frozen: ${detail} in ${waitChannel}` }, isCertain: true };
   }
-  return { status: { pid, paused: state === 'T', detail }, isCertain: 'RT'.includes(state) || waitChannel !== null };
+  const paused = state === stoppedState;
+  return { status: { pid, paused, detail }, isCertain: paused || state === 'R' || waitChannel !== null };
 }
 
 /**
@@ -162,10 +175,10 @@ function mainProcess(processes: readonly NodeProcess[]): NodeProcess | null {
   return roots[0] ?? null;
 }
 
-function hasTakenEffect({ state }: NodeProcess, signal: NodeSignal): boolean {
+function hasTakenEffect({ state }: NodeProcess, signal: NodeSignal, stoppedState: StoppedState): boolean {
   // The engine reports when killed processes have exited.
-  if (signal === 'SIGKILL') return true;
-  return signal === 'SIGSTOP' ? state === 'T' : state !== 'T';
+  if (signal === 'SIGKILL' || signal === 'SIGTERM') return true;
+  return (signal === 'SIGSTOP') === (state === stoppedState);
 }
 
 /**

@@ -53,6 +53,8 @@ export interface AgentCalls {
   };
   /** Returns the addresses that the node has connected to, excluding its own and loopback addresses. */
   outbound: { params: object; result: readonly Address[] };
+  /** Resolves a host name as the node would. Returns null if that fails or takes seconds. */
+  lookup: { params: { readonly host: string }; result: string | null };
   /** Returns the addresses that the node is listening on. */
   listening: { params: object; result: readonly Address[] };
   /**
@@ -144,7 +146,7 @@ export interface NodeTime {
   readonly wallMs: number;
 }
 
-export type NodeSignal = 'SIGSTOP' | 'SIGCONT' | 'SIGKILL';
+export type NodeSignal = 'SIGSTOP' | 'SIGCONT' | 'SIGKILL' | 'SIGTERM';
 
 export interface NodeInspection {
   readonly process: ProcessStatus | null;

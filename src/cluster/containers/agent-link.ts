@@ -1,13 +1,15 @@
 import { createInterface } from 'node:readline';
-import { Duplex, PassThrough } from 'node:stream';
-import type Docker from 'dockerode';
+import type { Duplex, Readable } from 'node:stream';
 import { ChaosError } from '../../base/errors.ts';
 import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
+import { tryParseJson } from '../../base/value-checks.ts';
+import { parseDiskReport } from '../agent/disk.ts';
 import type { AgentCalls, AgentOperation, AgentReply } from '../agent/protocol.ts';
+import { emptyEchoStats } from '../echoes.ts';
 
 /**
- * The controller's connection to the standard streams of a node's agent. When `close` is called or the controller dies, the Docker engine closes the
- * agent's stdin, which stops both the agent and its node.
+ * The controller's connection to the standard streams of a node's agent. When `close` is called or the controller dies, the agent's stdin
+ * closes, which stops the agent.
  */
 export interface AgentLink {
   /**
@@ -24,19 +26,38 @@ export interface AgentLink {
   close(): Promise<void>;
 }
 
-const relayCommand = ['node', '/app/dist/cluster/agent/relay.js'];
+export const relayCommand = ['node', '/app/dist/cluster/agent/relay.js'];
 const replyTimeoutMs = 10_000;
 
-/**
- * Attaches to the agent in a container. Must be called before the container starts, because the engine forwards only output produced after attaching.
- */
-export async function attachAgent(docker: Docker, containerId: string, node: string): Promise<AgentLink> {
-  const container = docker.getContainer(containerId);
-  const stream = await container.attach({ stream: true, hijack: true, stdin: true, stdout: true, stderr: true });
-  const replies = new PassThrough();
-  const stderr = new PassThrough();
-  docker.modem.demuxStream(stream, replies, stderr);
+/** The replies for a node that has no agent, because its container or pod is gone. */
+export const fallbackResults: { readonly [Op in AgentOperation]?: AgentCalls[Op]['result'] } = {
+  links: null,
+  traffic: {},
+  echo: emptyEchoStats,
+  dropped: { inbound: {}, outbound: {} },
+  probe: null,
+  probeSenders: [],
+  outbound: [],
+  listening: [],
+  time: null,
+  // Default replies to disk requests, used only for containers whose system calls are not intercepted. Nothing is known about their disks.
+  disk: null,
+  stopDisk: null,
+  flipBit: null,
+  power: [],
+  diskReport: parseDiskReport(''),
+  uncorrectedWait: null,
+};
 
+interface AgentStreams {
+  /** Takes the requests. The connection is lost when this stream ends. */
+  readonly stream: NodeJS.WritableStream;
+  readonly replies: Readable;
+  readonly stderr: Readable;
+}
+
+/** Speaks the agent's protocol over its standard streams. */
+export function connectAgent(node: string, { stream, replies, stderr }: AgentStreams): Omit<AgentLink, 'relay'> {
   const pendingRequests = new Map<number, { resolve(reply: AgentReply): void; reject(error: Error): void }>();
   let lastId = 0;
   let lostError: ChaosError | null = null;
@@ -45,8 +66,9 @@ export async function attachAgent(docker: Docker, containerId: string, node: str
     stderrTail = (stderrTail + text).slice(-1000);
   });
   createInterface({ input: replies }).on('line', (line) => {
-    const reply = JSON.parse(line) as AgentReply;
-    pendingRequests.get(reply.id)?.resolve(reply);
+    // The last line is incomplete if the agent is killed while it replies.
+    const reply = tryParseJson(line) as AgentReply | null;
+    if (reply) pendingRequests.get(reply.id)?.resolve(reply);
   });
   const markLost = (reason: string) => {
     lostError ??= new ChaosError(
@@ -72,20 +94,6 @@ export async function attachAgent(docker: Docker, containerId: string, node: str
       if (!reply.ok) throw new ChaosError(reply.code, `the agent of ${node}: ${reply.message}`, reply);
       // The cast is safe because the controller and the agent share the `AgentCalls` type.
       return reply.result as AgentCalls[typeof op]['result'];
-    },
-    relay: async () => {
-      const exec = await container.exec({
-        Cmd: relayCommand,
-        AttachStdin: true,
-        AttachStdout: true,
-        AttachStderr: true,
-      });
-      const transport = await exec.start({ hijack: true, stdin: true });
-      const output = new PassThrough();
-      docker.modem.demuxStream(transport, output, new PassThrough().resume());
-      transport.on('close', () => output.destroy());
-      const duplex = Duplex.from({ writable: transport, readable: output });
-      return duplex.on('close', () => transport.destroy());
     },
     close: async () => {
       lostError ??= new ChaosError('agent-lost', `the connection to the agent of ${node} is closed`);

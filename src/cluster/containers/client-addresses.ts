@@ -13,7 +13,7 @@ import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 import { pipeBothWays } from '../agent/pipe.ts';
 import { probePayload, probePort } from '../agent/protocol.ts';
 import { type ClientAddressKind, clientAddressKinds } from '../cluster.ts';
-import type { Pod } from '../docker/create-pods.ts';
+import type { Pod } from './pod.ts';
 
 /** A node that clients connect to. Its address may change. */
 export type ClientTarget = Pick<Pod, 'node' | 'address' | 'link'>;

@@ -9,12 +9,11 @@ import {
 import type { NodeLinkFaults } from '../agent/protocol.ts';
 import type { EchoStats, Link, LinkDropCount, NetworkFaults, PartitionFaults } from '../cluster.ts';
 import { CutLinkTable } from '../cut-table.ts';
-import type { Pod } from '../docker/create-pods.ts';
+import { emptyEchoStats } from '../echoes.ts';
+import type { Pod } from './pod.ts';
 
 /** How long agents wait for probe packets, in milliseconds. Packets that arrive later count as lost. */
 const probeWaitMs = 300;
-
-export const emptyEchoStats: EchoStats = { sent: 0, received: 0, duplicated: 0, reordered: 0, medianMs: null };
 
 /** A node and its agent. */
 type AttachedNode = Pick<Pod, 'node' | 'networks' | 'addresses' | 'link'>;

@@ -4,10 +4,8 @@ import { formatList } from '../../checker/verdict.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import type { ClusterInfo, SystemDefinition } from '../../system/definition.ts';
 import type { TestedNode } from '../../system/tested-node.ts';
-import { lastOutput } from '../docker/collect.ts';
-import type { Pod } from '../docker/create-pods.ts';
-import { launcherFailure } from '../docker/launcher.ts';
 import { awaitStarts, StartupExitError } from '../startup.ts';
+import type { Pod } from './pod.ts';
 
 export interface ReadinessRequest {
   readonly system: SystemDefinition;
@@ -143,10 +141,10 @@ async function notReadyError(
   const hasExited = pods.some((pod) => describeNodeExit(pod, system) !== null);
   await Promise.all(pods.map(({ lifecycle }) => lifecycle.exitClassified));
   const outputs = await Promise.all(
-    pods.map(async ({ node, process: { container } }) => {
-      const output = await lastOutput(container);
-      const failure = output === '' ? await launcherFailure(container) : null;
-      return failure === null ? `${node} printed: ${output || 'nothing'}` : `${node}: ${failure}`;
+    pods.map(async ({ node, process }) => {
+      const output = await process.lastOutput();
+      const failure = output === '' ? await process.launcherFailure?.() : null;
+      return failure == null ? `${node} printed: ${output || 'nothing'}` : `${node}: ${failure}`;
     }),
   );
   const message = `${summary}\n${outputs.join('\n')}`;

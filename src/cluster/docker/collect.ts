@@ -1,59 +1,30 @@
-import { mkdir, writeFile } from 'node:fs/promises';
-import { join, normalize } from 'node:path';
 import type Docker from 'dockerode';
 import { present } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
-import { lastLines, rustPanic } from '../last-lines.ts';
+import { copyData, dataDirectory, writeOutput } from '../containers/node-files.ts';
+import type { CollectOptions } from '../containers/pod.ts';
+import { untar } from '../containers/untar.ts';
+import { lastLines, lastMatch, rustPanic } from '../last-lines.ts';
 import { engineMessage, nullIfNotFound } from './engine.ts';
-import { untar, withWriteError } from './images/untar.ts';
 
-/** The node's data directory inside its container. */
-export const dataDirectory = '/data';
-const traceName = 'trace.jsonl';
-
-/**
- * Copies a node's output and files to `directory`, even if the node is dead:
- * - Output printed since `sinceS` (Unix time in seconds) goes to `stdout.log` and `stderr.log`.
- * - The time at which the engine received each line, counted from `originMs` (Unix time), goes to their `.origins.jsonl` files.
- * - The trace goes to `trace.jsonl`.
- * - Files in the node's data directory whose paths match `keep` go to `data/`.
- *
- * If `keep` is null, only the output is copied. `containers` lists the node's containers, oldest first. Each upgrade adds one.
- */
+/** Copies a node's output and files to `directory`, even if the node is dead. `containers` lists its containers, oldest first. Each upgrade adds one. */
 export async function collectNode(
   containers: readonly Docker.Container[],
   directory: string,
-  { keep, sinceS, originMs }: { readonly keep: RegExp | null; readonly sinceS: number; readonly originMs: number },
+  { keep, sinceS, originMs }: CollectOptions,
 ): Promise<void> {
   try {
-    await withWriteError(directory, mkdir(directory, { recursive: true }));
     const logs = await Promise.all(
       containers.map((container) => readLogs(container, { since: sinceS, timestamps: true })),
     );
-    for (const stream of ['stdout', 'stderr'] as const) {
-      const frames = logs.flatMap((output) => output[stream]);
-      for (const [extension, content] of Object.entries(splitTimestamps(frames, originMs))) {
-        const path = join(directory, `${stream}.${extension}`);
-        await withWriteError(path, writeFile(path, content));
-      }
-    }
+    const output = { stdout: logs.flatMap(({ stdout }) => stdout), stderr: logs.flatMap(({ stderr }) => stderr) };
+    await writeOutput(directory, output, originMs);
     if (keep === null) return;
     // After an upgrade, the last container has the current data.
     const container = present(containers.at(-1), 'every node must have a container');
-    // Copy the trace first and on its own. The archive of the whole data directory is cut short if any file shrinks while it is being read, which
-    // could lose the trace.
-    await extract(container, `${dataDirectory}/${traceName}`, (path) =>
-      path === traceName ? join(directory, traceName) : null,
-    );
-    // A `keep` pattern of `^$` matches no path, so there is nothing more to copy. Return early to avoid reading a database that may be gigabytes in
-    // size.
-    if (keep.source === '^$') return;
-    await extract(container, dataDirectory, (path) => {
-      const relativePath = normalize(path).replace(/^data\//, '');
-      if (relativePath === traceName || relativePath.startsWith('..') || relativePath.startsWith('/')) return null;
-      // Use `search` rather than `test`, which resumes from the previous match if the regex has the `g` flag.
-      if (relativePath.search(keep) < 0) return null;
-      return join(directory, 'data', relativePath);
+    await copyData(directory, keep, async (path, destinationOf) => {
+      const archive = await nullIfNotFound(container.getArchive({ path }));
+      if (archive !== null) await untar(archive as unknown as AsyncIterable<Buffer>, destinationOf);
     });
   } catch (thrown) {
     throw asChaosError(
@@ -61,27 +32,6 @@ export async function collectNode(
       `cannot collect logs and files from container ${containers.at(-1)?.id.slice(0, 12)}: ${engineMessage(thrown)}`,
     );
   }
-}
-
-/** Separates the engine's timestamps from the output. A long line spans several frames, each with a timestamp, and gets the time of the first. */
-function splitTimestamps(frames: readonly Buffer[], originMs: number): { log: Buffer; 'origins.jsonl': string } {
-  const chunks: Buffer[] = [];
-  let origins = '';
-  let isLineStart = true;
-  for (const frame of frames) {
-    const [prefix = '', submilliseconds = ''] =
-      /^[\d-]+T[\d:]+(?:\.\d{1,3}(\d*))?\S+ /.exec(frame.toString('latin1', 0, 40)) ?? [];
-    const timeMs = Date.parse(prefix.trim()) - originMs + Number(`0.${submilliseconds}`);
-    const text = frame.subarray(prefix.length);
-    chunks.push(text);
-    for (let start = 0; start < text.length; ) {
-      if (isLineStart) origins += `${JSON.stringify({ time: Math.round(timeMs * 1e6) })}\n`;
-      const end = text.indexOf('\n', start);
-      isLineStart = end >= 0;
-      start = isLineStart ? end + 1 : text.length;
-    }
-  }
-  return { log: Buffer.concat(chunks), 'origins.jsonl': origins };
 }
 
 export async function hasDataDirectory(container: Docker.Container): Promise<boolean> {
@@ -108,11 +58,8 @@ export async function lastOutput(container: Docker.Container, pattern?: RegExp):
   };
   // Subtract a second, because the engine records the start time only after the program is already running.
   const startS = Date.parse(State.StartedAt) / 1000 - 1;
-  if (pattern !== undefined) {
-    const lines = (await readText({ tail: 5000, since: startS })).split('\n');
-    const match = pattern.exec(lines.findLast((line) => pattern.test(line)) ?? '');
-    if (match !== null) return match.input.slice(0, match.index + match[0].length + 80);
-  }
+  const match = pattern && lastMatch(await readText({ tail: 5000, since: startS }), pattern);
+  if (match) return match;
   const previousExitS = Date.parse(State.FinishedAt) / 1000;
   const since = State.Running && previousExitS > 0 ? { since: previousExitS } : {};
   const text = await readText({ tail: 100, ...since });
@@ -150,14 +97,4 @@ async function readLogs(
 interface Output {
   readonly stdout: Buffer[];
   readonly stderr: Buffer[];
-}
-
-/** Extracts a path from the container. Does nothing if the path does not exist. */
-async function extract(
-  container: Docker.Container,
-  path: string,
-  destinationOf: (path: string) => string | null,
-): Promise<void> {
-  const archive = await nullIfNotFound(container.getArchive({ path }));
-  if (archive !== null) await untar(archive as unknown as AsyncIterable<Buffer>, destinationOf);
 }

@@ -11,37 +11,28 @@ import {
   type SystemDefinition,
 } from '../../system/definition.ts';
 import { settleAll } from '../agent/promises.ts';
-import type { AgentState } from '../agent/protocol.ts';
-import { type AgentLink, attachAgent } from '../containers/agent-link.ts';
-import { dataDirectory, getDataArchive, hasDataDirectory } from './collect.ts';
-import { type Engine, type Engines, engineForNode, engineMessage, type Labels, labelNames } from './engine.ts';
+import type { AgentLink } from '../containers/agent-link.ts';
+import { dataDirectory } from '../containers/node-files.ts';
+import { type PlannedContainer, plannedContainer } from '../containers/planned-container.ts';
+import type { Pod } from '../containers/pod.ts';
+import { attachAgent } from './attach-agent.ts';
+import { getDataArchive, hasDataDirectory } from './collect.ts';
+import { type Engine, engineMessage, type Labels, labelNames } from './engine.ts';
 import type { BaseImage } from './images/base-image.ts';
-import { imageCopier, type PodImages } from './images/images.ts';
+import type { PodImages } from './images/images.ts';
 import { type InterceptedSyscalls, needsLauncher, withLauncher } from './launcher.ts';
 import { type ClusterNetwork, createNetwork } from './network.ts';
 import { agentControl, NodeProcess } from './node-process.ts';
-import type { Lifecycle, NodeWatch } from './node-watch.ts';
-import { type PlannedContainer, plannedContainer } from './planned-container.ts';
+import type { NodeWatch } from './node-watch.ts';
 import { type ContainerSettings, settingsOf } from './testcontainer.ts';
 
 /**
  * A running node: two containers that share network and PID namespaces. The agent's container owns the namespaces and injects faults, so the node's
  * container needs no extra capabilities or tools.
  */
-export interface Pod {
-  readonly node: string;
-  /** The address at which clients reach the node. */
-  readonly address: string;
-  /** The networks that the node belongs to, by name or id. */
-  readonly networks: readonly string[];
-  /** The node's current address on each network. Empty while its container is stopped. */
-  readonly addresses: Readonly<Record<string, string>>;
-  readonly engine: Engine;
-  readonly link: AgentLink;
-  readonly state: AgentState;
+export interface DockerPod extends Pod {
   /** Replaces the node's container with one created from the upgrade image. Resolves to that image's name and ID. */
   readonly upgrade: () => Promise<string>;
-  readonly lifecycle: Lifecycle;
   readonly process: NodeProcess;
 }
 
@@ -61,11 +52,9 @@ interface PodsRequest {
   /** Called before each step. Throws if the cluster has been stopped. */
   readonly throwIfStopped: () => void;
   readonly onAgentStarted: (node: string, link: AgentLink) => void;
-  readonly onPodCreated: (pod: Pod) => void;
+  readonly onPodCreated: (pod: DockerPod) => void;
   /** Waits until the dependencies are ready. The remaining pods are created afterwards. */
   readonly waitForDependencies: () => Promise<void>;
-  /** Receives progress messages about slow steps, one line each. */
-  readonly log: (line: string) => void;
 }
 
 /**
@@ -73,15 +62,13 @@ interface PodsRequest {
  * to `onPodCreated` as it is created, even if another one fails. On failure, waits for all creations in progress before rejecting, so that the cleanup finds
  * everything.
  */
-export async function createPods(engines: Engines, request: PodsRequest): Promise<ClusterNetwork> {
+export async function createPods(engine: Engine, request: PodsRequest): Promise<ClusterNetwork> {
   const { runId, nodes, system, labels, throwIfStopped } = request;
   const resourceName = (suffix: string) => `raft-chaos-${runId}-${suffix}`.replace(/[^a-zA-Z0-9_.-]/g, '-');
-  const [{ docker: first }] = engines;
-  const network = await createNetwork(first, {
+  const network = await createNetwork(engine.docker, {
     name: resourceName('network'),
     labels,
     nodeCount: nodes.length,
-    engineCount: engines.length,
     subnet: request.subnet,
   });
   const plan = request.buildPlan(
@@ -91,7 +78,6 @@ export async function createPods(engines: Engines, request: PodsRequest): Promis
     })),
   );
 
-  const copyImageTo = imageCopier(first, request.log);
   const containerSettings = async (
     node: NodeDescriptor,
     image: ImageSource | undefined,
@@ -102,12 +88,10 @@ export async function createPods(engines: Engines, request: PodsRequest): Promis
     return { create: { Image: reference }, host: {}, archives: [] };
   };
 
-  const createPod = async (planned: NodeDescriptor, index: number): Promise<void> => {
+  const createPod = async (planned: NodeDescriptor): Promise<void> => {
     const { name: node, host: address } = planned;
-    const engine = engineForNode(engines, index);
     const program = programOf(system, node);
     const agentImage = request.images.agent.reference;
-    await copyImageTo(engine, agentImage);
     throwIfStopped();
     const { id: agentId, link } = await startAgent(engine, {
       node,
@@ -130,7 +114,6 @@ export async function createPods(engines: Engines, request: PodsRequest): Promis
     const { images } = request;
     const image = images.dependencies.has(node) ? (images.dependencies.get(node) ?? null) : images.node;
     const settings = await containerSettings(planned, imageOf(program, plan.options), image);
-    await copyImageTo(engine, settings.create.Image);
     throwIfStopped();
     const container = await startNodeContainer(engine, { ...nodeOptions, containerName: resourceName(node), settings });
     const lifecycle = request.watch.lifecycle(node);
@@ -138,7 +121,6 @@ export async function createPods(engines: Engines, request: PodsRequest): Promis
     const upgrade = async (): Promise<string> => {
       const image = system.administration?.upgradeTo ?? imageOf(system, plan.options);
       const next = await containerSettings(planned, image, images.upgrade);
-      await copyImageTo(engine, next.create.Image);
       const containerName = resourceName(`${node}-upgrade-${lifecycle.startCount}`);
       const upgraded = await process.replace(async (previous) => {
         const data = await getDataArchive(previous);
@@ -152,7 +134,6 @@ export async function createPods(engines: Engines, request: PodsRequest): Promis
       address,
       networks: [network.id],
       addresses: { [network.id]: address },
-      engine,
       link,
       upgrade,
       lifecycle,
@@ -161,7 +142,7 @@ export async function createPods(engines: Engines, request: PodsRequest): Promis
     });
   };
   const createAll = async (planned: readonly NodeDescriptor[]): Promise<void> => {
-    await settleAll(planned.map((node) => createPod(node, nodes.indexOf(node.name))));
+    await settleAll(planned.map(createPod));
   };
   if (plan.dependencies.length > 0) {
     await createAll(plan.dependencies);

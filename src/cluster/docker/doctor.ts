@@ -2,12 +2,13 @@ import { randomUUID } from 'node:crypto';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type Docker from 'dockerode';
-import { asChaosError, ChaosError } from '../../base/errors.ts';
+import { ChaosError } from '../../base/errors.ts';
 import { combineConditions } from '../../base/ports/conditions.ts';
 import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 import { noLinkFaults, unshiftedClocks } from '../agent/protocol.ts';
 import type { AgentLink } from '../containers/agent-link.ts';
 import { type ClientTarget, clientAddresses } from '../containers/client-addresses.ts';
+import { type DoctorCheck, doctorChecks } from '../containers/doctor-checks.ts';
 import { removeCluster } from './cleanup/removal.ts';
 import { lastOutput } from './collect.ts';
 import { startAgent, startNodeContainer } from './create-pods.ts';
@@ -17,40 +18,17 @@ import { podImages } from './images/images.ts';
 import type { InterceptedSyscalls } from './launcher.ts';
 import { type ClusterNetwork, createNetwork } from './network.ts';
 
-/** A prerequisite for Docker runs, and whether this machine meets it. */
-export interface DoctorCheck {
-  readonly name: string;
-  readonly ok: boolean;
-  /** The version or setting found, or the reason for the failure. */
-  readonly detail: string;
-  /** How to fix a failed check, if known. */
-  readonly remedy?: string;
-}
-
 /**
  * Exercises everything a run needs: the engine, the images, the network, the agent's packet filter, and connectivity from this machine to a
  * container. Cleans up afterwards. Checks that depend on a failed check are skipped. Never rejects. Takes up to 30 seconds if images have to be
  * built.
  */
 export async function dockerDoctor(options: DockerOptions): Promise<readonly DoctorCheck[]> {
-  const checks: DoctorCheck[] = [];
+  const { checks, check } = doctorChecks();
   const environment = options.environment ?? process.env;
   const clusterId = randomUUID();
   const labels = clusterLabels(`doctor-${clusterId.slice(0, 8)}`, clusterId);
   const name = (suffix: string) => `raft-chaos-doctor-${clusterId.slice(0, 8)}-${suffix}`;
-
-  /** Runs one check and records the result, which `describe` formats. Resolves to null if the check fails. */
-  const check = async <T>(checkName: string, run: () => Promise<T>, describe: (value: T) => string = String) => {
-    try {
-      const value = await run();
-      checks.push({ name: checkName, ok: true, detail: describe(value) });
-      return value;
-    } catch (thrown) {
-      const { message, remedy } = asChaosError(thrown, checkName);
-      checks.push({ name: checkName, ok: false, detail: message, ...(remedy === undefined ? {} : { remedy }) });
-      return null;
-    }
-  };
 
   const engine = await check(
     'Docker engine',
@@ -68,7 +46,7 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Doc
   const subnet = environment['RAFT_CHAOS_SUBNET'] || null;
   const network = await check(
     'internal network',
-    () => createNetwork(docker, { name: name('network'), labels, nodeCount: 1, engineCount: 1, subnet }),
+    () => createNetwork(docker, { name: name('network'), labels, nodeCount: 1, subnet }),
     (created) => created.subnet,
   );
 
@@ -119,7 +97,7 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Doc
     await link.close();
   };
   if (images !== null && network !== null) await checkPod(images.agent.reference, network);
-  await check('cleaning up', async () => `${(await removeCluster(docker, clusterId)).length} objects removed`);
+  await check('cleaning up', async () => `${(await removeCluster(engine, clusterId)).length} objects removed`);
   return checks;
 }
 

@@ -20,35 +20,7 @@ export interface Engine {
   readonly cgroup: { readonly CgroupParent?: string };
 }
 
-/** The engines that the nodes are spread across. The cluster's network is created on the first one. */
-export type Engines = readonly [Engine, ...Engine[]];
-
-/** The engine that runs the node with this index. */
-export function engineForNode(engines: Engines, index: number): Engine {
-  return engines[index % engines.length] ?? engines[0];
-}
-
-/**
- * Connects to the engines at these addresses, or to the default engine if none are given. Rejects with the same errors as `connectEngine`. Also
- * rejects with `unsupported-engine` if there are several engines and they do not form a Docker Swarm managed by the first.
- */
-export async function connectEngines([first, ...others]: readonly string[]): Promise<Engines> {
-  const engines = await Promise.all([
-    connectEngine(first),
-    ...others.map((address) => connectEngine(address)),
-  ] as const);
-  if (others.length > 0) await requireSwarm(engines);
-  return engines;
-}
-
 interface EngineInfo {
-  readonly ID: string;
-  /**
-   * The machine's hostname. It helps to detect an engine that is listed twice. The engine ID alone is not enough, because cloned virtual machines
-   * share it.
-   */
-  readonly Name: string;
-  readonly Swarm?: { readonly NodeID?: string; readonly ControlAvailable?: boolean };
   readonly CgroupDriver?: string;
   readonly SecurityOptions?: readonly string[] | null;
 }
@@ -63,47 +35,15 @@ function chooseCgroup({ CgroupDriver, SecurityOptions }: EngineInfo): Engine['cg
   return CgroupDriver === 'cgroupfs' && !isRootless ? { CgroupParent: '/' } : {};
 }
 
-async function requireSwarm(engines: Engines): Promise<void> {
-  const [first] = engines;
-  const awaitEngine = <T>({ address }: Engine, response: Promise<T>): Promise<T> =>
-    withEngineTimeout(engineTimeoutMs, response).catch((cause: unknown) => {
-      throw connectionError(address, cause);
-    });
-  const infos: EngineInfo[] = await Promise.all(engines.map((engine) => awaitEngine(engine, engine.docker.info())));
-  const unsupportedError = (message: string, remedy: string) =>
-    new ChaosError('unsupported-engine', message, { remedy });
-  const addresses = new Map<string, string>();
-  for (const [index, { ID, Name, Swarm }] of infos.entries()) {
-    const { address } = engineForNode(engines, index);
-    const identity = JSON.stringify([ID, Name, Swarm?.NodeID]);
-    const duplicate = addresses.get(identity);
-    if (duplicate !== undefined)
-      throw unsupportedError(`${duplicate} and ${address} are the same Docker engine`, 'List each engine only once.');
-    addresses.set(identity, address);
-  }
-  if (infos[0]?.Swarm?.ControlAvailable !== true) {
-    throw unsupportedError(
-      `the Docker engine at ${first.address} is not a Docker Swarm manager`,
-      'List a manager first, or run `docker swarm init` on this engine.',
-    );
-  }
-  const members: readonly { readonly ID: string }[] = await awaitEngine(first, first.docker.listNodes());
-  const nonMemberIndex = infos.findIndex(({ Swarm }) => members.every(({ ID }) => ID !== Swarm?.NodeID));
-  if (nonMemberIndex < 0) return;
-  throw unsupportedError(
-    `the Docker engine at ${engineForNode(engines, nonMemberIndex).address} is not in the Docker Swarm of ${first.address}`,
-    'Run `docker swarm join-token worker` on the manager, then run the printed command on this engine.',
-  );
-}
-
 /**
- * Connects to the engine at `address` and waits for it to respond. The address defaults to DOCKER_HOST or one of the standard sockets. Rejects with
+ * Connects to the engine at DOCKER_HOST or one of the standard sockets, and waits for it to respond. Rejects with
  * `no-engine`, or with `unsupported-engine` if the engine does not run Linux containers.
  */
-export async function connectEngine(address = engineAddress()): Promise<Engine> {
+export async function connectEngine(): Promise<Engine> {
+  const address = engineAddress();
   try {
     const { default: Dockerode } = await import('dockerode');
-    const docker = withDockerHost(address, () => new Dockerode());
+    const docker = new Dockerode();
     const [version, info] = await withEngineTimeout(engineTimeoutMs, Promise.all([docker.version(), docker.info()]));
     if (version.Os !== 'linux') {
       throw new ChaosError('unsupported-engine', `the Docker engine at ${address} runs ${version.Os} containers`, {
@@ -116,21 +56,6 @@ export async function connectEngine(address = engineAddress()): Promise<Engine> 
   } catch (thrown) {
     if (thrown instanceof ChaosError) throw thrown;
     throw connectionError(address, thrown);
-  }
-}
-
-/**
- * Calls `createClient` to create a dockerode client, with DOCKER_HOST temporarily set to `address`. dockerode can parse any engine address, including
- * `ssh://`, but only when it reads the address from that variable.
- */
-function withDockerHost<Client>(address: string, createClient: () => Client): Client {
-  const { DOCKER_HOST: previous } = process.env;
-  process.env['DOCKER_HOST'] = address;
-  try {
-    return createClient();
-  } finally {
-    if (previous === undefined) delete process.env['DOCKER_HOST'];
-    else process.env['DOCKER_HOST'] = previous;
   }
 }
 

@@ -15,8 +15,6 @@ interface NetworkOptions {
   readonly name: string;
   readonly labels: Labels;
   readonly nodeCount: number;
-  /** The number of engines. Multiple engines must form a Docker Swarm, whose manager creates the network for all of them. */
-  readonly engineCount: number;
   /** The subnet to use, such as `10.9.0.0/28`. Null to find a free one. */
   readonly subnet: string | null;
 }
@@ -32,7 +30,7 @@ export async function createNetwork(docker: Docker, options: NetworkOptions): Pr
     if (network === null) throw await subnetInUseError(docker, subnet);
     return network;
   }
-  for (const subnet of candidates(subnetSizeFor(addressCount(options)))) {
+  for (const subnet of candidates(subnetSizeFor(options.nodeCount))) {
     const network = await tryCreate(docker, options, subnet);
     if (network !== null) return network;
   }
@@ -59,29 +57,20 @@ async function tryCreate(docker: Docker, options: NetworkOptions, subnet: Subnet
   try {
     const { id } = await docker.createNetwork({
       Name: options.name,
-      ...(options.engineCount === 1 ? { Driver: 'bridge' } : { Driver: 'overlay', Attachable: true }),
+      Driver: 'bridge',
       Internal: true,
       Labels: { ...options.labels },
       IPAM: { Driver: 'default', Config: [{ Subnet: formatSubnet(subnet), Gateway: addressAt(subnet, 1) }] },
     });
-    const first = 2 + addressCount(options) - options.nodeCount;
-    const addresses = Array.from({ length: options.nodeCount }, (_, index) => addressAt(subnet, first + index));
+    const addresses = Array.from({ length: options.nodeCount }, (_, index) => addressAt(subnet, 2 + index));
     return { id, subnet: formatSubnet(subnet), addresses };
   } catch (thrown) {
     if (/overlap/i.test(engineMessage(thrown))) return null;
     throw new ChaosError('no-network', `failed to create network ${formatSubnet(subnet)}: ${engineMessage(thrown)}`, {
-      remedy:
-        options.engineCount === 1
-          ? 'check this engine with `raft-chaos doctor`'
-          : 'the engines in --engines must form a Docker Swarm, with a manager listed first',
+      remedy: 'check this engine with `raft-chaos doctor`',
       cause: thrown,
     });
   }
-}
-
-/** The number of addresses the cluster needs: one per node, plus one per engine in a Docker Swarm. The engines' addresses come first. */
-function addressCount({ nodeCount, engineCount }: NetworkOptions): number {
-  return engineCount === 1 ? nodeCount : nodeCount + engineCount;
 }
 
 function readSubnet(text: string, options: NetworkOptions): Subnet {
@@ -91,8 +80,8 @@ function readSubnet(text: string, options: NetworkOptions): Subnet {
       remedy: 'use CIDR notation with the network address, e.g. 10.9.0.0/28',
     });
   }
-  if (usableAddresses(subnet) < addressCount(options)) {
-    const requiredPrefix = formatSubnet({ first: 0, size: subnetSizeFor(addressCount(options)) }).replace(/^.*\//, '/');
+  if (usableAddresses(subnet) < options.nodeCount) {
+    const requiredPrefix = formatSubnet({ first: 0, size: subnetSizeFor(options.nodeCount) }).replace(/^.*\//, '/');
     throw new UsageError('bad-subnet', `RAFT_CHAOS_SUBNET: ${text} is too small for ${options.nodeCount} nodes`, {
       remedy: `use a prefix of ${requiredPrefix} or shorter`,
     });

@@ -2,16 +2,23 @@ import type Docker from 'dockerode';
 import { present } from '../../base/assert.ts';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
+import type { ExitCause } from '../../checker/health/crashes.ts';
 import { serialQueue } from '../agent/promises.ts';
 import type { AgentCalls, NodeInspection, NodeSignal } from '../agent/protocol.ts';
 import type { NodeObservation, PauseMethod } from '../cluster.ts';
 import type { AgentLink } from '../containers/agent-link.ts';
-import { engineMessage } from './engine.ts';
-import type { Lifecycle } from './node-watch.ts';
+import { killedExitCode, type Lifecycle } from '../containers/lifecycle.ts';
+import { type CollectOptions, connectTimeoutMs, observationOf, type PodProcess } from '../containers/pod.ts';
+import { collectNode, lastOutput, oomCause } from './collect.ts';
+import { engineMessage, withEngineTimeout } from './engine.ts';
+import { launcherFailure } from './launcher.ts';
 import { changeState, type StateChange } from './retry.ts';
 
+/** The timeout for fetching a node's last output. An unreachable engine never responds. */
+const outputTimeoutMs = 10_000;
+
 /** Pauses, kills and starts a node's process. Operations run in call order. */
-export class NodeProcess {
+export class NodeProcess implements PodProcess {
   readonly #node: string;
   readonly #control: ProcessControl;
   /** The node's containers, oldest first. Each upgrade adds one. */
@@ -61,10 +68,6 @@ export class NodeProcess {
     return this.#sparedFiles;
   }
 
-  get startCount(): number {
-    return this.#lifecycle.startCount;
-  }
-
   get isPowerOff(): boolean {
     return this.#isPowerOff;
   }
@@ -86,7 +89,6 @@ export class NodeProcess {
     return this.#enqueue(() => this.#restart());
   }
 
-  /** Restarts the node as a supervisor would, unless a fault is keeping it down. */
   restartCrashed(): Promise<void> {
     return this.#enqueue(async () => {
       if (!this.#shouldStayDown) await this.#restart();
@@ -125,35 +127,31 @@ export class NodeProcess {
     });
   }
 
-  /** The node's containers, with the current one last. */
-  get containers(): readonly Docker.Container[] {
-    return this.#containers;
-  }
-
   get container(): Docker.Container {
     return present(this.#containers.at(-1), 'every node must have a container');
   }
 
-  /** Resumes or restarts the node if necessary. */
-  recover(): Promise<void> {
+  observe(): Promise<NodeObservation> {
     return this.#enqueue(async () => {
-      await this.#resume();
-      await this.#restart();
+      const observation = observationOf(await this.#control.inspect(), this.#lifecycle);
+      return observation.state === 'dead' && this.#isPowerOff ? { ...observation, detail: 'power off' } : observation;
     });
   }
 
-  observe(): Promise<NodeObservation> {
-    return this.#enqueue(async () => {
-      const { process, connection } = await this.#control.inspect();
-      const { startCount, exitCode } = this.#lifecycle;
-      if (process === null) {
-        const exit = exitCode === null ? 'no process' : `exited with ${exitCode}`;
-        const detail = this.#isPowerOff ? 'power off' : exit;
-        return { state: 'dead', detail, pid: null, startCount, connection };
-      }
-      const { pid, paused, detail } = process;
-      return { state: paused ? 'paused' : 'running', detail, pid, startCount, connection };
-    });
+  lastOutput(pattern?: RegExp): Promise<string> {
+    return withEngineTimeout(outputTimeoutMs, lastOutput(this.container, pattern));
+  }
+
+  launcherFailure(): Promise<string | null> {
+    return launcherFailure(this.container);
+  }
+
+  async killCause(): Promise<ExitCause | null> {
+    return this.#lifecycle.exitCode === killedExitCode ? oomCause(this.container) : null;
+  }
+
+  collect(directory: string, options: CollectOptions): Promise<void> {
+    return collectNode(this.#containers, directory, options);
   }
 
   async #kill(): Promise<void> {
@@ -241,9 +239,3 @@ export interface NodeProcessOptions {
   readonly container: Docker.Container;
   readonly lifecycle: Lifecycle;
 }
-
-/**
- * The timeout for a test connection to the node's client port, in milliseconds. Connections within a pod complete immediately unless the listen
- * backlog is full.
- */
-export const connectTimeoutMs = 500;

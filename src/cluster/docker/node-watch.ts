@@ -3,75 +3,7 @@ import type { Readable } from 'node:stream';
 import type Docker from 'dockerode';
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
-import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
-
-/**
- * The state of a node's process, according to the engine's events. No events are missed, because the subscription to them begins before the container
- * starts.
- */
-export class Lifecycle {
-  startCount = 0;
-  alive = false;
-  /** The most recent exit code. */
-  exitCode: number | null = null;
-  /**
-   * Signals sent to the current process from outside the harness, for example with `docker kill`. Maps each signal number to when it was last sent,
-   * as Unix time in seconds.
-   */
-  readonly signals = new Map<number, number>();
-  removed = false;
-  /** Whether the node exited on its own and will not be restarted. */
-  isPermanentlyDown = false;
-  /** Whether the harness has asked the process to exit. If so, any exit code is acceptable. */
-  exitRequested = false;
-  /** The harness's SIGKILL request for the current process, or null if there is none. Resolves to whether the signal reached a process. */
-  kill: Promise<boolean> | null = null;
-  /** Resolves once the cause of the last exit is known. A restart must wait for it, because it resets the node's output and disk counters. */
-  exitClassified: Promise<void> = Promise.resolve();
-  readonly #waiters = new Set<() => void>();
-  #closeError: ChaosError | null = null;
-
-  /** Records that the node was already running when the watch began. */
-  markRunning(): void {
-    this.startCount = 1;
-    this.alive = true;
-  }
-
-  /**
-   * Waits until `predicate` returns true, checking after each engine event. Rejects with `engine-timeout` on timeout. Also rejects if the event
-   * subscription is closed or lost.
-   */
-  waitUntil(predicate: (lifecycle: Lifecycle) => boolean, description: string): Promise<void> {
-    const reached = new Promise<void>((resolve, reject) => {
-      const check = (): void => {
-        if (predicate(this)) resolve();
-        else if (this.#closeError !== null) reject(this.#closeError);
-        else return;
-        this.#waiters.delete(check);
-      };
-      this.#waiters.add(check);
-      check();
-    });
-    const message = `timed out waiting for Docker to report that ${description}`;
-    return withLoadScaledTimeout(eventTimeoutMs, reached, () => new ChaosError('engine-timeout', message));
-  }
-
-  /** Rechecks the pending waits. Must be called after each Docker event. Pass `closeError` if the event stream has ended. */
-  notifyWaiters(closeError: ChaosError | null = null): void {
-    this.#closeError ??= closeError;
-    for (const check of this.#waiters) check();
-  }
-}
-
-export interface NodeExit {
-  readonly node: string;
-  readonly exitCode: number | null;
-  readonly exitRequested: boolean;
-  /** The harness's SIGKILL request for the process, or null if there was none. Resolves to whether the signal reached a process. */
-  readonly kill: Lifecycle['kill'];
-  /** Whether the process was terminated from outside the harness, for example with `docker kill` or `docker stop`. */
-  readonly signalled: boolean;
-}
+import { Lifecycle, type NodeExit } from '../containers/lifecycle.ts';
 
 export interface NodeWatch {
   lifecycle(node: string): Lifecycle;
@@ -89,19 +21,13 @@ export interface WatchedNodes {
   readonly onStart: (node: string) => void;
 }
 
-/** Subscribes to the engines' events. Must be called before the first container is created. */
-export async function watchNodes(engines: readonly Docker[], watched: WatchedNodes): Promise<NodeWatch> {
+/** Subscribes to the engine's events. Must be called before the first container is created. */
+export async function watchNodes(docker: Docker, watched: WatchedNodes): Promise<NodeWatch> {
   const lifecycles = new Map(watched.nodes.map((node) => [node, new Lifecycle()]));
   const options: Docker.GetEventsOptions = {
     filters: { type: ['container'], event: ['start', 'kill', 'die', 'destroy'], ...watched.filters },
   };
-  const results = await Promise.allSettled(engines.map((docker) => docker.getEvents(options)));
-  const streams = results.flatMap((result) => (result.status === 'fulfilled' ? (result.value as Readable) : []));
-  for (const result of results) {
-    if (result.status === 'fulfilled') continue;
-    for (const stream of streams) stream.destroy();
-    throw result.reason;
-  }
+  const stream = (await docker.getEvents(options)) as Readable;
   const endWaits = (error: ChaosError): void => {
     for (const lifecycle of lifecycles.values()) lifecycle.notifyWaiters(error);
   };
@@ -113,12 +39,7 @@ export async function watchNodes(engines: readonly Docker[], watched: WatchedNod
     const lifecycle = lifecycles.get(node);
     if (lifecycle === undefined) return;
     if (Action === 'start') {
-      lifecycle.startCount++;
-      lifecycle.alive = true;
-      lifecycle.isPermanentlyDown = false;
-      lifecycle.kill = null;
-      lifecycle.exitRequested = false;
-      lifecycle.signals.clear();
+      lifecycle.markStarted();
       watched.onStart(node);
     } else if (Action === 'kill') {
       if (lifecycle.kill === null && !lifecycle.exitRequested)
@@ -133,20 +54,18 @@ export async function watchNodes(engines: readonly Docker[], watched: WatchedNod
           lifecycle.exitCode === 128 + signal || (stopSignals.includes(signal) && time - sentS <= exitWindowS),
       );
       const { exitCode, exitRequested, kill } = lifecycle;
-      lifecycle.exitClassified = watched.onExit({ node, exitCode, exitRequested, kill, signalled });
+      lifecycle.exitClassified = watched.onExit({ node, lifecycle, exitCode, exitRequested, kill, signalled });
     }
     lifecycle.notifyWaiters();
   };
-  for (const stream of streams) {
-    stream.on('error', (error: Error) => markLost(error.message));
-    stream.on('close', () => markLost('connection closed'));
-    createInterface({ input: stream }).on('line', handleEvent);
-  }
+  stream.on('error', (error: Error) => markLost(error.message));
+  stream.on('close', () => markLost('connection closed'));
+  createInterface({ input: stream }).on('line', handleEvent);
   return {
     lifecycle: (node) => present(lifecycles.get(node), `${node} must be a node of this cluster`),
     close: () => {
       endWaits(new ChaosError('stopped', 'the cluster has been stopped'));
-      for (const stream of streams) stream.destroy();
+      stream.destroy();
     },
   };
 }
@@ -176,5 +95,3 @@ export interface EngineActor {
 function parseExitCode(text: string | undefined): number | null {
   return text === undefined || !/^-?\d+$/.test(text) ? null : Number(text);
 }
-
-const eventTimeoutMs = 20_000;

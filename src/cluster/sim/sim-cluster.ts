@@ -100,6 +100,7 @@ export class SimCluster implements Cluster {
   readonly clocks: ClockFaults;
   readonly addresses: AddressFaults;
   readonly databases: LateWrites;
+  readonly pods = null;
   readonly machine = null;
   readonly detach = null;
   readonly pauseMethods = ['freezer', 'signal'] as const;

@@ -2,7 +2,7 @@ import { closestMatch, didYouMean, UsageError } from '../../base/errors.ts';
 import { seededRandom } from '../../base/random.ts';
 import { foundText, isRecord } from '../../base/value-checks.ts';
 import { createNemesis, fitsClusterSize, getNemesisKind, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
-import { dependenciesOf, isComposeProject, type SystemDefinition } from '../../system/definition.ts';
+import { dependenciesOf, existingNodesOf, type SystemDefinition } from '../../system/definition.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { workloads } from '../../workload/workloads.ts';
 
@@ -45,7 +45,7 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
   });
   checkField('guarantees', () => checkGuarantees(system.guarantees?.(run.options) ?? {}, known, system.clients));
   checkField('nodes', () => {
-    if (run.backend !== 'docker' || !isComposeProject(system.image) || system.nodes === undefined) return;
+    if (run.backend !== 'docker' || existingNodesOf(system) === null || system.nodes === undefined) return;
     const count = run.nodes.length - dependenciesOf(system).size;
     if (system.nodes !== count)
       throw badSystem(`it is ${system.nodes}, but ${count} services have clients`, 'Remove it.');

@@ -2,6 +2,7 @@ import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { dependenciesOf, type SystemDefinition, survives } from '../../system/definition.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
+import { fitsPlatform } from './kubernetes.ts';
 
 /* Decides which faults a system gets if the user names none. Profiles, swarms and nightly runs only choose among these, and schedule them. */
 
@@ -12,6 +13,7 @@ export interface SystemConfig {
   readonly system: SystemDefinition;
   readonly options: SystemOptions;
   readonly nodeCount: number;
+  readonly onKubernetes?: boolean;
 }
 
 /** The default nemeses for a run outside a swarm. `pause` is a default only on a single machine, where there is nothing to partition. */
@@ -22,13 +24,16 @@ export function singleRunFaults(config: SystemConfig, backend: 'docker' | 'sim')
   const extra = backend === 'docker' ? (system.tuning?.dockerFaults?.(options) ?? []) : [];
   return [...(system.survives ?? defaults), ...extra]
     .map(parseNemesis)
+    .filter((spec) => fitsPlatform(spec, config.onKubernetes))
     .filter((spec) => fitsClusterSize(spec, machineCount) && (backend === 'sim' || spec.name !== lateWrites.name));
 }
 
 /** Whether a profile may inject any fault of this kind. A `survives` entry with options, such as `kill:target=one`, covers only some of them. */
-export function isAllowedInProfile({ system, nodeCount }: SystemConfig, spec: NemesisSpec): boolean {
+export function isAllowedInProfile({ system, nodeCount, onKubernetes }: SystemConfig, spec: NemesisSpec): boolean {
   const isTolerated = (system.survives ?? defaultTolerated).includes(spec.name);
-  return isTolerated && fitsClusterSize(spec, nodeCount + dependenciesOf(system).size);
+  return (
+    isTolerated && fitsPlatform(spec, onKubernetes) && fitsClusterSize(spec, nodeCount + dependenciesOf(system).size)
+  );
 }
 
 /** Whether a system claims to survive a kill of all nodes. One that lists no faults may live in memory, so it claims only those that the user has `chosen`. */
@@ -55,7 +60,7 @@ export function nightlyFaults({ system, options, nodeCount }: SystemConfig): rea
   const machineCount = nodeCount + dependenciesOf(system).size;
   return (system.survives ?? all)
     .map(parseNemesis)
-    .filter((spec) => fitsClusterSize(spec, machineCount) && spec.name !== lateWrites.name);
+    .filter((spec) => fitsPlatform(spec) && fitsClusterSize(spec, machineCount) && spec.name !== lateWrites.name);
 }
 
 /**
@@ -71,7 +76,7 @@ export function swarmFaults({ system, options }: SystemConfig): readonly Nemesis
         requiredAdminAction === undefined || administration?.[requiredAdminAction] !== undefined,
     )
     .map(({ name }) => name)
-    .filter((name) => !unsafe.includes(name));
+    .filter((name) => !unsafe.includes(name) && fitsPlatform(nemesisSpec(name)));
   if (system.survives !== undefined)
     return system.survives.map(parseNemesis).filter(({ name }) => supported.includes(name));
   return supported

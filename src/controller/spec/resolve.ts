@@ -2,7 +2,6 @@ import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
-import { nodesByEngine } from '../../cluster/cluster.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { createNemesis, getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
@@ -11,7 +10,7 @@ import {
   canRunInDocker,
   type Dependency,
   dependenciesOf,
-  isComposeProject,
+  existingNodesOf,
   type SystemDefinition,
   suggestBackend,
 } from '../../system/definition.ts';
@@ -27,6 +26,7 @@ import {
 import { checkSystem } from './check-system.ts';
 import { survivesFullRestart } from './default-faults.ts';
 import { type Definitions, systemOf, workloadOf } from './definitions.ts';
+import { validateKubernetes } from './kubernetes.ts';
 import { defaultFailoverMs, defaultNemeses, profileCount, profileOptions } from './profiles.ts';
 import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
 import { machinesOf, type RunSpec, type SystemSpec } from './run-spec.ts';
@@ -59,7 +59,7 @@ export function resolveSpec(request: RunRequest, seed: number): RunSpec {
   const { bug, overrides } = systemOverrides(request);
   const options = resolveSystemOptions(loaded, overrides);
   const nodes = nodesOf(request);
-  const config = { system, options, nodeCount: nodes.length };
+  const config = { system, options, nodeCount: nodes.length, onKubernetes: request.kubernetes !== undefined };
   const workload = request.workload?.definition ?? (bug ? getWorkload(bug.workload) : defaultWorkload(system));
   const machines = [...nodes, ...dependenciesOf(system).keys()];
   checkSystem(system, { backend, module: labelOf(loaded), options, nodes: machines, workload });
@@ -216,24 +216,25 @@ function systemSpec(
   };
 }
 
-/** The nodes that serve clients. `--nodes` cannot change the services of a docker-compose project. */
+/** The nodes that serve clients. `--nodes` cannot change existing services or pods. */
 function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequest): readonly string[] {
-  if (backend === 'sim' || !isComposeProject(system.image)) return nodeNames(nodeCount ?? system.nodes ?? 5);
-  const { compose, services } = system.image;
-  const serving = services.filter((service) => !dependenciesOf(system).has(service));
+  const existing = existingNodesOf(system);
+  if (backend === 'sim' || existing === null) return nodeNames(nodeCount ?? system.nodes ?? 5);
+  const { kind, group, names } = existing;
+  const serving = names.filter((name) => !dependenciesOf(system).has(name));
   if (serving.length === 0) {
-    throw new UsageError('bad-system', `all services of ${compose} are dependencies, so none has clients`, {
-      remedy: 'Name a service that clients use in `services`, and remove it from `dependencies`.',
+    throw new UsageError('bad-system', `all ${kind} of ${group} are dependencies, so none has clients`, {
+      remedy: `Name one that clients use in \`${kind}\`, and remove it from \`dependencies\`.`,
     });
   }
   if (nodeCount === undefined || nodeCount === serving.length) return serving;
-  const message = `--nodes ${nodeCount}: the system's nodes are ${serving.length} services of ${compose}`;
+  const message = `--nodes ${nodeCount}: the system's nodes are ${serving.length} ${kind} of ${group}`;
   throw new UsageError('bad-option', message, { remedy: 'Omit --nodes.' });
 }
 
 /** Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing or does not support it. */
 export function validateSpec(spec: RunSpec, definitions: Definitions): void {
-  const { backend, concurrency, engines = [], latencyUs, recoveryTimeoutMs } = spec;
+  const { backend, concurrency, kubernetes, latencyUs, recoveryTimeoutMs } = spec;
   const [system, workload] = [systemOf(spec, definitions), workloadOf(spec, definitions)];
   const label = `--system ${spec.system.module ?? system.name}`;
   const usageError = (message: string, remedy: string) => new UsageError('bad-option', message, { remedy });
@@ -247,17 +248,12 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   }
   if (concurrency > 10_000)
     throw usageError(`--concurrency: ${concurrency} clients are too many`, 'Use at most 10000.');
-  if (engines.length > 0 && isComposeProject(system.image)) {
-    throw usageError(
-      `--engines: the containers of ${system.image.compose} already run in one engine`,
-      'Omit --engines.',
-    );
-  }
-  if (new Set(engines).size < engines.length)
-    throw usageError(`--engines ${engines}: an engine is listed twice`, 'List each engine once.');
+  validateKubernetes(spec, system);
   const nodes = machinesOf(spec);
   const { userNemeses } = definitions;
-  const context = { random: seededRandom(spec.seed), nodes, hosts: nodesByEngine(nodes, engines), userNemeses };
+  // The machines of pods are known only after the start, which checks the nemeses again.
+  const hosts = kubernetes === undefined ? [nodes] : [nodes, []];
+  const context = { random: seededRandom(spec.seed), nodes, hosts, userNemeses };
   for (const nemesis of spec.nemeses) {
     // Create the nemesis only to validate its options. Skip this for a scripted run, whose faults have fixed targets and times.
     if (spec.script === null) createNemesis(nemesis, context, spec.timeLimitMs);

@@ -8,7 +8,6 @@ import {
   formatPairs,
   type InputOf,
   integerType,
-  listType,
   numberOrString,
   numberType,
   type OptionTable,
@@ -304,12 +303,11 @@ export const plainOptions = {
     description: "the time limit of the checkers' search, after which the verdict is unknown",
     defaultDescription: 'none',
   },
-  engines: {
-    name: 'engines',
+  kubernetes: {
+    name: 'kubernetes',
     group: 'System',
-    type: listType,
-    description: 'the engines of a Docker Swarm to spread the nodes over, a manager first: unix:///a.sock,ssh://user@b',
-    defaultDescription: 'DOCKER_HOST',
+    type: stringType('context/namespace'),
+    description: 'the kubectl context and the namespace to run in, such as staging/shop',
     backend: 'docker',
   },
 } as const satisfies OptionTable;

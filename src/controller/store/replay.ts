@@ -88,12 +88,6 @@ export function readRunToReplay(path: string, definitions: Definitions): DockerO
 
 function readReportToReplay(path: string): DockerOriginal | SimulatedOriginal {
   const { test, results, faults } = readEmbeddedRun(path);
-  // A replay would send the system's image to these addresses.
-  if (test.options.engines?.length) {
-    throw new UsageError('no-replay', `${path} names other Docker engines, and a report is not trusted to do so`, {
-      remedy: "Replay the run's folder, or use the command that the report shows.",
-    });
-  }
   if (test.options.backend === 'sim')
     return { test, results, historySha256: test.ending?.historySha256 ?? null, history: 'absent' };
   if (faults !== null) return { test, results, faults };

@@ -195,6 +195,7 @@ export function replayCommandOf(folder: string, spec: RunSpec): string {
   const flags = Object.entries(modules).flatMap(([name, path]) =>
     path === null ? [] : `--${name} ${shellQuote(path)}`,
   );
+  if (spec.kubernetes !== undefined) flags.push(`--kubernetes ${shellQuote(spec.kubernetes)}`);
   return ['raft-chaos replay', shellQuote(folder), ...flags].join(' ');
 }
 

@@ -36,9 +36,13 @@ export function createOutage(
     await Promise.all(nodes.map(stopAndObserve));
     const after = await observeAll(cluster, nodes);
     const evidence: string[] = [];
-    for (const [node, { state, detail, connection }] of after) {
-      if (state === 'dead' && connection !== 'accepted' && before.get(node)?.state !== 'dead') killed.push(node);
-      evidence.push(`${node}: process ${before.get(node)?.detail}, then ${detail}, ${describeConnection(connection)}`);
+    for (const [node, { state, detail, connection, startCount }] of after) {
+      // Kubernetes may have restarted the node already.
+      const isRestarted = cluster.backend !== 'sim' && startCount > (before.get(node)?.startCount ?? 0);
+      if ((state === 'dead' || isRestarted) && before.get(node)?.state !== 'dead') killed.push(node);
+      evidence.push(
+        `${node}: process ${before.get(node)?.detail}, then ${isRestarted ? 'restarted' : detail}, ${describeConnection(connection)}`,
+      );
     }
     const observed = { before: Object.fromEntries(before), after: Object.fromEntries(after) };
     return { evidence, effective: killed.length > 0, observed };

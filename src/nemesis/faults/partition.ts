@@ -92,7 +92,7 @@ function parseShapes(options: NemesisOptions, context: NemesisContext): readonly
   const [shape = 'halves'] = chosen;
   if (shape === 'hosts') {
     throw new UsageError('bad-nemesis', 'nemesis partition: shape=hosts requires more than one machine', {
-      remedy: 'Spread the nodes with --engines, or use another shape.',
+      remedy: 'Use --kubernetes with pods on several machines, or use another shape.',
     });
   }
   throw new UsageError('bad-nemesis', `nemesis partition: shape ${shape} requires at least ${minNodes[shape]} nodes`, {

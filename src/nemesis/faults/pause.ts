@@ -20,7 +20,7 @@ export const pause: NemesisKind = {
     const cycle = new ShuffledCycle(allowedChoices(options, 'method', methods), context.random);
     return async (cluster, first) => {
       const preferred = cycle.next();
-      const method = cluster.pauseMethods.includes(preferred) ? preferred : 'freezer';
+      const method = cluster.pauseMethods.includes(preferred) ? preferred : cluster.pauseMethods[0];
       const { target, ...chosen } = await targets.choose(cluster, first);
       return { target, method, ...chosen };
     };

@@ -11,7 +11,7 @@ import { maxValueLength, requestStep, responseStep } from './operations.ts';
 
 /** How many of a node's last received messages the explanation shows before a crash. One of them is often the cause. */
 const messagesBeforeCrash = 3;
-const stoppingFaults = ['kill', 'power'];
+const stoppingFaults = ['kill', 'power', 'delete-pod'];
 
 /** Builds an anomaly's explanation one step at a time. Callers pass in all history events and node trace events in chronological order. */
 export class ExplanationBuilder {

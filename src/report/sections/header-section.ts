@@ -38,13 +38,15 @@ export function verdictHeader(
 
 export function headerSection(run: RunData): Html {
   const { test } = run;
-  const { system, workload, nodes, backend, seed, bug } = test.options;
+  const { system, workload, nodes, backend, kubernetes, seed, bug } = test.options;
   return verdictHeader(run, `${workload.name} on ${describeSystem(test)}`, [
     ...(bug === null ? [] : [`planted bug ${bug}`]),
     ...system.overridden
       .filter((name) => bug === null || name !== 'bug')
       .map((name) => `${name}=${system.options[name]}`),
-    backend === 'sim' ? plural(nodes.length, 'simulated node') : `${plural(nodes.length, 'node')} in Docker`,
+    backend === 'sim'
+      ? plural(nodes.length, 'simulated node')
+      : `${plural(nodes.length, 'node')} ${kubernetes === undefined ? 'in Docker' : 'on Kubernetes'}`,
     `seed ${seed}`,
   ]);
 }

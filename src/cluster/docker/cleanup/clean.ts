@@ -1,46 +1,27 @@
-import { asChaosError } from '../../../base/errors.ts';
 import { getOrCreate } from '../../../base/multimap.ts';
-import { connectEngine, describeOwner, type Engines, labelNames, ownerState } from '../engine.ts';
-import { type RemovedResource, removeFromEngines } from './removal.ts';
+import { connectEngine, describeOwner, type Engine, labelNames, ownerState } from '../engine.ts';
+import { type RemovedResource, removeCluster } from './removal.ts';
 
 export interface CleanReport {
   readonly removed: readonly RemovedResource[];
   readonly kept: readonly { readonly run: string; readonly reason: string }[];
-  /** One error for each engine that did not respond. These engines may still hold containers and networks from old runs. */
-  readonly engineErrors: readonly string[];
 }
 
 /**
  * Removes the containers and networks of runs whose controller is dead, or of all runs if `all` is set. Only resources with this harness's labels are
  * removed. Images are kept as a cache. Rejects with `no-engine` if no engine responds.
  */
-export async function cleanDocker(
-  options: { readonly all?: boolean; readonly engines?: readonly string[] } = {},
-): Promise<CleanReport> {
-  const { engines, engineErrors } = await connectReachable(options.engines ?? []);
+export async function cleanDocker(options: { readonly all?: boolean } = {}): Promise<CleanReport> {
+  const engine = await connectEngine();
   const removed: RemovedResource[] = [];
   const kept: { run: string; reason: string }[] = [];
-  for (const cluster of await findClusters(engines)) {
+  for (const cluster of await findClusters(engine)) {
     const reason = options.all ? null : reasonToKeep(cluster);
     const keep = (message: string): void => void kept.push({ run: cluster.run, reason: message });
-    if (reason === null) removed.push(...(await removeFromEngines(engines, cluster.id, keep)));
+    if (reason === null) removed.push(...(await removeCluster(engine, cluster.id, keep)));
     else keep(reason);
   }
-  return { removed, kept, engineErrors };
-}
-
-/** Returns the engines that respond, and an error for each one that does not. Rejects only if none responds. */
-async function connectReachable(
-  addresses: readonly string[],
-): Promise<{ engines: Engines; engineErrors: readonly string[] }> {
-  const candidates = addresses.length === 0 ? [undefined] : addresses;
-  const results = await Promise.allSettled(candidates.map((address) => connectEngine(address)));
-  const [first, ...others] = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
-  const errors = results.flatMap((result) =>
-    result.status === 'rejected' ? asChaosError(result.reason, 'Docker') : [],
-  );
-  if (first === undefined) throw errors[0];
-  return { engines: [first, ...others], engineErrors: errors.map(({ message }) => message) };
+  return { removed, kept };
 }
 
 interface FoundCluster {
@@ -71,11 +52,11 @@ function reasonToKeep(cluster: FoundCluster): string | null {
   }
 }
 
-async function findClusters(engines: Engines): Promise<FoundCluster[]> {
+async function findClusters({ docker }: Engine): Promise<FoundCluster[]> {
   const filters = { label: [labelNames.cluster] };
   const [containers, networks] = await Promise.all([
-    Promise.all(engines.map(({ docker }) => docker.listContainers({ all: true, filters }))),
-    Promise.all(engines.map(({ docker }) => docker.listNetworks({ filters }))),
+    docker.listContainers({ all: true, filters }),
+    docker.listNetworks({ filters }),
   ]);
   const clustersById = new Map<string, FoundCluster>();
   const getCluster = (labels: Readonly<Record<string, string>>): FoundCluster => {
@@ -88,10 +69,10 @@ async function findClusters(engines: Engines): Promise<FoundCluster[]> {
       hasRunningAgent: false,
     }));
   };
-  for (const { Labels, State } of containers.flat()) {
+  for (const { Labels, State } of containers) {
     const cluster = getCluster(Labels);
     if (Labels[labelNames.role] === 'agent' && State === 'running') cluster.hasRunningAgent = true;
   }
-  for (const { Labels } of networks.flat()) getCluster(Labels ?? {});
+  for (const { Labels } of networks) getCluster(Labels ?? {});
   return [...clustersById.values()];
 }

@@ -3,8 +3,7 @@ import type Docker from 'dockerode';
 import { ChaosError } from '../../../base/errors.ts';
 import type { Deadline } from '../../../base/ports/clock.ts';
 import { loadScaledDeadline } from '../../../base/real/load-scaling.ts';
-import { settleAll } from '../../agent/promises.ts';
-import { type Engine, type Engines, engineMessage, engineStatus, labelNames, withEngineTimeout } from '../engine.ts';
+import { type Engine, engineMessage, engineStatus, labelNames, withEngineTimeout } from '../engine.ts';
 
 export interface RemovedResource {
   readonly kind: 'container' | 'network';
@@ -18,7 +17,7 @@ const retryDelayMs = 50;
 /** How long to give the engine to notice that the last container has left a network, in milliseconds. */
 const emptyNetworkTimeoutMs = 5000;
 
-/** The timeout for removing a cluster from one engine, in milliseconds. An unreachable engine would never respond. */
+/** The timeout for removing a cluster from the engine, in milliseconds. An unreachable engine would never respond. */
 const engineTimeoutMs = 30_000;
 
 /**
@@ -27,11 +26,10 @@ const engineTimeoutMs = 30_000;
  *
  * A busy engine may get stuck and refuse to remove an empty network until the engine is restarted. That only produces a warning through `log`.
  */
-export async function removeCluster(
+async function removeResources(
   docker: Docker,
   clusterId: string,
   log: (line: string) => void = () => undefined,
-  withNetworks = true,
 ): Promise<RemovedResource[]> {
   const filters = { label: [`${labelNames.cluster}=${clusterId}`] };
   const removed = new Map<string, RemovedResource>();
@@ -42,7 +40,7 @@ export async function removeCluster(
   // network cannot be removed while a container is still leaving it.
   for (;;) {
     const containers = await docker.listContainers({ all: true, filters });
-    const networks = containers.length > 0 || !withNetworks ? [] : await docker.listNetworks({ filters });
+    const networks = containers.length > 0 ? [] : await docker.listNetworks({ filters });
     if (containers.length === 0 && networks.length === 0) return [...removed.values()];
     emptyDeadline = containers.length > 0 ? null : (emptyDeadline ?? loadScaledDeadline(emptyNetworkTimeoutMs));
     if (emptyDeadline?.isExpired() && engineMessage(lastError).includes('has active endpoints')) {
@@ -75,31 +73,18 @@ export async function removeCluster(
   }
 }
 
-/**
- * Removes a cluster's containers from all engines in parallel, so that an unreachable engine does not block the others. Then removes the network
- * through the first engine, which created it. This has to come last, because no container on any engine may still be attached.
- */
-export async function removeFromEngines(
-  engines: Engines,
+/** Removes a cluster's containers, volumes and networks. Rejects with `not-removed`, also if the engine does not respond. */
+export async function removeCluster(
+  { docker, address }: Engine,
   clusterId: string,
   log?: (line: string) => void,
 ): Promise<RemovedResource[]> {
-  const [first] = engines;
-  const removeFrom = async ({ docker, address }: Engine, withNetworks: boolean): Promise<RemovedResource[]> => {
-    try {
-      return await withEngineTimeout(engineTimeoutMs, removeCluster(docker, clusterId, log, withNetworks));
-    } catch (cause) {
-      if (cause instanceof ChaosError) throw cause;
-      throw new ChaosError('not-removed', `the Docker engine at ${address}: ${engineMessage(cause)}`, {
-        remedy,
-        cause,
-      });
-    }
-  };
-  const removals = engines.map((engine) => removeFrom(engine, engine !== first));
-  const [firstResult] = await Promise.allSettled(removals);
-  if (firstResult?.status === 'fulfilled') removals.push(removeFrom(first, true));
-  return (await settleAll(removals)).flat();
+  try {
+    return await withEngineTimeout(engineTimeoutMs, removeResources(docker, clusterId, log));
+  } catch (cause) {
+    if (cause instanceof ChaosError) throw cause;
+    throw new ChaosError('not-removed', `the Docker engine at ${address}: ${engineMessage(cause)}`, { remedy, cause });
+  }
 }
 
-const remedy = 'Run `raft-chaos doctor clean` later, with the same --engines as the run.';
+const remedy = 'Run `raft-chaos doctor clean` later.';

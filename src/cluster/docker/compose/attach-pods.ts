@@ -5,15 +5,15 @@ import { assert } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
 import type { NodeDescriptor } from '../../../system/definition.ts';
 import { tryConnection } from '../../agent/connection.ts';
-import { parseDiskReport } from '../../agent/disk.ts';
 import { serialQueue, settleAll, succeeds } from '../../agent/promises.ts';
 import type { AgentCalls, AgentOperation, NodeInspection, NodeLinkFaults, NodeSignal } from '../../agent/protocol.ts';
-import type { AgentLink } from '../../containers/agent-link.ts';
-import { emptyEchoStats } from '../../containers/link-faults.ts';
-import { type Pod, startAttachedAgent } from '../create-pods.ts';
+import { type AgentLink, fallbackResults } from '../../containers/agent-link.ts';
+import type { Lifecycle, NodeExit } from '../../containers/lifecycle.ts';
+import { connectTimeoutMs, noAddress } from '../../containers/pod.ts';
+import { type DockerPod, startAttachedAgent } from '../create-pods.ts';
 import { type Engine, engineStatus, type Labels } from '../engine.ts';
-import { connectTimeoutMs, NodeProcess } from '../node-process.ts';
-import { type Lifecycle, type NodeExit, type NodeWatch, watchNodes } from '../node-watch.ts';
+import { NodeProcess } from '../node-process.ts';
+import { type NodeWatch, watchNodes } from '../node-watch.ts';
 import { addressesOf, clientNetworks, hasSidecar, type ServiceContainer } from './compose-project.ts';
 
 export interface AttachRequest {
@@ -33,7 +33,7 @@ export interface AttachRequest {
   readonly onRestart: (node: string) => Promise<void>;
   readonly linkFaultsFor: (node: string) => NodeLinkFaults;
   readonly onAgentStarted: (node: string, link: ComposeAgent) => void;
-  readonly onPodCreated: (pod: Pod) => void;
+  readonly onPodCreated: (pod: DockerPod) => void;
 }
 
 /**
@@ -48,7 +48,7 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
   const { services } = request;
   const networks = await clientNetworks(docker, services);
   const agents = new Map<string, ComposeAgent>();
-  const watch = await watchNodes([docker], {
+  const watch = await watchNodes(docker, {
     nodes: services.map(({ name }) => name),
     filters: { container: services.map(({ id }) => id) },
     nodeOf: ({ ID }) => services.find(({ id }) => id === ID)?.name,
@@ -69,7 +69,7 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
   const attached = services.map(async (service): Promise<NodeDescriptor> => {
     const { name, id } = service;
     const lifecycle = watch.lifecycle(name);
-    lifecycle.markRunning();
+    lifecycle.markStarted();
     const agent = new ComposeAgent(docker, request, service, networks.get(name) ?? '', lifecycle);
     agents.set(name, agent);
     request.onAgentStarted(name, agent);
@@ -83,7 +83,6 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
       get addresses() {
         return agent.addresses;
       },
-      engine,
       link: agent,
       state: await agent.request('state', {}),
       upgrade: async () => {
@@ -101,29 +100,6 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
   });
   return settleAll(attached);
 }
-
-/** A placeholder address for a stopped container, which has none. No packets are sent from it or delivered to it. */
-const noAddress = '255.255.255.255';
-
-/** Default replies to agent requests. They are used while the node's container is stopped and therefore has no agent. */
-const fallbackResults: { readonly [Op in AgentOperation]?: AgentCalls[Op]['result'] } = {
-  links: null,
-  traffic: {},
-  echo: emptyEchoStats,
-  dropped: { inbound: {}, outbound: {} },
-  probe: null,
-  probeSenders: [],
-  outbound: [],
-  listening: [],
-  time: null,
-  // Default replies to disk requests, used only for containers whose system calls are not intercepted. Nothing is known about their disks.
-  disk: null,
-  stopDisk: null,
-  flipBit: null,
-  power: [],
-  diskReport: parseDiskReport(''),
-  uncorrectedWait: null,
-};
 
 /** The disk operations. A container's last agent still serves them after the container stops, if a sidecar holds its PID namespace. */
 const diskOperations: readonly AgentOperation[] = ['disk', 'stopDisk', 'diskReport', 'flipBit', 'flipBack', 'power'];

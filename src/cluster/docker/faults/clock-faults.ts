@@ -3,7 +3,7 @@ import { ChaosError } from '../../../base/errors.ts';
 import type { ClockChange } from '../../../base/ports/conditions.ts';
 import { type ClockShifts, type NodeTime, unshiftedClocks } from '../../agent/protocol.ts';
 import type { ClockFaults } from '../../cluster.ts';
-import type { Pod } from '../create-pods.ts';
+import type { DockerPod } from '../create-pods.ts';
 
 /** The number of attempts to stop a node at a moment at which none of its threads is reading the clock. Together they outlast a pause of 30 s. */
 const maxAttempts = 80;
@@ -15,14 +15,14 @@ const watchMs = 500;
  * existing container exits whenever that container stops.
  */
 export class AgentClockFaults implements ClockFaults {
-  readonly #podOf: (node: string) => Pod;
+  readonly #podOf: (node: string) => DockerPod;
   readonly #shifts = new Map<string, ClockShifts>();
   /** Each node's clock change that is still to be applied, because its container was stopped when the change was requested. */
   readonly #postponed = new Map<string, ClockChange>();
   /** How many times each node had been started when its clocks were last changed. Used to detect restarts. */
   readonly #startCounts = new Map<string, number>();
 
-  constructor(podOf: (node: string) => Pod) {
+  constructor(podOf: (node: string) => DockerPod) {
     this.#podOf = podOf;
   }
 

@@ -6,19 +6,18 @@ import { promisify } from 'node:util';
 import type Docker from 'dockerode';
 import { present } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
-import { getOrCreate } from '../../../base/multimap.ts';
 import { builtFolder } from '../../../base/real/package-folder.ts';
 import {
   type ClusterInfo,
   dependenciesOf,
+  existingNodesOf,
   type ImageSetup,
   type ImageSource,
   imageOf,
-  isComposeProject,
   programOf,
   type SystemDefinition,
 } from '../../../system/definition.ts';
-import { type Engine, engineMessage, followProgress } from '../engine.ts';
+import { engineMessage, followProgress } from '../engine.ts';
 import { type BaseImage, baseImage, ensureImage, findImage } from './base-image.ts';
 import { type BuildContext, contextArchive, contextDigest, listFiles, loadContext } from './build-context.ts';
 import { programContext } from './program-context.ts';
@@ -26,7 +25,7 @@ import { programContext } from './program-context.ts';
 /** The images for a cluster's containers. */
 export interface PodImages {
   readonly base: BaseImage;
-  /** The image that the nodes run. Null if the system supplies its own container definitions or uses existing docker-compose containers. */
+  /** The image that the nodes run. Null if the system supplies its own container definitions or uses existing containers. */
   readonly node: BaseImage | null;
   /** The dependencies' images, by name. An entry is null if the dependency supplies its own container definition or uses an existing container. */
   readonly dependencies: ReadonlyMap<string, BaseImage | null>;
@@ -58,8 +57,8 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
     return builder.image(imageName(system.name), await programContext(program));
   };
   const node = imageFor(options.system);
-  // Containers in a docker-compose project already have their images.
-  const names = isComposeProject(image) ? [] : [...dependenciesOf(options.system).keys()];
+  // Existing containers already have their images.
+  const names = existingNodesOf(options.system) ? [] : [...dependenciesOf(options.system).keys()];
   const dependencies = Promise.all(
     names.map(async (dependency) => [dependency, await imageFor(programOf(options.system, dependency))] as const),
   );
@@ -77,29 +76,9 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   };
 }
 
-/** Returns a function that copies an image from `source` to another engine, at most once per image and engine. */
-export function imageCopier(
-  source: Docker,
-  log: (line: string) => void,
-): (engine: Engine, reference: string | undefined) => Promise<void> {
-  const copies = new Map<string, Promise<void>>();
-  const copy = async ({ docker, address }: Engine, reference: string): Promise<void> => {
-    if (docker === source) return;
-    const [original, existing] = await Promise.all([findImage(source, reference), findImage(docker, reference)]);
-    if (original === null) await ensureImage(docker, reference, log);
-    if (original === null || original.id === existing?.id) return;
-    log(`copying the image ${reference} to ${address}`);
-    await followProgress(docker, await docker.loadImage(await source.getImage(reference).get()));
-  };
-  return (engine, reference = '') => {
-    const key = `${engine.address} ${reference}`;
-    return getOrCreate(copies, key, () => copy(engine, reference));
-  };
-}
-
 export const nodeImageFolder = join(dirname(builtFolder), 'node-image');
 
-const helperFiles = ['machine-code', 'system-calls.txt', 'lib', 'disk-faults.pl', 'slow-links.pl'];
+const helperFiles = ['machine-code', 'system-calls.txt', 'lib', 'disk-faults.pl', 'slow-links.pl', 'trace-signals.pl'];
 
 function agentContext(): Promise<BuildContext> {
   return loadContext(join(nodeImageFolder, 'agent.Dockerfile'), {
@@ -132,7 +111,7 @@ class ImageBuilder {
     if (typeof image === 'string') return ensureImage(this.#docker, image, this.#log);
     const name = imageName(system);
     if ('conda' in image) return this.#condaImage(name, image);
-    if ('container' in image || 'compose' in image) return null;
+    if ('container' in image || 'compose' in image || 'kubernetes' in image) return null;
     if (!('dockerfile' in image)) {
       const lines = 'packages' in image ? debianLines(image.packages) : ['RUN mkdir -p /data'];
       return this.image(name, await databaseContext(lines, image));

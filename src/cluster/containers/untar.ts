@@ -1,6 +1,6 @@
 import { mkdir, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { writeError } from '../../../base/errors.ts';
+import { writeError } from '../../base/errors.ts';
 
 /**
  * Extracts the regular files from a tar stream. `mapPath` maps each archive path, which may be malicious, to a path on disk, or to null to skip the

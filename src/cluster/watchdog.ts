@@ -3,11 +3,13 @@
  * received `done` first, there is nothing to clean up. Its only argument is a JSON-encoded `GuardedCluster`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { succeeds } from '../../agent/promises.ts';
-import { restoreServices } from '../compose/compose-project.ts';
-import { connectEngines } from '../engine.ts';
-import { removeFromEngines } from './removal.ts';
-import type { GuardedCluster } from './watchdog-link.ts';
+import { succeeds } from './agent/promises.ts';
+import type { GuardedCluster } from './containers/watchdog-link.ts';
+import { removeCluster } from './docker/cleanup/removal.ts';
+import { restoreServices } from './docker/compose/compose-project.ts';
+import { connectEngine } from './docker/engine.ts';
+import { Kubectl } from './kubernetes/kubectl.ts';
+import { removeStatefulSet } from './kubernetes/stateful-set.ts';
 
 /**
  * How long the watchdog keeps looking for more containers after its first successful cleanup, in milliseconds. A create request that the controller
@@ -21,10 +23,7 @@ const cleanupTimeoutMs = 120_000;
 // Ignore signals sent to the controller's process group, because the watchdog must outlive the controller.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) process.on(signal, () => undefined);
 
-const { clusterId, engines: addresses, services } = JSON.parse(process.argv[2] ?? '') as GuardedCluster;
-// Connect to the engines now, which also loads the Docker client library. By the time a cleanup is needed, the harness's files may have been replaced
-// or removed.
-const engines = await connectEngines(addresses);
+const remove = await prepareRemoval(JSON.parse(process.argv[2] ?? '') as GuardedCluster);
 // Ignore errors on the output streams, which have no reader once the controller has died.
 for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);
 process.stdout.write('armed\n');
@@ -35,13 +34,27 @@ await new Promise((resolve) => process.stdin.on('end', resolve).on('error', reso
 await removeLeftovers();
 process.exit(0);
 
+/** Returns a function that resolves to what it has removed, or to null if it must be called again. */
+async function prepareRemoval({
+  clusterId,
+  platform,
+}: GuardedCluster): Promise<() => Promise<readonly unknown[] | null>> {
+  if (platform.kind === 'kubernetes') return () => removeStatefulSet(new Kubectl(platform.target), clusterId);
+  // Connecting loads the Docker client library. By the time a cleanup is needed, the harness's files may have been replaced or removed.
+  const engine = await connectEngine();
+  const { services } = platform;
+  return async () => {
+    const isRestored = services.length === 0 || (await succeeds(restoreServices(engine.docker, clusterId, services)));
+    const removed = await removeCluster(engine, clusterId);
+    return isRestored ? removed : null;
+  };
+}
+
 async function removeLeftovers(): Promise<void> {
   setTimeout(() => process.exit(1), cleanupTimeoutMs);
   for (let firstSuccessMs: number | null = null; ; await sleep(retryDelayMs)) {
-    const isRestored =
-      services.length === 0 || (await succeeds(restoreServices(engines[0].docker, clusterId, services)));
-    const removed = await removeFromEngines(engines, clusterId).catch(() => null);
-    if (removed === null || !isRestored) continue;
+    const removed = await remove().catch(() => null);
+    if (removed === null) continue;
     firstSuccessMs ??= Date.now();
     if (removed.length === 0 && Date.now() - firstSuccessMs > lateContainerWaitMs) return;
   }

@@ -1,11 +1,9 @@
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
-import { ChaosError } from '../../../base/errors.ts';
-import { withLoadScaledTimeout } from '../../../base/real/load-scaling.ts';
-import { builtFolder } from '../../../base/real/package-folder.ts';
-import { notBuiltError } from '../images/build-context.ts';
+import { ChaosError } from '../../base/errors.ts';
+import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
+import { builtFolder } from '../../base/real/package-folder.ts';
 
 /** The controller's connection to its watchdog, which removes the cluster if this process exits without calling `dismiss`. */
 export interface Watchdog {
@@ -18,19 +16,19 @@ export interface GuardedCluster {
   readonly clusterId: string;
   /** The run ID, included so that the watchdog can be identified in `ps` output. */
   readonly runId: string;
-  readonly engines: readonly string[];
-  /** Ids of containers that the harness did not create. The watchdog leaves them running. */
-  readonly services: readonly string[];
+  readonly platform: /** `services` are the ids of containers that the harness did not create. The watchdog leaves them running. */
+    | { readonly kind: 'docker'; readonly services: readonly string[] }
+    /** `target` is CONTEXT/NAMESPACE. */
+    | { readonly kind: 'kubernetes'; readonly target: string };
 }
 
-const program = 'cluster/docker/cleanup/watchdog.js';
+const program = 'cluster/watchdog.js';
 const startTimeoutMs = 20_000;
 const exitTimeoutMs = 2_000;
 
-/** Starts the watchdog and waits until it is ready. Rejects with `not-built` or `no-watchdog`. */
+/** Starts the watchdog and waits until it is ready. Rejects with `no-watchdog`. */
 export async function armWatchdog(cluster: GuardedCluster): Promise<Watchdog> {
   const path = join(builtFolder, program);
-  if (!existsSync(path)) throw notBuiltError(program);
   // Spawn the watchdog detached, so that it does not receive Ctrl-C or other signals sent to the controller's process group.
   const child = spawn(process.execPath, [path, JSON.stringify(cluster)], {
     detached: true,

@@ -1,0 +1,11 @@
+import { defineSystem } from 'raft-chaos';
+import etcd from '../../systems/etcd.ts';
+
+// The pods of etcd.yaml already have their command.
+const { command: _, ...others } = etcd;
+
+export default defineSystem({
+  ...others,
+  image: { kubernetes: process.env['ETCD_NAMESPACE'] ?? 'shop', pods: ['etcd-0', 'etcd-1', 'etcd-2'] },
+  survives: ['partition', 'pause', 'kill', 'delete-pod'],
+});

@@ -1,0 +1,41 @@
+/**
+ * The agent that pauses, kills and observes a container in a Kubernetes pod. It shares the container's PID namespace, so it dies with the container.
+ * The pod's links are left to a second agent (`main.ts`), which outlives it and can always remove its rules.
+ *
+ * The container's PID 1 ignores SIGSTOP and SIGKILL from its own namespace, so a helper has the same effect with ptrace.
+ */
+import { type HelperProcess, startHelper } from './helper.ts';
+import { processHandlers } from './process-handlers.ts';
+import { nodeProcesses } from './processes.ts';
+import type { NodeSignal } from './protocol.ts';
+import { serveRequests } from './serve.ts';
+
+let tracer: HelperProcess | null = null;
+
+async function send(pid: number, signal: NodeSignal): Promise<void> {
+  if (signal === 'SIGCONT') return releaseTracees();
+  // Like the kubelet, this ends only the main process. The kernel then kills the others.
+  if (signal !== 'SIGSTOP' && pid !== 1) return;
+  if (signal === 'SIGTERM') return void process.kill(pid, signal);
+  tracer ??= await startHelper('trace-signals.pl', [], {
+    problem: ['no-ptrace', "cannot trace the node's process"],
+    remedy:
+      'The agent needs SYS_PTRACE, and no debugger may be attached. Otherwise run without the nemeses pause and kill.',
+    onExit: () => {
+      tracer = null;
+    },
+  });
+  await tracer.request(`${signal} ${pid}`);
+  if (signal === 'SIGKILL') await releaseTracees();
+}
+
+/** Ends the helper. The kernel then resumes its tracees, or kills those that were marked for it. */
+async function releaseTracees(): Promise<void> {
+  await tracer?.request('exit').catch(() => undefined);
+}
+
+// The helper is waited for, because the node's PID 1 may not reap an orphan.
+serveRequests(
+  processHandlers(nodeProcesses('/proc', send, 't')),
+  () => void releaseTracees().then(() => process.exit(0)),
+);

@@ -1,0 +1,344 @@
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { assert, present } from '../../base/assert.ts';
+import { type Callback, ChaosError, failure } from '../../base/errors.ts';
+import { withTimeout } from '../../base/ports/clock.ts';
+import type { Address, ApiRequest, ApiResponse } from '../../base/ports/network.ts';
+import { realClock } from '../../base/real/clock.ts';
+import { raisePriority } from '../../base/real/priority.ts';
+import { httpRequestClient } from '../../base/real/request-client.ts';
+import type { NodeConnection } from '../../checker/health/fault-coverage.ts';
+import {
+  type ClusterInfo,
+  dependenciesOf,
+  existingNodesOf,
+  type NodeDescriptor,
+  programOf,
+  type SystemDefinition,
+} from '../../system/definition.ts';
+import { runOutsideDrivers } from '../../system/driver-errors.ts';
+import { TestedNode } from '../../system/tested-node.ts';
+import { settleAll } from '../agent/promises.ts';
+import { type NodeLinkFaults, noLinkFaults } from '../agent/protocol.ts';
+import {
+  type ClientAddressKind,
+  type Cluster,
+  type ClusterMetadata,
+  type ClusterOptions,
+  type NetworkFaults,
+  type NodeCrash,
+  type NodeObservation,
+  type PartitionFaults,
+  type PauseMethod,
+  servingNodes,
+} from '../cluster.ts';
+import { type ClientAddresses, clientAddresses, clientAddressKindOf } from './client-addresses.ts';
+import { AgentLinkFaults } from './link-faults.ts';
+import { AgentMeter } from './machine-meter.ts';
+import type { Pod } from './pod.ts';
+import { type ExitHandling, PodSet } from './pod-set.ts';
+import { waitUntilReady } from './readiness.ts';
+import { armWatchdog, type GuardedCluster, type Watchdog } from './watchdog-link.ts';
+
+/** Names a host that is not a node. Returns null for an address that a node may have had earlier. */
+export type NameOfAddress = (address: string) => string | null;
+
+export interface ContainerOptions {
+  /** Receives progress messages, one line each, about slow steps such as building images. */
+  readonly log: (line: string) => void;
+  /** The system under test. */
+  readonly system: SystemDefinition;
+  /** The values of the system's own options, including defaults. */
+  readonly systemOptions?: ClusterInfo['options'];
+  /** The environment from which variables such as RAFT_CHAOS_BASE_IMAGE are read. Defaults to `process.env`. */
+  readonly environment?: NodeJS.ProcessEnv;
+}
+
+/** The timeout for requests to nodes during cluster startup. */
+const startupRequestTimeoutMs = 2000;
+
+/** A cluster of nodes in containers. A subclass provides the pods (`pod.ts`), and the faults that only its platform has. */
+export abstract class ContainerCluster<P extends Pod> implements Cluster {
+  readonly backend = 'docker';
+  readonly system: SystemDefinition;
+  readonly nodes: readonly string[];
+  readonly clock = realClock();
+  readonly partitions: PartitionFaults;
+  readonly network: NetworkFaults;
+  readonly addresses = null;
+  readonly databases = null;
+  readonly machine: AgentMeter;
+  readonly onRuleViolation = null;
+  readonly inspectLeader = null;
+  readonly onStep = null;
+  abstract readonly hosts: Cluster['hosts'];
+  abstract readonly pauseMethods: Cluster['pauseMethods'];
+  abstract readonly power: Cluster['power'];
+  abstract readonly disks: Cluster['disks'];
+  abstract readonly clocks: Cluster['clocks'];
+  abstract readonly pods: Cluster['pods'];
+  abstract readonly detach: Cluster['detach'];
+  abstract readonly skippedFaults: readonly string[];
+  protected readonly options: ClusterOptions & Required<ContainerOptions>;
+  protected readonly podSet: PodSet<P>;
+  readonly #createdAtS = Math.floor(Date.now() / 1000);
+  readonly #client = httpRequestClient(this.clock);
+  readonly #addressKind: ClientAddressKind;
+  #plan: ClusterInfo;
+  #restorePriority: (() => void) | null = null;
+  #watchdog: Promise<Watchdog> | null = null;
+  #clientAddresses: ClientAddresses | null = null;
+  /** Null until the cluster has started. */
+  #linkFaults: AgentLinkFaults | null = null;
+
+  constructor(
+    options: ClusterOptions,
+    { system, log, systemOptions = {}, environment = process.env }: ContainerOptions,
+  ) {
+    this.options = { ...options, system, log, systemOptions, environment };
+    this.#addressKind = clientAddressKindOf(environment);
+    this.#plan = { id: randomUUID(), seed: options.seed, nodes: [], dependencies: [], options: systemOptions };
+    this.system = system;
+    this.nodes = [...options.nodes, ...dependenciesOf(system).keys()];
+    this.podSet = new PodSet({ nodes: this.nodes, system, exitHandling: (node) => this.exitHandling(node) });
+    this.machine = new AgentMeter(this.podSet.links);
+    this.partitions = {
+      cut: async (fault, links) => this.requireStarted().cut(fault, links),
+      heal: async (fault) => this.requireStarted().heal(fault),
+      hasLink: (link) => this.requireStarted().hasLink(link),
+      dropped: async () => this.requireStarted().dropped(),
+      probe: async () => this.requireStarted().probe(),
+    };
+    this.network = {
+      degrade: async (fault, links, condition) => this.requireStarted().degrade(fault, links, condition),
+      restore: async (fault) => this.requireStarted().restore(fault),
+      traffic: async (link) => this.requireStarted().traffic(link),
+      echo: async (link, count, messageBytes) => this.requireStarted().echo(link, count, messageBytes),
+    };
+  }
+
+  /** Creates or finds the pods, adds them to `podSet`, and calls `updatePlan`. */
+  protected abstract startPods(): Promise<ClusterMetadata>;
+  /** Removes what `startPods` has created, even if it has failed. */
+  protected abstract removePods(): Promise<void>;
+  protected abstract exitHandling(node: string): Promise<ExitHandling>;
+  protected abstract addressNames(): Promise<NameOfAddress>;
+  abstract upgrade(node: string): Promise<string>;
+
+  get plan(): ClusterInfo {
+    return this.#plan;
+  }
+
+  drive<T>(scenario: Promise<T>): Promise<T> {
+    return scenario;
+  }
+
+  async start(): Promise<ClusterMetadata> {
+    assert(this.#restorePriority === null, 'a cluster must be started only once');
+    this.podSet.throwIfStopped();
+    // Raise this process's priority, because it runs the clients. If it were starved of CPU, the nodes would appear slow.
+    this.#restorePriority = raisePriority();
+    const metadata = await this.startPods();
+    const { pods } = this.podSet;
+    const addresses = await this.#exposePods();
+    const version = await this.#waitUntilReady(pods);
+    this.#linkFaults = new AgentLinkFaults(pods);
+    return {
+      ...(version === null ? {} : { systemVersion: version }),
+      ...pods[0]?.state,
+      ...metadata,
+      addresses: Object.fromEntries(pods.map(({ node, address }) => [node, address])),
+      clientAddresses: addresses.kind,
+    };
+  }
+
+  clientAddress(node: string): Address {
+    return this.#requireAddresses().addressOf(node);
+  }
+
+  async reachableAddress(node: string, port: number): Promise<Address> {
+    return this.#requireAddresses().reachableAddress(node, port);
+  }
+
+  call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
+    assert(this.nodes.includes(node), () => `${node} must be a node of this cluster`);
+    // If the node is dead, fail with `connection-refused` without connecting, so the client knows that its request was not delivered. A forwarded
+    // port would accept the connection and then reset it, which leaves the outcome unknown.
+    const pod = this.podSet.pod(node);
+    // A powered-off node is the exception. It stays silent instead of refusing connections, so send the request and let it time out.
+    const isReachable = pod?.lifecycle.alive === true || pod?.process.isPowerOff === true;
+    if (isReachable && this.#clientAddresses !== null)
+      runOutsideDrivers(() => this.#client.call(this.clientAddress(node), request, timeoutMs, done));
+    else setImmediate(done, failure(new ChaosError('connection-refused', `${node} is not running`)));
+  }
+
+  async healAll(): Promise<void> {
+    const links = this.requireStarted();
+    // Try to heal every node, even if some attempts fail.
+    const recoveries = this.podSet.pods.flatMap(({ process }) => [process.resume(), process.restart()]);
+    await settleAll([links.healAll(), ...recoveries]);
+  }
+
+  async pause(node: string, method: PauseMethod): Promise<void> {
+    await this.getPod(node).process.pause(this.pauseMethods.includes(method) ? method : this.pauseMethods[0]);
+  }
+
+  async resume(node: string): Promise<void> {
+    await this.getPod(node).process.resume();
+  }
+
+  async kill(node: string): Promise<void> {
+    await this.getPod(node).process.kill();
+  }
+
+  async terminate(node: string): Promise<void> {
+    await this.getPod(node).process.terminate();
+  }
+
+  startCount(node: string): number {
+    return this.getPod(node).lifecycle.startCount;
+  }
+
+  async restart(node: string): Promise<void> {
+    await this.getPod(node).process.restart();
+  }
+
+  async observe(node: string): Promise<NodeObservation> {
+    return this.getPod(node).process.observe();
+  }
+
+  async lastOutput(node: string, pattern?: RegExp): Promise<string> {
+    return this.podSet.lastOutput(node, pattern);
+  }
+
+  async connections(): Promise<readonly NodeConnection[]> {
+    const { pods } = this.podSet;
+    const nameOf = await this.addressNames();
+    const connections = pods.map(async ({ node: from, link }) => {
+      const outbound = await link.request('outbound', {}).catch(() => []);
+      return outbound.flatMap(({ host, port }): NodeConnection[] => {
+        const peer = pods.find(({ addresses }) => Object.values(addresses).includes(host));
+        const to = peer?.node ?? nameOf(host);
+        return to === null || peer?.node === from ? [] : [{ from, to, port, isOutside: peer === undefined }];
+      });
+    });
+    return (await Promise.all(connections)).flat();
+  }
+
+  onCrash(listener: (crash: NodeCrash) => void): void {
+    this.podSet.crashListeners.push(listener);
+  }
+
+  async collect(directory: string, originNs = 0): Promise<void> {
+    const originMs = this.clock.wallMs() - (this.clock.nowNs() - originNs) / 1e6;
+    const isCreatedByHarness = existingNodesOf(this.system) === null;
+    await settleAll(
+      this.podSet.pods.map(async (pod) => {
+        await pod.process.collect(join(directory, pod.node), {
+          keep: programOf(this.system, pod.node).keepFiles ?? (isCreatedByHarness ? /^/ : null),
+          sinceS: isCreatedByHarness ? 0 : this.#createdAtS,
+          originMs,
+        });
+      }),
+    );
+  }
+
+  async stop(): Promise<void> {
+    await this.release();
+    if (this.podSet.mayHaveResources) await this.removePods();
+    // The watchdog is a separate process that removes the cluster once this process exits. Dismiss it only after everything has been removed, so that
+    // it tries again if the removal above fails.
+    await this.dismissWatchdog();
+  }
+
+  protected updatePlan(plannedNodes: readonly NodeDescriptor[]): ClusterInfo {
+    const nodes = plannedNodes.filter(({ name }) => this.options.nodes.includes(name));
+    this.#plan = { ...this.#plan, nodes, dependencies: plannedNodes.filter((node) => !nodes.includes(node)) };
+    return this.#plan;
+  }
+
+  protected linkFaultsFor(node: string): NodeLinkFaults {
+    return this.#linkFaults?.linkFaultsFor(node) ?? noLinkFaults;
+  }
+
+  /** Sends the current link faults to all agents, after an agent or an address has changed. */
+  protected async reapplyLinkFaults(): Promise<void> {
+    await this.#linkFaults?.apply();
+  }
+
+  protected async armWatchdog(platform: GuardedCluster['platform']): Promise<void> {
+    this.podSet.throwIfStopped();
+    this.#watchdog = armWatchdog({ clusterId: this.plan.id, runId: this.options.runId, platform });
+    await this.#watchdog;
+  }
+
+  /** Stops watching the nodes and injecting faults. */
+  protected async release(): Promise<void> {
+    this.#restorePriority?.();
+    this.machine.stop();
+    this.#client.close();
+    this.#clientAddresses?.close();
+    await this.podSet.release();
+  }
+
+  protected async dismissWatchdog(): Promise<void> {
+    await this.#watchdog?.then(
+      (watchdog) => watchdog.dismiss(),
+      () => undefined,
+    );
+  }
+
+  /** Waits until the system is ready. Resolves to its version, or null if it reports none. */
+  async #waitUntilReady(pods: readonly Pod[]): Promise<string | null> {
+    const { system, clock, plan } = this;
+    const serving = pods.filter(({ node }) => servingNodes(this).includes(node));
+    const { pod, tested } = present((await this.#waitForPods(system, serving))[0], 'no node serves clients');
+    if (system.version === undefined) return system.image === undefined ? `on Node.js ${pod.state.nodeVersion}` : null;
+    const response = Promise.resolve(plan).then((clusterPlan) => system.version?.(tested, clusterPlan) ?? null);
+    const version = await withTimeout(clock, startupRequestTimeoutMs, response).catch(
+      (thrown: Error) => `unknown: ${thrown.message}`,
+    );
+    this.podSet.throwIfStopped();
+    return version;
+  }
+
+  /** Waits until the dependencies are ready. Called before the other nodes are created. */
+  protected async waitForDependencies(): Promise<void> {
+    await this.#exposePods();
+    await Promise.all(this.podSet.pods.map((pod) => this.#waitForPods(programOf(this.system, pod.node), [pod])));
+  }
+
+  async #waitForPods(system: SystemDefinition, pods: readonly Pod[]) {
+    const nodes = pods.map((pod) => ({ pod, tested: new TestedNode(pod.node, this, startupRequestTimeoutMs) }));
+    const throwIfStopped = () => this.podSet.throwIfStopped();
+    await waitUntilReady({ system, plan: this.plan, nodes, throwIfStopped, log: this.options.log });
+    return nodes;
+  }
+
+  /** Makes the pods created so far reachable by clients. */
+  async #exposePods(): Promise<ClientAddresses> {
+    const portOf = (node: string): number => programOf(this.system, node).port;
+    const addresses = await clientAddresses(this.#addressKind, this.podSet.pods, portOf);
+    this.#clientAddresses?.close();
+    this.#clientAddresses = addresses;
+    if (this.podSet.isStopped) addresses.close();
+    this.podSet.throwIfStopped();
+    return addresses;
+  }
+
+  #requireAddresses(): ClientAddresses {
+    return present(this.#clientAddresses, 'the nodes must be created before clients connect');
+  }
+
+  protected requireStarted(): AgentLinkFaults {
+    if (this.podSet.isStopped) throw new ChaosError('stopped', 'the cluster has been stopped');
+    const linkFaults = this.#linkFaults;
+    if (linkFaults === null) throw new ChaosError('not-started', 'the cluster has not been started');
+    return linkFaults;
+  }
+
+  protected getPod(node: string): P {
+    this.requireStarted();
+    return present(this.podSet.pod(node), `${node} must be a node of this cluster`);
+  }
+}

@@ -1,0 +1,67 @@
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join, normalize } from 'node:path';
+import { withWriteError } from './untar.ts';
+
+/** The node's data directory inside its container. */
+export const dataDirectory = '/data';
+const traceName = 'trace.jsonl';
+
+/** Writes `stdout.log`, `stderr.log` and their `.origins.jsonl` files. Each frame of output begins with a timestamp. */
+export async function writeOutput(
+  directory: string,
+  output: Readonly<Record<'stdout' | 'stderr', readonly Buffer[]>>,
+  originMs: number,
+): Promise<void> {
+  await withWriteError(directory, mkdir(directory, { recursive: true }));
+  for (const [stream, frames] of Object.entries(output)) {
+    for (const [extension, content] of Object.entries(splitTimestamps(frames, originMs))) {
+      const path = join(directory, `${stream}.${extension}`);
+      await withWriteError(path, writeFile(path, content));
+    }
+  }
+}
+
+/**
+ * Copies the trace to `trace.jsonl`, and the data files whose paths match `keep` to `data/`. `extract` unpacks an archive of a path in the container,
+ * whose entries are relative to that path's parent. It does nothing if the path does not exist.
+ */
+export async function copyData(
+  directory: string,
+  keep: RegExp,
+  extract: (path: string, destinationOf: (entry: string) => string | null) => Promise<void>,
+): Promise<void> {
+  // Copy the trace first and on its own. The archive of the whole data directory is cut short if any file shrinks while it is being read, which
+  // could lose the trace.
+  await extract(`${dataDirectory}/${traceName}`, (path) => (path === traceName ? join(directory, traceName) : null));
+  // A `keep` pattern of `^$` matches no path, so there is nothing more to copy. Return early to avoid reading a database that may be gigabytes in
+  // size.
+  if (keep.source === '^$') return;
+  await extract(dataDirectory, (path) => {
+    const relativePath = normalize(path).replace(/^data\//, '');
+    if (relativePath === traceName || relativePath.startsWith('..') || relativePath.startsWith('/')) return null;
+    // Use `search` rather than `test`, which resumes from the previous match if the regex has the `g` flag.
+    if (relativePath.search(keep) < 0) return null;
+    return join(directory, 'data', relativePath);
+  });
+}
+
+/** Separates the timestamps from the output. A long line spans several frames, each with a timestamp, and gets the time of the first. */
+function splitTimestamps(frames: readonly Buffer[], originMs: number): { log: Buffer; 'origins.jsonl': string } {
+  const chunks: Buffer[] = [];
+  let origins = '';
+  let isLineStart = true;
+  for (const frame of frames) {
+    const [prefix = '', submilliseconds = ''] =
+      /^[\d-]+T[\d:]+(?:\.\d{1,3}(\d*))?\S+ /.exec(frame.toString('latin1', 0, 40)) ?? [];
+    const timeMs = Date.parse(prefix.trim()) - originMs + Number(`0.${submilliseconds}`);
+    const text = frame.subarray(prefix.length);
+    chunks.push(text);
+    for (let start = 0; start < text.length; ) {
+      if (isLineStart) origins += `${JSON.stringify({ time: Math.round(timeMs * 1e6) })}\n`;
+      const end = text.indexOf('\n', start);
+      isLineStart = end >= 0;
+      start = isLineStart ? end + 1 : text.length;
+    }
+  }
+  return { log: Buffer.concat(chunks), 'origins.jsonl': origins };
+}

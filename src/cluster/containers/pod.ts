@@ -1,0 +1,70 @@
+import type { ExitCause } from '../../checker/health/crashes.ts';
+import type { AgentState, NodeInspection } from '../agent/protocol.ts';
+import type { NodeObservation, PauseMethod } from '../cluster.ts';
+import type { AgentLink } from './agent-link.ts';
+import type { Lifecycle } from './lifecycle.ts';
+
+/** A node in a container, with an agent in its network namespace. This is the port that Docker, docker-compose and Kubernetes implement. */
+export interface Pod {
+  readonly node: string;
+  /** The address at which clients reach the node. */
+  readonly address: string;
+  /** The networks that the node belongs to, by name or id. */
+  readonly networks: readonly string[];
+  /** The node's current address on each network. Empty while it has none. */
+  readonly addresses: Readonly<Record<string, string>>;
+  readonly link: AgentLink;
+  readonly state: AgentState;
+  readonly lifecycle: Lifecycle;
+  readonly process: PodProcess;
+}
+
+/** A node's process. Methods without a comment are those of `Cluster`, for one node. */
+export interface PodProcess {
+  readonly isPowerOff: boolean;
+  pause(method: PauseMethod): Promise<void>;
+  resume(): Promise<void>;
+  kill(): Promise<void>;
+  terminate(): Promise<void>;
+  restart(): Promise<void>;
+  /** Restarts the node as a supervisor would, unless a fault is keeping it down. Absent if the platform does that itself. */
+  restartCrashed?(): Promise<void>;
+  observe(): Promise<NodeObservation>;
+  lastOutput(pattern?: RegExp): Promise<string>;
+  /** Explains an exit without output, if the harness's own entrypoint failed. */
+  launcherFailure?(): Promise<string | null>;
+  /** Returns the cause of the last exit if the kernel or the platform killed the process, and otherwise null. */
+  killCause(): Promise<ExitCause | null>;
+  collect(directory: string, options: CollectOptions): Promise<void>;
+}
+
+export interface CollectOptions {
+  /** Selects the files in the data directory. If it is null, only the output is collected. */
+  readonly keep: RegExp | null;
+  /** Output from before this Unix time is left out. */
+  readonly sinceS: number;
+  /** The Unix time from which the times of lines are counted. */
+  readonly originMs: number;
+}
+
+/** A placeholder for the address of a node that has none. No packets are sent from it or delivered to it. */
+export const noAddress = '255.255.255.255';
+
+/**
+ * The timeout for a test connection to the node's client port, in milliseconds. Connections within a pod complete immediately unless the listen
+ * backlog is full.
+ */
+export const connectTimeoutMs = 500;
+
+/** Combines what an agent sees of a node with what the platform has reported. */
+export function observationOf(
+  { process, connection }: NodeInspection,
+  { startCount, exitCode }: Lifecycle,
+): NodeObservation {
+  if (process === null) {
+    const detail = exitCode === null ? 'no process' : `exited with ${exitCode}`;
+    return { state: 'dead', detail, pid: null, startCount, connection };
+  }
+  const { pid, paused, detail } = process;
+  return { state: paused ? 'paused' : 'running', detail, pid, startCount, connection };
+}

@@ -1,0 +1,31 @@
+import { Duplex, PassThrough } from 'node:stream';
+import type Docker from 'dockerode';
+import { type AgentLink, connectAgent, relayCommand } from '../containers/agent-link.ts';
+
+/**
+ * Attaches to the agent in a container. Must be called before the container starts, because the engine forwards only output produced after attaching.
+ */
+export async function attachAgent(docker: Docker, containerId: string, node: string): Promise<AgentLink> {
+  const container = docker.getContainer(containerId);
+  const stream = await container.attach({ stream: true, hijack: true, stdin: true, stdout: true, stderr: true });
+  const replies = new PassThrough();
+  const stderr = new PassThrough();
+  docker.modem.demuxStream(stream, replies, stderr);
+  return {
+    ...connectAgent(node, { stream, replies, stderr }),
+    relay: async () => {
+      const exec = await container.exec({
+        Cmd: relayCommand,
+        AttachStdin: true,
+        AttachStdout: true,
+        AttachStderr: true,
+      });
+      const transport = await exec.start({ hijack: true, stdin: true });
+      const output = new PassThrough();
+      docker.modem.demuxStream(transport, output, new PassThrough().resume());
+      transport.on('close', () => output.destroy());
+      const duplex = Duplex.from({ writable: transport, readable: output });
+      return duplex.on('close', () => transport.destroy());
+    },
+  };
+}

@@ -1,0 +1,199 @@
+import { basename, dirname } from 'node:path/posix';
+import { ChaosError } from '../../base/errors.ts';
+import type { ExitCause } from '../../checker/health/crashes.ts';
+import { serialQueue } from '../agent/promises.ts';
+import type { NodeSignal } from '../agent/protocol.ts';
+import { type NodeObservation, terminationGraceMs } from '../cluster.ts';
+import { killedExitCode } from '../containers/lifecycle.ts';
+import { copyData, writeOutput } from '../containers/node-files.ts';
+import { type CollectOptions, connectTimeoutMs, observationOf, type PodProcess } from '../containers/pod.ts';
+import { untar } from '../containers/untar.ts';
+import { lastLines, lastMatch } from '../last-lines.ts';
+import { describePending, isTerminating } from './pod-object.ts';
+import { type PodTracker, statusTimeoutMs } from './pod-tracker.ts';
+
+/** The kubelet's back-off is at most five minutes. */
+const restartTimeoutMs = 360_000;
+/** CoreDNS caches a record for up to 30 s. */
+const dnsTimeoutMs = 35_000;
+/** The exit codes of a process that the kubelet has stopped: after it handled SIGTERM, by SIGTERM, and by SIGKILL. */
+const stoppedExitCodes = [0, 143, killedExitCode];
+
+/** A node's process in a Kubernetes pod. The harness can end it, but the kubelet decides when it starts again. */
+export class ContainerProcess implements PodProcess {
+  readonly isPowerOff = false;
+  readonly #pod: PodTracker;
+  readonly #port: number;
+  readonly #log: (line: string) => void;
+  readonly #enqueue = serialQueue();
+  /** The address that the pod's DNS name is known to have. Null if the pod has no such name. */
+  #publishedAddress: string | null = null;
+
+  constructor(pod: PodTracker, port: number, log: (line: string) => void) {
+    this.#pod = pod;
+    this.#port = port;
+    this.#log = log;
+  }
+
+  /** Waits for the agents, and finds out whether the pod has a DNS name. */
+  async prepare(): Promise<void> {
+    await this.#awaitAgents();
+    await this.#awaitDns(this.#pod.options.isOwned ? dnsTimeoutMs : 0);
+  }
+
+  async pause(): Promise<void> {
+    await this.#enqueue(() => this.#signal('SIGSTOP'));
+  }
+
+  async resume(): Promise<void> {
+    await this.#enqueue(() => this.#signal('SIGCONT'));
+  }
+
+  kill(): Promise<void> {
+    return this.#enqueue(() => this.#kill());
+  }
+
+  terminate(): Promise<void> {
+    return this.#enqueue(async () => {
+      const { state } = await this.#observe();
+      if (state === 'dead') return;
+      // A paused process cannot handle SIGTERM.
+      if (state === 'paused') return this.#kill();
+      const hasExited = this.#exitPredicate();
+      this.#pod.lifecycle.exitRequested = true;
+      await this.#signal('SIGTERM');
+      if (!(await this.#pod.options.watch.until(hasExited, terminationGraceMs))) await this.#kill();
+    });
+  }
+
+  /** Deletes the pod with its own grace period. A forced deletion could leave two processes with one identity. */
+  delete(): Promise<void> {
+    return this.#enqueue(() => this.#delete());
+  }
+
+  /** Waits until Kubernetes has restarted the node. Other calls do not wait for that, because it may depend on another node being resumed. */
+  async restart(): Promise<void> {
+    const pod = this.#pod;
+    const { lifecycle, options } = pod;
+    const startCount = await this.#enqueue(async () => lifecycle.startCount);
+    const hasStarted = () => (lifecycle.alive || lifecycle.startCount > startCount) && !isTerminating(pod.object);
+    const isBackingOff = () => !lifecycle.alive && pod.status?.lastState.terminated !== undefined;
+    await lifecycle.exitClassified;
+    // A new pod has no back-off. Only the harness's own pods are known to keep their data.
+    if (options.isOwned) await this.#enqueue(async () => isBackingOff() && this.#delete());
+    else if (isBackingOff())
+      this.#log(`waiting for the kubelet to restart ${options.name}: its back-off doubles with each kill`);
+    await this.#require(hasStarted, restartTimeoutMs, 'start');
+    await this.#awaitAgents();
+    // Until its name follows it, the other nodes cannot reach a new pod. That time belongs to the fault.
+    if (this.#publishedAddress !== null && this.#publishedAddress !== pod.address) await this.#awaitDns(dnsTimeoutMs);
+  }
+
+  observe(): Promise<NodeObservation> {
+    return this.#enqueue(() => this.#observe());
+  }
+
+  async lastOutput(pattern?: RegExp): Promise<string> {
+    const { logs, lifecycle, lastTermination } = this.#pod;
+    // The process may restart while the output is fetched. Kubernetes rounds the time of the exit down to seconds.
+    const endMs = lifecycle.alive ? Infinity : Date.parse(lastTermination?.finishedAt ?? '') + 1000 || Infinity;
+    await logs.fetch().catch(() => undefined);
+    const lines = logs.lines.slice(-20_000).filter((line) => Date.parse(line.slice(0, line.indexOf(' '))) < endMs);
+    const text = lines.map((line) => line.slice(line.indexOf(' ') + 1)).join('');
+    return (pattern && lastMatch(text, pattern)) ?? lastLines(text);
+  }
+
+  /** Only events say that a probe has failed, and the kubelet drops those of a pod that has many. So a probe is suspected by the exit code. */
+  async killCause(): Promise<ExitCause | null> {
+    const { reason, exitCode = -1 } = this.#pod.lastTermination ?? {};
+    const { resources, livenessProbe, startupProbe } = this.#pod.options.container;
+    if (reason === 'OOMKilled') return resources.limits?.memory === undefined ? 'machine-memory' : 'memory-limit';
+    return (livenessProbe ?? startupProbe) !== undefined && stoppedExitCodes.includes(exitCode)
+      ? 'liveness-probe'
+      : null;
+  }
+
+  async collect(directory: string, { keep, originMs }: CollectOptions): Promise<void> {
+    const { logs, lifecycle, agents, options } = this.#pod;
+    await logs.fetch().catch((error: unknown) => (lifecycle.alive ? Promise.reject(error) : undefined));
+    await writeOutput(directory, { stdout: logs.lines.map((line) => Buffer.from(line)), stderr: [] }, originMs);
+    const agent = agents.get('network');
+    if (keep === null || agent === undefined) return;
+    await agent.started;
+    await copyData(directory, keep, (path, destinationOf) => {
+      // tar exits with 1 if a file changes while it is read.
+      const script = `test ! -e ${path} || tar -c --ignore-failed-read -C ${dirname(path)} ${basename(path)} || test $? = 1`;
+      const args = agent.execArgs(['sh', '-c', script]);
+      return options.kubectl.read(args, (archive) => untar(archive, destinationOf), { timeoutMs: 300_000 });
+    });
+  }
+
+  async #observe(): Promise<NodeObservation> {
+    const pod = this.#pod;
+    const { startCount } = pod.lifecycle;
+    const target = { address: pod.address, port: this.#port, waitMs: connectTimeoutMs };
+    // The network agent sees no process, but can try the port.
+    const inspection =
+      (await pod.requestOf('process', 'observe', target)) ?? (await pod.requestOf('network', 'observe', target));
+    return { ...observationOf(inspection ?? { process: null, connection: 'timeout' }, pod.lifecycle), startCount };
+  }
+
+  async #kill(): Promise<void> {
+    const { lifecycle } = this.#pod;
+    if (!lifecycle.alive) return;
+    const hasExited = this.#exitPredicate();
+    // The agent dies with the process, so its response may never come.
+    lifecycle.kill = Promise.resolve(true);
+    await this.#signal('SIGKILL');
+    await this.#require(hasExited, statusTimeoutMs, 'exit');
+  }
+
+  async #delete(): Promise<void> {
+    const pod = this.#pod;
+    await pod.logs.fetch().catch(() => undefined);
+    const { object } = pod;
+    if (object === undefined) return;
+    const { name, uid } = object.metadata;
+    const timeoutMs = 1000 * object.spec.terminationGracePeriodSeconds + 2 * statusTimeoutMs;
+    void pod.logs.follow(statusTimeoutMs);
+    pod.deletedUid = uid;
+    await pod.options.kubectl.run(['delete', `pod/${name}`, '--wait=false', '--ignore-not-found']);
+    await this.#require(() => pod.object?.metadata.uid !== uid, timeoutMs, 'be deleted');
+  }
+
+  #signal(signal: NodeSignal): Promise<unknown> {
+    return this.#pod.requestOf('process', 'signal', { signal });
+  }
+
+  /** Returns a function that says whether the current process has exited, even if the next one runs by then. */
+  #exitPredicate(): () => boolean {
+    const { lifecycle } = this.#pod;
+    const { startCount } = lifecycle;
+    return () => !lifecycle.alive || lifecycle.startCount > startCount;
+  }
+
+  async #awaitAgents(): Promise<void> {
+    await Promise.all([...this.#pod.agents.values()].map(({ started }) => started));
+  }
+
+  async #awaitDns(timeoutMs: number): Promise<void> {
+    const pod = this.#pod;
+    const { hostname, subdomain } = pod.object?.spec ?? {};
+    if (subdomain === undefined) return;
+    const isPublished = async () =>
+      (await pod.requestOf('network', 'lookup', { host: `${hostname}.${subdomain}` })) === pod.address;
+    if (await pod.options.watch.until(isPublished, timeoutMs)) this.#publishedAddress = pod.address;
+  }
+
+  async #require(isReached: () => boolean, timeoutMs: number, event: string): Promise<void> {
+    const { watch, name } = this.#pod.options;
+    if (await watch.until(isReached, timeoutMs)) return;
+    throw new ChaosError(
+      'engine-timeout',
+      `timed out waiting for ${name} to ${event}: ${describePending(this.#pod.object)}`,
+      {
+        remedy: 'See `kubectl describe` of that pod and of its owner.',
+      },
+    );
+  }
+}

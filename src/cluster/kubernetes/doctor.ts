@@ -1,0 +1,49 @@
+import { dependenciesOf, existingNodesOf } from '../../system/definition.ts';
+import { type DoctorCheck, doctorChecks } from '../containers/doctor-checks.ts';
+import { clusterImages } from './images.ts';
+import { Kubectl } from './kubectl.ts';
+import { KubernetesCluster, type KubernetesOptions } from './kubernetes-cluster.ts';
+import { type RoleName, requireRights } from './rights.ts';
+
+/**
+ * Checks the rights and the images, and starts agents in the system's pods or in one built-in node. Only that shows whether the pod security level
+ * allows them and the cluster can pull their image. Injects no fault, and never rejects.
+ */
+export async function kubernetesDoctor(options: KubernetesOptions): Promise<readonly DoctorCheck[]> {
+  const { system, target } = options;
+  const kubectl = new Kubectl(target);
+  const { checks, check } = doctorChecks();
+  const server = await check(
+    'API server',
+    () => kubectl.json<Record<'clientVersion' | 'serverVersion', { gitVersion: string }>>(['version']),
+    ({ clientVersion, serverVersion }) => `Kubernetes ${serverVersion.gitVersion}, kubectl ${clientVersion.gitVersion}`,
+  );
+  if (server === null) return checks;
+  const existing = existingNodesOf(system)?.names;
+  const checkRights = (use: string, ...roles: RoleName[]) =>
+    check(
+      `rights for ${use}`,
+      () => requireRights(kubectl, roles, existing),
+      () => `those of ${roles.join(' and ')}`,
+    );
+  const rights = await (existing
+    ? checkRights('faults', 'raft-chaos-faults')
+    : checkRights('built-in nodes', 'raft-chaos-faults', 'raft-chaos-nodes'));
+  await (existing
+    ? checkRights('--nemesis delete-pod', 'raft-chaos-delete-pod')
+    : checkRights('--shards', 'raft-chaos-jobs'));
+  const images = await check(
+    'images',
+    () => clusterImages({ ...options, environment: process.env }),
+    ({ agent, node }) => [agent, node ?? []].flat().join(' and '),
+  );
+  if (rights === null || images === null) return checks;
+  const nodes = existing?.filter((name) => !dependenciesOf(system).has(name)) ?? ['n1'];
+  const cluster = new KubernetesCluster({ runId: 'doctor', nodes, seed: 1 }, options);
+  await check(
+    'pod security, image pull and agents',
+    () => cluster.start().finally(() => cluster.stop()),
+    ({ kernel, nft, clientAddresses }) => `kernel ${kernel}, ${nft}; clients use ${clientAddresses} addresses`,
+  );
+  return checks;
+}

@@ -1,0 +1,197 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { Duplex } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ChaosError, errorCode } from '../../base/errors.ts';
+import { type AgentLink, connectAgent, relayCommand } from '../containers/agent-link.ts';
+import { imageSettings, throwIfUnpullable } from './images.ts';
+import { endCall, type Kubectl } from './kubectl.ts';
+import type { ContainerStatus, PodObject, VolumeMount } from './pod-object.ts';
+import type { PodWatch } from './pod-watch.ts';
+
+/** What the pods of one run share. */
+export interface AgentContext {
+  readonly kubectl: Kubectl;
+  readonly watch: PodWatch;
+  readonly agentImage: string;
+}
+
+/** A `network` agent lives as long as its pod, and reads its data volumes. A `process` agent dies with the container that it targets. */
+export type AgentRole =
+  | { readonly kind: 'network'; readonly mounts: readonly VolumeMount[] }
+  | { readonly kind: 'process'; readonly target: string };
+
+/** An agent that has heard nothing for this long undoes its faults and exits. A broken connection does not always close its stdin. */
+export const idleTimeoutMs = 30_000;
+const heartbeatIntervalMs = 3000;
+/** Includes pulling the image. */
+const startTimeoutMs = 180_000;
+const maxAttempts = 3;
+const namePrefix = 'raft-chaos-';
+
+/** Whether an agent of any run is running in the pod. */
+export function hasAgent(pod: PodObject | undefined): boolean {
+  return (
+    pod?.status.ephemeralContainerStatuses?.some(({ name, state }) => name.startsWith(namePrefix) && state.running) ===
+    true
+  );
+}
+
+/** An agent in an ephemeral container. Creating the object starts it. */
+export class EphemeralAgent {
+  /** Rejects if the agent cannot be started. Resolves once it responds, or has been closed. */
+  readonly started: Promise<void>;
+  /** Null before the agent responds, and once it is closed. */
+  link: AgentLink | null = null;
+  readonly #context: AgentContext;
+  readonly #pod: PodObject['metadata'];
+  #name = '';
+  #isClosed = false;
+
+  constructor(context: AgentContext, pod: PodObject, role: AgentRole) {
+    this.#context = context;
+    this.#pod = pod.metadata;
+    this.started = this.#start(role);
+    this.started.catch(() => undefined);
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** The arguments with which kubectl runs a command in the agent's container. */
+  execArgs(command: readonly string[], flags: readonly string[] = []): string[] {
+    return ['exec', this.#pod.name, `--container=${this.#name}`, ...flags, '--', ...command];
+  }
+
+  /** Makes the agent undo its faults and exit. One that is still starting does so as soon as it runs. */
+  async close(): Promise<void> {
+    const { link } = this;
+    this.#isClosed = true;
+    this.link = null;
+    await link?.close();
+  }
+
+  /** The kubelet never retries an ephemeral container, for example one whose target was dead at that moment. So each attempt adds a new one. */
+  async #start(role: AgentRole): Promise<void> {
+    for (let attempt = 1; !this.#isClosed; attempt++) {
+      try {
+        await this.#addContainer(role);
+        this.link = await this.#attach();
+        if (this.#isClosed) await this.close();
+        return;
+      } catch (error) {
+        const isPermanent = ['pod-security', 'no-image', 'stopped'].includes(errorCode(error) ?? '');
+        if (!this.#isClosed && (isPermanent || attempt === maxAttempts)) throw error;
+        // If the target has exited, the kubelet reports that within a second or two.
+        await this.#context.watch.until(() => this.#isClosed, 2000);
+      }
+    }
+  }
+
+  async #addContainer(role: AgentRole): Promise<void> {
+    const { kubectl, watch, agentImage } = this.#context;
+    const { name: pod, uid } = this.#pod;
+    this.#name = `${namePrefix}${role.kind}-${randomBytes(3).toString('hex')}`;
+    // With the UID, the patch fails if another pod has taken the name.
+    const patch = { metadata: { uid }, spec: { ephemeralContainers: [agentContainer(this.#name, agentImage, role)] } };
+    await kubectl
+      .run(['patch', `pod/${pod}`, '--subresource=ephemeralcontainers', `--patch=${JSON.stringify(patch)}`])
+      .catch((error: Error) => Promise.reject(podSecurityError(error, kubectl) ?? error));
+    const isRunning = (): boolean => {
+      if (watch.pods.get(pod)?.metadata.uid !== uid) throw this.#startError('the pod was deleted');
+      throwIfUnpullable(this.#state, agentImage);
+      const { running, waiting, terminated } = this.#state;
+      const failure = terminated ?? (waiting?.reason?.endsWith('Error') ? waiting : undefined);
+      if (failure !== undefined) throw this.#startError(failure.message ?? failure.reason);
+      return running !== undefined;
+    };
+    if (!(await watch.until(isRunning, startTimeoutMs))) throw this.#startError('timed out');
+  }
+
+  /** Attaching may fail for a moment after the container is reported as running. */
+  async #attach(): Promise<AgentLink> {
+    for (let attempt = 1; ; attempt++) {
+      const link = this.#connect();
+      try {
+        await link.request('load', {});
+        return link;
+      } catch (error) {
+        await link.close();
+        if (attempt === maxAttempts || this.#state.running === undefined) throw error;
+        await sleep(500 * attempt);
+      }
+    }
+  }
+
+  #connect(): AgentLink {
+    const { kubectl } = this.#context;
+    const child = kubectl.spawn(['attach', this.#pod.name, `--container=${this.#name}`, '--stdin', '--quiet']);
+    const heartbeats = setInterval(() => child.stdin.write('\n'), heartbeatIntervalMs);
+    const exited = once(child, 'close')
+      .catch(() => undefined)
+      .then(() => clearInterval(heartbeats));
+    const connection = connectAgent(this.#pod.name, {
+      stream: child.stdin,
+      replies: child.stdout,
+      stderr: child.stderr,
+    });
+    return {
+      request: connection.request,
+      relay: async () => {
+        const relay = kubectl.spawn(this.execArgs(relayCommand, ['--stdin']));
+        const duplex = Duplex.from({ writable: relay.stdin, readable: relay.stdout });
+        void exited.then(() => duplex.destroy());
+        return duplex.on('error', () => undefined).on('close', () => endCall(relay));
+      },
+      close: async () => {
+        await connection.close();
+        await Promise.race([exited, sleep(5000, null, { ref: false })]);
+        endCall(child);
+      },
+    };
+  }
+
+  get #state(): ContainerStatus['state'] {
+    const statuses = this.#context.watch.pods.get(this.#pod.name)?.status.ephemeralContainerStatuses;
+    return statuses?.find(({ name }) => name === this.#name)?.state ?? {};
+  }
+
+  #startError(reason = 'it exited'): ChaosError {
+    return new ChaosError('not-started', `the agent of ${this.#pod.name} failed to start: ${reason}`, {
+      remedy: `See \`kubectl describe\` and \`kubectl logs --container ${this.#name}\` of that pod.`,
+    });
+  }
+}
+
+function agentContainer(name: string, image: string, role: AgentRole): object {
+  const capabilities =
+    role.kind === 'network' ? ['NET_ADMIN', 'NET_RAW', 'DAC_OVERRIDE'] : ['SYS_PTRACE', 'KILL', 'DAC_OVERRIDE'];
+  return {
+    name,
+    ...imageSettings(image),
+    stdin: true,
+    stdinOnce: true,
+    env: [
+      { name: 'RAFT_CHAOS_ATTACHED', value: 'yes' },
+      { name: 'RAFT_CHAOS_IDLE_TIMEOUT_MS', value: String(idleTimeoutMs) },
+    ],
+    securityContext: { runAsUser: 0, runAsNonRoot: false, capabilities: { drop: ['ALL'], add: capabilities } },
+    ...(role.kind === 'network'
+      ? { volumeMounts: role.mounts.map((mount) => ({ name: mount.name, mountPath: mount.mountPath, readOnly: true })) }
+      : { targetContainerName: role.target, command: ['node', '/app/dist/cluster/agent/process-agent.js'] }),
+  };
+}
+
+function podSecurityError({ message }: Error, { context, namespace }: Kubectl): ChaosError | null {
+  const level = /violates PodSecurity "(\w+)/.exec(message)?.[1];
+  if (level === undefined) return null;
+  const label = 'pod-security.kubernetes.io/enforce=privileged';
+  return new ChaosError(
+    'pod-security',
+    `the pod security level of ${namespace} is ${level}, which forbids the agents' NET_ADMIN and SYS_PTRACE`,
+    {
+      remedy: `Use a namespace for tests, and run \`kubectl --context ${context} label --overwrite namespace ${namespace} ${label}\`.`,
+    },
+  );
+}

@@ -1,0 +1,231 @@
+import { present } from '../../base/assert.ts';
+import { ChaosError, didYouMean, UsageError } from '../../base/errors.ts';
+import { addToList } from '../../base/multimap.ts';
+import { isKubernetesPods, type KubernetesPods, type NodeDescriptor, programOf } from '../../system/definition.ts';
+import { settleAll } from '../agent/promises.ts';
+import { type Cluster, type ClusterMetadata, type ClusterOptions, type PodFaults, targetNodes } from '../cluster.ts';
+import { ContainerCluster, type ContainerOptions, type NameOfAddress } from '../containers/container-cluster.ts';
+import { noAddress, type Pod } from '../containers/pod.ts';
+import type { ExitHandling } from '../containers/pod-set.ts';
+import { ContainerProcess } from './container-process.ts';
+import { hasAgent, idleTimeoutMs } from './ephemeral-agent.ts';
+import { type ClusterImages, clusterImages, throwIfUnpullable } from './images.ts';
+import { Kubectl } from './kubectl.ts';
+import { describePending, isTerminating, keepsName, type PodObject, targetContainer } from './pod-object.ts';
+import { PodTracker } from './pod-tracker.ts';
+import { PodWatch } from './pod-watch.ts';
+import { type RoleName, requireRights } from './rights.ts';
+import { createStatefulSet, podOfNode, removeStatefulSet } from './stateful-set.ts';
+
+export interface KubernetesOptions extends ContainerOptions {
+  /** CONTEXT/NAMESPACE. */
+  readonly target: string;
+  /** Whether pods may be deleted. Off by default, because it needs more rights, and pods that come back. */
+  readonly podFaultsEnabled?: boolean;
+}
+
+interface KubernetesPod extends Pod {
+  readonly process: ContainerProcess;
+}
+
+/** Includes scheduling, provisioning a volume and pulling the image. */
+const podTimeoutMs = 180_000;
+
+/** A cluster of Kubernetes pods: those that the system names, or else a new StatefulSet of built-in nodes. */
+export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
+  readonly pauseMethods = ['signal'] as const;
+  readonly power = null;
+  readonly disks = null;
+  readonly clocks = null;
+  readonly detach = null;
+  readonly skippedFaults = [];
+  readonly pods: PodFaults | null;
+  readonly #target: string;
+  readonly #kubectl: Kubectl;
+  readonly #watch: PodWatch;
+  /** Null if the cluster creates its own pods. */
+  readonly #existing: KubernetesPods | null;
+  /** The machine that each node was last seen on, and all addresses that nodes have had. */
+  readonly #machines = new Map<string, string>();
+  readonly #usedAddresses = new Set<string | undefined>();
+
+  constructor(options: ClusterOptions, kubernetesOptions: KubernetesOptions) {
+    super(options, kubernetesOptions);
+    const { target, system, podFaultsEnabled = false } = kubernetesOptions;
+    this.#target = target;
+    this.#kubectl = new Kubectl(target);
+    this.#watch = new PodWatch(this.#kubectl);
+    this.#existing = isKubernetesPods(system.image) ? system.image : null;
+    const faults: PodFaults = {
+      delete: async (node) => this.getPod(node).process.delete(),
+      describe: (node) => describePod(this.#objectOf(node)),
+    };
+    this.pods = podFaultsEnabled ? faults : null;
+  }
+
+  get hosts(): Cluster['hosts'] {
+    const groups = new Map<string | undefined, string[]>();
+    for (const node of this.nodes) addToList(groups, this.#machines.get(node), node);
+    return [...groups.values()];
+  }
+
+  async upgrade(node: string): Promise<string> {
+    throw new ChaosError('not-supported', `cannot upgrade ${node}: it runs on Kubernetes`);
+  }
+
+  #requireRights(): Promise<void> {
+    const roles: RoleName[] = ['raft-chaos-faults'];
+    if (this.#existing === null) roles.push('raft-chaos-nodes');
+    else if (this.pods !== null) roles.push('raft-chaos-delete-pod');
+    return requireRights(this.#kubectl, roles, this.#existing?.pods);
+  }
+
+  protected async startPods(): Promise<ClusterMetadata> {
+    await this.#requireRights();
+    await this.#watch.start();
+    if (this.#existing !== null) for (const node of this.nodes) this.#checkExisting(node);
+    const images = await clusterImages(this.options);
+    if (images.node !== null) await this.#deploy(images.node);
+    // No pod is touched unless all of them can be tested.
+    await Promise.all(this.nodes.map((node) => this.#awaitPod(node)));
+    const pods = await settleAll(this.nodes.map((node) => this.#attach(node, images)));
+    if (this.#existing !== null) this.updatePlan(pods.map(descriptorOf));
+    return { kubernetes: this.#target, machines: Object.fromEntries(this.#machines), images };
+  }
+
+  protected async removePods(): Promise<void> {
+    await removeStatefulSet(this.#kubectl, this.plan.id);
+  }
+
+  protected override async release(): Promise<void> {
+    await super.release();
+    this.#watch.close();
+  }
+
+  protected async exitHandling(): Promise<ExitHandling> {
+    return 'crash';
+  }
+
+  protected async addressNames(): Promise<NameOfAddress> {
+    const pods = [...this.#watch.pods.values()];
+    return (address) => {
+      if (this.#usedAddresses.has(address)) return null;
+      return pods.find(({ status }) => status.podIP === address)?.metadata.name ?? address;
+    };
+  }
+
+  #checkExisting(name: string): void {
+    const pod = this.#objectOf(name);
+    if (pod === undefined) {
+      throw new UsageError('bad-system', `${this.#target} has no pod ${name}`, {
+        remedy: `${didYouMean(name, [...this.#watch.pods.keys()])}Deploy the system, or correct \`pods\` in its module.`,
+      });
+    }
+    targetContainer(pod, this.#existing?.containerName);
+    if (this.pods === null || keepsName(pod) || !targetNodes(this, 'delete-pod').includes(name)) return;
+    throw new UsageError('bad-nemesis', `nemesis delete-pod: nothing would create a pod named ${name} again`, {
+      remedy: 'Run it in a StatefulSet, or omit the nemesis.',
+    });
+  }
+
+  async #deploy(image: string): Promise<void> {
+    const plan = this.updatePlan(this.nodes.map((name) => ({ name, host: podOfNode(this.plan.id, name).host })));
+    await this.armWatchdog({ kind: 'kubernetes', target: this.#target });
+    await this.podSet.create(() => createStatefulSet(this.#kubectl, this.system, plan, image));
+  }
+
+  /** Waits until the node's container has started, and the agents of an earlier run have exited. */
+  async #awaitPod(node: string): Promise<void> {
+    const name = this.#podName(node);
+    const hasStarted = (): boolean => {
+      const pod = this.#objectOf(node);
+      if (pod === undefined || isTerminating(pod)) return false;
+      const container = targetContainer(pod, this.#existing?.containerName);
+      const status = pod.status.containerStatuses?.find((candidate) => candidate.name === container.name);
+      if (this.#existing !== null) return status?.state.running !== undefined;
+      throwIfUnpullable(status?.state ?? {}, container.image);
+      return status?.containerID !== undefined;
+    };
+    const describe = () => `the pod ${name} is not running: ${describePending(this.#objectOf(node))}`;
+    if (!(await this.#watch.until(hasStarted, 10_000)))
+      this.options.log(`${describe()} (waiting ${podTimeoutMs / 1000} s)`);
+    if (!(await this.#watch.until(hasStarted, podTimeoutMs)))
+      throw new ChaosError('not-started', describe(), { remedy: 'See `kubectl get events` in its namespace.' });
+    if (await this.#watch.until(() => !hasAgent(this.#objectOf(node)), idleTimeoutMs + 10_000)) return;
+    throw new ChaosError('not-started', `another run is testing the pod ${name}`, {
+      remedy: 'Wait until it has ended.',
+    });
+  }
+
+  async #attach(node: string, images: ClusterImages): Promise<KubernetesPod> {
+    this.podSet.throwIfStopped();
+    const name = this.#podName(node);
+    const tracker = new PodTracker({
+      kubectl: this.#kubectl,
+      watch: this.#watch,
+      agentImage: images.agent,
+      node,
+      name,
+      container: targetContainer(
+        present(this.#objectOf(node), `the pod ${name} must exist`),
+        this.#existing?.containerName,
+      ),
+      isOwned: this.#existing === null,
+      onExit: (exit) => this.podSet.handleExit(exit),
+      onNetworkChange: () => this.#handleNetworkChange(node),
+    });
+    this.podSet.links.set(node, tracker);
+    const { port, keepFiles } = programOf(this.system, node);
+    if (keepFiles !== undefined && keepFiles.source !== '^$' && tracker.dataMounts.length === 0)
+      this.options.log(`keepFiles matches nothing in ${name}: it has no whole volume in /data`);
+    const process = new ContainerProcess(tracker, port, this.options.log);
+    await process.prepare();
+    const pod: KubernetesPod = {
+      node,
+      networks: ['pods'],
+      get address() {
+        return tracker.address;
+      },
+      get addresses() {
+        return tracker.address === noAddress ? {} : { pods: tracker.address };
+      },
+      link: tracker,
+      state: await tracker.request('state', {}),
+      lifecycle: tracker.lifecycle,
+      process,
+    };
+    this.podSet.add(pod);
+    return pod;
+  }
+
+  #handleNetworkChange(node: string): void {
+    const { spec, status } = this.#objectOf(node) ?? {};
+    if (spec?.nodeName !== undefined) this.#machines.set(node, spec.nodeName);
+    this.#usedAddresses.add(status?.podIP);
+    // If an agent is lost, the next fault or healing reports that.
+    this.reapplyLinkFaults().catch(() => undefined);
+  }
+
+  #podName(node: string): string {
+    return this.#existing === null ? podOfNode(this.plan.id, node).pod : node;
+  }
+
+  #objectOf(node: string): PodObject | undefined {
+    return this.#watch.pods.get(this.#podName(node));
+  }
+}
+
+function descriptorOf(pod: Pod): NodeDescriptor {
+  return {
+    name: pod.node,
+    get host() {
+      return pod.address;
+    },
+  };
+}
+
+function describePod(pod: PodObject | undefined): string {
+  if (pod === undefined) return 'no pod';
+  const { metadata, spec, status } = pod;
+  return `pod ${metadata.uid.slice(0, 8)} ${status.podIP === undefined ? 'pending' : `at ${status.podIP} on ${spec.nodeName}`}`;
+}

@@ -1,0 +1,53 @@
+import { serialQueue } from '../agent/promises.ts';
+import type { Kubectl } from './kubectl.ts';
+
+/** Gathers a container's output during a run. Kubernetes keeps only the latest part, of two starts, and none of a deleted pod. It merges stdout and stderr. */
+export class PodLogs {
+  readonly #kubectl: Kubectl;
+  readonly #args: readonly string[];
+  /** Each line begins with its time in nanoseconds, so lines that are fetched twice are equal, and others are not. */
+  readonly #lines = new Set<string>();
+  readonly #enqueue = serialQueue();
+  readonly #startTime: string;
+  #lastTime: string;
+
+  constructor(kubectl: Kubectl, pod: string, container: string, since: Date) {
+    this.#kubectl = kubectl;
+    this.#args = ['logs', pod, `--container=${container}`, '--timestamps'];
+    this.#startTime = since.toISOString();
+    this.#lastTime = this.#startTime;
+  }
+
+  /** All lines that have been fetched, oldest first, each with its timestamp and line break. */
+  get lines(): readonly string[] {
+    return [...this.#lines].sort();
+  }
+
+  /** Fetches the new lines of the latest start. */
+  fetch(): Promise<void> {
+    return this.#enqueue(async () => {
+      const lines = await this.#read([`--since-time=${this.#lastTime}`]);
+      this.#lastTime = lines.at(-1)?.split(' ', 1)[0] ?? this.#lastTime;
+    });
+  }
+
+  /** Fetches the output of a process that has exited, whether or not the next one has started. Never rejects. */
+  async fetchAfterExit(): Promise<void> {
+    const fetchPrevious = () => this.#read(['--previous', `--since-time=${this.#startTime}`]);
+    await Promise.allSettled([this.fetch(), this.#enqueue(fetchPrevious)]);
+  }
+
+  /** Fetches lines until the process exits. Never rejects. */
+  async follow(timeoutMs: number): Promise<void> {
+    const flags = ['--follow', `--since-time=${this.#lastTime}`, `--request-timeout=${timeoutMs}ms`];
+    await this.#read(flags, timeoutMs).catch(() => undefined);
+  }
+
+  async #read(flags: readonly string[], timeoutMs = 30_000): Promise<readonly string[]> {
+    const output = await this.#kubectl.run([...this.#args, ...flags], { timeoutMs });
+    // The kubelet's own errors have no timestamp.
+    const lines = output.split('\n').filter((line) => /^\d{4}-\S+ /.test(line));
+    for (const line of lines) this.#lines.add(`${line}\n`);
+    return lines;
+  }
+}

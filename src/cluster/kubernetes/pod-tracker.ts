@@ -1,0 +1,198 @@
+import { ChaosError, errorCode } from '../../base/errors.ts';
+import type { AgentCalls, AgentOperation } from '../agent/protocol.ts';
+import { type AgentLink, fallbackResults } from '../containers/agent-link.ts';
+import { killedExitCode, Lifecycle, type NodeExit } from '../containers/lifecycle.ts';
+import { dataDirectory } from '../containers/node-files.ts';
+import { noAddress } from '../containers/pod.ts';
+import { type AgentContext, type AgentRole, EphemeralAgent } from './ephemeral-agent.ts';
+import { PodLogs } from './pod-logs.ts';
+import {
+  type Container,
+  type ContainerStatus,
+  isTerminating,
+  type PodObject,
+  type Termination,
+  type VolumeMount,
+} from './pod-object.ts';
+
+export interface TrackerOptions extends AgentContext {
+  readonly node: string;
+  readonly name: string;
+  readonly container: Container;
+  /** Whether the harness has deployed the pod. */
+  readonly isOwned: boolean;
+  readonly onExit: (exit: NodeExit) => Promise<void>;
+  /** Called when the pod has another address, or a new network agent that has no faults yet. */
+  readonly onNetworkChange: () => void;
+}
+
+/** How long the kubelet may take to report an exit. */
+export const statusTimeoutMs = 30_000;
+/** Output is fetched before the kubelet can rotate it away. */
+const logIntervalMs = 20_000;
+
+/** Follows the pods of one name: turns their states into the starts and exits of a node, keeps agents in them, and routes requests to those. */
+export class PodTracker implements AgentLink {
+  readonly options: TrackerOptions;
+  readonly lifecycle = new Lifecycle();
+  readonly logs: PodLogs;
+  readonly agents = new Map<AgentRole['kind'], EphemeralAgent>();
+  address = noAddress;
+  lastTermination: Termination | undefined;
+  /** The UID of the pod that the harness has deleted last. */
+  deletedUid: string | null = null;
+  readonly #exitedIds = new Set<string | undefined>([undefined]);
+  readonly #logTimer: NodeJS.Timeout;
+  #running: { readonly containerId: string; readonly uid: string } | null = null;
+  #uid: string | undefined;
+  #isClosed = false;
+
+  constructor(options: TrackerOptions) {
+    const { kubectl, watch, name, container, isOwned } = options;
+    this.options = options;
+    this.logs = new PodLogs(kubectl, name, container.name, isOwned ? new Date(1000) : new Date());
+    this.#logTimer = setInterval(() => this.logs.fetch().catch(() => undefined), logIntervalMs);
+    if (!isOwned) this.#exitedIds.add(this.status?.lastState.terminated?.containerID);
+    watch.listeners.push(() => this.#update());
+    this.#update();
+  }
+
+  get object(): PodObject | undefined {
+    return this.options.watch.pods.get(this.options.name);
+  }
+
+  get status(): ContainerStatus | undefined {
+    return this.object?.status.containerStatuses?.find(({ name }) => name === this.options.container.name);
+  }
+
+  /** The volumes in the data directory that an ephemeral container can mount. */
+  get dataMounts(): readonly VolumeMount[] {
+    return (this.options.container.volumeMounts ?? []).filter(
+      ({ mountPath, subPath, subPathExpr }) =>
+        `${mountPath}/`.startsWith(`${dataDirectory}/`) && !subPath && !subPathExpr,
+    );
+  }
+
+  /** Does not wait for an agent that is starting, so that one new pod does not delay the faults of all links. */
+  async request<Op extends AgentOperation>(
+    op: Op,
+    params: AgentCalls[Op]['params'],
+  ): Promise<AgentCalls[Op]['result']> {
+    const kind = op === 'load' && this.agents.get('process')?.link ? 'process' : 'network';
+    const result = await this.#send(this.agents.get(kind), op, params);
+    if (result !== undefined) return result;
+    if (op in fallbackResults) return fallbackResults[op] as AgentCalls[Op]['result'];
+    throw this.#noAgentError();
+  }
+
+  /** Waits for the agent to start. Resolves to undefined if its container or pod is gone, or goes away before the response. */
+  async requestOf<Op extends AgentOperation>(kind: AgentRole['kind'], op: Op, params: AgentCalls[Op]['params']) {
+    const agent = this.agents.get(kind);
+    await agent?.started;
+    return this.#send(agent, op, params);
+  }
+
+  relay(): ReturnType<AgentLink['relay']> {
+    return this.agents.get('network')?.link?.relay() ?? Promise.reject(this.#noAgentError());
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    clearInterval(this.#logTimer);
+    await Promise.all([this.#closeAgent('network'), this.#closeAgent('process')]);
+  }
+
+  async #send<Op extends AgentOperation>(agent: EphemeralAgent | undefined, op: Op, params: AgentCalls[Op]['params']) {
+    try {
+      return await agent?.link?.request(op, params);
+    } catch (error) {
+      // An agent dies before the kubelet reports the reason. Measurements of the load cannot wait for that.
+      const mayHaveDied =
+        op !== 'load' &&
+        ['agent-lost', 'agent-timeout', 'no-ptrace', 'command-failed'].includes(errorCode(error) ?? '');
+      if (mayHaveDied && (await this.options.watch.until(() => agent?.isClosed === true, statusTimeoutMs)))
+        return undefined;
+      throw error;
+    }
+  }
+
+  #update(): void {
+    if (this.#isClosed) return;
+    const { object, status } = this;
+    const uid = object?.metadata.uid ?? '';
+    // A process may have started and exited between two states.
+    for (const termination of [status?.lastState.terminated, status?.state.terminated]) {
+      if (this.#exitedIds.has(termination?.containerID)) continue;
+      this.#setRunning(termination?.containerID, uid);
+      this.#handleExit(termination);
+    }
+    this.#setRunning(status?.state.running && status.containerID, uid);
+
+    // A finished pod still shows its address, which another pod may have by now.
+    const address = (['Pending', 'Running'].includes(object?.status.phase ?? '') && object?.status.podIP) || noAddress;
+    const hasMoved = address !== this.address || uid !== this.#uid;
+    [this.address, this.#uid] = [address, uid];
+    if (hasMoved || isTerminating(object)) void this.#closeAgent('network');
+    if (hasMoved) this.options.onNetworkChange();
+    if (object === undefined || isTerminating(object)) void this.#closeAgent('process');
+    else this.#startAgents(object);
+  }
+
+  #startAgents(pod: PodObject): void {
+    if (this.address !== noAddress && !this.agents.has('network')) {
+      const agent = new EphemeralAgent(this.options, pod, { kind: 'network', mounts: this.dataMounts });
+      this.agents.set('network', agent);
+      agent.started.then(this.options.onNetworkChange, () => undefined);
+    }
+    if (this.lifecycle.alive && !this.agents.has('process'))
+      this.agents.set(
+        'process',
+        new EphemeralAgent(this.options, pod, { kind: 'process', target: this.options.container.name }),
+      );
+  }
+
+  async #closeAgent(kind: AgentRole['kind']): Promise<void> {
+    const agent = this.agents.get(kind);
+    this.agents.delete(kind);
+    await agent?.close();
+  }
+
+  #setRunning(containerId: string | undefined, uid: string): void {
+    if (this.#running?.containerId === containerId) return;
+    this.#handleExit(undefined);
+    if (containerId === undefined || this.#exitedIds.has(containerId)) return;
+    this.#running = { containerId, uid };
+    this.lifecycle.markStarted();
+  }
+
+  /** `termination` is undefined if the process has vanished without a report. */
+  #handleExit(termination: Termination | undefined): void {
+    if (this.#running === null) return;
+    const { lifecycle } = this;
+    const { kill } = lifecycle;
+    const exitRequested = lifecycle.exitRequested || this.#running.uid === this.deletedUid;
+    const exitCode = termination?.exitCode ?? (kill === null ? null : killedExitCode);
+    // The runtime reports these reasons if its machine has restarted, or if it could not start the process.
+    const isLost = termination === undefined || /Unknown|StartError/.test(termination.reason ?? '');
+    this.#exitedIds.add(this.#running.containerId);
+    this.#running = null;
+    this.lastTermination = termination;
+    lifecycle.alive = false;
+    lifecycle.exitCode = exitCode;
+    void this.#closeAgent('process');
+    void this.logs.fetchAfterExit();
+    const signalled = isLost || isTerminating(this.object);
+    lifecycle.exitClassified = this.options.onExit({
+      node: this.options.node,
+      lifecycle,
+      exitCode,
+      exitRequested,
+      kill,
+      signalled,
+    });
+  }
+
+  #noAgentError(): ChaosError {
+    return new ChaosError('agent-lost', `the pod ${this.options.name} has no agent at the moment`);
+  }
+}

@@ -1,0 +1,35 @@
+import { UsageError } from '../../base/errors.ts';
+import { deletePod } from '../../nemesis/faults/delete-pod.ts';
+import { formatNemesis, type NemesisSpec } from '../../nemesis/spec.ts';
+import { isKubernetesPods, type SystemDefinition, suggestBackend } from '../../system/definition.ts';
+import type { RunSpec } from './run-spec.ts';
+
+/** Whether a fault exists on Kubernetes, or else outside it. Faults of disks and clocks need a process that the harness has started. */
+export function fitsPlatform({ name, options }: NemesisSpec, onKubernetes = false): boolean {
+  if (!onKubernetes) return name !== deletePod.name;
+  return (
+    !['power', 'disk', 'clock', 'upgrade'].includes(name) && !(name === 'pause' && options['method'] === 'freezer')
+  );
+}
+
+/** Throws a UsageError unless `--kubernetes`, or its absence, suits the system and the nemeses. */
+export function validateKubernetes(spec: RunSpec, system: SystemDefinition): void {
+  const { backend, kubernetes, nemeses } = spec;
+  const { name, image } = system;
+  if (backend === 'docker' && isKubernetesPods(image) && !kubernetes?.endsWith(`/${image.kubernetes}`)) {
+    throw new UsageError('bad-option', `the system ${name} runs in the Kubernetes namespace ${image.kubernetes}`, {
+      remedy: `Pass --kubernetes CONTEXT/${image.kubernetes}; the current context is never used.${suggestBackend('sim', system)}`,
+    });
+  }
+  if (kubernetes !== undefined && !isKubernetesPods(image) && spec.system.module !== null) {
+    throw new UsageError('bad-option', `--kubernetes deploys only the built-in nodes, not ${name}`, {
+      remedy: "Deploy it yourself, and name its pods: image: { kubernetes: 'NAMESPACE', pods: [...] }.",
+    });
+  }
+  const unfit = nemeses.find((nemesis) => !fitsPlatform(nemesis, kubernetes !== undefined));
+  if (unfit === undefined) return;
+  const problem = kubernetes === undefined ? 'requires --kubernetes' : 'cannot be injected on Kubernetes';
+  throw new UsageError('bad-nemesis', `nemesis ${formatNemesis(unfit)} ${problem}`, {
+    remedy: 'Choose other faults with --nemesis.',
+  });
+}

@@ -1,0 +1,42 @@
+import { present } from '../../base/assert.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
+import { leavesQuorum, nodeTargetChooser, targetedNodes, targetOption } from '../targets.ts';
+
+/** The nemesis that deletes Kubernetes pods. They come back with their persistent volumes, but usually at another address. */
+export const deletePod: NemesisKind = {
+  name: 'delete-pod',
+  summary: 'deletes Kubernetes pods, and waits until they return at new addresses',
+  options: targetOption,
+  create: (options, context) => nodeTargetChooser(options, 'delete-pod', context),
+  isInjectable: ({ pods }) => pods !== null,
+  createFault: (target, cluster) => createFault(targetedNodes(target, cluster), cluster),
+};
+
+function createFault(nodes: readonly string[], cluster: Cluster): Fault {
+  const pods = present(cluster.pods, 'the nemesis must be injectable');
+  const describeAll = () => Object.fromEntries(nodes.map((node) => [node, pods.describe(node)]));
+  let before: Readonly<Record<string, string>> = {};
+  const compare = (): Evidence => {
+    const after = describeAll();
+    return {
+      evidence: nodes.map((node) => `${node}: ${before[node]} → ${after[node]}`),
+      effective: nodes.some((node) => before[node] !== after[node]),
+      observed: { before, after },
+    };
+  };
+  return {
+    description: nodes.join(' '),
+    leavesQuorum: leavesQuorum(cluster, nodes),
+    hit: nodes,
+    inject: async () => {
+      before = describeAll();
+      await Promise.all(nodes.map((node) => pods.delete(node)));
+      return compare();
+    },
+    heal: async () => {
+      await Promise.all(nodes.map((node) => cluster.restart(node)));
+      return compare();
+    },
+  };
+}
