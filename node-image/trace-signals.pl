@@ -1,3 +1,4 @@
+#!/usr/bin/perl
 # Pauses and kills processes with ptrace. Unlike a signal, that works on PID 1 from inside its namespace.
 #
 # Requests, one per line:

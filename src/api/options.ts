@@ -160,11 +160,6 @@ export const nightlyOnlyOptions = {
 } as const satisfies OptionTable;
 
 export const jobOptions = inGroup('Kubernetes Job', {
-  kubernetes: {
-    name: 'kubernetes',
-    type: stringType('context/namespace'),
-    description: 'the kubectl context and the namespace of the Job',
-  },
   shards: {
     name: 'shards',
     type: integerType(1, 1000),
@@ -193,13 +188,17 @@ export function wantsJob(options: Fields): boolean {
   return ['shards', 'runnerImage', 'pendingTimeout', 'dryRun'].some((name) => (options[name] ?? false) !== false);
 }
 
-export const swarmJobOptions = { ...runCommandOptions, ...jobOptions, ...runOptions };
+export const swarmJobOptions = { ...runCommandOptions, ...jobOptions };
 
 export const collectOptions = {
-  kubernetes: jobOptions.kubernetes,
+  kubernetes: {
+    name: 'kubernetes',
+    type: runOptions.kubernetes.type,
+    description: 'the kubectl context and the namespace of the Job',
+  },
   pendingTimeoutMs: jobOptions.pendingTimeoutMs,
   ...nightlyOutputOptions,
-};
+} as const satisfies OptionTable;
 
 export const nightlyOptions = { ...inGroup('Nightly run', nightlyOnlyOptions), ...jobOptions, ...runOptions };
 

@@ -333,6 +333,11 @@ export interface Cluster {
   /** Describes the faults that the run has skipped so far because this cluster does not support them. */
   readonly skippedFaults: readonly string[];
 
+  /** Set if the platform restarts dead nodes on its own schedule, as the kubelet does. `restart` then waits for that. */
+  readonly restartsNodes?: true;
+  /** Returns the nodes whose machine the clients cannot reach, whatever their program does. Absent if they are on this machine. */
+  unreachableNodes?(): Promise<readonly string[]>;
+
   /** Returns everything that a node has printed. Absent if the output is only available through `collect`. */
   output?(node: string): string;
   /** Returns a node's trace. Absent if it is only available through `collect`. */

@@ -13,6 +13,11 @@ export class Supervisor {
   /** Each node's number of consecutive restarts, and the time of its last restart. */
   readonly #restarts = new Map<string, { readonly count: number; readonly restartedAtMs: number }>();
 
+  /** Corrects the time of a restart that the platform has delayed, so that its back-off does not count as uptime. */
+  recordStart(node: string, nowMs: number): void {
+    this.#restarts.set(node, { count: this.#restarts.get(node)?.count ?? 0, restartedAtMs: nowMs });
+  }
+
   /** Counts one more consecutive restart of the node, and returns the new count. */
   nextRestart(node: string, nowMs: number): number {
     const { count, restartedAtMs } = this.#restarts.get(node) ?? { count: 0, restartedAtMs: 0 };

@@ -26,6 +26,7 @@ export class CrashMonitor {
   /** Returns a function that reports the node's current state. Use it only while no fault is active, because a fault may keep a node down. */
   track(node: string, deadline: Deadline): () => Promise<CrashState> {
     let beforeDeadline = this.#lastCrashes.get(node);
+    let [seenStartCount, seenStartMs] = [0, 0];
     return async () => {
       const last = this.#lastCrashes.get(node);
       if (last === undefined) return 'stable';
@@ -34,7 +35,14 @@ export class CrashMonitor {
       if (restart === undefined) return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
       if (!deadline.isExpired()) beforeDeadline = last;
       if (last !== beforeDeadline && restart > maxConsecutiveRestarts) return 'crash-loop';
-      const uptimeMs = this.#cluster.clock.nowNs() / 1e6 - last.timeMs - restartDelayMs(restart);
+      const cluster = this.#cluster;
+      if (cluster.restartsNodes) {
+        // The kubelet's back-off is neither uptime, nor time in which the node could have recovered.
+        await cluster.restart(node);
+        if (cluster.startCount(node) > seenStartCount) seenStartMs = cluster.clock.nowNs() / 1e6;
+        seenStartCount = cluster.startCount(node);
+      }
+      const uptimeMs = cluster.clock.nowNs() / 1e6 - Math.max(seenStartMs, last.timeMs + restartDelayMs(restart));
       return uptimeMs > stableAfterMs ? 'stable' : 'restarting';
     };
   }

@@ -144,14 +144,17 @@ async function fetchNodeStates(cluster: Cluster): Promise<NonNullable<RecoveryVa
 const statusTimeoutMs = 2000;
 
 /**
- * Probes all links between nodes, and returns those that are down, such as `n1→n2`. Returns an empty list if all nodes run on one machine, where
+ * Probes the links between machines, and returns those that are down, such as `n1→n2` or `clients→n1`. Within one machine,
  * there is no network to fail.
  */
 async function findDownLinks(cluster: Cluster): Promise<readonly string[]> {
-  if (cluster.hosts.length < 2) return [];
+  const clientLinks = cluster.unreachableNodes
+    ? (await cluster.unreachableNodes()).map((node) => `clients→${node}`)
+    : [];
+  if (cluster.hosts.length < 2) return clientLinks;
   const upLinks = new Set((await cluster.partitions.probe()).map(({ from, to }) => `${from}→${to}`));
   const links = cluster.nodes.flatMap((from) => cluster.nodes.filter((to) => to !== from).map((to) => `${from}→${to}`));
-  return links.filter((link) => !upLinks.has(link));
+  return [...clientLinks, ...links.filter((link) => !upLinks.has(link))];
 }
 
 /**

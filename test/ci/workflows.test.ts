@@ -40,6 +40,8 @@ const skippedSteps = {
   'Check the verdicts of correct and broken systems': 'it takes minutes, and test/accuracy.test.ts tests its runner',
   'Run the benchmarks beside their peers': 'it takes minutes, and test/benchmarks.test.ts tests when it fails',
   'Publish the base of runner images': 'test/kubernetes/runner-image.mjs runs its script, with another tarball',
+  'Install micromamba, which installs Kubernetes': 'it needs the conda of the runner',
+  'Test on Kubernetes': 'it takes more than an hour',
   'Run mutation tests': 'it takes hours, and one of these tests runs a single mutant',
 };
 const testedSteps = [

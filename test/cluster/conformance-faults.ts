@@ -29,10 +29,7 @@ const parts: readonly (readonly [nemesis: string, part: Part])[] = [
  * Tests the faults that only some backends support, such as a power cut. This is part of the conformance suite. All scenarios
  * share a cluster, and each must leave it healthy.
  */
-export function faultConformance(
-  subject: () => Cluster,
-  traits: () => { readonly isAttached?: true; readonly isSupervised?: true },
-): void {
+export function faultConformance(subject: () => Cluster, isAttached: () => boolean): void {
   /** Skipped if the cluster does not support the fault. Another test checks which faults it supports. */
   const scenario = <P extends Part>(
     title: string,
@@ -51,12 +48,11 @@ export function faultConformance(
     const cluster = subject();
     const has = parts.filter(([, part]) => cluster[part] !== null).map(([nemesis]) => nemesis);
     const lacks = parts.flatMap(([nemesis]) => (has.includes(nemesis) ? [] : [nemesis]));
-    const { isAttached, isSupervised } = traits();
     expect(lacks).toEqual([
-      ...(isAttached ? ['power', 'disk'] : []),
-      ...(isSupervised ? ['clock'] : []),
+      ...(isAttached() ? ['power', 'disk'] : []),
+      ...(cluster.restartsNodes ? ['clock'] : []),
       ...(cluster.backend === 'sim' ? [] : ['restart:addresses=new']),
-      ...(isSupervised ? [] : ['delete-pod']),
+      ...(cluster.restartsNodes ? [] : ['delete-pod']),
     ]);
     const injectable = parts.filter(([nemesis]) => isInjectable(parseNemesis(nemesis), cluster));
     expect(injectable.map(([nemesis]) => nemesis)).toEqual(has);
@@ -73,6 +69,7 @@ export function faultConformance(
       await cluster.partitions.cut('kept', [{ from: node, to: peer }]);
       await cluster.pause(node, 'signal');
       await pods.delete(node);
+      expect(await cluster.unreachableNodes?.()).toEqual([node]);
       await cluster.restart(node);
       expect(address()).not.toBe(before);
       await untilResponds(cluster, node);

@@ -30,8 +30,6 @@ export interface ClusterSubject {
   crash(node: string): Promise<void>;
   /** Set if the nodes are existing containers. Dead nodes then have no address, and no node can be upgraded. */
   readonly isAttached?: true;
-  /** Set if the platform restarts a dead node whenever it likes, as the kubelet does. */
-  readonly isSupervised?: true;
 }
 
 /**
@@ -52,13 +50,13 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
     /** Expects that the process with this start count has exited. */
     const expectExited = async (node: string, startCount: number, detail = /./): Promise<void> => {
       const observed = await cluster.observe(node);
-      if (subject.isSupervised && observed.startCount === startCount + 1) return;
+      if (cluster.restartsNodes && observed.startCount === startCount + 1) return;
       expect(observed).toMatchObject({ state: 'dead', pid: null, startCount, detail: expect.stringMatching(detail) });
-      if (!subject.isSupervised) expect(observed.connection).toBe(subject.isAttached ? 'timeout' : 'refused');
+      if (!cluster.restartsNodes) expect(observed.connection).toBe(subject.isAttached ? 'timeout' : 'refused');
     };
     /** A scenario in which a dead node must stay dead until `restart`. */
     const unsupervisedScenario = (title: string, body: () => Promise<void>): void => {
-      it(title, ({ skip }) => (subject.isSupervised ? skip('the platform restarts nodes') : cluster.drive(body())));
+      it(title, ({ skip }) => (cluster.restartsNodes ? skip('the platform restarts nodes') : cluster.drive(body())));
     };
 
     beforeAll(async () => {
@@ -79,6 +77,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
 
     scenario('starts nodes that respond with their own names', async () => {
       expect(facts).toBeTypeOf('object');
+      if (cluster.unreachableNodes) expect(await cluster.unreachableNodes()).toEqual([]);
       for (const node of nodes) expect(await nodeStatus(cluster, node, 2_000)).toMatchObject({ node, boot: 1 });
     });
 
@@ -179,7 +178,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       const before = await cluster.observe(node);
       await cluster.kill(node);
       await expectExited(node, before.startCount);
-      if (!subject.isSupervised)
+      if (!cluster.restartsNodes)
         expect(await codeOf(callNode(cluster, node, status, 2_000))).toMatch(/^connection-(refused|lost)$/);
       await untilBroadcast(cluster, other, 'written without it');
       await cluster.restart(node);
@@ -317,7 +316,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       ]);
       const states = async () =>
         (await Promise.all(nodes.map((node) => cluster.observe(node)))).map(({ state }) => state);
-      const killed = subject.isSupervised ? expect.stringMatching(/dead|running/) : 'dead';
+      const killed = cluster.restartsNodes ? expect.stringMatching(/dead|running/) : 'dead';
       expect((await states()).slice(0, 5)).toEqual(['running', 'paused', 'paused', killed, 'paused']);
       await cluster.healAll();
       expect(new Set(await states())).toEqual(new Set(['running']));
@@ -332,7 +331,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
 
     faultConformance(
       () => cluster,
-      () => subject,
+      () => subject.isAttached === true,
     );
 
     it('collects the files of nodes in every state, across restarts', async () => {

@@ -19,5 +19,5 @@ clusterConformance('Kubernetes', () => {
   );
   const crash = async (node: string) =>
     signalContainer(await namespace.admin.json(['get', 'pod', podOfNode(cluster.plan.id, node).pod]), 'SIGKILL');
-  return { cluster, crash, isAttached: true, isSupervised: true };
+  return { cluster, crash, isAttached: true };
 });

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { expandTests } from '../../src/api/nightly/tests.ts';
 import { Kubectl } from '../../src/cluster/kubernetes/kubectl.ts';
 import { resolveSpec } from '../../src/controller/spec/resolve.ts';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';
@@ -16,6 +17,7 @@ it.each([
   ['run --kubernetes test/shop --nemesis power', 'power cannot be injected on Kubernetes'],
   ['run --kubernetes test/shop --nemesis pause:method=freezer', 'cannot be injected on Kubernetes'],
   ['run --kubernetes test/shop --keep', '--keep cannot be combined'],
+  ['run --kubernetes test/shop --backend sim --seeds 5', 'only with --shards'],
   ['run --nemesis delete-pod', 'delete-pod requires --kubernetes'],
   [`doctor ${pods}`, '--system requires --kubernetes'],
 ])('refuses %s', async (command, message) => {
@@ -33,4 +35,11 @@ it('accepts a context with slashes', () => {
 it('leaves the faults that Kubernetes lacks out of the defaults', async () => {
   const { nemeses } = resolveSpec({ backend: 'docker', kubernetes: 'test/shop', system: await loadSystem() }, 1);
   expect(nemeses.map(({ name }) => name)).toEqual(['partition', 'kill']);
+});
+
+it('gives a nightly run on Kubernetes only the faults that exist there', async () => {
+  const nemesesOf = async (overrides: object) =>
+    (await expandTests(undefined, { defaults: {}, overrides }, true)).map(({ nemesis }) => nemesis);
+  expect((await nemesesOf({ kubernetes: 'test/shop' })).join()).not.toMatch(/power|disk|clock/);
+  expect(await nemesesOf({ kubernetes: 'test/shop', system: 'examples/kubernetes/etcd.ts' })).toContain('delete-pod');
 });

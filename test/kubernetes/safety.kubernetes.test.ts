@@ -15,7 +15,17 @@ const doctor = (environment = {}) =>
   run(['doctor', '--kubernetes', namespace.target], { ...namespace.environment, ...environment });
 const startRun = (args: string, system = example) =>
   start(
-    ['run', '--kubernetes', namespace.target, '--system', system, '--runs-dir', namespace.folder, ...args.split(' ')],
+    [
+      'run',
+      '--kubernetes',
+      namespace.target,
+      '--system',
+      system,
+      '--runs-dir',
+      namespace.folder,
+      '--final-restart=none',
+      ...args.split(' '),
+    ],
     namespace.environment,
   );
 
@@ -94,12 +104,19 @@ describe('existing pods', () => {
     });
   });
 
-  it('are not blamed if a liveness probe fails in a pause', async () => {
+  it('are not blamed if a liveness probe fails in a pause, and not valid if they exit without a fault', async () => {
     const probe =
       'livenessProbe: { httpGet: { path: /version, port: 2379 }, initialDelaySeconds: 15, periodSeconds: 2 }';
     await namespace.deployEtcd((manifest) => manifest.replace(/readinessProbe.*/, probe));
     const result = await startRun('--nemesis pause:nodes=etcd-0:at=5:for=30 --time-limit 40').finished;
     expect(result).toMatchObject({ status: 0, stdout: expect.stringContaining('after a failed probe') });
+    const faultless = startRun('--nemesis none --time-limit 10');
+    await faultless.waitForStderr('running');
+    signalContainer((await namespace.pods())[1], 'SIGTERM');
+    expect(await faultless.finished).toMatchObject({
+      status: 2,
+      stdout: expect.stringContaining('although there was no fault'),
+    });
   });
 
   it('lose their data to delete-pod, but not to kill, if they have no persistent volume', async () => {
@@ -108,8 +125,7 @@ describe('existing pods', () => {
         `${manifest.replace(/ {2}volumeClaimTemplates:\n.*\n.*\n/, '')}      volumes: [{ name: data, emptyDir: {} }]\n`,
     );
     const test = (nemesis: string) =>
-      startRun(`--workload set --nemesis ${nemesis}:target=all:at=5:for=1 --time-limit 25 --final-restart none`)
-        .finished;
+      startRun(`--workload set --nemesis ${nemesis}:target=all:at=5:for=1 --time-limit 25`).finished;
     expect(await test('kill')).toMatchObject({ status: 0 });
     expect(await test('delete-pod')).toMatchObject({ status: 1 });
   });

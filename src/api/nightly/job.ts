@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { AbortedError, asChaosError, ChaosError } from '../../base/errors.ts';
+import { AbortedError, asChaosError, ChaosError, errorCode } from '../../base/errors.ts';
 import type { WithDefaults } from '../../base/options.ts';
 import { type EndedPod, followJob } from '../../cluster/kubernetes/follow-job.ts';
 import type { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
@@ -14,20 +14,28 @@ import { type Context, loggerOf } from '../progress.ts';
 import { manifestOf, type PreparedJob } from './prepare-job.ts';
 import { mergeShards, type NightlyResult } from './result.ts';
 
-/** Creates a Job, merges the results of its shards, and deletes it, also after an error or an interrupt. */
+/** Creates a Job, merges the results of its shards, and deletes it, also after an interrupt. It is kept if its results could not be stored. */
 export async function runJob(job: PreparedJob, context: Context): Promise<NightlyResult> {
   const { kubectl, values, input } = job;
   const name = `raft-chaos-${randomBytes(4).toString('hex')}`;
   checkWritable(values.nightlyDir, values.knownFailures);
+  let hasUnreadResults = false;
   try {
     await kubectl.run(['create', '--filename=-'], { input: JSON.stringify(manifestOf(job, name)) });
     loggerOf(context)(`started the Job ${name} in ${values.kubernetes}, shards: ${input.shards}`);
-    return await collectJob(kubectl, name, values, context);
+    return await collectJob(kubectl, name, values, context).catch((error: unknown) => {
+      hasUnreadResults = !['job-stuck', 'no-shards'].includes(errorCode(error) ?? '');
+      throw error;
+    });
   } finally {
     const args = ['delete', `job/${name}`, '--ignore-not-found', '--wait=false'];
-    await kubectl.run(args).catch(({ message }: Error) => {
-      loggerOf(context, 'warning')(`delete the Job ${name} yourself, if it exists: ${message}`);
-    });
+    const warn = loggerOf(context, 'warning');
+    if (hasUnreadResults)
+      warn(`the Job is kept for \`raft-chaos nightly collect ${name} --kubernetes ${values.kubernetes}\``);
+    else
+      await kubectl
+        .run(args)
+        .catch(({ message }: Error) => warn(`delete the Job ${name} yourself, if it exists: ${message}`));
   }
 }
 

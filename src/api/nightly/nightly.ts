@@ -28,7 +28,7 @@ import { optionsOfCommand } from '../../controller/spec/command.ts';
 import { type RunOptions, runOptions } from '../../controller/spec/run-options.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
 import { versions } from '../../controller/versions.ts';
-import { canBeSimulated, canRunInDocker } from '../../system/definition.ts';
+import { canBeSimulated, canRunInDocker, isKubernetesPods } from '../../system/definition.ts';
 import { executeBatch } from '../batch.ts';
 import { type NightlyOptions, nightlyOptions } from '../options.ts';
 import { type Context, loggerOf } from '../progress.ts';
@@ -105,11 +105,12 @@ export async function createManifest(
   const { budgetMs, shard } = values;
   const { definition: system } = await loadSystem(values.system);
   // A system that needs Docker is tested even if no engine responds. The report then shows the problem.
-  const mayUseDocker = canRunInDocker(system) && values.backend !== 'sim' && !isJob;
-  const hasDocker = !canBeSimulated(system) || (mayUseDocker && (await detectBackend(loggerOf(context))) === 'docker');
+  const mayUseDocker = canRunInDocker(system) && !isKubernetesPods(system.image) && values.backend !== 'sim' && !isJob;
+  const needsContainers = !canBeSimulated(system) || (values.kubernetes !== undefined && !isJob);
+  const hasDocker = needsContainers || (mayUseDocker && (await detectBackend(loggerOf(context))) === 'docker');
   const shared = { defaults: pickRunOptions(defaults, isJob), overrides: pickRunOptions(options, isJob) };
   const tests = [
-    ...(await regressionTests(known, hasDocker, context)),
+    ...(await regressionTests(known, hasDocker, values.kubernetes, context)),
     ...(await expandTests(values.tests, shared, hasDocker)),
   ];
   if (isJob && !tests.some(({ backend, seed }) => backend === 'sim' && seed === undefined)) {
@@ -159,13 +160,18 @@ function pickRunOptions(options: NightlyOptions, isJob: boolean): RunOptions {
 async function regressionTests(
   known: readonly KnownFailure[],
   hasDocker: boolean,
+  kubernetes: string | undefined,
   context: Context,
 ): Promise<readonly TestCase[]> {
   const tests: TestCase[] = [];
   for (const failure of known) {
     try {
+      const options = optionsOfCommand(failure.command);
+      // Only the user names a context, never a stored command.
+      if (options.kubernetes !== undefined && options.kubernetes !== kubernetes)
+        throw new UsageError('bad-option', `it requires --kubernetes ${options.kubernetes}`);
       tests.push({
-        ...(await createTestCase(optionsOfCommand(failure.command), hasDocker)),
+        ...(await createTestCase(options, hasDocker)),
         name: regressionTestName(failure),
       });
     } catch (error) {

@@ -38,7 +38,8 @@ async function defaultTests(shared: RunOptions, hasDocker: boolean): Promise<rea
   const request = await loadRequest(parseOptions(runOptions, shared));
   const system = request.system.definition;
   const options = resolveSystemOptions(request.system, systemOverrides({ ...request, backend: 'docker' }).overrides);
-  const faults = nightlyFaults({ system, options, nodeCount: request.nodeCount ?? system.nodes ?? 5 });
+  const onKubernetes = shared.kubernetes !== undefined;
+  const faults = nightlyFaults({ system, options, onKubernetes, nodeCount: request.nodeCount ?? system.nodes ?? 5 });
   const all: readonly Matrix[] = [
     {
       backend: 'docker',
@@ -46,9 +47,9 @@ async function defaultTests(shared: RunOptions, hasDocker: boolean): Promise<rea
     },
     ...(faults.length === 0 ? [] : [{ backend: 'docker', nemesis: faults.map(formatNemesis) } as const]),
     { backend: 'sim' },
-    ...(system.tuning?.nightlyTests?.(options) ?? []),
+    ...(onKubernetes ? [] : (system.tuning?.nightlyTests?.(options) ?? [])),
   ];
-  const hasSimulator = canBeSimulated(system) && shared.backend !== 'docker';
+  const hasSimulator = canBeSimulated(system) && shared.backend !== 'docker' && !onKubernetes;
   return all.filter(({ backend }) => (backend === 'docker' ? hasDocker : hasSimulator));
 }
 

@@ -1,5 +1,6 @@
 import { nemesisEvents, type Operation } from '../../history/operation.ts';
 import { type Anomaly, type CheckerResult, formatList, lastOutputLine, pluralize, type Results } from '../verdict.ts';
+import { extractFaults } from './faults.ts';
 
 /**
  * Why a process exited when no fault was responsible:
@@ -45,10 +46,15 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
   const externalKills: string[] = [];
   const restarted: string[] = [];
   const counts = new Map<string, number>();
-  for (const { index, value } of nemesisEvents(history, 'node-crash')) {
+  for (const { index, time = 0, value } of nemesisEvents(history, 'node-crash')) {
     const crash = value as NodeCrashValue;
     const earlier = counts.get(crash.node) ?? 0;
     counts.set(crash.node, earlier + 1);
+    if (crash.cause === 'liveness-probe' && !followsFault(history, time)) {
+      externalKills.push(
+        `${crash.node} exited with code ${crash.exitCode} or failed a probe, although there was no fault`,
+      );
+    }
     if (crash.restart !== undefined) {
       restarted.push(crash.node);
       continue;
@@ -85,6 +91,15 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
     anomalies,
     stats: { restarts: restarted.length },
   };
+}
+
+/** By default, Kubernetes takes 30 s to decide that a probe has failed, and gives the process 30 s to exit. */
+const probeDelayNs = 60e9;
+
+function followsFault(history: readonly Operation[], timeNs: number): boolean {
+  return extractFaults(history).some(
+    ({ startTime, endTime = timeNs }) => startTime <= timeNs && timeNs <= endTime + probeDelayNs,
+  );
 }
 
 /** Returns a warning if a supervisor restarted crashed nodes, or else an empty list. Such crashes do not invalidate a run, but may be bugs. */

@@ -145,6 +145,15 @@ async function bisectRun(folder: string, { good, bad, build, times }: BisectOpti
       remedy: 'Pass the folder of an INVALID run.',
     });
   }
+  if (test.options.kubernetes !== undefined) {
+    throw new UsageError(
+      'bad-option',
+      `the run in ${folder} was on Kubernetes, where bisect cannot deploy each commit`,
+      {
+        remedy: 'Reproduce the failure in Docker or in the simulator first.',
+      },
+    );
+  }
   const { interrupt } = context;
   const result = await bisect({
     // Pass all of the system's options explicitly, because a swarm would randomize any that are omitted.

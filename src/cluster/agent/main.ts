@@ -19,6 +19,7 @@ import { nftVersion, packetFilter, removePacketFilter } from './packet-filter.ts
 import { prober } from './prober.ts';
 import { processHandlers } from './process-handlers.ts';
 import { nodeProcesses } from './processes.ts';
+import { succeeds } from './promises.ts';
 import type { AgentHandlers } from './protocol.ts';
 import { serveRequests } from './serve.ts';
 import { createLinkShaper, removeLinkShaper } from './slow-links.ts';
@@ -71,7 +72,13 @@ process.on('exit', () => {
   removeLinkShaper();
   restoreClocks();
 });
-serveRequests(handlers, () => process.exit(0));
+serveRequests(handlers, () => void exit());
+
+async function exit(): Promise<void> {
+  // A command that is still running would add its rules after their removal. Both of these requests queue behind such commands.
+  if (isAttached) await Promise.race([succeeds(filter.dropped().then(linkShaper.traffic)), sleep(5000)]);
+  process.exit(0);
+}
 
 function socketTable(): string {
   return ['tcp', 'tcp6'].map((name) => readFileSync(`/proc/net/${name}`, 'utf8')).join('');

@@ -9,8 +9,9 @@ import { getOrCreate } from '../../base/multimap.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
 import type { Address } from '../../base/ports/network.ts';
 import { realClock } from '../../base/real/clock.ts';
-import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
+import { loadScaledDeadline, withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
 import { pipeBothWays } from '../agent/pipe.ts';
+import { succeeds } from '../agent/promises.ts';
 import { probePayload, probePort } from '../agent/protocol.ts';
 import { type ClientAddressKind, clientAddressKinds } from '../cluster.ts';
 import type { Pod } from './pod.ts';
@@ -22,6 +23,8 @@ export interface ClientAddresses {
   readonly kind: Exclude<ClientAddressKind, 'auto'>;
   addressOf(node: string): Address;
   reachableAddress(node: string, port: number): Promise<Address>;
+  /** Whether clients can reach the node's agent. */
+  isReachable(node: string): Promise<boolean>;
   close(): void;
 }
 
@@ -45,6 +48,7 @@ export async function clientAddresses(
       kind: 'container',
       addressOf,
       reachableAddress: async (node, port) => addressOf(node, port),
+      isReachable: (node) => isReachable(nodeByName(node)),
       close: () => undefined,
     };
   }
@@ -57,6 +61,8 @@ export async function clientAddresses(
     kind: 'loopback',
     addressOf: (node) => present(clientPortAddresses.get(node), `${node} must be a node of this cluster`),
     reachableAddress: (node, port) => forwarder(node).listenFor(port),
+    isReachable: (node) =>
+      succeeds(withLoadScaledTimeout(pingTimeoutMs, forwarder(node).ping(), () => new Error('timed out'))),
     close: () => {
       for (const portForwarder of forwarders.values()) portForwarder.close();
     },
@@ -64,6 +70,8 @@ export async function clientAddresses(
 }
 
 const probeTimeoutMs = 1000;
+/** Includes the start of a relay. */
+const pingTimeoutMs = 10_000;
 const probeIntervalMs = 20;
 
 /** Whether packets from this machine reach the node. The node's agent must confirm receipt, because another machine may have the same address. */
@@ -102,6 +110,14 @@ class PortForwarder {
     const listening = getOrCreate(this.#servers, port, () => this.#listen(port));
     const { address, port: localPort } = (await listening).address() as AddressInfo;
     return { host: address, port: localPort };
+  }
+
+  /** Resolves when the relay has responded. */
+  async ping(): Promise<void> {
+    this.#session ??= this.#startRelay();
+    const session = await this.#session;
+    if (session.connecting) await once(session, 'connect');
+    await new Promise((resolve, reject) => session.ping((error) => (error ? reject(error) : resolve(null))));
   }
 
   close(): void {

@@ -153,11 +153,11 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   }
 
   clientAddress(node: string): Address {
-    return this.#requireAddresses().addressOf(node);
+    return this.requireAddresses().addressOf(node);
   }
 
   async reachableAddress(node: string, port: number): Promise<Address> {
-    return this.#requireAddresses().reachableAddress(node, port);
+    return this.requireAddresses().reachableAddress(node, port);
   }
 
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
@@ -326,7 +326,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     return addresses;
   }
 
-  #requireAddresses(): ClientAddresses {
+  protected requireAddresses(): ClientAddresses {
     return present(this.#clientAddresses, 'the nodes must be created before clients connect');
   }
 

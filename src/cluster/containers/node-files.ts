@@ -7,7 +7,7 @@ export const dataDirectory = '/data';
 const traceName = 'trace.jsonl';
 
 /** Writes `stdout.log`, `stderr.log` and their `.origins.jsonl` files. Each frame of output begins with a timestamp. */
-export async function writeOutput(
+export async function writeLogs(
   directory: string,
   output: Readonly<Record<'stdout' | 'stderr', readonly Buffer[]>>,
   originMs: number,

@@ -8,7 +8,7 @@ import type { AgentLink } from './agent-link.ts';
 import { killedExitCode, type NodeExit } from './lifecycle.ts';
 import type { Pod } from './pod.ts';
 
-/** What to do about an unexpected exit. It is no crash if the harness has caused it indirectly, for example with a disk fault. */
+/** The response to an unexpected exit. It is no crash if the harness has caused it indirectly, for example with a disk fault. */
 export type ExitHandling = 'crash' | 'ignore' | 'restart';
 
 interface PodSetOptions {
@@ -26,7 +26,7 @@ export class PodSet<P extends Pod> {
   readonly #pods = new Map<string, P>();
   #creation: Promise<unknown> | null = null;
   readonly #pendingReports = new Set<Promise<void>>();
-  readonly #supervisor = new Supervisor();
+  readonly supervisor = new Supervisor();
   /** The last exit of each node that has not started since. */
   readonly #lastExits = new Map<string, NodeExit>();
   #isStopped = false;
@@ -113,7 +113,7 @@ export class PodSet<P extends Pod> {
     const cause = await this.#exitCause(node, exitCode, signalled);
     const mayRestart = system.restart !== undefined && exitCode !== 0 && externalCauses[cause] === null;
     const restart =
-      mayRestart || cause === 'liveness-probe' ? this.#supervisor.nextRestart(node, performance.now()) : null;
+      mayRestart || cause === 'liveness-probe' ? this.supervisor.nextRestart(node, performance.now()) : null;
     const crash = { node, cause, exitCode, output, ...(restart === null ? {} : { restart }) };
     for (const listener of this.crashListeners) listener(crash);
     if (restart === null) lifecycle.isPermanentlyDown = true;

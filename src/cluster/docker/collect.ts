@@ -1,7 +1,7 @@
 import type Docker from 'dockerode';
 import { present } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
-import { copyData, dataDirectory, writeOutput } from '../containers/node-files.ts';
+import { copyData, dataDirectory, writeLogs } from '../containers/node-files.ts';
 import type { CollectOptions } from '../containers/pod.ts';
 import { untar } from '../containers/untar.ts';
 import { lastLines, lastMatch, rustPanic } from '../last-lines.ts';
@@ -18,7 +18,7 @@ export async function collectNode(
       containers.map((container) => readLogs(container, { since: sinceS, timestamps: true })),
     );
     const output = { stdout: logs.flatMap(({ stdout }) => stdout), stderr: logs.flatMap(({ stderr }) => stderr) };
-    await writeOutput(directory, output, originMs);
+    await writeLogs(directory, output, originMs);
     if (keep === null) return;
     // After an upgrade, the last container has the current data.
     const container = present(containers.at(-1), 'every node must have a container');

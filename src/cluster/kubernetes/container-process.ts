@@ -5,7 +5,7 @@ import { serialQueue } from '../agent/promises.ts';
 import type { NodeSignal } from '../agent/protocol.ts';
 import { type NodeObservation, terminationGraceMs } from '../cluster.ts';
 import { killedExitCode } from '../containers/lifecycle.ts';
-import { copyData, writeOutput } from '../containers/node-files.ts';
+import { copyData, writeLogs } from '../containers/node-files.ts';
 import { type CollectOptions, connectTimeoutMs, observationOf, type PodProcess } from '../containers/pod.ts';
 import { untar } from '../containers/untar.ts';
 import { lastLines, lastMatch } from '../last-lines.ts';
@@ -105,18 +105,19 @@ export class ContainerProcess implements PodProcess {
 
   /** Only events say that a probe has failed, and the kubelet drops those of a pod that has many. So a probe is suspected by the exit code. */
   async killCause(): Promise<ExitCause | null> {
-    const { reason, exitCode = -1 } = this.#pod.lastTermination ?? {};
+    const { reason, containerID, exitCode = -1 } = this.#pod.lastTermination ?? {};
     const { resources, livenessProbe, startupProbe } = this.#pod.options.container;
     if (reason === 'OOMKilled') return resources.limits?.memory === undefined ? 'machine-memory' : 'memory-limit';
-    return (livenessProbe ?? startupProbe) !== undefined && stoppedExitCodes.includes(exitCode)
-      ? 'liveness-probe'
-      : null;
+    const probe = this.#pod.startedIds.has(containerID) ? livenessProbe : (startupProbe ?? livenessProbe);
+    return probe !== undefined && stoppedExitCodes.includes(exitCode) ? 'liveness-probe' : null;
   }
 
   async collect(directory: string, { keep, originMs }: CollectOptions): Promise<void> {
     const { logs, lifecycle, agents, options } = this.#pod;
     await logs.fetch().catch((error: unknown) => (lifecycle.alive ? Promise.reject(error) : undefined));
-    await writeOutput(directory, { stdout: logs.lines.map((line) => Buffer.from(line)), stderr: [] }, originMs);
+    await writeLogs(directory, { stdout: logs.lines.map((line) => Buffer.from(line)), stderr: [] }, originMs);
+    // Without the watch, crashes may have gone unseen.
+    options.watch.throwIfClosed();
     const agent = agents.get('network');
     if (keep === null || agent === undefined) return;
     await agent.started;

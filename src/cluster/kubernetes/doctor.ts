@@ -20,18 +20,21 @@ export async function kubernetesDoctor(options: KubernetesOptions): Promise<read
   );
   if (server === null) return checks;
   const existing = existingNodesOf(system)?.names;
-  const checkRights = (use: string, ...roles: RoleName[]) =>
-    check(
-      `rights for ${use}`,
-      () => requireRights(kubectl, roles, existing),
-      () => `those of ${roles.join(' and ')}`,
-    );
-  const rights = await (existing
-    ? checkRights('faults', 'raft-chaos-faults')
-    : checkRights('built-in nodes', 'raft-chaos-faults', 'raft-chaos-nodes'));
-  await (existing
-    ? checkRights('--nemesis delete-pod', 'raft-chaos-delete-pod')
-    : checkRights('--shards', 'raft-chaos-jobs'));
+  const roles: RoleName[] = existing ? ['raft-chaos-faults'] : ['raft-chaos-faults', 'raft-chaos-nodes'];
+  const rights = await check(
+    'rights',
+    () => requireRights(kubectl, roles, existing),
+    () => `those of ${roles.join(' and ')}`,
+  );
+  const [option, role] = existing
+    ? ['--nemesis delete-pod', 'raft-chaos-delete-pod' as const]
+    : ['--shards', 'raft-chaos-jobs' as const];
+  await check(`optional rights for ${option}`, () =>
+    requireRights(kubectl, [role], existing).then(
+      () => `those of ${role}`,
+      ({ message }: Error) => message,
+    ),
+  );
   const images = await check(
     'images',
     () => clusterImages({ ...options, environment: process.env }),

@@ -9,7 +9,7 @@ import { endCall, type Kubectl } from './kubectl.ts';
 import type { ContainerStatus, PodObject, VolumeMount } from './pod-object.ts';
 import type { PodWatch } from './pod-watch.ts';
 
-/** What the pods of one run share. */
+/** The connection and the image that all agents of a run share. */
 export interface AgentContext {
   readonly kubectl: Kubectl;
   readonly watch: PodWatch;

@@ -31,6 +31,8 @@ export function jobManifest({ name, namespace, image, shards, budgetMs, input }:
   const container = {
     name: shardContainer,
     image,
+    // A node may have cached an older project under the same tag.
+    ...(image.includes('/') && { imagePullPolicy: 'Always' }),
     // With two streams, the log could have a message in the middle of a long line of results.
     command: ['sh', '-c', 'exec raft-chaos --config none nightly shard 2>&1'],
     env: [

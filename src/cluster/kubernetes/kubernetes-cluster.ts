@@ -34,6 +34,7 @@ const podTimeoutMs = 180_000;
 /** A cluster of Kubernetes pods: those that the system names, or else a new StatefulSet of built-in nodes. */
 export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   readonly pauseMethods = ['signal'] as const;
+  readonly restartsNodes = true;
   readonly power = null;
   readonly disks = null;
   readonly clocks = null;
@@ -67,6 +68,11 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
     const groups = new Map<string | undefined, string[]>();
     for (const node of this.nodes) addToList(groups, this.#machines.get(node), node);
     return [...groups.values()];
+  }
+
+  async unreachableNodes(): Promise<readonly string[]> {
+    const results = await Promise.all(this.nodes.map((node) => this.requireAddresses().isReachable(node)));
+    return this.nodes.filter((_, index) => !results[index]);
   }
 
   async upgrade(node: string): Promise<string> {
@@ -171,6 +177,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
         this.#existing?.containerName,
       ),
       isOwned: this.#existing === null,
+      onStart: () => this.podSet.supervisor.recordStart(node, performance.now()),
       onExit: (exit) => this.podSet.handleExit(exit),
       onNetworkChange: () => this.#handleNetworkChange(node),
     });

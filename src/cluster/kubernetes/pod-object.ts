@@ -44,6 +44,8 @@ export interface ContainerStatus {
   readonly name: string;
   /** Changes with every restart. */
   readonly containerID?: string;
+  /** Whether the startup probe has passed. */
+  readonly started?: boolean;
   readonly state: ContainerState;
   readonly lastState: ContainerState;
 }

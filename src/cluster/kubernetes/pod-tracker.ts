@@ -21,6 +21,7 @@ export interface TrackerOptions extends AgentContext {
   readonly container: Container;
   /** Whether the harness has deployed the pod. */
   readonly isOwned: boolean;
+  readonly onStart: () => void;
   readonly onExit: (exit: NodeExit) => Promise<void>;
   /** Called when the pod has another address, or a new network agent that has no faults yet. */
   readonly onNetworkChange: () => void;
@@ -39,6 +40,8 @@ export class PodTracker implements AgentLink {
   readonly agents = new Map<AgentRole['kind'], EphemeralAgent>();
   address = noAddress;
   lastTermination: Termination | undefined;
+  /** The containers that have passed their startup probe. */
+  readonly startedIds = new Set<string | undefined>();
   /** The UID of the pod that the harness has deleted last. */
   deletedUid: string | null = null;
   readonly #exitedIds = new Set<string | undefined>([undefined]);
@@ -127,6 +130,7 @@ export class PodTracker implements AgentLink {
       this.#handleExit(termination);
     }
     this.#setRunning(status?.state.running && status.containerID, uid);
+    if (status?.started) this.startedIds.add(status.containerID);
 
     // A finished pod still shows its address, which another pod may have by now.
     const address = (['Pending', 'Running'].includes(object?.status.phase ?? '') && object?.status.podIP) || noAddress;
@@ -163,6 +167,7 @@ export class PodTracker implements AgentLink {
     if (containerId === undefined || this.#exitedIds.has(containerId)) return;
     this.#running = { containerId, uid };
     this.lifecycle.markStarted();
+    this.options.onStart();
   }
 
   /** `termination` is undefined if the process has vanished without a report. */

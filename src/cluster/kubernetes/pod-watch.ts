@@ -8,7 +8,8 @@ import type { PodObject } from './pod-object.ts';
 
 /** The API server ends each watch after this time. So a broken connection is noticed, and kubectl does not outlive a killed controller for long. */
 const watchTimeoutS = 20;
-const maxFailures = 3;
+/** The retries outlast a restart of the API server of 30 s. */
+const maxFailures = 6;
 
 /** The current state of the pods in a namespace. It may skip intermediate states. */
 export class PodWatch {
@@ -36,10 +37,14 @@ export class PodWatch {
   /** Resolves to whether `isReached` became true in time. Rejects if the watch is closed or has lost the API server. */
   async until(isReached: () => boolean | Promise<boolean>, timeoutMs: number): Promise<boolean> {
     for (const deadline = loadScaledDeadline(timeoutMs); ; await sleep(50)) {
-      if (this.#closeError !== null) throw this.#closeError;
+      this.throwIfClosed();
       if (await isReached()) return true;
       if (deadline.isExpired()) return false;
     }
+  }
+
+  throwIfClosed(): void {
+    if (this.#closeError !== null) throw this.#closeError;
   }
 
   close(): void {

@@ -47,7 +47,7 @@ export function survivesFullRestart({ system }: SystemConfig, chosen: readonly N
 }
 
 /** The faults that a nightly run tests one by one in Docker. */
-export function nightlyFaults({ system, options, nodeCount }: SystemConfig): readonly NemesisSpec[] {
+export function nightlyFaults({ system, options, nodeCount, onKubernetes }: SystemConfig): readonly NemesisSpec[] {
   const adminFaults = nemesisKinds.filter(
     ({ requiredAdminAction, randomOptions }) =>
       randomOptions && requiredAdminAction && system.administration?.[requiredAdminAction],
@@ -60,7 +60,10 @@ export function nightlyFaults({ system, options, nodeCount }: SystemConfig): rea
   const machineCount = nodeCount + dependenciesOf(system).size;
   return (system.survives ?? all)
     .map(parseNemesis)
-    .filter((spec) => fitsPlatform(spec) && fitsClusterSize(spec, machineCount) && spec.name !== lateWrites.name);
+    .filter(
+      (spec) =>
+        fitsPlatform(spec, onKubernetes) && fitsClusterSize(spec, machineCount) && spec.name !== lateWrites.name,
+    );
 }
 
 /**

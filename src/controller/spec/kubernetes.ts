@@ -16,6 +16,11 @@ export function fitsPlatform({ name, options }: NemesisSpec, onKubernetes = fals
 export function validateKubernetes(spec: RunSpec, system: SystemDefinition): void {
   const { backend, kubernetes, nemeses } = spec;
   const { name, image } = system;
+  if (backend === 'sim' && kubernetes !== undefined) {
+    throw new UsageError('wrong-backend', 'simulated runs use --kubernetes only with --shards', {
+      remedy: 'Add --shards and --runner-image, or omit it.',
+    });
+  }
   if (backend === 'docker' && isKubernetesPods(image) && !kubernetes?.endsWith(`/${image.kubernetes}`)) {
     throw new UsageError('bad-option', `the system ${name} runs in the Kubernetes namespace ${image.kubernetes}`, {
       remedy: `Pass --kubernetes CONTEXT/${image.kubernetes}; the current context is never used.${suggestBackend('sim', system)}`,

@@ -307,8 +307,7 @@ export const plainOptions = {
     name: 'kubernetes',
     group: 'System',
     type: stringType('context/namespace'),
-    description: 'the kubectl context and the namespace to run in, such as staging/shop',
-    backend: 'docker',
+    description: 'the kubectl context and the namespace of the nodes, or with --shards of the Job',
   },
 } as const satisfies OptionTable;
 

@@ -37,9 +37,10 @@ export function createOutage(
     const after = await observeAll(cluster, nodes);
     const evidence: string[] = [];
     for (const [node, { state, detail, connection, startCount }] of after) {
-      // Kubernetes may have restarted the node already.
-      const isRestarted = cluster.backend !== 'sim' && startCount > (before.get(node)?.startCount ?? 0);
-      if ((state === 'dead' || isRestarted) && before.get(node)?.state !== 'dead') killed.push(node);
+      const isRestarted = cluster.restartsNodes && startCount > (before.get(node)?.startCount ?? 0);
+      // The kubelet reports a restart only after the new process may have begun to listen.
+      const isDead = state === 'dead' && (connection !== 'accepted' || cluster.restartsNodes);
+      if ((isDead || isRestarted) && before.get(node)?.state !== 'dead') killed.push(node);
       evidence.push(
         `${node}: process ${before.get(node)?.detail}, then ${isRestarted ? 'restarted' : detail}, ${describeConnection(connection)}`,
       );

@@ -99,7 +99,7 @@ export function posixPath(folder: string, path: string): string {
   return relative(folder, path).split(sep).join('/');
 }
 
-export function notBuiltError(path: string, cause?: unknown): ChaosError {
+function notBuiltError(path: string, cause?: unknown): ChaosError {
   return new ChaosError('not-built', `${path} is missing, but is required to build the node image`, {
     remedy: 'If it is a compiled program, build it: npm run build.',
     cause,
