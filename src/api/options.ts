@@ -67,14 +67,14 @@ export const storedCodeOptions = {
 } as const satisfies OptionTable;
 
 export const replayOptions = {
+  ...inGroup('Your code', storedCodeOptions),
+  times: { name: 'times', type: integerType(1, 10_000), description: 'the number of replays', default: 1 },
+  ...runsDirOption,
   kubernetes: {
     name: 'kubernetes',
     type: runOptions.kubernetes.type,
     description: 'where to replay a run whose nodes were on Kubernetes',
   },
-  ...inGroup('Your code', storedCodeOptions),
-  times: { name: 'times', type: integerType(1, 10_000), description: 'the number of replays', default: 1 },
-  ...runsDirOption,
 } as const satisfies OptionTable;
 
 export type ReplayOptions = InputOf<typeof replayOptions>;
