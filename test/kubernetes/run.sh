@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starts the cluster of cluster.sh, runs everything that needs it, and removes it. It needs `npm run build`, and takes about an hour and a half.
+# Starts the cluster of cluster.sh, runs everything that needs it, and removes it. It needs `npm run build`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
