@@ -19,7 +19,7 @@ async function chatter(seed: number, options: MemoryNetworkOptions = steady) {
   const [a, b] = [world.host('a').start(), world.host('b').start()];
   const net = testNetwork({ clock, client: a.network, server: b.network, serverHost: 'b' });
   const { client, server, listener } = await clock.drive(net.pair());
-  const runFor = (seconds: number): Promise<void> => clock.run(clock.nowNs() + seconds * SECOND);
+  const runFor = (seconds: number): Promise<void> => clock.run(clock.nowNs() + Math.round(seconds * SECOND));
   let sentCount = 0;
   return {
     ...{ world, net, client, server, listener, runFor, network },

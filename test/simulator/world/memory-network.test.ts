@@ -28,7 +28,7 @@ function twoHosts(options: MemoryWorldOptions = {}, seed = SEED) {
   };
   const { clock, network } = world;
   const pair = () => clock.drive(net.pair());
-  const runFor = (seconds: number): Promise<void> => clock.run(clock.nowNs() + seconds * SECOND);
+  const runFor = (seconds: number): Promise<void> => clock.run(clock.nowNs() + Math.round(seconds * SECOND));
   return { world, net, pair, clock, network, cutBoth, healBoth, runFor };
 }
 
