@@ -24,7 +24,9 @@ const projectFiles = {
   'server.js': `const sets = {};
     require('node:http').createServer(async (request, response) => {
       const values = (sets[request.url] ??= []);
-      for await (const body of request) values.push(JSON.parse(body));
+      let body = '';
+      for await (const chunk of request) body += chunk;
+      if (body !== '') values.push(JSON.parse(body));
       response.setHeader('content-type', 'application/json').end(JSON.stringify(values));
     }).listen(3000);`,
   'system.ts': `import { defineSystem } from 'raft-chaos';
