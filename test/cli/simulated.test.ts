@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { Results } from '../../src/checker/verdict.ts';
 import { describeCounts } from '../../src/cli/print-progress.ts';
+import type { RunSize } from '../../src/controller/shrink/trial.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';
@@ -30,7 +31,7 @@ interface SwarmJson {
   readonly valid: number;
   readonly invalid: number;
   readonly failed: number;
-  readonly shrunk: { readonly to: { readonly faults: number; readonly operations: number }; readonly run: RunJson };
+  readonly shrunk: Record<'from' | 'to', RunSize> & { readonly isMinimal: boolean; readonly run: RunJson };
 }
 
 describe('raft-chaos run without an engine', () => {
@@ -136,9 +137,10 @@ describe('raft-chaos run --backend sim --seeds', () => {
       expect(found.invalid).toBeGreaterThan(0);
       expect(found.failed).toBe(0);
       const stored = found.notValid.find((entry) => entry.folder !== null);
-      const { to, run: small } = found.shrunk;
+      const { from, to, isMinimal, run: small } = found.shrunk;
       expect(to.faults).toBeLessThanOrEqual(3);
-      expect(to.operations).toBeLessThanOrEqual(20);
+      // The budget is wall-clock time, so on a busy machine it may end the search early.
+      expect(to.operations).toBeLessThanOrEqual(isMinimal ? 20 : from.operations - 1);
       for (const entry of [stored, small]) {
         const replayed = await runInProcess(['replay', entry?.folder ?? '', '--runs-dir', runs]);
         expect(replayed.stdout).toMatch(new RegExp(`sha256 ${entry?.historySha256}\\n.*1 of 1 had the same history`));

@@ -199,8 +199,9 @@ it.runIf(isLong)('a swarm finds the bug in a naive store and shrinks it, and its
       '20',
       '--seed',
       '1',
+      // The search ends by itself. A budget that a busy machine could use up would make the result depend on the load.
       '--shrink',
-      '2m',
+      '10m',
       ...args,
     ]);
     const { notValid, shrunk } = JSON.parse(swarm.stdout);
