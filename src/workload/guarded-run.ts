@@ -41,7 +41,10 @@ export function guardedRun(
       const { error } = completion;
       const isBug = isClientBug(invocation.f, completion.type === 'ok', error);
       if (error !== undefined && (isBug || error.code === wrongResultCode)) {
-        const remedy = "Fix the client in the system's module. See docs/reference/workloads.md for its interface.";
+        const fix = "Fix the client in the system's module. See docs/reference/workloads.md for its interface.";
+        const remedy = isBug
+          ? fix
+          : `${fix} If the client only passes this value on, the system returned corrupt data.`;
         const message = isBug ? `the client has a bug in ${invocation.f}: ${error.message}` : error.message;
         onError(new UsageError(error.code, message, { remedy }));
       }
