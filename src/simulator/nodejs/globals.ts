@@ -138,11 +138,12 @@ function lazyClass(load: () => Constructor): Constructor {
   return proxy;
 }
 
-function createPerformance({ machine: { clock } }: SimProcess): object {
+function createPerformance(simProcess: SimProcess): object {
+  const { clock } = simProcess.machine;
   const originMs = clock.wallMs() - clock.nowNs() / 1e6;
   const noop = { value: () => undefined };
   return Object.create(performance, {
-    now: { value: () => clock.nowNs() / 1e6 },
+    now: { value: () => simProcess.readClockNs() / 1e6 },
     timeOrigin: { value: originMs },
     mark: noop,
     measure: noop,

@@ -42,7 +42,7 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
     pid: simPid,
     ppid: 1,
     uptime: () => clock.nowNs() / 1e9,
-    hrtime: createHrtime(() => clock.nowNs()),
+    hrtime: createHrtime(() => simProcess.readClockNs()),
     memoryUsage: Object.assign(() => memoryUsage, { rss: () => memoryUsage.rss }),
     cpuUsage: () => ({ user: 0, system: 0 }),
     resourceUsage: () => ({ userCPUTime: 0, systemCPUTime: 0, maxRSS: 50_000 }),

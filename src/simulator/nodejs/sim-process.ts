@@ -89,6 +89,7 @@ export class SimProcess {
   #phase: Phase = 'sockets';
   #phaseNs = -1;
   #needsExtraTurns = false;
+  #lastReadNs = Number.NEGATIVE_INFINITY;
 
   /** `project` is the program's package folder. If `exitsWhenIdle` is true, the process exits once it has nothing left to wait for, like a normal Node.js process. */
   constructor(machine: ProgramMachine, project: string, start: number, exitsWhenIdle: boolean) {
@@ -108,6 +109,15 @@ export class SimProcess {
       // Close the HTTP parsers in a later turn of the real event loop, because the current event may still be using them.
       realSetImmediate(() => closeParsers(this.streams));
     });
+  }
+
+  /**
+   * Reads the monotonic clock for `process.hrtime` and `performance.now`. Computation takes no virtual time, but programs use these values as unique
+   * timestamps. So each reading is at least a microsecond after the previous one.
+   */
+  readClockNs(): number {
+    this.#lastReadNs = Math.max(this.machine.clock.nowNs(), this.#lastReadNs + 1000);
+    return this.#lastReadNs;
   }
 
   /** Schedules `action` to run in this process after `delayMs` of virtual time. Keeps the process alive until then. */

@@ -147,6 +147,8 @@ export async function tellsTheTime() {
     Math.abs(performance.timeOrigin + performance.now() - Date.now()) < 1000,
   );
   say('time', new Date() instanceof Date, typeof Date(), new Date(0).toISOString(), Date.UTC(2000, 0));
+  const [earlierNs, earlierMs] = [process.hrtime.bigint(), performance.now()];
+  say('time', earlierNs < process.hrtime.bigint(), earlierMs < performance.now());
   class Day extends Date {}
   say('time', new Day(5).getTime(), new Day() instanceof Day, Object.prototype.toString.call(new Date()));
 }
