@@ -46,6 +46,11 @@ export interface Socket {
   pause(): void;
   resume(): void;
   /**
+   * Sets TCP keepalive, or turns it off with null. After `idleMs` without a segment from the peer, the kernel probes it. The socket fails with
+   * `ECONNRESET` if the peer's host has forgotten the connection, and with `ETIMEDOUT` after ten unanswered probes, one second apart.
+   */
+  setKeepAlive(idleMs: number | null): void;
+  /**
    * Closes the socket in both directions. This end receives no further events, and bytes that the kernel has not yet accepted are lost. The peer gets
    * `ECONNRESET` if `mode` is `reset` or if this end has unread data. Otherwise the peer gets `ended`, followed by an error if it writes again.
    */

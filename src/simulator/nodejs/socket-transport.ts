@@ -28,9 +28,9 @@ export function attachTransport(socket: Socket, transport: SimSocket | null, tim
   for (const name of addressNames)
     Object.defineProperty(socket, name, { get: () => transport[name], configurable: true });
   socket.address = () => transport.address();
-  for (const name of ['ref', 'unref'] as const) {
-    socket[name] = () => {
-      transport[name]();
+  for (const name of ['ref', 'unref', 'setKeepAlive'] as const) {
+    socket[name] = (...args: readonly unknown[]) => {
+      Reflect.apply(transport[name], transport, args);
       return socket;
     };
   }

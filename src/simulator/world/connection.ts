@@ -256,6 +256,18 @@ export class Pipe {
     this.#resetBothEnds();
   }
 
+  /** The outcome of a keepalive probe. Probes take no time and ignore random loss, so that they draw no random numbers. */
+  probe(): 'acknowledged' | 'reset' | 'lost' {
+    const isCut = this.#link.cutCount > 0 || this.#reverseLink.cutCount > 0;
+    if (isCut || !this.wire.isPowered(this.to)) return 'lost';
+    return this.receiver?.state === 'closed' ? 'reset' : 'acknowledged';
+  }
+
+  /** Whether the pipe waits for a retransmission. */
+  get isStalled(): boolean {
+    return this.#state === 'stalled';
+  }
+
   #isIdle(): boolean {
     const isOpen = this.#state === 'flowing' && this.sender?.state === 'open' && this.#link.cutCount === 0;
     return isOpen && this.wire.nowNs() - this.#lastArrivalNs >= idleMs * 1e6;

@@ -13,6 +13,8 @@ const kernelBufferBytes = 128 * 1024;
 const maxChunkBytes = 64 * 1024;
 /** The ephemeral port range, used for clients and for listeners on port 0. It matches the range on Linux. */
 const [minEphemeralPort, maxEphemeralPort] = [32_768, 60_999];
+/** The values that libuv gives to TCP_KEEPINTVL and TCP_KEEPCNT. */
+const [probeIntervalNs, maxProbes] = [1e9, 10];
 
 /** The sockets of one host. */
 export class SocketTable {
@@ -131,6 +133,9 @@ export class SocketEnd implements Socket, PipeEnd {
   #isClosed = false;
   /** Whether a notification to the program, such as for received bytes, is already scheduled. */
   #isNotifyScheduled = false;
+  /** The keepalive setting, or null if it is off. A timer belongs to one such object, and ends when that is replaced. */
+  #keepAlive: { readonly idleNs: number } | null = null;
+  #receivedNs = 0;
 
   constructor(
     outbound: Pipe,
@@ -184,6 +189,27 @@ export class SocketEnd implements Socket, PipeEnd {
     this.#scheduleNotify();
   }
 
+  setKeepAlive(idleMs: number | null): void {
+    if (idleMs !== null && idleMs * 1e6 === this.#keepAlive?.idleNs) return;
+    const setting = idleMs === null ? null : { idleNs: idleMs * 1e6 };
+    this.#keepAlive = setting;
+    if (setting === null) return;
+    const { wire } = this.outbound;
+    const wait = (delayNs: number, lostProbes = 0): void => wire.schedule(delayNs, () => check(lostProbes));
+    const check = (lostProbes: number): void => {
+      if (this.#keepAlive !== setting || this.#isClosed || this.state === 'closed') return;
+      const remainingNs = this.#receivedNs + setting.idleNs - wire.nowNs();
+      // As in Linux, unacknowledged data is left to the retransmission timeout.
+      const isProbed = remainingNs <= 0 && this.state === 'open' && !this.outbound.isStalled;
+      const outcome = isProbed ? this.outbound.probe() : null;
+      if (outcome === 'reset') this.receive('reset');
+      else if (outcome !== 'lost') wait(remainingNs > 0 ? remainingNs : setting.idleNs);
+      else if (lostProbes < maxProbes) wait(probeIntervalNs, lostProbes + 1);
+      else this.destroy(new ChaosError('ETIMEDOUT', `${this.#name}: no response to keepalive probes`));
+    };
+    wait(setting.idleNs);
+  }
+
   close(mode?: 'reset'): void {
     if (this.#isClosed) return;
     const { state } = this;
@@ -222,6 +248,7 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   receive(segment: Segment): void {
+    this.#receivedNs = this.outbound.wire.nowNs();
     if (segment === 'establish') {
       this.#establish();
     } else if (segment === 'reset') {

@@ -31,6 +31,29 @@ async function runPair(server: string, client: string): Promise<string[]> {
 }
 
 describe.skipIf(certificate === '')('simulated programs', () => {
+  it('notice a power loss of an idle peer only with keepalive', async () => {
+    const server = 'tls.createServer(proof).listen(443); require("net").createServer().listen(80);';
+    const client = `
+      const net = require('net');
+      const sockets = {
+        option: net.connect({ host: 'server', port: 80, keepAlive: true, keepAliveInitialDelay: 2000 }),
+        method: net.connect(80, 'server').setKeepAlive(true, 3000),
+        tls: tls.connect({ host: 'server', port: 443, ca }).setKeepAlive(true, 4000),
+        without: net.connect(80, 'server'),
+      };
+      for (const [name, socket] of Object.entries(sockets)) socket.resume().on('error', ({ code }) => console.log(name, code));
+    `;
+    await withProgramFiles({ 'server.js': start + server, 'client.js': start + client }, async (folder) => {
+      const programs = { server: join(folder, 'server.js'), client: join(folder, 'client.js') };
+      const lines = await runSimulated(programs, { startMs: { client: 100 }, endsMs: { server: [1000, 'powerLoss'] } });
+      expect(lines.map((line) => line.replace(/\d{3}\.\d+/, ' s'))).toEqual([
+        '2 s client: option ECONNRESET',
+        '3 s client: method ECONNRESET',
+        '4 s client: tls ECONNRESET',
+      ]);
+    });
+  });
+
   it('speak HTTPS, and check certificates', async () => {
     const server = `
       const server = https.createServer(proof, ({ socket }, response) => response.end(socket.remoteAddress));

@@ -279,6 +279,35 @@ describe('a socket', () => {
     expect(client.log).toEqual(['ECONNRESET']);
   });
 
+  it('notices with keepalive that a rebooted host has forgotten the connection', async () => {
+    const { world, pair, runFor } = hosts();
+    const [[client], [without]] = [await pair(), await pair()];
+    for (const end of [client, without]) end.socket.setKeepAlive(2000);
+    without.socket.setKeepAlive(null);
+    await runFor(60_000);
+    world.host('b').powerLoss();
+    await runFor(5000);
+    expect(client.log).toEqual([]);
+    world.host('b').start();
+    await runFor(1000);
+    expect([client.log, without.log]).toEqual([['ECONNRESET'], []]);
+  });
+
+  it('times out after ten unanswered keepalive probes in a row', async () => {
+    const { world, pair, runFor } = hosts();
+    const [client] = await pair();
+    client.socket.setKeepAlive(2000);
+    world.network.cut('b', 'a');
+    await runFor(10_500);
+    world.network.heal('b', 'a');
+    await runFor(500);
+    world.network.cut('b', 'a');
+    await runFor(11_999);
+    expect(client.log).toEqual([]);
+    await runFor(2);
+    expect(client.log).toEqual(['ETIMEDOUT']);
+  });
+
   it('reaches its own host immediately despite address changes and partitions', async () => {
     const { world, a, runFor, connect, accept, accepted } = hosts();
     world.network.setAddress('a', 'x');

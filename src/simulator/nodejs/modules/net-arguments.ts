@@ -1,8 +1,19 @@
 import type { Lookup } from './dns.ts';
 
-export interface SocketOptions {
+/** Options that a server also applies to each of its connections. */
+export interface ConnectionOptions {
   readonly allowHalfOpen?: boolean | undefined;
   readonly highWaterMark?: number | undefined;
+  readonly keepAlive?: boolean | undefined;
+  readonly keepAliveInitialDelay?: number | undefined;
+}
+
+export function connectionOptionsOf(options: ConnectionOptions): ConnectionOptions {
+  const { allowHalfOpen, highWaterMark, keepAlive, keepAliveInitialDelay } = options;
+  return { allowHalfOpen, highWaterMark, keepAlive, keepAliveInitialDelay };
+}
+
+export interface SocketOptions extends ConnectionOptions {
   readonly signal?: AbortSignal;
   readonly onread?: OnReadOptions;
 }

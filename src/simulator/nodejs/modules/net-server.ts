@@ -6,7 +6,13 @@ import type { Socket as KernelSocket } from '../../../base/ports/sockets.ts';
 import { legacyBaseClass } from '../callable-class.ts';
 import { systemError } from '../system-error.ts';
 import { isLoopback } from './host-addresses.ts';
-import { isPort, type ListenOptions, parseSocketArgs, type SocketOptions } from './net-arguments.ts';
+import {
+  connectionOptionsOf,
+  isPort,
+  type ListenOptions,
+  parseSocketArgs,
+  type SocketOptions,
+} from './net-arguments.ts';
 import type { NetHost, SimSocket } from './net-socket.ts';
 
 /** A `node:net` server on the simulated network. */
@@ -126,11 +132,10 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
     }
     const scope = path || isLoopback(address) ? 'local' : 'everywhere';
     const accept = (handle: KernelSocket): void => {
-      const { allowHalfOpen, highWaterMark } = this.#options;
       // Reproduce Node's `AsyncLocalStorage` behaviour. A store that was active when `listen` was called is visible in the `connection` listener, but
       // not in the socket's later events. So create the socket outside that context, and emit `connection` inside it.
       const socket = simProcess.asyncResource.runInAsyncScope(() =>
-        this.#host.createSocket({ allowHalfOpen, highWaterMark }),
+        this.#host.createSocket(connectionOptionsOf(this.#options)),
       );
       this.#asyncResource.runInAsyncScope(() => this.#accept(handle, socket));
     };

@@ -52,6 +52,9 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   #isUnix = false;
   #hasEnded = false;
   #isReferenced = true;
+  #hasKeepAlive = false;
+  /** Linux's default for `tcp_keepalive_time` is two hours. */
+  #keepAliveIdleMs = 7_200_000;
   #flushedBytes = 0;
   readonly #decoders: { [direction in TracedMessage['what']]?: TrafficDecoder } = {};
   /** The virtual time at which data last arrived, in nanoseconds. */
@@ -72,6 +75,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     this.#idleTimer = new IdleTimer(this, host.timers);
     this.idleTimers.push(this.#idleTimer);
     this.on('end', this.#rejectWritesAfterEnd);
+    this.setKeepAlive(options.keepAlive, options.keepAliveInitialDelay);
   }
 
   get bytesWritten(): number {
@@ -138,7 +142,12 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     return this;
   }
 
-  setKeepAlive(): this {
+  setKeepAlive(isEnabled?: boolean, initialDelayMs = 0): this {
+    // Node passes whole seconds. With none, an open socket keeps its previous delay, and a connecting one gets libuv's 60 s.
+    if (initialDelayMs >= 1000) this.#keepAliveIdleMs = Math.floor(initialDelayMs / 1000) * 1000;
+    else if (this.connecting) this.#keepAliveIdleMs = 60_000;
+    this.#hasKeepAlive = Boolean(isEnabled);
+    this.#applyKeepAlive();
     return this;
   }
 
@@ -208,6 +217,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     this.#onRelease = onRelease;
     handle.pause();
     handle.observe(this.#createHandlers());
+    this.#applyKeepAlive();
   }
 
   destroySoon(): void {
@@ -334,10 +344,15 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     this.connecting = false;
     this.#isOpen = true;
     this.#handle?.pause();
+    this.#applyKeepAlive();
     this.#refreshTimers();
     this.emit('connect');
     this.emit('ready');
     if (!this.isPaused()) this.read(0);
+  }
+
+  #applyKeepAlive(): void {
+    if (this.#isOpen) this.#handle?.setKeepAlive(this.#hasKeepAlive ? this.#keepAliveIdleMs : null);
   }
 
   #refreshTimers(): void {

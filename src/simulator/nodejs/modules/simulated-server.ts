@@ -2,16 +2,11 @@ import type { Server } from 'node:net';
 import { nextTick } from 'node:process';
 import { legacyBaseClass } from '../callable-class.ts';
 import type { SimNet } from './net.ts';
+import { type ConnectionOptions, connectionOptionsOf } from './net-arguments.ts';
 import type { SimServer } from './net-server.ts';
 import type { SimSocket } from './net-socket.ts';
 
 export type ServerClass<Instance extends Server> = new (...args: readonly unknown[]) => Instance;
-
-/** Options that a server applies to each of its connections. */
-interface ConnectionOptions {
-  readonly allowHalfOpen?: boolean;
-  readonly highWaterMark?: number;
-}
 
 /**
  * Creates a variant of a Node server class that listens on the simulated network. Each simulated socket is handed to Node's own code through the
@@ -37,8 +32,7 @@ export function createServerClass<Instance extends Server>(
     override listen(...args: readonly unknown[]): this {
       const done = args.at(-1);
       if (typeof done === 'function') this.once('listening', done as () => void);
-      const { allowHalfOpen, highWaterMark } = this.#options;
-      const inner = net.createServer({ allowHalfOpen, highWaterMark });
+      const inner = net.createServer(connectionOptionsOf(this.#options));
       this.#inner = inner;
       inner.maxConnections = this.maxConnections;
       inner.on('connection', (socket: SimSocket) => this.emit('connection', socket));
