@@ -90,6 +90,7 @@ export class SimProcess {
   #phaseNs = -1;
   #needsExtraTurns = false;
   #lastReadNs = Number.NEGATIVE_INFINITY;
+  #busyNs = 0;
 
   /** `project` is the program's package folder. If `exitsWhenIdle` is true, the process exits once it has nothing left to wait for, like a normal Node.js process. */
   constructor(machine: ProgramMachine, project: string, start: number, exitsWhenIdle: boolean) {
@@ -116,7 +117,10 @@ export class SimProcess {
    * timestamps. So each reading is at least a microsecond after the previous one.
    */
   readClockNs(): number {
-    this.#lastReadNs = Math.max(this.machine.clock.nowNs(), this.#lastReadNs + 1000);
+    const nowNs = this.machine.clock.nowNs() + this.#busyNs;
+    this.#lastReadNs = Math.max(nowNs, this.#lastReadNs + 1000);
+    // A busy wait gets far ahead of virtual time. Keep that lead, or the readings would stand still until virtual time has caught up.
+    this.#busyNs += Math.max(0, this.#lastReadNs - nowNs - 1e6);
     return this.#lastReadNs;
   }
 

@@ -193,6 +193,8 @@ export class Pipe {
   sender: PipeEnd | null = null;
   /** The end of the connection that receives from this pipe. Null until it exists. */
   receiver: PipeEnd | null = null;
+  /** The time of the latest acknowledgement. */
+  acknowledgedNs = 0;
   readonly #link: VirtualLink;
   readonly #reverseLink: VirtualLink;
   readonly #sendQueue: Segment[] = [];
@@ -362,7 +364,8 @@ export class Pipe {
     }
     receiver.receive(segment);
     const acknowledged = this.wire.transmit(this.#reverseLink, 'acknowledge', 0) !== lostTransmission;
-    if (!acknowledged && this.#state === 'flowing') this.#stall();
+    if (acknowledged) this.acknowledgedNs = this.wire.nowNs();
+    else if (this.#state === 'flowing') this.#stall();
   }
 
   /**

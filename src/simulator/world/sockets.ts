@@ -198,14 +198,17 @@ export class SocketEnd implements Socket, PipeEnd {
     const wait = (delayNs: number, lostProbes = 0): void => wire.schedule(delayNs, () => check(lostProbes));
     const check = (lostProbes: number): void => {
       if (this.#keepAlive !== setting || this.#isClosed || this.state === 'closed') return;
-      const remainingNs = this.#receivedNs + setting.idleNs - wire.nowNs();
+      const remainingNs = Math.max(this.#receivedNs, this.outbound.acknowledgedNs) + setting.idleNs - wire.nowNs();
       // As in Linux, unacknowledged data is left to the retransmission timeout.
       const isProbed = remainingNs <= 0 && this.state === 'open' && !this.outbound.isStalled;
       const outcome = isProbed ? this.outbound.probe() : null;
       if (outcome === 'reset') this.receive('reset');
       else if (outcome !== 'lost') wait(remainingNs > 0 ? remainingNs : setting.idleNs);
       else if (lostProbes < maxProbes) wait(probeIntervalNs, lostProbes + 1);
-      else this.destroy(new ChaosError('ETIMEDOUT', `${this.#name}: no response to keepalive probes`));
+      else {
+        this.outbound.reset();
+        this.destroy(new ChaosError('ETIMEDOUT', `${this.#name}: no response to keepalive probes`));
+      }
     };
     wait(setting.idleNs);
   }

@@ -295,7 +295,7 @@ describe('a socket', () => {
 
   it('times out after ten unanswered keepalive probes in a row', async () => {
     const { world, pair, runFor } = hosts();
-    const [client] = await pair();
+    const [client, server] = await pair();
     client.socket.setKeepAlive(2000);
     world.network.cut('b', 'a');
     await runFor(10_500);
@@ -305,7 +305,19 @@ describe('a socket', () => {
     await runFor(11_999);
     expect(client.log).toEqual([]);
     await runFor(2);
-    expect(client.log).toEqual(['ETIMEDOUT']);
+    expect([client.log, server.log]).toEqual([['ETIMEDOUT'], ['ECONNRESET']]);
+  });
+
+  it('sends no keepalive probe soon after an acknowledgement', async () => {
+    const { world, pair, runFor } = hosts();
+    const [client] = await pair();
+    client.socket.setKeepAlive(30_000);
+    await runFor(28_000);
+    client.write(1);
+    await runFor(1000);
+    world.network.cut('a', 'b');
+    await runFor(30_000);
+    expect(client.log).toEqual([]);
   });
 
   it('reaches its own host immediately despite address changes and partitions', async () => {

@@ -149,6 +149,10 @@ export async function tellsTheTime() {
   say('time', new Date() instanceof Date, typeof Date(), new Date(0).toISOString(), Date.UTC(2000, 0));
   const [earlierNs, earlierMs] = [process.hrtime.bigint(), performance.now()];
   say('time', earlierNs < process.hrtime.bigint(), earlierMs < performance.now());
+  while (performance.now() < earlierMs + 60);
+  const afterSpinMs = performance.now();
+  await sleep(55);
+  say('time', near(performance.now() - afterSpinMs));
   class Day extends Date {}
   say('time', new Day(5).getTime(), new Day() instanceof Day, Object.prototype.toString.call(new Date()));
 }
