@@ -17,7 +17,7 @@ it('cuts the power of a single node before its first disk call, then before the 
 });
 
 describe('a simulated program that makes synchronous calls', () => {
-  const runArguments = async (save: 'in-place' | 'by-rename', nemeses: readonly string[]) => {
+  const runArguments = async (save: 'in-place' | 'by-rename', nemeses: readonly string[], seed = 1) => {
     const store: SystemDefinition = {
       name: 'store',
       program: join(import.meta.dirname, 'programs/sync-store.mjs'),
@@ -29,7 +29,7 @@ describe('a simulated program that makes synchronous calls', () => {
       },
     };
     const system = await prepareSystem(store, store.name, null);
-    const options = specOf({ backend: 'sim', system, nemeses, timeLimitMs: 10_000, rate: 10 }, 1);
+    const options = specOf({ backend: 'sim', system, nemeses, timeLimitMs: 10_000, rate: 10 }, seed);
     return [options, { system: system.definition, traced: false }] as const;
   };
 
@@ -58,7 +58,12 @@ describe('a simulated program that makes synchronous calls', () => {
     ['in-place', false],
     ['by-rename', true],
   ] as const)('and saves its file %s is valid at each crash point: %s', async (save, valid) => {
-    const { results } = await simulateRun(...(await runArguments(save, ['power:call=1:every=1:for=0.2'])));
-    expect(results.valid, results.summary).toBe(valid);
+    // An unsynced truncation survives only half of the power cuts, so about one run in six loses nothing.
+    const verdicts = [];
+    for (const seed of [1, 2, 3]) {
+      const { results } = await simulateRun(...(await runArguments(save, ['power:call=1:every=1:for=0.2'], seed)));
+      verdicts.push(results.valid);
+    }
+    expect(verdicts.find((verdict) => verdict !== true) ?? true).toBe(valid);
   });
 });
