@@ -52,7 +52,7 @@ function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
   const notes: Note[] = [
     [
       'seeds',
-      `from ${firstSeed}; ${livenessChecked} were checked for liveness during faults; ${verified} passed the determinism check`,
+      `from ${firstSeed}; ${livenessChecked} had to make progress during a fault; ${verified} passed the determinism check`,
     ],
     ...swarm.servers.map((server): Note => ['server', server]),
   ];

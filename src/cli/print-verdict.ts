@@ -4,7 +4,14 @@ import { describeLatency, describeOutcomes, describeThroughput } from '../checke
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
-import { abbreviate, checkOutcome, type Finding, formatList, type Results } from '../checker/verdict.ts';
+import {
+  abbreviate,
+  checkOutcome,
+  type FaultRecord,
+  type Finding,
+  formatList,
+  type Results,
+} from '../checker/verdict.ts';
 import type { Terminal } from './terminal.ts';
 
 /** A fact below the checks, such as `['outage', 'from 3 s to 8 s']`. */
@@ -68,7 +75,7 @@ export function printResults(terminal: Terminal, results: Results & { readonly c
     ...abbreviate(
       faults.filter(({ effective }) => !effective),
       maxListed,
-      (fault) => `${fault.nemesis} ${fault.description}: ${describeEffect(fault)}`,
+      (fault) => `${describeFault(fault)}: ${describeEffect(fault)}`,
     ).map((text): Note => ['unproven', text]),
     ...warnings.map((sentence): Note => ['warning', sentence]),
   ]);
@@ -89,12 +96,17 @@ function describeFinding({ anomalies, faults }: Results, finding: Finding, cause
   const active = abbreviate(
     finding.faults.flatMap((index) => faults[index] ?? []),
     maxListed,
-    ({ nemesis, description, startTime }) => `${nemesis} ${description} at ${formatElapsed(startTime)}`,
+    describeFault,
   );
   if (active.length > 0 && finding.precedesFaults) active.push('also seen without a fault');
   if (faults.length > 0 && finding.operations.length > 0)
     notes.push(['faults', active.join('\n') || describeNoFault(faults, finding)]);
   return notes;
+}
+
+/** The time tells apart the repetitions of a fault. */
+function describeFault({ nemesis, description, startTime }: FaultRecord): string {
+  return `${nemesis} ${description} at ${formatElapsed(startTime)}`;
 }
 
 function describeStats(stats: Results['stats']): Note[] {

@@ -71,7 +71,16 @@ test('a node that does not respond in time after the heal is no-recovery', () =>
   expect(anomalies[0]?.sentence).toBe(
     'n2 did not complete an operation within 30 s after all faults were healed. ' +
       'At the end n1 led in term 3, with 20 entries, 18 committed, in a cluster of n1 and n2 (learner); n2 did not respond. ' +
-      'The last error of n2: connect ECONNREFUSED 10.0.0.2:1 (ECONNREFUSED). Its last output: no cookie.',
+      'The last error of n2: connect ECONNREFUSED 10.0.0.2:1 (ECONNREFUSED). Last output: no cookie.',
+  );
+});
+
+test('no-recovery quotes an error once for all nodes that have it', () => {
+  const closed = { error: 'pool closed', output: '' };
+  const silent = { n3: closed, n2: { error: 'timeout', output: '' }, n1: closed };
+  const value = { timeoutMs: 30_000, recovered: false, answeredAfterMs: { n1: null, n2: null, n3: null }, silent };
+  expect(checkRecovery(nemesis('recovery', value)).anomalies[0]?.sentence).toMatch(
+    /The last error of n1 and n3: pool closed. No output. The last error of n2: timeout. No output.$/,
   );
 });
 

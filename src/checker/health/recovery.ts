@@ -1,3 +1,4 @@
+import { addToList } from '../../base/multimap.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type CheckerResult, formatList, lastOutputLine, type Results } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
@@ -113,9 +114,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
   const advice = Object.values(details).some(({ error }) => error.endsWith('(refused)')) ? [declinedAdvice] : [];
   const anomaly = {
     kind: 'no-recovery',
-    sentence: [sentence, ...describeStates(states), ...Object.entries(details).map(describeLastError), ...advice].join(
-      ' ',
-    ),
+    sentence: [sentence, ...describeStates(states), ...describeLastErrors(details), ...advice].join(' '),
     operations: [operation.index],
     nodes: silent,
     ...(Object.keys(details).length === 0 ? {} : { details }),
@@ -220,10 +219,14 @@ function describeLag(silent: readonly string[], states: States): string | null {
   return parts.length === 0 ? null : parts.join('; ');
 }
 
-function describeLastError([node, { error, output }]: [string, UnresponsiveNode]): string {
-  const line = lastOutputLine(output);
-  const printed = line === null ? 'It printed nothing.' : `Its last output: ${line}.`;
-  return `The last error of ${node}: ${error}. ${printed}`;
+/** The instances of a service often fail alike, and are then described together. */
+function describeLastErrors(unresponsive: Readonly<Record<string, UnresponsiveNode>>): readonly string[] {
+  const nodesByError = new Map<string, string[]>();
+  for (const [node, { error, output }] of Object.entries(unresponsive)) {
+    const line = lastOutputLine(output);
+    addToList(nodesByError, `${error}. ${line === null ? 'No output' : `Last output: ${line}`}.`, node);
+  }
+  return [...nodesByError].map(([error, nodes]) => `The last error of ${formatList(nodes.sort())}: ${error}`);
 }
 
 /**
