@@ -298,7 +298,8 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       expect(crashes.map((crash) => crash.node)).toEqual([node, third]);
       for (const { exitCode, output } of crashes) {
         expect(exitCode === null || Number.isInteger(exitCode)).toBe(true);
-        expect(output).toContain('is ready');
+        // Nodes that restart far apart log their reconnections, which then are the last lines.
+        expect(output).toMatch(/is ready|reconnected to|cannot reach/);
       }
       crashes.length = 0;
     });
