@@ -1,13 +1,14 @@
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { TestedNode } from '../../src/system/tested-node.ts';
-import { writeFiles } from '../cli/command-line.ts';
+import { run, writeFiles } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
+import { moduleOf, withService } from '../support/tiny-service.ts';
 import { log, newRunId } from './docker-support.ts';
 
 /** Stores a number. Node.js alone runs neither the `enum` nor the import without an extension. */
@@ -78,5 +79,17 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
     await expect(node.get('/')).rejects.toThrow(/n1 is not running/);
     await cluster.restart('n1');
     await expect.poll(() => node.get('/').catch(() => null)).toBe(1);
+  });
+});
+
+it.runIf(isLong && (await needsDocker()))('calls an image function once, and lets it block as a compiler does', () => {
+  const fields = `program: undefined, command: () => ['node', '/server.cjs'], environment: () => ({ PORT: '80' }),
+    image: () => (execSync('sleep 15; echo built >> builds', { cwd: import.meta.dirname }), { files: { '/server.cjs': './server.cjs' } })`;
+  const files = { 'system.ts': moduleOf(fields, "import { execSync } from 'node:child_process';") };
+  return withService(files, async (args, folder) => {
+    const inDocker = args.with(args.indexOf('sim'), 'docker');
+    const { status, stdout, stderr } = await run(inDocker, { RAFT_CHAOS_YIELD_TIMEOUT: '1' });
+    expect(status, stdout + stderr).toBe(0);
+    expect(readFileSync(join(folder, 'builds'), 'utf8')).toBe('built\n');
   });
 });

@@ -84,6 +84,17 @@ export async function withWatchdog<Value>(work: () => Promise<Value>): Promise<V
   }
 }
 
+/** Runs user code that may block for minutes, such as a compiler or a download through `execFileSync`. */
+export function withoutWatchdog<Value>(work: () => Value): Value {
+  const pendingCalls = Atomics.exchange(counters, 1, 0);
+  try {
+    return work();
+  } finally {
+    heartbeat();
+    Atomics.add(counters, 1, pendingCalls);
+  }
+}
+
 let exitGuards = 0;
 
 /** Until the returned function is called, treats a process exit as unexpected: reports it and sets the exit status to 2. */

@@ -1,7 +1,9 @@
 import { statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { UsageError } from '../../base/errors.ts';
+import { getOrCreate } from '../../base/multimap.ts';
 import { badOption, type ValuesOf } from '../../base/options.ts';
+import { withoutWatchdog } from '../../base/subprocess/watchdog.ts';
 import { defineNemesis, type NemesisDefinition, toNemesisKind } from '../../nemesis/define-nemesis.ts';
 import type { NemesisKind, UserNemeses } from '../../nemesis/nemesis.ts';
 import { parseScheduleFile } from '../../nemesis/schedule-file.ts';
@@ -165,7 +167,14 @@ export async function loadWorkload(choice: WorkloadChoice, system?: SystemDefini
 
 function resolveImagePaths<Image extends NonNullable<SystemDefinition['image']>>(image: Image, folder: string): Image;
 function resolveImagePaths(image: NonNullable<SystemDefinition['image']>, folder: string): typeof image {
-  if (typeof image === 'function') return (options) => resolveImagePaths(requireImage(image(options)), folder);
+  if (typeof image === 'function') {
+    // The function may compile or download the server, and every node asks for its image.
+    const images = new Map<string, ReturnType<typeof image>>();
+    return (options) =>
+      getOrCreate(images, JSON.stringify(options), () =>
+        resolveImagePaths(requireImage(withoutWatchdog(() => image(options))), folder),
+      );
+  }
   if (typeof image === 'string') return image;
   const resolved = (sources: Readonly<Record<string, string>>) =>
     Object.fromEntries(Object.entries(sources).map(([destination, source]) => [destination, resolve(folder, source)]));
