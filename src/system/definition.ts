@@ -38,7 +38,8 @@ export interface SystemDefinition<Options extends string = string> {
   readonly program?: string;
   /**
    * The container image for the nodes. Any image works, and nothing needs to be installed in it. Optional if `program` or `simulate` is set. If this
-   * is a function, it receives the system's own options, so that `--option version=4.2.6` can select the image.
+   * is a function, it receives the system's own options, so that `--option version=4.2.6` can select the image. It may block to compile or
+   * download the server. Its result is reused for the same options.
    */
   readonly image?: ImageSource | ((options: Readonly<Record<Options, string>>) => ImageSource);
   /**

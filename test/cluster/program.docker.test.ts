@@ -84,7 +84,7 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
 
 it.runIf(isLong && (await needsDocker()))('calls an image function once, and lets it block as a compiler does', () => {
   const fields = `program: undefined, command: () => ['node', '/server.cjs'], environment: () => ({ PORT: '80' }),
-    image: () => (execSync('sleep 15; echo built >> builds', { cwd: import.meta.dirname }), { files: { '/server.cjs': './server.cjs' } })`;
+    image: () => (execSync('sleep 25; echo built >> builds', { cwd: import.meta.dirname }), { files: { '/server.cjs': './server.cjs' } })`;
   const files = { 'system.ts': moduleOf(fields, "import { execSync } from 'node:child_process';") };
   return withService(files, async (args, folder) => {
     const inDocker = args.with(args.indexOf('sim'), 'docker');

@@ -100,10 +100,9 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     const services = isComposeProject(image) ? await findServices(docker, image.compose, this.nodes) : null;
     this.#services = services;
     this.podSet.throwIfStopped();
-    const [images] = await Promise.all([
-      podImages(docker, this.options),
-      this.armWatchdog({ kind: 'docker', services: services?.map(({ id }) => id) ?? [] }),
-    ]);
+    // An `image` function may block this thread for minutes, which would use up the watchdog's time to start.
+    await this.armWatchdog({ kind: 'docker', services: services?.map(({ id }) => id) ?? [] });
+    const images = await podImages(docker, this.options);
     if (services !== null && this.disks !== null) await requireLauncher(docker, services, images.agent);
     const subnet = await this.podSet.create<string | null>(() =>
       services === null ? this.#create(images) : this.#attachTo(images, services),
