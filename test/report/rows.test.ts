@@ -18,7 +18,7 @@ import { readOutput } from '../../src/report/rows/read-output.ts';
 import type { PanelData } from '../../src/report/rows/row.ts';
 import { ok, recorded } from '../checker/linearizability/histories.ts';
 import { SharedPage, type ViewOptions } from '../support/browser.ts';
-import { isLong } from '../support/long.ts';
+import { isFull, isLong } from '../support/long.ts';
 import { needsChromium } from '../support/needs.ts';
 import { reportInput } from './fixture-input.ts';
 import { emptyRun, hostileRun, lostRun, NODES } from './fixture-run.ts';
@@ -287,24 +287,29 @@ describe.skipIf(!isLong || chromiumPath === false)('operations and logs in a bro
     if (name === 'hostile') expect(await cursor(page, 'logs').textContent()).toContain(`'broken'">\\u202e`);
   });
 
-  it('opens and filters 500,000 operations within a second of processor time each', { timeout: 240_000 }, async () => {
-    const text = report(lostRun(1000, 500), output(300_000, 500, noise(3)));
-    expect(Buffer.byteLength(text)).toBeLessThan(5_000_000);
-    writeFileSync(join(folder, 'long.html'), text);
-    const page = await browser.browser.newPage();
-    const session = await page.context().newCDPSession(page);
-    await session.send('Performance.enable', { timeDomain: 'threadTicks' });
-    const usedS = async (): Promise<number> => {
-      const { metrics } = await session.send('Performance.getMetrics');
-      return metrics.find(({ name }) => name === 'TaskDuration')?.value ?? Number.NaN;
-    };
-    await page.goto(pathToFileURL(join(folder, 'long.html')).href);
-    await page.waitForSelector('main:not(:has(.rows output:empty))');
-    const openedS = await usedS();
-    await page.fill('#operations [name=search]', 'broadcast n3');
-    expect(await count(page, 'operations')).toMatch(/^\d,\d+ of [\d,]+ operations in this page$/);
-    const filteredS = (await usedS()) - openedS;
-    expect(openedS).toBeLessThan(1);
-    expect(filteredS).toBeLessThan(1);
-  });
+  // The same scripts have needed from 0.4 to 1.4 s on different machines, so this limit must not decide a commit's CI.
+  it.runIf(isFull)(
+    'opens and filters 500,000 operations within a second of processor time each',
+    { timeout: 240_000 },
+    async () => {
+      const text = report(lostRun(1000, 500), output(300_000, 500, noise(3)));
+      expect(Buffer.byteLength(text)).toBeLessThan(5_000_000);
+      writeFileSync(join(folder, 'long.html'), text);
+      const page = await browser.browser.newPage();
+      const session = await page.context().newCDPSession(page);
+      await session.send('Performance.enable', { timeDomain: 'threadTicks' });
+      const usedS = async (): Promise<number> => {
+        const { metrics } = await session.send('Performance.getMetrics');
+        return metrics.find(({ name }) => name === 'TaskDuration')?.value ?? Number.NaN;
+      };
+      await page.goto(pathToFileURL(join(folder, 'long.html')).href);
+      await page.waitForSelector('main:not(:has(.rows output:empty))');
+      const openedS = await usedS();
+      await page.fill('#operations [name=search]', 'broadcast n3');
+      expect(await count(page, 'operations')).toMatch(/^\d,\d+ of [\d,]+ operations in this page$/);
+      const filteredS = (await usedS()) - openedS;
+      expect(openedS).toBeLessThan(1);
+      expect(filteredS).toBeLessThan(1);
+    },
+  );
 });
