@@ -13,6 +13,7 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
     'guides/kubernetes.md': 'Kubernetes',
     'guides/simulator.md': 'Simulate, replay and shrink',
     'guides/databases.md': 'Simulated databases',
+    'guides/backends.md': 'Whole backends',
     'guides/client-programs.md': 'Clients in other languages',
     'guides/recipes.md': 'Recipes',
     'guides/api.md': 'Run tests from code',
