@@ -35,7 +35,7 @@ export type {
   SystemOption,
 } from './system/definition.ts';
 export { raftTraces } from './system/observer.ts';
-export { NotLeader, Refused, ResponseError, type TestedNode } from './system/tested-node.ts';
+export { type HttpResponse, NotLeader, Refused, ResponseError, type TestedNode } from './system/tested-node.ts';
 export type { SystemTuning } from './system/tuning.ts';
 export type {
   BankClient,

@@ -42,7 +42,7 @@ async function attempt(
   timeoutMs: number,
 ): Promise<Omit<FinalCheckOutcome, 'name'>> {
   const node = (name: string): TestedNode => {
-    if (cluster.nodes.includes(name)) return new TestedNode(name, cluster, timeoutMs);
+    if (cluster.nodes.includes(name)) return new TestedNode(name, cluster, timeoutMs, []);
     throw new Error(`there is no node ${name}; choose among ${cluster.nodes.join(', ')}`);
   };
   try {

@@ -1,4 +1,4 @@
-import type { Callback, Outcome } from '../base/errors.ts';
+import { type Callback, ChaosError, type Outcome } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
 import type { Operation } from '../history/operation.ts';
@@ -10,7 +10,7 @@ export class TestedNode {
   readonly #timeoutMs: number;
   readonly #requests: LoggedRequest[] | undefined;
 
-  /** `timeoutMs` is the time limit for responses to `get` and `post`. Each such request is appended to `requests`. */
+  /** `timeoutMs` is the time limit for HTTP responses. Callers whose results are checked pass `requests`, to which each request is appended. */
   constructor(name: string, access: NodeAccess, timeoutMs: number, requests?: LoggedRequest[]) {
     this.name = name;
     this.#access = access;
@@ -36,17 +36,58 @@ export class TestedNode {
     return this.#access.reachableAddress(node, port);
   }
 
+  /** Returns a dependency by name, such as the stub `api.stripe.com`. No fault is injected into these requests. Throws if there is none. */
+  dependency(name: string): TestedNode {
+    const { nodes = [] } = this.#access;
+    if (nodes.includes(name)) return new TestedNode(name, this.#access, this.#timeoutMs, this.#requests);
+    throw new Error(`there is no dependency ${name}; choose among ${nodes.join(', ')}`);
+  }
+
   /** Sends an HTTP GET request. Resolves and rejects like `post`. */
   get<Body>(path: string, headers?: ApiRequest['headers']): Promise<Body> {
-    return this.#request({ method: 'GET', path, ...(headers && { headers }) });
+    return this.#send(toRequest('GET', path, undefined, headers), this.#jsonOf<Body>);
   }
 
   /**
-   * Sends an HTTP POST request with a JSON body. Resolves to the parsed response body, or to its text if it is not JSON. Rejects with `Refused` if
+   * Sends an HTTP POST request, with a body as for `request`. Resolves to the parsed JSON of the response. Rejects with `Refused` if
    * nothing was sent, with a `ResponseError` if the status is not 2xx, and otherwise with the underlying error, such as a timeout.
+   *
+   * In clients and final checks, a response that is not JSON, such as a login page, rejects with the code `bad-response`, unless it is empty or only
+   * says `OK`, `Created` or `Accepted`. Elsewhere, as in `ready`, it resolves to its text.
    */
   post<Body>(path: string, body: unknown, headers?: ApiRequest['headers']): Promise<Body> {
-    return this.#request({ method: 'POST', path, body, ...(headers && { headers }) });
+    return this.#send(toRequest('POST', path, body, headers), this.#jsonOf<Body>);
+  }
+
+  /** Sends an HTTP PUT request. Resolves and rejects like `post`. */
+  put<Body>(path: string, body: unknown, headers?: ApiRequest['headers']): Promise<Body> {
+    return this.#send(toRequest('PUT', path, body, headers), this.#jsonOf<Body>);
+  }
+
+  /** Sends an HTTP PATCH request. Resolves and rejects like `post`. */
+  patch<Body>(path: string, body: unknown, headers?: ApiRequest['headers']): Promise<Body> {
+    return this.#send(toRequest('PATCH', path, body, headers), this.#jsonOf<Body>);
+  }
+
+  /** Sends an HTTP DELETE request. Resolves and rejects like `post`. */
+  delete<Body>(path: string, headers?: ApiRequest['headers']): Promise<Body> {
+    return this.#send(toRequest('DELETE', path, undefined, headers), this.#jsonOf<Body>);
+  }
+
+  /**
+   * Sends an HTTP request with any method, and resolves to the response whatever its status, so the caller must check that. Redirects are not followed.
+   * Rejects with `Refused` if nothing was sent, and otherwise with the underlying error, such as a timeout.
+   *
+   * `body` is sent as JSON, or as a form if it is a `URLSearchParams`. Bytes are sent as they are, and so is a string with a `content-type` other than
+   * JSON. Throws for a `FormData` or `Blob`.
+   */
+  request<Body>(
+    method: string,
+    path: string,
+    body?: unknown,
+    headers?: ApiRequest['headers'],
+  ): Promise<HttpResponse<Body>> {
+    return this.#send(toRequest(method.toUpperCase(), path, body, headers), toHttpResponse<Body>);
   }
 
   /** Creates a promise, like `new Promise`. In a simulation, virtual time does not advance until the code awaiting the promise has run. */
@@ -54,7 +95,10 @@ export class TestedNode {
     return this.#access.clock.promise(executor);
   }
 
-  async #request<Body>(request: ApiRequest): Promise<Body> {
+  async #send<Result>(
+    request: ApiRequest,
+    read: (response: ApiResponse, request: string, logged: LoggedRequest) => Result,
+  ): Promise<Result> {
     const logged: LoggedRequest = { method: request.method, outcome: 'unknown' };
     this.#requests?.push(logged);
     const outcome = await this.promise<Outcome<ApiResponse>>((resolve) =>
@@ -66,11 +110,55 @@ export class TestedNode {
       logged.outcome = 'not-sent';
       throw new Refused(message, code);
     }
-    const { status, body } = outcome.value;
-    if (status < 500) logged.outcome = status < 300 ? 'succeeded' : 'rejected';
-    if (status < 200 || status > 299) throw new ResponseError(`${request.method} ${request.path}`, status, body);
-    return body as Body;
+    const { status } = outcome.value;
+    // A form that was accepted redirects with 302 or 303.
+    if (status < 500) logged.outcome = status < 300 || status === 302 || status === 303 ? 'succeeded' : 'rejected';
+    return read(outcome.value, `${request.method} ${request.path}`, logged);
   }
+
+  readonly #jsonOf = <Body>({ status, body, isRaw }: ApiResponse, request: string, logged: LoggedRequest): Body => {
+    if (status < 200 || status > 299) throw new ResponseError(request, status, body);
+    if (!isRaw || this.#requests === undefined || /^(ok|created|accepted)?\s*$/i.test(String(body)))
+      return body as Body;
+    logged.outcome = 'unknown';
+    const start = JSON.stringify(String(body).slice(0, 60));
+    throw new ChaosError(
+      'bad-response',
+      `${request}: status ${status}, but ${start} is not JSON; if that is intended, use node.request`,
+    );
+  };
+}
+
+/** The response to `TestedNode.request`. */
+export interface HttpResponse<Body = unknown> {
+  readonly status: number;
+  /** The headers by lowercase name. Several `set-cookie` headers are joined by newlines. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** The cookies that this response sets, as the `cookie` header of later requests: `session=1; csrf=2`. */
+  readonly cookie: string;
+  /** The parsed JSON, or else the text, or the bytes if they are not UTF-8. Null for HEAD and the statuses 204 and 304. */
+  readonly body: Body;
+}
+
+function toHttpResponse<Body>({ status, headers = {}, body }: ApiResponse): HttpResponse<Body> {
+  const cookies = headers['set-cookie']?.match(/^[^;\n]+/gm) ?? [];
+  return { status, headers, cookie: cookies.join('; '), body: body as Body };
+}
+
+function toRequest(method: string, path: string, body: unknown, headers: ApiRequest['headers']): ApiRequest {
+  if (body instanceof URLSearchParams)
+    return {
+      method,
+      path,
+      body: String(body),
+      headers: { 'content-type': 'application/x-www-form-urlencoded', ...headers },
+    };
+  // These would be sent as `{}`. A simulated client has its own `FormData` class, so `instanceof` would miss it.
+  if (/FormData|Blob|File/.test(Object.prototype.toString.call(body)))
+    throw new Error(
+      `${method} ${path}: cannot send ${body}; pass URLSearchParams or bytes, or use fetch with node.host and node.port`,
+    );
+  return { method, path, ...(body !== undefined && { body }), ...(headers && { headers }) };
 }
 
 /** An HTTP request of a client. Its outcome is `unknown` while it is pending, and after a timeout, a lost connection or a 5xx status. */
@@ -81,6 +169,7 @@ export interface LoggedRequest {
 
 /** The cluster functions that a `TestedNode` uses. */
 interface NodeAccess {
+  readonly nodes?: readonly string[];
   readonly clock: Clock;
   /** The address at which clients can currently reach the node. */
   clientAddress(node: string): Address;
@@ -148,7 +237,7 @@ export function isRefused(error: unknown): error is Refused {
  * nodes. `hint` is the leader according to the server: a node's name, host or `host:port`. A hint that matches no node is ignored.
  *
  * Every operation goes to its own node first, then to the hinted node, the last known leader and the others: each at most once, within one timeout.
- * If nobody leads, it fails with `no-leader`. It is not repeated if one of its `node.post` calls has succeeded. `deliveries` and the release of a lock
+ * If nobody leads, it fails with `no-leader`. It is not repeated if one of its HTTP writes has succeeded. `deliveries` and the release of a lock
  * are never redirected. A follower has recovered once the leader serves its operation and its `commitIndex`, if it reports one, has caught up.
  */
 export class NotLeader extends Refused {

@@ -24,6 +24,8 @@ export interface TypedClientDeps {
 /** The number of operations that may time out waiting for the same connection before a new connection is opened. */
 const maxConnectTimeouts = 3;
 
+const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
+
 /**
  * Adapts a system's promise-based client to the harness's callback interface.
  *
@@ -127,11 +129,13 @@ async function toCompletion(
 /**
  * Whether an operation may have taken effect although its last HTTP request was refused. This is so if an earlier request has an unknown outcome, as
  * in a client that retries, or if an earlier one succeeded and the last one could not be sent. Leadership can change between two requests,
- * so the same goes for `NotLeader` after a successful POST.
+ * so the same goes for `NotLeader` after a successful write.
  */
 function mayHaveTakenEffect(requests: readonly LoggedRequest[], isNotLeader: boolean): boolean {
-  const hasPosted = requests.slice(0, -1).some(({ method, outcome }) => method === 'POST' && outcome === 'succeeded');
-  if (isNotLeader && hasPosted) return true;
+  const hasWritten = requests
+    .slice(0, -1)
+    .some(({ method, outcome }) => !safeMethods.includes(method) && outcome === 'succeeded');
+  if (isNotLeader && hasWritten) return true;
   const [last, ...earlier] = requests.map(({ outcome }) => outcome).reverse();
   return earlier.includes('unknown') || (last === 'not-sent' && earlier.includes('succeeded'));
 }

@@ -67,7 +67,7 @@ describe('httpRequestClient', () => {
     ['an end in the middle of the body', 'HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\n{"a":', 'connection-lost'],
   ])('classifies %s', async (_title, bytes, outcome) => {
     const address = await rawServer((socket) => socket.end(bytes));
-    expect(await client()(address)).toEqual(outcome);
+    expect([await client()(address)]).toMatchObject([outcome]);
   });
 
   it('sends custom request headers', async () => {
@@ -99,7 +99,7 @@ describe('httpRequestClient', () => {
       else socket.resetAndDestroy();
     });
     const call = client();
-    expect(await call(address)).toEqual({ status: 200, body: 1 });
+    expect(await call(address)).toMatchObject({ status: 200, body: 1 });
     expect(await call(address)).toBe('connection-lost');
   });
 
@@ -134,7 +134,7 @@ describe('httpRequestClient', () => {
     const requests = httpRequestClient(clock);
     atEnd.push(() => requests.close());
     const reply = toPromise(clock, (done) => requests.call(address, { method: 'GET', path: '/' }, 100, done));
-    expect(await reply).toEqual({ status: 200, body: 7 });
+    expect(await reply).toMatchObject({ status: 200, body: 7 });
   });
 
   it('reuses its connection', async () => {

@@ -93,10 +93,11 @@ export const tlsKeys = ['certificate', 'key', 'authority'] as const satisfies re
 
 /** A client request to a node. Requests use HTTP in containers and simulated connections in simulations. */
 export interface ApiRequest {
-  readonly method: 'GET' | 'POST';
+  /** An HTTP method, in upper case. */
+  readonly method: string;
   /** The path and query string, such as `/deliveries?from=1`. */
   readonly path: string;
-  /** The JSON body of a POST. */
+  /** The body, which is sent as JSON. Over HTTP, bytes are sent as they are, and so is a string with a `content-type` other than JSON. */
   readonly body?: unknown;
   /** HTTP headers for a server under test, such as `authorization`. A `RequestServer` need not pass them to its handler. */
   readonly headers?: Readonly<Record<string, string>>;
@@ -106,6 +107,10 @@ export interface ApiResponse {
   /** An HTTP status code. */
   readonly status: number;
   readonly body: unknown;
+  /** The headers of a response that came over HTTP, by lowercase name. Several `set-cookie` headers are joined by newlines. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Set if the body is not JSON. It is then text, or bytes unless it is UTF-8. */
+  readonly isRaw?: true;
 }
 
 export type ApiHandler = (request: ApiRequest, respond: (response: ApiResponse) => void) => void;

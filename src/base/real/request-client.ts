@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import http, { type Agent, type IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { asChaosError, type Callback, ChaosError, failure, type Outcome, success } from '../errors.ts';
@@ -52,7 +53,7 @@ function startCall(
   done: Callback<ApiResponse>,
 ): () => void {
   const context = `${request.method} ${request.path} at ${formatAddress(address)}`;
-  const body = request.body === undefined ? undefined : JSON.stringify(request.body);
+  const body = encodeBody(request);
   let settled = false;
   let connected = false;
   const settle = (outcome: Outcome<ApiResponse>): void => {
@@ -98,7 +99,7 @@ function startCall(
   });
   httpRequest.on('error', (error) => fail(connected ? connectionErrorCode(error) : 'connection-refused', error));
   httpRequest.on('response', (response) => {
-    readBody(response, (outcome) => {
+    readBody(request.method, response, (outcome) => {
       if (outcome.ok) settle(outcome);
       else fail(outcome.error.code, outcome.error);
     });
@@ -112,35 +113,43 @@ function connectionErrorCode(error: NodeJS.ErrnoException): string {
   return error.code?.startsWith('HPE_') ? 'bad-response' : 'connection-lost';
 }
 
-const strictUtf8 = new TextDecoder('utf-8', { fatal: true });
+const utf8 = new TextDecoder();
 
-function readBody(response: IncomingMessage, done: Callback<ApiResponse>): void {
+function readBody(method: string, response: IncomingMessage, done: Callback<ApiResponse>): void {
   const chunks: Buffer[] = [];
   response.on('data', (chunk: Buffer) => chunks.push(chunk));
   response.on('error', (error: NodeJS.ErrnoException) => {
     done(failure(new ChaosError(connectionErrorCode(error), error.message, { cause: error })));
   });
   response.on('end', () => {
-    try {
-      const text = strictUtf8.decode(Buffer.concat(chunks));
-      const { statusCode: status = 0 } = response;
-      // A response with status 204 (No Content) has no body.
-      done(success({ status, body: status === 204 ? null : parseBody(text, response.headers['content-type']) }));
-    } catch (error) {
-      done(failure(new ChaosError('bad-response', 'the response is not valid JSON', { cause: error })));
-    }
+    const { statusCode: status = 0 } = response;
+    const headers = Object.fromEntries(
+      Object.entries(response.headers).map(([name, value]) => [name, [value].flat().join('\n')]),
+    );
+    const hasBody = method !== 'HEAD' && status !== 204 && status !== 304;
+    const content = hasBody ? parseBody(Buffer.concat(chunks)) : { body: null };
+    if (content.isRaw && status < 300 && isJsonType(headers['content-type'] ?? ''))
+      done(failure(new ChaosError('bad-response', 'the response is not valid JSON')));
+    else done(success({ status, headers, ...content }));
   });
 }
 
-/**
- * Parses a response body as JSON. Other bodies are returned as text, such as the `OK` of a health check, an empty `201 Created` or an error page.
- * Throws if the content type promises JSON and the body is something else.
- */
-function parseBody(text: string, contentType = ''): unknown {
+function parseBody(bytes: Buffer): Pick<ApiResponse, 'body' | 'isRaw'> {
+  if (!isUtf8(bytes)) return { body: bytes, isRaw: true };
+  const text = utf8.decode(bytes);
   try {
-    return JSON.parse(text);
-  } catch (error) {
-    if (contentType.includes('json')) throw error;
-    return text;
+    return { body: JSON.parse(text) };
+  } catch {
+    return { body: text, isRaw: true };
   }
+}
+
+function encodeBody({ body, headers = {} }: ApiRequest): string | Uint8Array | undefined {
+  if (body === undefined || body instanceof Uint8Array) return body;
+  const isOtherType = Object.entries(headers).some(([name, type]) => /^content-type$/i.test(name) && !isJsonType(type));
+  return isOtherType && typeof body === 'string' ? body : JSON.stringify(body);
+}
+
+function isJsonType(contentType: string): boolean {
+  return /[/+]json\s*(;|$)/i.test(contentType);
 }

@@ -43,8 +43,8 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
       const body = { message: 'příliš', list: [1, null, true] };
       const posted = await use.call(address, { method: 'POST', path: '/broadcast', body });
       const got = await use.call(address, { method: 'GET', path: '/deliveries?from=1' });
-      expect(posted).toEqual({ status: 201, body: { echo: body, ünicode: 'žluťoučký 🐴' } });
-      expect(got).toEqual({ status: 201, body: { echo: null, ünicode: 'žluťoučký 🐴' } });
+      expect(posted).toMatchObject({ status: 201, body: { echo: body, ünicode: 'žluťoučký 🐴' } });
+      expect(got).toMatchObject({ status: 201, body: { echo: null, ünicode: 'žluťoučký 🐴' } });
       expect(seen).toEqual([
         { method: 'POST', path: '/broadcast', body },
         { method: 'GET', path: '/deliveries?from=1' },
@@ -54,7 +54,7 @@ export function requestsConformance(name: string, make: () => RequestsSubject): 
     scenario('returns an API error as a response', async (use) => {
       const body = { error: { code: 'not-leader', message: 'ask n2', definite: true } };
       const { address } = await use.serve((_request, respond) => respond({ status: 503, body }));
-      expect(await use.call(address, { method: 'GET', path: '/' })).toEqual({ status: 503, body });
+      expect(await use.call(address, { method: 'GET', path: '/' })).toMatchObject({ status: 503, body });
     });
 
     scenario('matches concurrent requests with their responses in any order', async (use) => {
