@@ -44,6 +44,10 @@ export const cases = [
   styled('shop', 'ok-double-submit', 'requests'),
   styled('shop', 'bad-double-submit', 'requests'),
 
+  styled('payments', 'ok-plain', 'requests', { docker: true }),
+  styled('payments', 'bad-new-key', 'requests'),
+  styled('payments', 'bad-unchecked', 'requests'),
+
   styled('shop', 'ok-202-bank', 'bank'),
   styled('shop', 'bad-bank-swallow', 'bank'),
   styled('shop', 'bad-bank-stale', 'bank'),

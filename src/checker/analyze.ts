@@ -2,7 +2,7 @@ import { recordOf } from '../base/value-checks.ts';
 import type { Operation } from '../history/operation.ts';
 import { type Checker, checkSafely } from './compose.ts';
 import { groupFindings } from './findings.ts';
-import { lateWritesName } from './health/faults.ts';
+import { httpErrorsName, lateWritesName } from './health/faults.ts';
 import type { MachineLoad } from './health/machine.ts';
 import { requireMinSuccessesInHistory } from './health/min-successes.ts';
 import { findOutages, withPauses } from './health/outages.ts';
@@ -185,8 +185,9 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
   if (!overview.hasSucceededBeforeHeal) {
     return result('unknown', 'no operation succeeded before the faults were healed, except reads of deliveries');
   }
-  // A swarm adds late writes without knowing whether the workload writes with SQL. The results warn if it does not.
-  if (ineffective.length > 0 && effective.length === 0 && faults.some(({ nemesis }) => nemesis !== lateWritesName)) {
+  // A swarm adds these without knowing whether the workload writes with SQL or reaches a stub. The results warn if it does not.
+  const needsEffect = faults.some(({ nemesis }) => nemesis !== lateWritesName && nemesis !== httpErrorsName);
+  if (ineffective.length > 0 && effective.length === 0 && needsEffect) {
     const isTruncated = faults.some(({ endTime }) => endTime === undefined);
     const problem = isTruncated ? 'the run ended before any fault was seen to take effect' : 'no fault took effect';
     return result('unknown', `${problem}: ${formatList(ineffective)}`);

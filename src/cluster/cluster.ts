@@ -1,4 +1,5 @@
 import type { Callback } from '../base/errors.ts';
+import type { HttpError, HttpErrorCounts } from '../base/http-errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type {
   ClockChange,
@@ -199,6 +200,12 @@ export interface DatabaseFaults {
   heal(fault: string): LateWriteCounts;
 }
 
+/** Makes the stubs of outside services respond with errors. The requests of clients and final checks are exempt. */
+export interface StubFaults {
+  inject(fault: string, stub: string, error: HttpError): Promise<void>;
+  heal(fault: string, stub: string): Promise<HttpErrorCounts>;
+}
+
 /** Measures how busy the machine is. */
 export interface MachineMeter {
   /** Returns the worst timer, CPU and disk delays measured since the last call. Never rejects. */
@@ -268,6 +275,7 @@ export interface Cluster {
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void;
 
   readonly partitions: PartitionFaults;
+  readonly stubs: StubFaults;
   /** Heals all faults, resumes paused nodes and restarts dead ones. */
   healAll(): Promise<void>;
 
@@ -332,6 +340,8 @@ export interface Cluster {
   connections(): Promise<readonly NodeConnection[]>;
   /** Describes the faults that the run has skipped so far because this cluster does not support them. */
   readonly skippedFaults: readonly string[];
+  /** Returns the host names that programs could not resolve. Absent in simulations, whose `skippedFaults` describe them. */
+  unknownHosts?(): Promise<readonly string[]>;
 
   /** Set if the platform restarts dead nodes on its own schedule, as the kubelet does. `restart` then waits for that. */
   readonly restartsNodes?: true;

@@ -15,6 +15,7 @@ import type { NewOperation, Operation } from '../history/operation.ts';
 import type { FailoverTest, WriteMonitor } from '../nemesis/rounds.ts';
 import { isModule, requestedFaultCount } from '../nemesis/spec.ts';
 import { existingNodesOf } from '../system/definition.ts';
+import { unknownHostWarning } from '../system/stubs.ts';
 import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
 import { finishWorkload } from '../workload/final-reads.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
@@ -311,9 +312,11 @@ async function recoverAndRead(
     const value = await cluster.connections().catch(() => []);
     record({ type: 'info', process: 'nemesis', f: connectionsOpName, value });
   }
-  if (cluster.skippedFaults.length > 0) {
+  const unknownHosts = cluster.unknownHosts === undefined ? [] : await cluster.unknownHosts();
+  const skipped = [...cluster.skippedFaults, ...unknownHosts.map(unknownHostWarning)];
+  if (skipped.length > 0) {
     record({ type: 'invoke', process: 'nemesis', f: notTriedOpName });
-    record({ type: 'info', process: 'nemesis', f: notTriedOpName, value: cluster.skippedFaults });
+    record({ type: 'info', process: 'nemesis', f: notTriedOpName, value: skipped });
   }
   await clientsStopped;
   if (ending.kind === 'recovery') return;

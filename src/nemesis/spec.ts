@@ -4,6 +4,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { clock } from './faults/clock.ts';
 import { deletePod } from './faults/delete-pod.ts';
 import { disk } from './faults/disk.ts';
+import { httpErrors } from './faults/http-errors.ts';
 import { kill } from './faults/kill.ts';
 import { lateWrites } from './faults/late-writes.ts';
 import { membership } from './faults/membership.ts';
@@ -17,7 +18,7 @@ import { upgrade } from './faults/upgrade.ts';
 import type { ChosenFault, Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
 import { checkFitsTimeLimit, defaultEvery, parseSchedule, scheduleOptions } from './schedule.ts';
 
-/** The nemeses that need neither a database nor Kubernetes. */
+/** The nemeses that need neither a dependency nor Kubernetes. */
 export const nodeNemesisKinds: readonly NemesisKind[] = [
   partition,
   pause,
@@ -32,7 +33,7 @@ export const nodeNemesisKinds: readonly NemesisKind[] = [
   restart,
 ];
 
-export const nemesisKinds: readonly NemesisKind[] = [...nodeNemesisKinds, lateWrites, deletePod];
+export const nemesisKinds: readonly NemesisKind[] = [...nodeNemesisKinds, lateWrites, httpErrors, deletePod];
 
 /** A nemesis with its options, as plain data. */
 export interface NemesisSpec {

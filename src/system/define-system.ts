@@ -51,6 +51,9 @@ export const nameRule: FieldRule = [
   (value) => typeof value === 'string' && /^[a-z\d][a-z\d-]*$/i.test(value) && value.length <= 50,
 ];
 
+/** Linux and certificates limit a host's name to 64 characters. */
+const hostName = /^(?=.{1,64}$)([a-z\d]+(-+[a-z\d]+)*\.)+[a-z]+(-*[a-z\d])*$/;
+
 const expectedImage =
   "the name of an image, or { packages }, { conda }, { files: { '/path/in/image': './source' } }, { dockerfile }, { compose, services }, { kubernetes, pods } or { container }";
 
@@ -203,7 +206,10 @@ function validateDefinition(definition: unknown): readonly string[] {
 
 function validateDependency([name, dependency]: [string, unknown]): readonly string[] {
   const path = `dependencies.${name}`;
-  if (!nameRule[1](name)) return [`${path}: the name may contain only ${nameRule[0]}`];
+  if (!nameRule[1](name) && !hostName.test(name))
+    return [
+      `${path}: the name may contain only ${nameRule[0]}, or be a lowercase host name of up to 64 characters, such as api.stripe.com`,
+    ];
   if (!isRecord(dependency)) return [`${path}: expected an object, found ${foundText(dependency)}`];
   const { program, image, simulate, port, ready } = dependency;
   const hasProgram = (program ?? image ?? simulate) !== undefined;

@@ -61,6 +61,10 @@ export interface SystemDefinition<Options extends string = string> {
   /**
    * Programs that the nodes need but that serve no clients, such as a database or a mail server. Nodes reach each dependency by its name. The nodes
    * are not required to work while a dependency is faulted or cut off. If the nodes are docker-compose services or pods, a list of names is enough.
+   *
+   * A dependency with a host name such as `api.stripe.com` is the stub of an outside service. It serves plain HTTP on its `port`. Programs reach it
+   * through a proxy on ports 80 and 443, whose certificate they trust unless they pin their own, and which injects `http-errors`. The proxy speaks
+   * HTTP/1.1, without WebSockets. Containers have the certificates in /etc/raft-chaos/stubs.pem, which `NODE_EXTRA_CA_CERTS` and `SSL_CERT_FILE` name.
    */
   readonly dependencies?: readonly string[] | Readonly<Record<string, Dependency>>;
 
@@ -429,6 +433,8 @@ export interface SimulatedMachine {
    * for each write, with the points at which that can wait.
    */
   readonly nextWriteDelay?: ((points: readonly WriteDelay['before'][]) => WriteDelay | null) | undefined;
+  /** Only for a stub: returns the status with which the nemesis `http-errors` fails a request at this point, or null. */
+  readonly nextHttpError?: ((when: 'before' | 'after') => number | null) | undefined;
   /** Terminates the node's process with an error. */
   readonly exit: (error: Error) => void;
   /**

@@ -4,6 +4,8 @@ import type { FaultRecord } from '../verdict.ts';
 
 /** The nemesis that delays SQL writes. It has nothing to act on if a workload sends none. */
 export const lateWritesName = 'late-writes';
+/** The nemesis that fails requests to stubs. It has nothing to act on if a workload causes none. */
+export const httpErrorsName = 'http-errors';
 
 /**
  * Extracts the faults from a history. A nemesis named `X` records two calls for each fault, linked by the `fault` field in their values:

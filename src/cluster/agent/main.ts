@@ -15,6 +15,7 @@ import { noTraffic } from '../../base/ports/conditions.ts';
 import { nodeClocks } from './clocks.ts';
 import { diskHandlers } from './disk.ts';
 import { connectToSidecar, launcherHelper } from './helper.ts';
+import { outsideHostHandlers } from './outside-hosts.ts';
 import { nftVersion, packetFilter, removePacketFilter } from './packet-filter.ts';
 import { prober } from './prober.ts';
 import { processHandlers } from './process-handlers.ts';
@@ -39,6 +40,7 @@ const diskHelper = isAttached ? await connectToSidecar() : launcher;
 const handlers: Omit<AgentHandlers, 'detach'> = {
   ...processHandlers(processes),
   ...prober(),
+  ...outsideHostHandlers(),
   ...clockHandlers,
   ...diskHandlers(diskHelper, filter),
   state: async () => {

@@ -1,4 +1,5 @@
 import type { ChaosError } from '../../base/errors.ts';
+import type { HttpError, HttpErrorCounts } from '../../base/http-errors.ts';
 import type {
   ClockChange,
   CombinedCondition,
@@ -8,6 +9,7 @@ import type {
   PowerCutFiles,
 } from '../../base/ports/conditions.ts';
 import type { Address } from '../../base/ports/network.ts';
+import type { StubCertificate } from '../../base/real/stub-certificate.ts';
 import type { FlippedBit } from '../../system/observer.ts';
 import type { EchoStats } from '../cluster.ts';
 
@@ -100,11 +102,24 @@ export interface AgentCalls {
     params: { readonly state: 'silent' | 'off' | 'on'; readonly files?: PowerCutFiles };
     result: readonly string[];
   };
+  /** Sends the connections of `callers` to ports 80 and 443 through a proxy to the stub on `stubPort`. */
+  serveStub: {
+    params: { readonly certificate: StubCertificate; readonly stubPort: number; readonly callers: readonly string[] };
+    result: null;
+  };
+  injectHttpError: { params: { readonly fault: string; readonly error: HttpError }; result: null };
+  healHttpError: { params: { readonly fault: string }; result: HttpErrorCounts };
+  healHttpErrors: { params: object; result: null };
+  /** Starts a name server at `nameServerAddress` that knows no host. `unknownHosts` returns the names that it was asked for. */
+  serveNames: { params: object; result: null };
+  unknownHosts: { params: object; result: readonly string[] };
   /** Tells the agent to keep running after its stdin closes, so that the pod can outlive the controller. */
   detach: { params: object; result: null };
   /** Returns the longest stalls that machine load has caused the node and this agent since the previous `load` request. */
   load: { params: object; result: AgentLoad };
 }
+
+export const nameServerAddress = '127.0.0.54';
 
 /** The longest stalls that machine load caused in a pod, in milliseconds. */
 export interface AgentLoad {

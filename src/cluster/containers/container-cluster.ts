@@ -17,6 +17,7 @@ import {
   type SystemDefinition,
 } from '../../system/definition.ts';
 import { runOutsideDrivers } from '../../system/driver-errors.ts';
+import { stubsOf } from '../../system/stubs.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import { settleAll } from '../agent/promises.ts';
 import { type NodeLinkFaults, noLinkFaults } from '../agent/protocol.ts';
@@ -30,6 +31,7 @@ import {
   type NodeObservation,
   type PartitionFaults,
   type PauseMethod,
+  type StubFaults,
   servingNodes,
 } from '../cluster.ts';
 import { type ClientAddresses, clientAddresses, clientAddressKindOf } from './client-addresses.ts';
@@ -65,6 +67,11 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   readonly clock = realClock();
   readonly partitions: PartitionFaults;
   readonly network: NetworkFaults;
+  readonly stubs: StubFaults = {
+    inject: async (fault, stub, error) =>
+      void (await this.getPod(stub).link.request('injectHttpError', { fault, error })),
+    heal: async (fault, stub) => this.getPod(stub).link.request('healHttpError', { fault }),
+  };
   readonly addresses = null;
   readonly databases = null;
   readonly machine: AgentMeter;
@@ -176,7 +183,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     const links = this.requireStarted();
     // Try to heal every node, even if some attempts fail.
     const recoveries = this.podSet.pods.flatMap(({ process }) => [process.resume(), process.restart()]);
-    await settleAll([links.healAll(), ...recoveries]);
+    const stubs = stubsOf(this.system).map((stub) => this.getPod(stub).link.request('healHttpErrors', {}));
+    await settleAll([links.healAll(), ...stubs, ...recoveries]);
   }
 
   async pause(node: string, method: PauseMethod): Promise<void> {

@@ -2,6 +2,7 @@ import type Docker from 'dockerode';
 import tar from 'tar-stream';
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
+import { stubCertificate } from '../../base/real/stub-certificate.ts';
 import {
   type ClusterInfo,
   type ImageSource,
@@ -10,7 +11,9 @@ import {
   programOf,
   type SystemDefinition,
 } from '../../system/definition.ts';
+import { stubsOf } from '../../system/stubs.ts';
 import { settleAll } from '../agent/promises.ts';
+import { nameServerAddress } from '../agent/protocol.ts';
 import type { AgentLink } from '../containers/agent-link.ts';
 import { dataDirectory } from '../containers/node-files.ts';
 import { type PlannedContainer, plannedContainer } from '../containers/planned-container.ts';
@@ -24,6 +27,7 @@ import { type InterceptedSyscalls, needsLauncher, withLauncher } from './launche
 import { type ClusterNetwork, createNetwork } from './network.ts';
 import { agentControl, NodeProcess } from './node-process.ts';
 import type { NodeWatch } from './node-watch.ts';
+import { trustingStubs } from './stubs.ts';
 import { type ContainerSettings, settingsOf } from './testcontainer.ts';
 
 /**
@@ -88,6 +92,10 @@ export async function createPods(engine: Engine, request: PodsRequest): Promise<
     return { create: { Image: reference }, host: {}, archives: [] };
   };
 
+  const stubs = stubsOf(system);
+  // Other systems may be name servers themselves, and need port 53.
+  const servesNames = system.program !== undefined || stubs.length > 0;
+
   const createPod = async (planned: NodeDescriptor): Promise<void> => {
     const { name: node, host: address } = planned;
     const program = programOf(system, node);
@@ -101,15 +109,23 @@ export async function createPods(engine: Engine, request: PodsRequest): Promise<
       containerName: resourceName(`${node}-agent`),
       image: agentImage,
       networkId: network.id,
+      servesNames,
     });
     request.onAgentStarted(node, link);
+    if (servesNames) await link.request('serveNames', {});
+    if (stubs.includes(node))
+      await link.request('serveStub', {
+        certificate: stubCertificate(node),
+        stubPort: program.port,
+        callers: network.addresses,
+      });
     if (needsLauncher(request.intercepted)) await link.request('disk', { impairments: [] });
     const nodeOptions = {
       intercepted: request.intercepted,
       node,
       labels,
       agentId,
-      ...plannedContainer(program, planned, plan),
+      ...trustingStubs(plannedContainer(program, planned, plan), system),
     };
     const { images } = request;
     const image = images.dependencies.has(node) ? (images.dependencies.get(node) ?? null) : images.node;
@@ -161,6 +177,8 @@ interface CommonOptions {
 
 interface AgentOptions extends CommonOptions {
   readonly networkId: string;
+  /** Whether the agent gets the DNS queries for unknown hosts. */
+  readonly servesNames?: boolean;
   readonly address: string;
   /** All nodes in the cluster, used to let them reach each other by name. */
   readonly nodes: readonly NodeDescriptor[];
@@ -177,6 +195,7 @@ export function startAgent(
       NetworkMode: options.networkId,
       // Node names are resolved through /etc/hosts, which the node's container shares. DNS is not used, because a fault could cut off the DNS server.
       ExtraHosts: options.nodes.map(({ name, host }) => `${name}:${host}`),
+      ...(options.servesNames && { Dns: [nameServerAddress], DnsSearch: ['.'] }),
     },
     NetworkingConfig: { EndpointsConfig: { [options.networkId]: { IPAMConfig: { IPv4Address: options.address } } } },
   });

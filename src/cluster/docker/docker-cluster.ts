@@ -72,6 +72,14 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
       : [`${describeReplicaLimit(replicas)}, so no disk faults were injected there`];
   }
 
+  async unknownHosts(): Promise<readonly string[]> {
+    const hosts = await Promise.all(
+      this.podSet.pods.map(({ link }) => link.request('unknownHosts', {}).catch(() => [])),
+    );
+    // A resolver also asks for the IPv6 addresses of the nodes.
+    return [...new Set(hosts.flat())].filter((host) => !this.nodes.includes(host));
+  }
+
   override async start(): Promise<ClusterMetadata> {
     const metadata = await super.start();
     await this.clocks?.prepare(this.nodes);

@@ -1,5 +1,6 @@
 import { present } from '../../base/assert.ts';
 import { AbortedError, asChaosError, type Callback, ChaosError, failure, UsageError } from '../../base/errors.ts';
+import { HttpErrors } from '../../base/http-errors.ts';
 import { type Clock, deadlineAfter, pollUntil, withTimeout } from '../../base/ports/clock.ts';
 import type { DelayDistribution } from '../../base/ports/conditions.ts';
 import type { Address, ApiRequest, ApiResponse, RequestClient } from '../../base/ports/network.ts';
@@ -21,6 +22,7 @@ import {
   suggestBackend,
 } from '../../system/definition.ts';
 import type { ClusterMonitor, TriggerStep } from '../../system/observer.ts';
+import { stubsOf } from '../../system/stubs.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import type {
   AddressFaults,
@@ -35,6 +37,7 @@ import type {
   PartitionFaults,
   PauseMethod,
   PowerFaults,
+  StubFaults,
 } from '../cluster.ts';
 import { terminationGraceMs } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
@@ -100,6 +103,10 @@ export class SimCluster implements Cluster {
   readonly clocks: ClockFaults;
   readonly addresses: AddressFaults;
   readonly databases: LateWrites;
+  readonly stubs: StubFaults = {
+    inject: async (fault, stub, error) => this.#httpErrorsOf(stub).inject(fault, error),
+    heal: async (fault, stub) => this.#httpErrorsOf(stub).heal(fault),
+  };
   readonly pods = null;
   readonly machine = null;
   readonly detach = null;
@@ -111,6 +118,7 @@ export class SimCluster implements Cluster {
   readonly #world: MemoryWorld;
   readonly #links: LinkFaults;
   readonly #nodes = new Map<string, SimNode>();
+  readonly #httpErrors = new Map<string, HttpErrors>();
   readonly #addresses: Map<string, string>;
   readonly #freeAddresses = [...spareAddresses];
   readonly #crashListeners: ((crash: NodeCrash) => void)[] = [];
@@ -176,6 +184,10 @@ export class SimCluster implements Cluster {
     };
     this.addresses = { move: (name) => this.#move(name) };
     this.databases = new LateWrites(this.clock, random.fork('late writes'), options.opTimeoutMs ?? Infinity);
+    for (const stub of stubsOf(system)) {
+      const stubRandom = random.fork(`errors of ${stub}`);
+      this.#httpErrors.set(stub, new HttpErrors(() => stubRandom.fraction()));
+    }
     const watchCluster = options.watched ? system.observer?.createMonitor : undefined;
     const stepListeners = new Set<(step: TriggerStep) => void>();
     const onStep = (step: TriggerStep): void => {
@@ -243,7 +255,9 @@ export class SimCluster implements Cluster {
   }
 
   clientAddress(node: string): Address {
-    return { host: this.#hostOf(node), port: programOf(this.system, node).port };
+    const { port } = programOf(this.system, node);
+    // Clients speak plain HTTP, and a stub's proxy has taken port 443 for TLS.
+    return { host: this.#hostOf(node), port: port === 443 && this.#httpErrors.has(node) ? 80 : port };
   }
 
   async reachableAddress(node: string, port: number): Promise<Address> {
@@ -260,6 +274,7 @@ export class SimCluster implements Cluster {
     this.#runningLinks().healAll();
     this.disks.healAll();
     this.databases.healAll();
+    for (const errors of this.#httpErrors.values()) errors.healAll();
     for (const node of this.#nodes.values()) {
       node.setClock({ rate: 1, jumpMs: -node.host.wallSkewMs() });
       await this.resume(node.name);
@@ -511,6 +526,7 @@ export class SimCluster implements Cluster {
       system: programOf(system, name),
       plan: () => this.plan,
       random: this.#random,
+      nextHttpError: (when) => this.#httpErrorsOf(name).nextStatus(when),
       nextWriteDelay: (points) => this.databases.nextDelay(name, points),
       ...(system.restart !== undefined && { supervisorClock: this.clock }),
     };
@@ -569,6 +585,10 @@ export class SimCluster implements Cluster {
   /** Returns the node's name if it runs a Node.js program, which resolves names by DNS. Otherwise returns its address on the simulated network. */
   #hostOf(name: string): string {
     return this.system.program === undefined ? this.#addressOf(name) : name;
+  }
+
+  #httpErrorsOf(stub: string): HttpErrors {
+    return present(this.#httpErrors.get(stub), `${stub} is not a stub`);
   }
 
   #addressOf(name: string): string {

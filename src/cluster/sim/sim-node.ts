@@ -22,6 +22,7 @@ export interface SimulatedProgram {
   readonly plan: () => ClusterInfo;
   readonly random: Random;
   readonly serverKind?: string | undefined;
+  readonly nextHttpError?: SimulatedMachine['nextHttpError'];
   readonly nextWriteDelay?: SimulatedMachine['nextWriteDelay'];
   /** The clock of a supervisor that restarts the program when it fails. Absent if there is no supervisor. */
   readonly supervisorClock?: Clock;
@@ -151,6 +152,7 @@ export class SimNode {
       client: requestClient,
       onRareState,
       nextWriteDelay,
+      nextHttpError: this.#program.nextHttpError,
       warn: this.#observers.warn,
       runScoped: <Resource>(create: () => Resource, discard: (resource: Resource) => void) => {
         if (this.#runResource !== null) return this.#runResource.value as Resource;

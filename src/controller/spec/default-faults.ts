@@ -1,6 +1,8 @@
+import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { dependenciesOf, type SystemDefinition, survives } from '../../system/definition.ts';
+import { stubsOf } from '../../system/stubs.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import { fitsPlatform } from './kubernetes.ts';
 
@@ -84,6 +86,7 @@ export function swarmFaults({ system, options }: SystemConfig): readonly Nemesis
     return system.survives.map(parseNemesis).filter(({ name }) => supported.includes(name));
   return supported
     .filter((name) => name !== lateWrites.name)
+    .filter((name) => name !== httpErrors.name || stubsOf(system).length > 0)
     .filter((name) => name !== 'disk' || observer?.corruption !== undefined)
     .map((name) => nemesisSpec(name));
 }
@@ -100,6 +103,7 @@ export function dependencyFaults(system: SystemDefinition) {
   return {
     lostResponses: nemesisSpec('network', { fault: 'drop-responses', nodes }),
     delay: nemesisSpec('network', { fault: 'delay', nodes }),
+    stubErrors: stubsOf(system).length === 0 ? [] : [nemesisSpec(httpErrors.name)],
     kill: durable.length === 0 ? null : nemesisSpec('kill', { nodes: durable.join('+') }),
   };
 }

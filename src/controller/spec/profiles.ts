@@ -198,13 +198,14 @@ function withDependencyFaults(
 ): readonly NemesisSpec[] {
   const faults = dependencyFaults(system);
   if (faults === null) return specs;
-  const { lostResponses, delay, kill } = faults;
+  const { lostResponses, delay, stubErrors, kill } = faults;
   // Times are percentages of the fault interval (`every`). The first fault ends at 75%, and the other nemeses start at 100%.
   const percentOfPeriod = (percent: number): string =>
     `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
   return [
     ...(system.failoverMs === undefined ? [lostResponses, ...specs] : [...specs, lostResponses]),
     delay,
+    ...stubErrors,
     ...(kill === null || specs.length === 0
       ? []
       : [withNemesisOptions(kill, { at: percentOfPeriod(85), for: percentOfPeriod(10) })]),

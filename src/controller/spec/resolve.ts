@@ -2,6 +2,7 @@ import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
+import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { createNemesis, getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
@@ -14,6 +15,7 @@ import {
   type SystemDefinition,
   suggestBackend,
 } from '../../system/definition.ts';
+import { stubsOf } from '../../system/stubs.ts';
 import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import type { Workload } from '../../workload/workload.ts';
 import {
@@ -260,6 +262,7 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
     const { name, requiredAdminAction } = getNemesisKind(nemesis.name, userNemeses);
     if (name === 'partition' && nemesis.options['shape'] === 'diverge' && system.status === undefined)
       throw usageError(`${label} has no \`status\`, by which shape=diverge finds the leader`, 'Use another shape.');
+    if (name === httpErrors.name) requireStubs(system, label, nemesis.options['nodes']);
     if (name === lateWrites.name && !canDelayWrites(system, spec.system)) {
       throw usageError(
         `${label} has no PostgreSQL server, whose writes --nemesis ${name} delays`,
@@ -288,4 +291,19 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   const maxLatencyUs = latencyUs && { link: latencyUs.link[1], sync: latencyUs.sync[1] };
   const conditions = { backend, opTimeoutMs: spec.opTimeoutMs[0], recoveryTimeoutMs, maxLatencyUs };
   system.tuning?.validate?.(spec.system.options, { ...conditions, workload: workload.name });
+}
+
+/** Throws a UsageError unless the system has a stub, and the nemesis option `nodes` names only stubs. */
+function requireStubs(system: SystemDefinition, label: string, nodes: string | undefined): void {
+  const stubs = stubsOf(system);
+  const other = nodes?.split('+').find((node) => !stubs.includes(node));
+  if (stubs.length > 0 && other === undefined) return;
+  throw new UsageError(
+    'bad-nemesis',
+    `${label} has no stub${other === undefined ? '' : ` ${other}`}, which --nemesis ${httpErrors.name} needs`,
+    {
+      remedy:
+        'A stub is a dependency that is named after its host, such as api.stripe.com. See docs/guides/backends.md.',
+    },
+  );
 }

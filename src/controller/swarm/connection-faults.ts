@@ -1,8 +1,10 @@
 import { present } from '../../base/assert.ts';
 import { type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
 import type { Random } from '../../base/random.ts';
+import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import { dependenciesOf, survives } from '../../system/definition.ts';
+import { stubsOf } from '../../system/stubs.ts';
 import { type SystemConfig, swarmFaults } from '../spec/default-faults.ts';
 import type { RunRequest } from '../spec/resolve.ts';
 
@@ -18,7 +20,7 @@ export interface ConnectionRun extends Pick<RunRequest, 'recoveryTimeoutMs'> {
 }
 
 /** In a `refusing` outage, connections fail at once. In a `silent` one, they hang. A `random` run is an ordinary run of the swarm. */
-type Turn = ResetFault | 'all-resets' | 'mixed-resets' | 'refusing' | 'silent' | 'random';
+type Turn = ResetFault | 'all-resets' | 'mixed-resets' | 'refusing' | 'silent' | 'http-errors' | 'random';
 
 export const dependencyTurns: readonly Turn[] = [
   'random',
@@ -34,6 +36,8 @@ export const dependencyTurns: readonly Turn[] = [
   'mixed-resets',
   'silent',
 ];
+
+const stubTurns = dependencyTurns.toSpliced(3, 0, 'http-errors').toSpliced(10, 0, 'http-errors');
 
 /** Programs that only talk to each other mostly replicate, and need the random partitions and kills more. */
 const peerTurns: readonly Turn[] = [
@@ -58,9 +62,10 @@ export function drawConnectionRun(
   const hasPeers = system.program !== undefined && nodeCount > 1;
   if (request.nemeses !== undefined || system.tuning?.swarm !== undefined || !(hasDependencies || hasPeers))
     return null;
-  const turns = hasDependencies ? dependencyTurns : peerTurns;
+  const turns = stubsOf(system).length > 0 ? stubTurns : hasDependencies ? dependencyTurns : peerTurns;
   const [turn, round] = [cycle(turns, seed), Math.floor(seed / turns.length)];
   if (turn === 'random') return null;
+  if (turn === 'http-errors') return drawHttpErrors(random, config, request.timeLimitMs);
   if (turn !== 'refusing' && turn !== 'silent') return drawResets(random, turn, round, config, request.timeLimitMs);
   // A long outage needs its own duration and load.
   return request.timeLimitMs === undefined && request.rate === undefined ? outage(turn, round, config) : null;
@@ -68,7 +73,7 @@ export function drawConnectionRun(
 
 function drawResets(
   random: Random,
-  turn: Exclude<Turn, 'refusing' | 'silent' | 'random'>,
+  turn: Exclude<Turn, 'refusing' | 'silent' | 'http-errors' | 'random'>,
   round: number,
   config: SystemConfig,
   timeLimitMs = 10_000,
@@ -97,6 +102,13 @@ function drawResets(
     timeLimitMs,
     isMixed: turn === 'mixed-resets',
   };
+}
+
+function drawHttpErrors(random: Random, config: SystemConfig, timeLimitMs = 15_000): ConnectionRun | null {
+  if (!tolerates(config, httpErrors.name)) return null;
+  // SDKs retry for a second or two. Only errors that outlast those retries reach the service's own code.
+  const options = { percent: random.pick([70, 100]), every: timeLimitMs / 3000, for: timeLimitMs / 6000 };
+  return { nemeses: [nemesisSpec(httpErrors.name, options)], rate: 30, timeLimitMs };
 }
 
 function outage(turn: 'refusing' | 'silent', round: number, config: SystemConfig): ConnectionRun | null {

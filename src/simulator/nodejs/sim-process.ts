@@ -36,7 +36,7 @@ const realSetImmediate = globalThis.setImmediate;
 /** The simulated machine that a program runs on. */
 export interface ProgramMachine
   extends Pick<SimulatedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
-    Partial<Pick<SimulatedMachine, 'onRareState' | 'trace'>> {
+    Partial<Pick<SimulatedMachine, 'onRareState' | 'trace' | 'warn'>> {
   readonly cluster: Pick<ClusterInfo, 'nodes' | 'dependencies'>;
 }
 

@@ -13,9 +13,11 @@ import {
 } from '../../system/definition.ts';
 import { resolveNodeField } from '../../system/node-config.ts';
 import { programEnvironment, programFolder } from '../../system/program.ts';
+import { isOutsideHost } from '../../system/stubs.ts';
 import { Program } from './program.ts';
 import { provideFiles, validateEnvironment } from './program-settings.ts';
 import type { SimProcess } from './sim-process.ts';
+import { prepareStub } from './stub.ts';
 
 /** The module that defines a system. Each simulation loads the system's clients from it. */
 export interface SystemModule {
@@ -58,7 +60,8 @@ async function startProgram(system: SystemDefinition, file: string, machine: Sim
   const environment = programEnvironment(system, node, cluster);
   validateEnvironment(name, environment);
   provideFiles(machine.files, resolveNodeField(system, 'files', node, cluster) ?? {}, programFolder(file));
-  const program = new Program(machine, {
+  const stub = isOutsideHost(name) ? prepareStub(machine, system.port) : null;
+  const program = new Program(stub?.machine ?? machine, {
     file,
     start: incarnation,
     environment,
@@ -73,6 +76,7 @@ async function startProgram(system: SystemDefinition, file: string, machine: Sim
   const listening = program.waitForPort(system.port, system.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs);
   void program.run();
   await listening;
+  if (stub !== null) await createProcessRunner(program.process, machine.clock)(() => stub.startProxy(program));
 }
 
 /** Calls a system's or dependency's `simulate` function. Each node gets its own copy of the module, as if it were a separate program. */

@@ -1,5 +1,6 @@
 import type { Socket } from '../../base/ports/sockets.ts';
 import type { ExplanationStep } from '../../system/explanation.ts';
+import { isOutsideHost } from '../../system/stubs.ts';
 import { PostgresDecoder } from './postgres-traffic.ts';
 import { redact, redactHeader } from './redact.ts';
 import { RedisDecoder } from './redis-traffic.ts';
@@ -137,4 +138,10 @@ export function createTraceDecoder(
     const details = what === 'sent' && { source: sourceOf?.(call), headers };
     trace.append(`${JSON.stringify({ time: trace.nowNs(), what, from, to, text, ...details })}\n`);
   });
+}
+
+/** The layer whose data a connection's trace shows. HTTPS to a stub is shown decrypted, and the hop from its proxy to the stub is left out. */
+export function tracedLayer({ local, remote }: Socket): 'tcp' | 'tls' | null {
+  if (local.host === remote.host && isOutsideHost(local.host)) return null;
+  return [local, remote].some(({ host, port }) => port === 443 && isOutsideHost(host)) ? 'tls' : 'tcp';
 }

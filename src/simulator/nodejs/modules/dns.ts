@@ -2,6 +2,7 @@ import { AsyncResource } from 'node:async_hooks';
 import dns from 'node:dns';
 import { isIP } from 'node:net';
 import { promisify } from 'node:util';
+import { unknownHostWarning } from '../../../system/stubs.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { systemError } from '../system-error.ts';
@@ -40,7 +41,9 @@ const unsupportedQueries = {
 export function createDnsModule(simProcess: SimProcess): ModuleExports {
   const find = (name: string): string | undefined => {
     if (name === 'localhost' || name === '') return '127.0.0.1';
-    return isIP(name) === 0 ? simProcess.addresses.addressOf(name) : name;
+    const address = isIP(name) === 0 ? simProcess.addresses.addressOf(name) : name;
+    if (address === undefined) simProcess.machine.warn?.(unknownHostWarning(name));
+    return address;
   };
 
   function lookup(name: string, ...rest: readonly unknown[]): object {

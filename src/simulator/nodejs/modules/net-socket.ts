@@ -4,7 +4,8 @@ import { nextTick } from 'node:process';
 import { Duplex } from 'node:stream';
 import type { ChaosError } from '../../../base/errors.ts';
 import type { Socket as KernelSocket, SocketEvents } from '../../../base/ports/sockets.ts';
-import { createTraceDecoder, type TracedMessage, type TrafficDecoder } from '../../tracing/traffic.ts';
+import { unknownHostWarning } from '../../../system/stubs.ts';
+import { createTraceDecoder, type TracedMessage, type TrafficDecoder, tracedLayer } from '../../tracing/traffic.ts';
 import { legacyBaseClass } from '../callable-class.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { type SyscallDetails, systemError } from '../system-error.ts';
@@ -244,7 +245,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       }
       this.#refreshTimers();
       this.#flushedBytes += chunk.length;
-      this.#trace('sent', handle, chunk);
+      this.trace('sent', chunk);
       handle.write(new Uint8Array(chunk));
       if (handle.bufferedBytes === 0) done();
       else this.#drainCallback = AsyncResource.bind(done);
@@ -316,8 +317,10 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     if (!this.connecting) return;
     const { simProcess } = this.#host;
     const host = simProcess.addresses.hostAt(address);
-    if (host === undefined) this.#fail('EHOSTUNREACH', 'connect', { address, port });
-    else this.#handle = simProcess.machine.sockets.connect({ host, port }, this.#createHandlers(address));
+    if (host === undefined) {
+      simProcess.machine.warn?.(unknownHostWarning(address));
+      this.#fail('EHOSTUNREACH', 'connect', { address, port });
+    } else this.#handle = simProcess.machine.sockets.connect({ host, port }, this.#createHandlers(address));
   }
 
   /**
@@ -360,10 +363,11 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   /** Extracts messages from sent or received data and adds them to the node's trace. */
-  #trace(direction: TracedMessage['what'], handle: KernelSocket, bytes: Uint8Array): void {
+  trace(direction: TracedMessage['what'], bytes: Uint8Array, layer: 'tcp' | 'tls' = 'tcp'): void {
+    const handle = this.#handle;
     const { machine, callSites } = this.#host.simProcess;
     const { trace } = machine;
-    if (trace === undefined || trace === null) return;
+    if (!trace || handle === null || layer !== tracedLayer(handle)) return;
     this.#decoders[direction] ??= createTraceDecoder(trace, direction, handle, (call) =>
       callSites?.sourceOfMessage(call),
     );
@@ -371,7 +375,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   }
 
   #onData(bytes: Uint8Array): void {
-    if (this.#handle !== null) this.#trace('received', this.#handle, bytes);
+    this.trace('received', bytes);
     this.#host.activeSocket = this;
     this.#refreshTimers();
     this.#receivedNs = this.#host.simProcess.machine.clock.nowNs();

@@ -2,6 +2,8 @@ import type http from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
 import tls, { type ConnectionOptions, type TLSSocket } from 'node:tls';
+import { stubCertificate } from '../../../base/real/stub-certificate.ts';
+import { isOutsideHost } from '../../../system/stubs.ts';
 import { legacyBaseClass, makeCallable } from '../callable-class.ts';
 import { NotSimulatedError, stubFunction } from '../not-simulated.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
@@ -45,7 +47,7 @@ export function createTlsModule(
     simProcess.enableExtraTurns();
     // Read `NODE_TLS_REJECT_UNAUTHORIZED` from the simulated program's environment. Node itself would read the real process's environment.
     const rejectUnauthorized = environment['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0';
-    const options = { rejectUnauthorized, ...userOptions };
+    const options = { rejectUnauthorized, ...userOptions, ...stubOptions(simProcess, userOptions) };
     if (options.socket !== undefined) {
       const socket = connect(options);
       register(socket, getTransport(options.socket));
@@ -75,6 +77,7 @@ export function createTlsModule(
 
   const register = (socket: TLSSocket, transport: SimSocket | null): void => {
     attachTransport(socket, transport, timers);
+    if (transport !== null && simProcess.machine.trace) tracePlaintext(socket, transport);
     simProcess.streams.add(socket);
     socket.on('close', () => simProcess.streams.delete(socket));
     // Disallow the TLS socket's `connect` method, because it would reach the real network.
@@ -142,6 +145,42 @@ export function createTlsModule(
     }),
   });
   return { module, connect, connectWith, serverClass };
+}
+
+/** The options that make a connection to a stub trust its certificate. As with `NODE_EXTRA_CA_CERTS`, a program's own `ca` takes precedence. */
+function stubOptions({ addresses }: SimProcess, { servername, host = '', ca }: ConnectionOptions): ConnectionOptions {
+  const name = servername || host;
+  if (ca || !isOutsideHost(name) || addresses.addressOf(name) === undefined) return {};
+  // The default algorithms, and with them the size of a handshake, depend on the version of Node.js.
+  return {
+    ca: stubCertificate(name).cert,
+    ecdhCurve: 'X25519',
+    sigalgs: 'ed25519',
+    minVersion: 'TLSv1.3',
+    maxVersion: 'TLSv1.3',
+  };
+}
+
+/** Passes the data of a TLS socket to the trace. It adds no `data` listener, which would make a traced run differ from an untraced one. */
+function tracePlaintext(socket: TLSSocket, transport: SimSocket): void {
+  const { push, _write, _writev } = socket;
+  const traceSent = (bytes: Buffer): void => {
+    const trace = () => transport.trace('sent', bytes, 'tls');
+    if (socket.connecting) socket.prependOnceListener('secureConnect', trace);
+    else trace();
+  };
+  socket.push = (chunk: Buffer | null) => {
+    if (chunk !== null) transport.trace('received', chunk, 'tls');
+    return push.call(socket, chunk);
+  };
+  socket._write = (chunk, encoding, done) => {
+    traceSent(Buffer.from(chunk, encoding));
+    _write.call(socket, chunk, encoding, done);
+  };
+  socket._writev = (chunks, done) => {
+    traceSent(Buffer.concat(chunks.map(({ chunk, encoding }) => Buffer.from(chunk, encoding))));
+    _writev?.call(socket, chunks, done);
+  };
 }
 
 /** Normalizes the arguments of `tls.connect`, which accepts either `(options)` or `(port or path, host, options)`. */

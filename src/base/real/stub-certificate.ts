@@ -1,0 +1,56 @@
+import { generateKeyPairSync, sign, X509Certificate } from 'node:crypto';
+import { getOrCreate } from '../multimap.ts';
+
+/** A certificate and its private key, in PEM format. */
+export interface StubCertificate {
+  readonly cert: string;
+  readonly key: string;
+}
+
+const certificates = new Map<string, StubCertificate>();
+
+/**
+ * Returns this process's self-signed certificate for a host. It is valid at any date, so clock faults do not affect it. Ed25519 signatures have a fixed
+ * length, so a simulated handshake has the same size in every run.
+ */
+export function stubCertificate(host: string): StubCertificate {
+  return getOrCreate(certificates, host, () => createCertificate(host));
+}
+
+const tags = { integer: 2, bits: 3, octets: 4, oid: 6, utf8: 12, utcTime: 23, time: 24, sequence: 48, set: 49 };
+const fieldTags = { version: 0xa0, extensions: 0xa3, dnsName: 0x82 };
+const oids = { ed25519: [43, 101, 112], commonName: [85, 4, 3], subjectAltName: [85, 29, 17] };
+
+/** Encodes the structure of RFC 5280, section 4.1. Node.js can only parse it. */
+function createCertificate(host: string): StubCertificate {
+  const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+  const algorithm = sequence(der(tags.oid, oids.ed25519));
+  const name = sequence(der(tags.set, sequence(der(tags.oid, oids.commonName), der(tags.utf8, host))));
+  const altName = der(tags.octets, sequence(der(fieldTags.dnsName, host)));
+  const content = sequence(
+    der(fieldTags.version, der(tags.integer, [2])),
+    der(tags.integer, [1]),
+    algorithm,
+    name,
+    sequence(der(tags.utcTime, '700101000000Z'), der(tags.time, '99991231235959Z')),
+    name,
+    publicKey.export({ type: 'spki', format: 'der' }),
+    der(fieldTags.extensions, sequence(sequence(der(tags.oid, oids.subjectAltName), altName))),
+  );
+  const signature = der(tags.bits, [0, ...sign(null, content, privateKey)]);
+  return {
+    cert: new X509Certificate(sequence(content, algorithm, signature)).toString(),
+    key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
+  };
+}
+
+function sequence(...items: readonly Buffer[]): Buffer {
+  return der(tags.sequence, Buffer.concat(items));
+}
+
+function der(tag: number, content: string | Buffer | readonly number[]): Buffer {
+  const bytes = Buffer.from(content);
+  const { length } = bytes;
+  const longLength = length < 256 ? [0x81, length] : [0x82, length >> 8, length & 255];
+  return Buffer.of(tag, ...(length < 128 ? [length] : longLength), ...bytes);
+}

@@ -1,0 +1,61 @@
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import http from 'node:http';
+import https from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { HttpErrors } from '../../base/http-errors.ts';
+import { createStubProxy } from '../../base/real/stub-proxy.ts';
+import { exec } from './command.ts';
+import { type AgentHandlers, nameServerAddress } from './protocol.ts';
+
+const dnsHeaderBytes = 12;
+/** The flags of a response that says NXDOMAIN, and its counts: the question, and no records. */
+const noSuchHost = Buffer.of(0x81, 0x83, 0, 1, 0, 0, 0, 0, 0, 0);
+
+/** Serves the stub of an outside host, and records the hosts that have none. */
+export function outsideHostHandlers() {
+  const errors = new HttpErrors(Math.random);
+  const unknownHosts = new Set<string>();
+  return {
+    serveStub: async ({ certificate, stubPort, callers }) => {
+      const nextStatus = errors.nextStatus.bind(errors);
+      const { plain, secure } = createStubProxy({ http, https, certificate, stubPort, nextStatus });
+      // Redirection leaves ports 80 and 443 free for the stub itself, and lets the harness reach it without faults.
+      const redirect = async (from: number, server: http.Server): Promise<string> => {
+        await once(server.listen(0, '0.0.0.0'), 'listening');
+        const { port } = server.address() as AddressInfo;
+        return `add rule ip raft_chaos_stub proxy ip saddr { ${callers.join(', ')} } tcp dport ${from} redirect to :${port}`;
+      };
+      const script = [
+        'add table ip raft_chaos_stub',
+        'add chain ip raft_chaos_stub proxy { type nat hook prerouting priority -100; }',
+        await redirect(80, plain),
+        await redirect(443, secure),
+      ];
+      await exec('nft', ['-f', '-'], script.join('\n'));
+    },
+    injectHttpError: async ({ fault, error }) => errors.inject(fault, error),
+    healHttpError: async ({ fault }) => errors.heal(fault),
+    healHttpErrors: async () => errors.healAll(),
+    serveNames: async () => {
+      const server = createSocket('udp4', (query, { port, address }) => {
+        const { host, endOffset } = parseQuestion(query);
+        if (!host.endsWith('.arpa')) unknownHosts.add(host);
+        server.send([query.subarray(0, 2), noSuchHost, query.subarray(dnsHeaderBytes, endOffset)], port, address);
+      });
+      await once(server.bind(53, nameServerAddress), 'listening');
+    },
+    unknownHosts: async () => [...unknownHosts],
+  } satisfies Partial<AgentHandlers>;
+}
+
+/** Reads a DNS query's question: labels with length prefixes, a zero byte, and four bytes of type and class. */
+function parseQuestion(query: Buffer) {
+  const labels: string[] = [];
+  let offset = dnsHeaderBytes;
+  for (let length = query[offset]; length; length = query[offset]) {
+    labels.push(query.toString('latin1', offset + 1, offset + 1 + length));
+    offset += 1 + length;
+  }
+  return { host: labels.join('.'), endOffset: offset + 5 };
+}

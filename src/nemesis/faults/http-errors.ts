@@ -1,0 +1,67 @@
+import { plural } from '../../base/format.ts';
+import { httpErrorsName } from '../../checker/health/faults.ts';
+import { stubsOf } from '../../system/stubs.ts';
+import type { NemesisKind } from '../nemesis.ts';
+import { allowedChoices, parseChoice, parseNumberOption, ShuffledCycle } from '../options.ts';
+import { parseNodesOption, targetedNodes } from '../targets.ts';
+
+const moments = ['after', 'before'] as const;
+
+/** A correct caller may take 429 and 503 to mean that nothing was done, so they come after the effect only if the user asks for that. */
+const defaultStatuses = { before: [429, 500, 503], after: [500, 502, 504] };
+
+/** The nemesis that makes outside services fail. */
+export const httpErrors: NemesisKind = {
+  name: httpErrorsName,
+  summary: 'answers requests to the stubs of outside services with 429 or 5xx',
+  options: {
+    nodes: 'the stubs, joined by + (default: all, and each alone)',
+    when: 'before or after the stub has acted (default: both in turn)',
+    status: 'the HTTP status (default: 429, 500 or 503 before; 500, 502 or 504 after)',
+    percent: 'percentage of requests that fail (70)',
+  },
+  create: (options, context) => {
+    const { random } = context;
+    const named = parseNodesOption(options, httpErrorsName, context);
+    const percent = parseNumberOption(httpErrorsName, 'percent', options.get('percent') ?? '70', 1, 100);
+    const text = options.get('status');
+    const status = text === undefined ? null : parseNumberOption(httpErrorsName, 'status', text, 400, 599);
+    const isRefusal = status !== null && (status < 500 || status === 503) && !options.has('when');
+    const cycle = new ShuffledCycle(
+      allowedChoices(options, 'when', isRefusal ? (['before'] as const) : moments),
+      random,
+    );
+    return async ({ system }) => {
+      const stubs = stubsOf(system);
+      const when = cycle.next();
+      // A fault on one of several stubs lets requests get as far as that one.
+      const nodes = named ?? random.pick([stubs, [random.pick(stubs)]]);
+      return { nodes, when, status: status ?? random.pick(defaultStatuses[when]), percent };
+    };
+  },
+  createFault: (target, cluster) => {
+    const nodes = targetedNodes(target, cluster);
+    const when = parseChoice(target['when'], moments, 'when');
+    const [status, percent] = [Number(target['status']), Number(target['percent'])];
+    return {
+      description: `${status} from ${nodes.join(' ')} ${when} it acts`,
+      leavesQuorum: false,
+      hit: cluster.nodes,
+      inject: async (fault) => {
+        await Promise.all(nodes.map((node) => cluster.stubs.inject(fault, node, { status, when, percent })));
+        return { evidence: [], effective: false, observed: {} };
+      },
+      heal: async (fault) => {
+        const counts = await Promise.all(
+          nodes.map(async (node) => ({ node, ...(await cluster.stubs.heal(fault, node)) })),
+        );
+        const evidence = counts.map(
+          ({ node, requests, errors }) =>
+            `${errors} of ${plural(requests, 'request')} to ${node} got status ${status} ${when} the stub acted`,
+        );
+        return { evidence, effective: counts.some(({ errors }) => errors > 0), observed: { counts } };
+      },
+    };
+  },
+  randomOptions: (random) => ({ percent: String(random.pick([30, 70, 100])) }),
+};

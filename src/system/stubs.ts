@@ -1,0 +1,18 @@
+import { dependenciesOf, existingNodesOf, type SystemDefinition } from './definition.ts';
+
+/** Whether a dependency's name is that of an outside host, such as `api.stripe.com`. */
+export function isOutsideHost(name: string): boolean {
+  return name.includes('.');
+}
+
+/** Returns the dependencies that stand in for outside HTTP services. A database such as `postgres()` is none, whatever its name. */
+export function stubsOf(system: SystemDefinition): readonly string[] {
+  if (existingNodesOf(system) !== null) return [];
+  return [...dependenciesOf(system)]
+    .filter(([name, { program, simulate }]) => isOutsideHost(name) && (program !== undefined || simulate === undefined))
+    .map(([name]) => name);
+}
+
+export function unknownHostWarning(host: string): string {
+  return `calls to ${host} failed, because it has no stub in \`dependencies\``;
+}

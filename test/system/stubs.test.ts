@@ -1,0 +1,41 @@
+import { X509Certificate } from 'node:crypto';
+import { describe, expect, it } from 'vitest';
+import { stubCertificate } from '../../src/base/real/stub-certificate.ts';
+import { drawSpec } from '../../src/controller/swarm/draw.ts';
+import { defineSystem } from '../../src/system/define-system.ts';
+import { nemesesIn, requestOf, specOf, type TestRequest } from '../support/spec.ts';
+import { testStubs } from './stub-cases.ts';
+
+function serviceWith(name: string): TestRequest {
+  const clients = { counter: () => ({ add: async () => undefined, read: async () => 0 }) };
+  const dependencies = { [name]: { program: './stub.js', port: 80 } };
+  const definition = defineSystem({ name: 'shop', port: 80, program: './shop.js', clients, dependencies });
+  return { backend: 'sim', system: { module: './shop.ts', definition } };
+}
+
+describe('stubs', () => {
+  testStubs('sim');
+
+  it.each(['a.io', `${'a'.repeat(60)}.com`])('have a certificate for %s only', (host) => {
+    const certificate = new X509Certificate(stubCertificate(host).cert);
+    expect(certificate.verify(certificate.publicKey)).toBe(true);
+    expect([host, 'b.io'].map((name) => certificate.checkHost(name))).toEqual([host, undefined]);
+  });
+
+  it.each(['https://a.io', '*.a.io', '10.0.0.1', '..', 'A.io'])('cannot be named %s', (name) => {
+    expect(() => serviceWith(name)).toThrow('lowercase host name');
+  });
+
+  it.each([
+    ['api.stripe.com', true],
+    ['stripe', false],
+  ])('%s gets http-errors by default: %s', (name, isStub) => {
+    for (const spec of [specOf(serviceWith(name), 3), drawSpec(requestOf(serviceWith(name)), 3)])
+      expect(nemesesIn(spec).join().includes('http-errors')).toBe(isStub);
+  });
+
+  it('are the only targets of http-errors', () => {
+    expect(() => specOf({ ...serviceWith('stripe'), nemeses: ['http-errors'] }, 1)).toThrow('has no stub,');
+    expect(() => specOf({ ...serviceWith('a.io'), nemeses: ['http-errors:nodes=n1'] }, 1)).toThrow('has no stub n1');
+  });
+});
