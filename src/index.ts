@@ -14,7 +14,7 @@ export type { SwarmResult } from './api/swarm.ts';
 export { UsageError } from './base/errors.ts';
 export { defineNemesis, type InjectionContext, type NemesisDefinition } from './nemesis/define-nemesis.ts';
 export { defineSchedule, type ScheduledFault } from './nemesis/schedule-file.ts';
-export { type PostgresOptions, postgres } from './simulator/databases/postgres.ts';
+export { type MigrationCommand, type PostgresOptions, postgres } from './simulator/databases/postgres.ts';
 export { type RedisSettings, redis } from './simulator/databases/redis.ts';
 export { clientProgram } from './system/client-program.ts';
 export { defineSystem } from './system/define-system.ts';
@@ -28,6 +28,7 @@ export type {
   ImageSource,
   NodeDescriptor,
   NodeStatus,
+  PrepareRequest,
   Readiness,
   SystemClients,
   SystemDefinition,

@@ -1,12 +1,13 @@
 import { closestMatch, UsageError } from '../base/errors.ts';
 import { type Fields, foundText, isRecord, isText, isTexts, recordOf } from '../base/value-checks.ts';
-import type {
-  Administration,
-  Dependency,
-  ImageSource,
-  Readiness,
-  SystemDefinition,
-  SystemOption,
+import {
+  type Administration,
+  type Dependency,
+  type ImageSource,
+  isWorker,
+  type Readiness,
+  type SystemDefinition,
+  type SystemOption,
 } from './definition.ts';
 import type { SystemObserver } from './observer.ts';
 import type { SystemTuning } from './tuning.ts';
@@ -109,6 +110,12 @@ const dependencyFields: Readonly<Record<keyof Dependency, FieldRule>> = {
   environment: functionRule,
   files: functionRule,
   port: fields.port,
+  instances: fields.nodes,
+  intervalMs: [
+    '1 to 60000 milliseconds (runs are short, so shorten the real schedule)',
+    (value) => Number.isInteger(value) && Number(value) > 0 && Number(value) <= 60_000,
+  ],
+  prepare: functionRule,
   ready: ['{ node, nodeTimeoutMs }', isRecord],
   keepFiles: fields.keepFiles,
   simulate: functionRule,
@@ -200,6 +207,7 @@ function validateDefinition(definition: unknown): readonly string[] {
       fieldProblems(recordOf(option), optionFields, `options.${name}.`),
     ),
     ...(isRecord(dependencies) ? Object.entries(dependencies).flatMap(validateDependency) : []),
+    ...validateWorkers(recordOf(dependencies), existing),
     ...(hasNoClients ? ['clients: expected one or more, such as { register }'] : []),
   ];
 }
@@ -212,13 +220,32 @@ function validateDependency([name, dependency]: [string, unknown]): readonly str
     ];
   if (!isRecord(dependency)) return [`${path}: expected an object, found ${foundText(dependency)}`];
   const { program, image, simulate, port, ready } = dependency;
+  if (hostName.test(name) && isWorker(dependency)) return [`${path}: a stub needs a port, and has no instances`];
   const hasProgram = (program ?? image ?? simulate) !== undefined;
   return [
     ...fieldProblems(dependency, dependencyFields, `${path}.`),
     ...validateProgram(dependency, `${path}.`),
     ...fieldProblems(recordOf(ready), nodeReadyFields, `${path}.ready.`),
-    ...(hasProgram && port === undefined ? [`${path}.port is missing`] : []),
+    ...(hasProgram && port === undefined && !isWorker(dependency)
+      ? [`${path}.port is missing (or instances, for a worker)`]
+      : []),
+    ...(dependency['intervalMs'] !== undefined && (port ?? simulate ?? ready) !== undefined
+      ? [`${path}.intervalMs cannot be combined with port, ready or simulate`]
+      : []),
   ];
+}
+
+function validateWorkers(dependencies: Fields, existing: string | null): readonly string[] {
+  return Object.entries(dependencies).flatMap(([name, dependency]) => {
+    const { instances = 1, intervalMs } = recordOf(dependency);
+    if (existing !== null && (instances !== 1 || intervalMs !== undefined))
+      return [
+        `dependencies.${name}: instances and intervalMs would have no effect: ${existing} are already configured`,
+      ];
+    return Object.keys(dependencies)
+      .filter((other) => instances !== 1 && /^(.*)-\d+$/.exec(other)?.[1] === name)
+      .map((other) => `dependencies.${other}: the name is reserved for the instances of ${name}`);
+  });
 }
 
 /** Returns the fields of a system or dependency that no backend would use. */

@@ -49,7 +49,8 @@ export interface SystemDefinition<Options extends string = string> {
   readonly command?: (node: NodeDescriptor, cluster: ClusterInfo<Options>) => readonly string[];
   /**
    * A node's environment variables. If `program` is set, each node also gets `PORT` (the system's port), `NODE_NAME` (its own name) and `NODES` (a
-   * comma-separated list of all node names), unless they are overridden here.
+   * comma-separated list of all node names), unless they are overridden here. Dependencies with a `program`, other than stubs, get these variables too,
+   * except `PORT`. Their own `environment` overrides them.
    */
   readonly environment?: (node: NodeDescriptor, cluster: ClusterInfo<Options>) => Readonly<Record<string, string>>;
   /** The contents of text files to create in the container or on the simulated disk of a `program`, keyed by absolute path. */
@@ -59,7 +60,7 @@ export interface SystemDefinition<Options extends string = string> {
   /** The number of nodes, unless overridden by `--nodes`. Defaults to 5. */
   readonly nodes?: number;
   /**
-   * Programs that the nodes need but that serve no clients, such as a database or a mail server. Nodes reach each dependency by its name. The nodes
+   * Programs that the nodes need but that serve no clients, such as a database, a worker or a cron job. Nodes reach each dependency by its name. The nodes
    * are not required to work while a dependency is faulted or cut off. If the nodes are docker-compose services or pods, a list of names is enough.
    *
    * A dependency with a host name such as `api.stripe.com` is the stub of an outside service. It serves plain HTTP on its `port`. Programs reach it
@@ -143,16 +144,26 @@ export interface SystemDefinition<Options extends string = string> {
 /**
  * A program that a system's nodes depend on. It is described like the system itself and runs on its own machine. It starts before the nodes and stops
  * after them.
+ *
+ * A dependency is a *worker* if it has `instances`, or a `program` but no `port`. Workers are code under test: they start together with the nodes,
+ * and get the same faults.
  */
 export interface Dependency
   extends Pick<SystemDefinition, 'program' | 'image' | 'command' | 'environment' | 'files' | 'keepFiles' | 'simulate'> {
-  /** The port on which the nodes reach the program. Required except for docker-compose services. */
+  /** The port on which the nodes reach the program. Required except for workers and docker-compose services. */
   readonly port?: number;
-  /** By default, the program is ready when its port accepts connections. */
+  /** The number of copies of a worker, each on its own machine. Defaults to 1. Several are named `NAME-1`, `NAME-2` and so on. */
+  readonly instances?: number;
+  /**
+   * Makes a worker a cron job: it runs to completion, and starts again this many milliseconds after its last start, or at once if it took longer.
+   * At most 60,000, because runs are short. A job that exits with an error is retried as with `restart: 'on-failure'`. Its image needs `sh`.
+   */
+  readonly intervalMs?: number;
+  /** By default, the program is ready when its port, if it has one, accepts connections. */
   readonly ready?: Pick<Readiness, 'node' | 'nodeTimeoutMs'>;
   /**
    * The nemeses, such as `kill`, that this dependency is expected to survive. Only these may target the dependency itself. Defaults to none, in which
-   * case faults only cut, slow or disrupt its connections.
+   * case faults only cut, slow or disrupt its connections. A worker defaults to all that affect a machine.
    */
   readonly survives?: readonly string[];
   /** Whether the bytes of one write to a client acknowledge a commit. `network:fault=drop-commits` resets the connection instead, in simulations. */
@@ -162,6 +173,20 @@ export interface Dependency
    * The kind is stored with the run, named in its verdict, and passed to `simulate` as `machine.serverKind`.
    */
   readonly chooseServer?: (request: ServerRequest) => string;
+  /**
+   * Does work on the real machine before the dependency starts, as `postgres()` does for migrations. Virtual time stands still meanwhile. Resolves to
+   * fields that replace the dependency's. It may be called for every start, so it should cache its result.
+   */
+  readonly prepare?: (request: PrepareRequest) => Promise<Pick<Dependency, 'files' | 'simulate'>>;
+}
+
+export interface PrepareRequest {
+  /** The name of the dependency. */
+  readonly name: string;
+  /** The folder of the system's module. */
+  readonly folder: string;
+  /** The system's `environment` for its first node. It is the same for every seed and backend: hosts are names. */
+  readonly environment: Readonly<Record<string, string>>;
 }
 
 export interface ServerRequest {
@@ -283,9 +308,36 @@ export function imageOf({ image }: SystemDefinition, options: ClusterInfo['optio
   return typeof image === 'function' ? image(options) : image;
 }
 
-/** Returns a system's dependencies, keyed by name. Dependencies given as a plain list of names get empty descriptions. */
-export function dependenciesOf({ dependencies = {} }: SystemDefinition): ReadonlyMap<string, Dependency> {
-  return new Map(isTexts(dependencies) ? dependencies.map((name) => [name, {}]) : Object.entries(dependencies));
+/** Returns a system's dependencies, keyed by name, with an entry for each instance of a worker. Dependencies given as a plain list of names get empty descriptions. */
+export function dependenciesOf({
+  dependencies = {},
+}: Pick<SystemDefinition, 'dependencies'>): ReadonlyMap<string, Dependency> {
+  if (isTexts(dependencies)) return new Map(dependencies.map((name) => [name, {}]));
+  return new Map(Object.entries(dependencies).flatMap(instancesOf));
+}
+
+const workerFaults = ['kill', 'pause', 'power', 'restart', 'clock', 'disk'];
+
+function instancesOf([name, dependency]: [string, Dependency]): readonly (readonly [string, Dependency])[] {
+  if (!isWorker(dependency)) return [[name, dependency]];
+  const { instances = 1, survives = workerFaults, port, ready } = dependency;
+  const readiness = port === undefined && { ready: { node: async () => {}, ...ready } };
+  const instance = { ...dependency, ...readiness, survives, instances: 1 };
+  return Array.from({ length: instances }, (_, index) => [instances === 1 ? name : `${name}-${index + 1}`, instance]);
+}
+
+export function isWorker({ program, port, instances }: Dependency): boolean {
+  return instances !== undefined || (program !== undefined && port === undefined);
+}
+
+/** The names of a system's workers and cron jobs. */
+export function workersOf(system: SystemDefinition): readonly string[] {
+  return [...dependenciesOf(system)].filter(([, dependency]) => isWorker(dependency)).map(([name]) => name);
+}
+
+/** Whether the program on this machine is restarted after it has exited with an error. */
+export function isSupervised(system: Pick<SystemDefinition, 'restart' | 'dependencies'>, node: string): boolean {
+  return system.restart !== undefined || dependenciesOf(system).get(node)?.intervalMs !== undefined;
 }
 
 /** Whether a dependency is expected to survive the faults of a nemesis, such as `kill`. */
@@ -297,10 +349,22 @@ export function survives(dependency: Dependency, nemesis: string): boolean {
  * Returns the definition of the program that runs on the machine named `node`. For a regular node, this is the system's own definition. For a
  * dependency, it is the dependency's description, converted to a system definition with no clients.
  */
-export function programOf(system: SystemDefinition, node: string): SystemDefinition {
+export function programOf(system: SystemDefinition, node: string): SystemDefinition & Pick<Dependency, 'intervalMs'> {
   const dependency = dependenciesOf(system).get(node);
   if (dependency === undefined) return system;
-  return { port: system.port, ...dependency, name: `${system.name}-${node}`, clients: {} };
+  const environment: Dependency['environment'] = (...args) => {
+    const { PORT: _, ...shared } = system.environment?.(...args) ?? {};
+    return { ...shared, ...dependency.environment?.(...args) };
+  };
+  return {
+    port: system.port,
+    ...dependency,
+    // The stub of an outside host is no part of the project, and would only be slowed by its preloaded modules.
+    ...(dependency.program !== undefined && !node.includes('.') && { environment }),
+    ...(isSupervised(system, node) && { restart: 'on-failure' }),
+    name: `${system.name}-${node}`,
+    clients: {},
+  };
 }
 
 /** Returns the descriptions of a system's node program and all of its dependencies. */

@@ -1,6 +1,13 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { ClusterInfo, NodeDescriptor, SystemDefinition } from './definition.ts';
+import { present } from '../base/assert.ts';
+import {
+  type ClusterInfo,
+  dependenciesOf,
+  type NodeDescriptor,
+  programOf,
+  type SystemDefinition,
+} from './definition.ts';
 import { resolveNodeField } from './node-config.ts';
 
 /**
@@ -16,6 +23,21 @@ export function programEnvironment(
   if (system.program === undefined) return overrides ?? {};
   const names = cluster.nodes.map(({ name }) => name);
   return { PORT: String(system.port), NODE_NAME: node.name, NODES: names.join(','), ...overrides };
+}
+
+/** Like `programOf`, but with the result of a dependency's `prepare`. */
+export async function prepareProgram(
+  system: SystemDefinition,
+  name: string,
+  cluster: ClusterInfo,
+): Promise<ReturnType<typeof programOf>> {
+  const { prepare } = dependenciesOf(system).get(name) ?? {};
+  if (prepare === undefined) return programOf(system, name);
+  const byName = (node: NodeDescriptor): NodeDescriptor => ({ name: node.name, host: node.name });
+  const [nodes, dependencies] = [cluster.nodes.map(byName), cluster.dependencies.map(byName)];
+  const anyRun = { ...cluster, id: 'prepare', seed: 0, nodes, dependencies };
+  const environment = resolveNodeField(system, 'environment', present(nodes[0], 'there are no nodes'), anyRun) ?? {};
+  return { ...programOf(system, name), ...(await prepare({ name, folder: process.cwd(), environment })) };
 }
 
 /**

@@ -7,8 +7,9 @@ import { createCluster } from '../../src/controller/backend.ts';
 import { requireInjectable } from '../../src/controller/nemeses.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import type { LoadedSystem } from '../../src/controller/spec/user-module.ts';
-import { loadSystem } from '../../src/controller/spec/user-module.ts';
+import { loadSystem, prepareSystem } from '../../src/controller/spec/user-module.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
+import type { Dependency } from '../../src/system/definition.ts';
 import { withDirectory } from '../cli/command-line.ts';
 import { nemesesIn, specOf, type TestRequest } from '../support/spec.ts';
 
@@ -27,6 +28,36 @@ it('reproducibly finds duplicate orders when responses from a dependency are dro
   const found = await simulated(system, 1, overrides);
   expect(found.results.anomalies.map(({ kind }) => kind)).toContain('duplicated');
   expect((await simulated(system, 1, overrides)).historySha256).toBe(found.historySha256);
+});
+
+async function withWorker(worker: Dependency) {
+  const program = join(import.meta.dirname, '../settings/app/probe.js');
+  const definition = defineSystem({
+    name: 'probe',
+    program,
+    port: 3000,
+    nodes: 1,
+    dependencies: { worker: { program, ...worker } },
+    clients: { 'unique-ids': (node) => ({ generate: () => node.get('/id') }) },
+  });
+  return (await simulated(await prepareSystem(definition, 'probe', null), 1, { nemeses: [] })).results;
+}
+
+it('reports the crash of a worker', async () => {
+  const { anomalies } = await withWorker({ environment: () => ({ ROLE: 'worker', CRASH: 'later' }) });
+  expect(anomalies[0]?.kind).toBe('node-crash');
+});
+
+it('retries a failed cron job, and reports one that keeps failing', async () => {
+  const failing = (isFailing: (start: number) => boolean) => {
+    let start = 0;
+    return withWorker({
+      intervalMs: 500,
+      environment: () => ({ ROLE: 'job', CRASH: isFailing(++start) ? 'at-start' : '' }),
+    });
+  };
+  expect((await failing((start) => start === 2)).valid).toBe(true);
+  expect((await failing((start) => start >= 2)).valid).toBe(false);
 });
 
 it('warns that a dependency was never killed', async () => {

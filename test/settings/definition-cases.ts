@@ -271,6 +271,28 @@ export const dependencyCases: Readonly<Record<keyof Dependency, Case>> = {
   environment: prints('db', 'greeting of db;'),
   files: prints('db', 'file for db;'),
   port: prints('db', 'port 4000'),
+  instances: async ({ probe }) => {
+    const fields = `environment: () => ({ GREETING: 'shared' }), ${withDb(`port: undefined, instances: 2, environment: () => ({ ROLE: 'worker' })`)}`;
+    const outcome = await expectVerdict(probe(fields, '--time-limit 6 --nemesis kill:target=all:at=3:for=0.2'), true);
+    for (const name of ['db-1', 'db-2']) expect(output(outcome, name)?.match(/greeting shared/g)).toHaveLength(2);
+  },
+  intervalMs: async ({ probe }) => {
+    const job = withDb(
+      `port: undefined, intervalMs: 1000, command: () => ['job'], environment: () => ({ ROLE: 'job' })`,
+    );
+    const outcome = await expectVerdict(
+      probe(job, '--time-limit 8 --nemesis kill:nodes=db:signal=term:at=1:for=0.2,pause:nodes=db:at=3:for=0.2'),
+      true,
+    );
+    expect(output(outcome, 'db')?.match(/args job;/g)?.length).toBeGreaterThan(3);
+    await expectUsageError(probe(withDb('intervalMs: 1000')), 'dependencies.db.intervalMs');
+  },
+  prepare: async ({ probe }) => {
+    const fields = withDb(
+      `prepare: async ({ name }) => ({ files: () => ({ '/etc/probe.conf': 'prepared for ' + name }) })`,
+    );
+    expect(output(await probe(fields), 'db')).toContain('file prepared for db;');
+  },
   ready: async (runner) => {
     expect(output(await fullRun(runner), 'db')).toContain('note ready');
     await expectUsageError(runner.probe(withDb('ready: { cluster: async () => {} }')), 'dependencies.db.ready.cluster');

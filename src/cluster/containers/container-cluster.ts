@@ -15,6 +15,7 @@ import {
   type NodeDescriptor,
   programOf,
   type SystemDefinition,
+  workersOf,
 } from '../../system/definition.ts';
 import { runOutsideDrivers } from '../../system/driver-errors.ts';
 import { stubsOf } from '../../system/stubs.ts';
@@ -299,6 +300,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   /** Waits until the system is ready. Resolves to its version, or null if it reports none. */
   async #waitUntilReady(pods: readonly Pod[]): Promise<string | null> {
     const { system, clock, plan } = this;
+    await this.#waitForEach(pods.filter(({ node }) => workersOf(system).includes(node)));
     const serving = pods.filter(({ node }) => servingNodes(this).includes(node));
     const { pod, tested } = present((await this.#waitForPods(system, serving))[0], 'no node serves clients');
     if (system.version === undefined) return system.image === undefined ? `on Node.js ${pod.state.nodeVersion}` : null;
@@ -313,7 +315,11 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   /** Waits until the dependencies are ready. Called before the other nodes are created. */
   protected async waitForDependencies(): Promise<void> {
     await this.#exposePods();
-    await Promise.all(this.podSet.pods.map((pod) => this.#waitForPods(programOf(this.system, pod.node), [pod])));
+    await this.#waitForEach(this.podSet.pods);
+  }
+
+  async #waitForEach(pods: readonly Pod[]): Promise<void> {
+    await Promise.all(pods.map((pod) => this.#waitForPods(programOf(this.system, pod.node), [pod])));
   }
 
   async #waitForPods(system: SystemDefinition, pods: readonly Pod[]) {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../base/errors.ts';
 import { type ExitCause, externalCauses } from '../../checker/health/crashes.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
+import { isSupervised, type SystemDefinition } from '../../system/definition.ts';
 import type { NodeCrash } from '../cluster.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import type { AgentLink } from './agent-link.ts';
@@ -111,7 +111,7 @@ export class PodSet<P extends Pod> {
     if (handling !== 'crash') return handling === 'restart' ? 1 : null;
     const output = await this.lastOutput(node).catch(() => '');
     const cause = await this.#exitCause(node, exitCode, signalled);
-    const mayRestart = system.restart !== undefined && exitCode !== 0 && externalCauses[cause] === null;
+    const mayRestart = isSupervised(system, node) && exitCode !== 0 && externalCauses[cause] === null;
     const restart =
       mayRestart || cause === 'liveness-probe' ? this.supervisor.nextRestart(node, performance.now()) : null;
     const crash = { node, cause, exitCode, output, ...(restart === null ? {} : { restart }) };

@@ -8,10 +8,11 @@ import {
   type ImageSource,
   imageOf,
   type NodeDescriptor,
-  programOf,
   type SystemDefinition,
+  workersOf,
 } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
+import { prepareProgram } from '../../system/program.ts';
 import { settleAll } from '../agent/promises.ts';
 import { nameServerAddress } from '../agent/protocol.ts';
 import type { AgentLink } from '../containers/agent-link.ts';
@@ -23,7 +24,7 @@ import { getDataArchive, hasDataDirectory } from './collect.ts';
 import { type Engine, engineMessage, type Labels, labelNames } from './engine.ts';
 import type { BaseImage } from './images/base-image.ts';
 import type { PodImages } from './images/images.ts';
-import { type InterceptedSyscalls, needsLauncher, withLauncher } from './launcher.ts';
+import { type InterceptedSyscalls, needsLauncher, withLauncher, withSchedule } from './launcher.ts';
 import { type ClusterNetwork, createNetwork } from './network.ts';
 import { agentControl, NodeProcess } from './node-process.ts';
 import type { NodeWatch } from './node-watch.ts';
@@ -98,7 +99,7 @@ export async function createPods(engine: Engine, request: PodsRequest): Promise<
 
   const createPod = async (planned: NodeDescriptor): Promise<void> => {
     const { name: node, host: address } = planned;
-    const program = programOf(system, node);
+    const program = await prepareProgram(system, node, plan);
     const agentImage = request.images.agent.reference;
     throwIfStopped();
     const { id: agentId, link } = await startAgent(engine, {
@@ -126,6 +127,7 @@ export async function createPods(engine: Engine, request: PodsRequest): Promise<
       labels,
       agentId,
       ...trustingStubs(plannedContainer(program, planned, plan), system),
+      intervalMs: program.intervalMs,
     };
     const { images } = request;
     const image = images.dependencies.has(node) ? (images.dependencies.get(node) ?? null) : images.node;
@@ -160,11 +162,12 @@ export async function createPods(engine: Engine, request: PodsRequest): Promise<
   const createAll = async (planned: readonly NodeDescriptor[]): Promise<void> => {
     await settleAll(planned.map(createPod));
   };
-  if (plan.dependencies.length > 0) {
-    await createAll(plan.dependencies);
+  const workers = plan.dependencies.filter(({ name }) => workersOf(system).includes(name));
+  if (plan.dependencies.length > workers.length) {
+    await createAll(plan.dependencies.filter((dependency) => !workers.includes(dependency)));
     await request.waitForDependencies();
   }
-  await createAll(plan.nodes);
+  await createAll([...plan.nodes, ...workers]);
   return network;
 }
 
@@ -253,18 +256,20 @@ interface NodeOptions extends PlannedContainer {
   readonly agentId: string;
   readonly labels: Labels;
   readonly intercepted: InterceptedSyscalls;
+  readonly intervalMs?: number | undefined;
   /** An archive of the initial data directory. Null or absent to start with an empty directory. */
   readonly data?: NodeJS.ReadableStream | null;
 }
 
 /** Creates and starts the node's container. Resolves once the container is running, without waiting for the node to respond. */
 export async function startNodeContainer({ docker, cgroup }: Engine, options: NodeOptions): Promise<Docker.Container> {
-  const { node, agentId, command, files, settings, intercepted } = options;
+  const { node, agentId, command, files, settings, intercepted, intervalMs } = options;
   const { host, archives } = settings;
   try {
+    const base = intervalMs === undefined ? settings.create : await withSchedule(docker, settings.create, intervalMs);
     const { create, files: launcher } = needsLauncher(intercepted)
-      ? await withLauncher(docker, settings.create, command, intercepted)
-      : { create: { ...settings.create, ...(command === undefined ? {} : { Cmd: [...command] }) }, files: {} };
+      ? await withLauncher(docker, base, command, intercepted)
+      : { create: { ...base, ...(command === undefined ? {} : { Cmd: [...command] }) }, files: {} };
     const container = await docker.createContainer({
       ...create,
       name: options.containerName,

@@ -58,6 +58,30 @@ export async function withLauncher(
   };
 }
 
+/** Runs its arguments every `$0` seconds until they fail, and passes SIGTERM on. */
+const scheduleScript = `trap 'kill $job 2>/dev/null; wait $job; exit 0' TERM
+while :; do sleep "$0" & timer=$!; "$@" & job=$!; wait $job || exit; wait $timer; done`;
+
+/** Makes a container repeat its program as a cron job. */
+export async function withSchedule(
+  docker: Docker,
+  create: Docker.ContainerCreateOptions,
+  intervalMs: number,
+): Promise<Docker.ContainerCreateOptions> {
+  const { Config } = await docker.getImage(create.Image ?? '').inspect();
+  return {
+    ...create,
+    Entrypoint: [
+      '/bin/sh',
+      '-c',
+      scheduleScript,
+      String(intervalMs / 1000),
+      ...toArgv(create.Entrypoint ?? Config.Entrypoint),
+    ],
+    Cmd: create.Cmd ?? (create.Entrypoint === undefined ? Config.Cmd : []),
+  };
+}
+
 /** Describes an exit code of the wrapper that intercepts system calls, which prints no errors itself. Returns null for other exits. */
 export async function launcherFailure(container: Docker.Container): Promise<string | null> {
   const { Path, Args, State } = await container.inspect();

@@ -16,10 +16,12 @@ import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
   type ClusterInfo,
   dependenciesOf,
+  isSupervised,
   programOf,
   type SimulatedMachine,
   type SystemDefinition,
   suggestBackend,
+  workersOf,
 } from '../../system/definition.ts';
 import type { ClusterMonitor, TriggerStep } from '../../system/observer.ts';
 import { stubsOf } from '../../system/stubs.ts';
@@ -236,8 +238,9 @@ export class SimCluster implements Cluster {
     await this.#startClients(clients);
     for (const name of this.nodes) this.#nodes.set(name, this.#createNode(name));
     const serverNodes = this.#options.nodes;
-    await this.#startNodes(this.nodes.slice(serverNodes.length));
-    await this.#startNodes(serverNodes);
+    const workers = workersOf(this.system);
+    await this.#startNodes(this.nodes.slice(serverNodes.length).filter((name) => !workers.includes(name)));
+    await Promise.all([this.#startNodes(serverNodes), this.#startNodes(workers)]);
     this.#isStarted = true;
     this.#onFaultsChanged();
     const { cluster: isReady, clusterTimeoutMs = defaultReadyTimeoutMs } = this.system.ready ?? {};
@@ -328,7 +331,7 @@ export class SimCluster implements Cluster {
   }
 
   async observe(name: string): Promise<NodeObservation> {
-    const { state, exitReason, startCount } = this.#node(name);
+    const { state, exitReason, startCount, isIdle } = this.#node(name);
     const observer = this.#world.network.host(observerHost);
     const { port } = this.clientAddress(name);
     const probeResult = await tryConnect(this.clock, observer, this.#addressOf(name), port);
@@ -337,7 +340,7 @@ export class SimCluster implements Cluster {
       probeResult === 'refused' && this.#world.network.isListening(name, port) ? 'accepted' : probeResult;
     return {
       state,
-      detail: state === 'dead' ? exitReason : state,
+      detail: state === 'dead' ? exitReason : `${state}${isIdle ? ' between two jobs' : ''}`,
       pid: state === 'dead' ? null : startCount,
       startCount,
       connection,
@@ -528,7 +531,7 @@ export class SimCluster implements Cluster {
       random: this.#random,
       nextHttpError: (when) => this.#httpErrorsOf(name).nextStatus(when),
       nextWriteDelay: (points) => this.databases.nextDelay(name, points),
-      ...(system.restart !== undefined && { supervisorClock: this.clock }),
+      ...(isSupervised(system, name) && { supervisorClock: this.clock }),
     };
     const onUnsupported = (error: Error): void =>
       this.#fail(

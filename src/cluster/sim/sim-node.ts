@@ -5,7 +5,7 @@ import type { Network } from '../../base/ports/network.ts';
 import type { Random } from '../../base/random.ts';
 import type { CrashOrigin } from '../../checker/health/crashes.ts';
 import type { MemoryHost } from '../../simulator/world/world.ts';
-import type { ClusterInfo, SimulatedMachine, SystemDefinition } from '../../system/definition.ts';
+import type { ClusterInfo, Dependency, SimulatedMachine, SystemDefinition } from '../../system/definition.ts';
 import type { ClusterMonitor, CorruptionObserver, FlippedBit } from '../../system/observer.ts';
 import type { NodeCrash, NodeObservation } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
@@ -18,7 +18,7 @@ const traceFile = '/data/trace.jsonl';
 export interface SimulatedProgram {
   /** The node's name, as seen by its program and its peers. A copy of the node on another machine has the same name. */
   readonly node: string;
-  readonly system: SystemDefinition;
+  readonly system: SystemDefinition & Pick<Dependency, 'intervalMs'>;
   readonly plan: () => ClusterInfo;
   readonly random: Random;
   readonly serverKind?: string | undefined;
@@ -50,6 +50,8 @@ export class SimNode {
   /** How the node's last process ended, for example `power off`. */
   exitReason = 'not started';
   startCount = 0;
+  /** Whether a cron job is waiting for its next start. */
+  isIdle = false;
   log = '';
   /** The true time and the source of each line of `log`. Empty if tracing is off. */
   readonly logOrigins: { readonly time: number; readonly source: string | undefined }[] = [];
@@ -61,6 +63,7 @@ export class SimNode {
   readonly flippedBits = new Set<FlippedBit>();
   readonly onFaultsChanged: () => void;
   #clockRate = 1;
+  #startNs = 0;
   /** The size of the program's own trace file when its process started. */
   #traceStartBytes = 0;
   #flippedAtStart: readonly FlippedBit[] = [];
@@ -125,6 +128,8 @@ export class SimNode {
     if (this.exitReason === 'power off') startProbeServer(this.name, this.prober);
     const start = ++this.startCount;
     this.#clock = clock;
+    this.#startNs = this.host.readClock().nowNs;
+    this.isIdle = false;
     this.#traceStartBytes = this.host.disk.content(traceFile)?.length ?? 0;
     this.#shutdownHandler = null;
     this.#pendingRestart = null;
@@ -259,7 +264,10 @@ export class SimNode {
     const isExpected = isShuttingDown || this.#isCausedByDiskFault(error);
     const { exitCode = 1 } = error as { readonly exitCode?: number };
     this.stop(`exited with ${exitCode}`);
-    if (!isExpected) {
+    const { intervalMs } = this.#program.system;
+    if (intervalMs !== undefined && exitCode === 0 && !isShuttingDown) {
+      this.#scheduleJob(intervalMs);
+    } else if (!isExpected) {
       const restart = this.#scheduleRestart(exitCode);
       const output = lastLines(this.log);
       this.crashOrigins.push(origin);
@@ -267,6 +275,20 @@ export class SimNode {
     } else if (!isShuttingDown && this.impairments.size === 0 && this.flippedBits.size === 0) {
       this.start().catch(() => undefined);
     }
+  }
+
+  /** Starts a process that stands for cron, and runs the job again when it is due. Faults kill and pause it like the job itself. */
+  #scheduleJob(intervalMs: number): void {
+    const elapsedMs = (this.host.readClock().nowNs - this.#startNs) / 1e6;
+    this.#clock = this.host.start().clock;
+    this.#shutdownHandler = null;
+    this.state = 'running';
+    this.isIdle = true;
+    this.onFaultsChanged();
+    this.#clock.setTimer(Math.max(0, intervalMs - elapsedMs), () => {
+      this.stop('exited with 0');
+      this.start().catch(() => undefined);
+    });
   }
 
   /** Schedules a restart if a supervisor would make one. Returns the number of consecutive restarts, or null if the node stays down. */

@@ -1,5 +1,5 @@
 import { crashPatterns, type NodeLog, type NodeLogsValue, searchLogs } from '../../checker/health/log-patterns.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
+import { isSupervised, type SystemDefinition } from '../../system/definition.ts';
 
 /** The kinds of log lines that are a legitimate reaction to a disk fault, such as PostgreSQL's `PANIC: could not write to log file`. */
 const diskFaultReactions = ['crash', 'assertion', 'corruption'];
@@ -12,8 +12,8 @@ export function searchNodeLogs(
   {
     failurePatterns = [],
     ignorePatterns = [],
-    restart,
-  }: Pick<SystemDefinition, 'failurePatterns' | 'ignorePatterns' | 'restart'>,
+    ...system
+  }: Pick<SystemDefinition, 'failurePatterns' | 'ignorePatterns' | 'restart' | 'dependencies'>,
   damagedNodes: ReadonlySet<string>,
   isSimulated = false,
 ): NodeLogsValue {
@@ -21,9 +21,10 @@ export function searchNodeLogs(
   // If a supervisor restarts the nodes, crashes are expected, so crash output does not indicate a failure. A simulation prints such lines itself,
   // also for exits that a fault explains, and records every other crash anyway.
   const genericPatterns = crashPatterns.filter(
-    ({ kind }) => (restart === undefined && !isSimulated) || kind !== 'crash',
+    ({ kind }) => (system.restart === undefined && !isSimulated) || kind !== 'crash',
   );
   const isHarmless = (line: string, node: string, kind: string): boolean =>
+    (kind === 'crash' && isSupervised(system, node)) ||
     (damagedNodes.has(node) && diskFaultReactions.includes(kind) && !invalidAccess.test(line)) ||
     ignorePatterns.some((pattern) => line.search(pattern) >= 0);
   return searchLogs(logs, [...systemPatterns, ...genericPatterns], isHarmless);

@@ -1,8 +1,8 @@
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
-import { dependenciesOf, type SystemDefinition, survives } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
+import { dependenciesOf, isWorker, type SystemDefinition, survives } from '../../system/definition.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import { fitsPlatform } from './kubernetes.ts';
 
@@ -99,7 +99,10 @@ export function dependencyFaults(system: SystemDefinition) {
   const dependencies = [...dependenciesOf(system)];
   if (dependencies.length === 0 || system.survives !== undefined) return null;
   const nodes = dependencies.map(([name]) => name).join('+');
-  const durable = dependencies.filter(([, dependency]) => survives(dependency, 'kill')).map(([name]) => name);
+  // Workers stay up, so that they have to cope with the outage.
+  const durable = dependencies
+    .filter(([, dependency]) => !isWorker(dependency) && survives(dependency, 'kill'))
+    .map(([name]) => name);
   return {
     lostResponses: nemesisSpec('network', { fault: 'drop-responses', nodes }),
     delay: nemesisSpec('network', { fault: 'delay', nodes }),

@@ -99,11 +99,12 @@ export async function prepareSystem(input: SystemDefinition, name: string, file:
 
 /** The program and image of a system or dependency, with paths made absolute. */
 function resolveFiles(
-  { program, image }: Dependency,
+  { program, image, prepare }: Dependency,
   folder: string,
   module: string,
-): Pick<Dependency, 'program' | 'image'> {
+): Pick<Dependency, 'program' | 'image' | 'prepare'> {
   return {
+    ...(prepare && { prepare: (request) => prepare({ ...request, folder }) }),
     ...(program === undefined ? {} : { program: requireProgram(resolve(folder, program), module) }),
     ...(image === undefined ? {} : { image: resolveImagePaths(image, folder) }),
   };

@@ -1,9 +1,19 @@
 import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { present } from '../../base/assert.ts';
 import { UsageError, unknownNameError } from '../../base/errors.ts';
-import type { Dependency } from '../../system/definition.ts';
+import { getOrCreate } from '../../base/multimap.ts';
+import { isRecord, isText } from '../../base/value-checks.ts';
+import { type FieldRule, fieldProblems, stringRule } from '../../system/define-system.ts';
+import type { Dependency, PrepareRequest } from '../../system/definition.ts';
 import { acknowledgesCommit } from '../tracing/postgres-messages.ts';
-import { choosePostgresServer, type PostgresServerKind, postgresServers } from './postgres/server-choice.ts';
+import type { Migration } from './postgres/content.ts';
+import {
+  choosePostgresServer,
+  type PostgresServerKind,
+  postgresServers,
+  problemWith,
+} from './postgres/server-choice.ts';
 import { runInRealTime } from './real-time.ts';
 
 export interface PostgresOptions {
@@ -11,6 +21,13 @@ export interface PostgresOptions {
   readonly database?: string;
   /** The name of the superuser, who needs no password. Defaults to `postgres`. */
   readonly user?: string;
+  /**
+   * Migrations that are applied before `files` and `sql`. If they fail, the run ends with the UsageError `bad-system`.
+   *
+   * A folder, relative to the system's module, has SQL files as Prisma, Drizzle, Flyway, dbmate, goose or golang-migrate write them. They run in the order
+   * of their versions, without down migrations. The tool's own table stays absent, so a service that checks it needs a command instead.
+   */
+  readonly migrations?: string | MigrationCommand;
   /** SQL that runs once, before the server accepts connections. */
   readonly sql?: string;
   /** SQL files to run once, in order, before `sql`. Relative paths are resolved against the current directory. */
@@ -36,6 +53,29 @@ export interface PostgresOptions {
    */
   readonly image?: string;
 }
+
+/**
+ * The project's own migration command. It runs on this machine, against a temporary server that is installed or in a container. No other dependency is
+ * running. Every run of either backend starts from a dump of the result, which is cached until the variables or a file of the project change.
+ * Times and random values in that dump are real, so a history that shows them replays only with the same cache.
+ */
+export interface MigrationCommand {
+  /** A shell command, such as `prisma migrate deploy` or `npm run migrate && npm run seed`. */
+  readonly command: string;
+  /** Its working directory, relative to the system's module. */
+  readonly cwd?: string;
+  /**
+   * Variables that override the system's `environment`. The temporary server is reached through `DATABASE_URL`, `PGHOST` and `PGPORT`, and through
+   * every PostgreSQL URL in a variable or a `.env` file. Node.js programs also reach it by the dependency's name.
+   */
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
+const commandFields: Readonly<Record<keyof MigrationCommand, FieldRule>> = {
+  command: stringRule,
+  cwd: stringRule,
+  environment: ['an object of strings', (value) => isRecord(value) && Object.values(value).every(isText)],
+};
 
 const port = 5432;
 const defaultImage = 'postgres:17';
@@ -67,6 +107,46 @@ exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
  * could lose data, so it is declared to survive only pauses. Late writes harm neither.
  */
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
+  const { migrations } = options;
+  const server = createServer(options, []);
+  if (migrations === undefined) return server;
+  const problems = isText(migrations)
+    ? []
+    : fieldProblems({ ...migrations, command: migrations.command ?? null }, commandFields, 'migrations.');
+  if (problems.length > 0)
+    throw new UsageError('bad-system', `postgres(): ${problems.join('; ')}`, {
+      remedy: 'Give a folder, or { command }.',
+    });
+  const { database = 'postgres', user = 'postgres', image } = options;
+  const load = async (request: PrepareRequest): Promise<readonly Migration[]> => {
+    if (isText(migrations))
+      return (await import('./postgres/migration-folder.ts')).readMigrations(resolve(request.folder, migrations));
+    const { dumpMigrated } = await import('./postgres/migration-command.ts');
+    const isInstalled = image === undefined && options.server !== 'container' && problemWith('installed') === null;
+    return [
+      await dumpMigrated(
+        migrations,
+        request,
+        { database, user, sql: '' },
+        isInstalled ? null : (image ?? defaultImage),
+      ),
+    ];
+  };
+  const prepared = new Map<string, Promise<Pick<Dependency, 'files' | 'simulate'>>>();
+  return {
+    ...server,
+    prepare: (request) =>
+      getOrCreate(prepared, JSON.stringify(request), async () => {
+        const { files, simulate } = createServer(options, await load(request));
+        return { files, simulate };
+      }),
+  };
+}
+
+function createServer(
+  options: PostgresOptions,
+  migrations: readonly Migration[],
+): Required<Pick<Dependency, 'port' | 'files' | 'simulate'>> & Dependency {
   const { database = 'postgres', user = 'postgres', settings = {}, files = [], sql: inlineSql = '', image } = options;
   const { server = image === undefined ? undefined : 'container' } = options;
   if (server !== undefined && !postgresServers.includes(server))
@@ -81,7 +161,7 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
     port,
     image: image ?? { packages: ['postgresql'] },
     command: () => ['sh', '-c', startScript, 'postgres', user, database, ...toSettingArgs(settings)],
-    files: () => ({ [startFile]: sql }),
+    files: () => ({ [startFile]: [...migrations.map((migration) => migration.sql), sql].join('\n;reset all;\n') }),
     keepFiles: /^$/,
     acknowledgesCommit,
     chooseServer: (request) => choosePostgresServer(request, server, isDurable),
@@ -93,7 +173,7 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
           ? (await import('./postgres/installed/simulate.ts')).simulateRealPostgres
           : (await import('./postgres/simulate.ts')).simulatePostgres,
       );
-      const config = { port, content: { database, user, sql }, settings, isDurable };
+      const config = { port, content: { database, user, migrations, sql }, settings, isDurable };
       await simulate(machine, config, kind === 'container' ? (image ?? defaultImage) : null);
     },
   };

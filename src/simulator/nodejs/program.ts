@@ -102,6 +102,18 @@ export class Program {
     });
   }
 
+  /** Resolves once the program has run for this long. Rejects if it exits first. */
+  waitForUptime(uptimeMs: number): Promise<void> {
+    const { process } = this;
+    return process.machine.clock.promise((resolve, reject) => {
+      process.onExit = reject;
+      process.machine.clock.setTimer(uptimeMs, () => {
+        process.isServing = true;
+        resolve();
+      });
+    });
+  }
+
   /** Returns the program's version of a built-in Node module. */
   builtin(name: string): unknown {
     return this.#modules.requireFrom(this.#file)(`node:${name}`);

@@ -12,8 +12,9 @@ import {
   type SystemDefinition,
 } from '../../system/definition.ts';
 import { resolveNodeField } from '../../system/node-config.ts';
-import { programEnvironment, programFolder } from '../../system/program.ts';
 import { isOutsideHost } from '../../system/stubs.ts';
+import { prepareProgram, programEnvironment, programFolder } from '../../system/program.ts';
+import { runInRealTime } from '../databases/real-time.ts';
 import { Program } from './program.ts';
 import { provideFiles, validateEnvironment } from './program-settings.ts';
 import type { SimProcess } from './sim-process.ts';
@@ -36,9 +37,10 @@ export interface SystemModule {
 export function simulatedSystem(definition: SystemDefinition, module: SystemModule | null): SystemDefinition {
   const createSimulate = (node: string | null): NonNullable<SystemDefinition['simulate']> => {
     const system = node === null ? definition : programOf(definition, node);
-    const { program } = system;
-    return (machine) =>
-      program === undefined ? startFunction(system, module, machine) : startProgram(system, program, machine);
+    if (node === null || dependenciesOf(definition).get(node)?.prepare === undefined)
+      return (machine) => start(system, module, machine);
+    return async (machine) =>
+      start(await runInRealTime(machine, () => prepareProgram(definition, node, machine.cluster)), null, machine);
   };
   const dependencies = [...dependenciesOf(definition)].map(
     ([name, dependency]) => [name, { ...dependency, simulate: createSimulate(name) }] as const,
@@ -51,10 +53,22 @@ export function simulatedSystem(definition: SystemDefinition, module: SystemModu
   };
 }
 
+function start(system: SystemDefinition, module: SystemModule | null, machine: SimulatedMachine): Promise<void> {
+  const { program } = system;
+  return program === undefined ? startFunction(system, module, machine) : startProgram(system, program, machine);
+}
+
+/** How long a dependency that need not listen must run to count as started, in milliseconds. */
+const portlessStartMs = 500;
+
 /**
  * Starts a system's program on a simulated machine. Resolves once the program is listening on the system's port, and rejects if that takes too long.
  */
-async function startProgram(system: SystemDefinition, file: string, machine: SimulatedMachine): Promise<void> {
+async function startProgram(
+  system: ReturnType<typeof programOf>,
+  file: string,
+  machine: SimulatedMachine,
+): Promise<void> {
   const { node: name, cluster, incarnation } = machine;
   const node = { name, host: name };
   const environment = programEnvironment(system, node, cluster);
@@ -73,9 +87,15 @@ async function startProgram(system: SystemDefinition, file: string, machine: Sim
     if (!program.process.emit('SIGTERM', 'SIGTERM', constants.signals.SIGTERM)) end();
   };
   machine.onTerminate(() => machine.clock.promise((resolve) => onTerminate(() => resolve(null))));
-  const listening = program.waitForPort(system.port, system.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs);
+  const timeoutMs = system.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
+  const mustListen = system.ready?.node === undefined || cluster.nodes.some((each) => each.name === name);
+  const started = mustListen
+    ? program.waitForPort(system.port, timeoutMs)
+    : program.waitForUptime(Math.min(portlessStartMs, timeoutMs));
   void program.run();
-  await listening;
+  await started.catch((error: { readonly exitCode?: number }) => {
+    if (system.intervalMs === undefined || error.exitCode !== 0) throw error;
+  });
   if (stub !== null) await createProcessRunner(program.process, machine.clock)(() => stub.startProxy(program));
 }
 

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 
-const { NODE_NAME, PORT, GREETING, PRINT, CRASH, HANG } = process.env;
+const { NODE_NAME, PORT, GREETING, PRINT, CRASH, HANG, ROLE } = process.env;
 const print = (line) => process.stdout.write(`${line}\n`);
 const isFirstStart = !existsSync('/data/kept.txt');
 for (const name of ['kept.txt', 'dropped.txt']) writeFileSync(`/data/${name}`, name);
@@ -13,7 +13,7 @@ if (CRASH === 'at-start') throw new Error(`${NODE_NAME} lost a race`);
 
 const sets = new Map();
 let requests = 0;
-createServer((request, response) => {
+const server = createServer((request, response) => {
   const [, route, key, value] = request.url.split('/');
   if (route === 'note') print(`note ${key}`);
   if (route === 'add') setTimeout(() => sets.set(key, [...(sets.get(key) ?? []), Number(value)]), 200);
@@ -22,4 +22,6 @@ createServer((request, response) => {
   if (route === 'id' && !isFirstStart && HANG === 'after-restart') return;
   response.setHeader('content-type', 'application/json');
   response.end(JSON.stringify(route === 'set' ? (sets.get(key) ?? []) : `${NODE_NAME}-${Math.random()}`));
-}).listen(Number(PORT));
+});
+if (ROLE === undefined) server.listen(Number(PORT));
+if (ROLE === 'worker') setInterval(() => CRASH === 'later' && process.exit(1), 1000);

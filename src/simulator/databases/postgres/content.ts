@@ -1,11 +1,24 @@
+import { UsageError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports/clock.ts';
 
 /** A new server's initial contents. */
 export interface InitialContent {
   readonly database: string;
   readonly user: string;
+  /** Scripts that run before `sql`, each in a transaction of its own. */
+  readonly migrations?: readonly Migration[];
   /** SQL that runs once, before the server is used. */
   readonly sql: string;
+}
+
+export interface Migration {
+  /** The file or command that the SQL comes from. */
+  readonly source: string;
+  readonly sql: string;
+}
+
+export function migrationError(source: string, problem: string, remedy: string): UsageError {
+  return new UsageError('bad-system', `migrations of postgres(): ${source}: ${problem}`, { remedy });
 }
 
 export interface ServerConfig {

@@ -40,8 +40,15 @@ export async function cacheEmptyServer(): Promise<void> {
   await emptyServer(Promise.resolve(await PostgresEngine.load()));
 }
 
-function populate(files: DataFiles, { database, user, sql }: InitialContent, engine: PostgresEngine): DataFiles {
-  rejectHiddenSessionChanges(sql);
+function populate(
+  files: DataFiles,
+  { database, user, migrations = [], sql }: InitialContent,
+  engine: PostgresEngine,
+): DataFiles {
+  const scripts = [...migrations.flatMap((migration) => [migration.sql, 'reset all']), sql].filter(
+    (script) => script.trim() !== '',
+  );
+  scripts.forEach(rejectHiddenSessionChanges);
   // Rename the database and the superuser directly in the catalog, because `alter` cannot rename those of its own session. A second database would
   // add hundreds of files, which the server goes through at each start.
   const statements = [
@@ -49,7 +56,7 @@ function populate(files: DataFiles, { database, user, sql }: InitialContent, eng
       ? []
       : [`update pg_database set datname = ${quoteLiteral(database)} where datname = 'postgres'`]),
     ...(user === 'postgres' ? [] : [`update pg_authid set rolname = ${quoteLiteral(user)} where oid = 10`]),
-    ...(sql.trim() === '' ? [] : [sql]),
+    ...scripts,
   ];
   return statements.length === 0 ? files : applySql(files, statements, engine);
 }

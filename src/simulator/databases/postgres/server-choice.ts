@@ -26,7 +26,7 @@ const requireServer: Readonly<Record<PostgresServerKind, () => unknown>> = {
 const availability = new Map<PostgresServerKind, UsageError | null>();
 
 /** Returns why a kind of server cannot be used here, or null. The answer is kept, so that all runs of a swarm get the same kind. */
-function problemWith(kind: PostgresServerKind): UsageError | null {
+export function problemWith(kind: PostgresServerKind): UsageError | null {
   if (!availability.has(kind)) {
     try {
       requireServer[kind]();

@@ -3,7 +3,7 @@ import { present } from '../../../../base/assert.ts';
 import { UsageError } from '../../../../base/errors.ts';
 import { getOrCreate } from '../../../../base/multimap.ts';
 import { loadScaledDeadline } from '../../../../base/real/load-scaling.ts';
-import { type InitialContent, initialContentTimeUs } from '../content.ts';
+import { type InitialContent, initialContentTimeUs, migrationError } from '../content.ts';
 import { PostgresBackend } from './backend.ts';
 import { confinementSql, rejectServerSideCopy } from './confinement.ts';
 import { ContainerHost } from './container.ts';
@@ -49,11 +49,21 @@ const initScript = `initdb -D "$1" -U "$2" -A trust -E UTF8 --locale C.UTF-8 --w
 const serverScript =
   'data=$1 first=$2; shift 2; [ -d "$data" ] || cp -Rp "$first" "$data" && exec postgres -D "$data" -k "$data" "$@"';
 
+/** Dumps the other roles, the database and its default settings. Rows become `INSERT` statements, which need no psql. */
+const dumpScript = `set -e; export PGHOST="$1" PGPORT="$2" PGUSER="$3" PGDATABASE="$4"; exec > "$1/dump.sql"
+  pg_dumpall --roles-only | grep -vxF -e "CREATE ROLE $3;" -e "CREATE ROLE \\"$3\\";"
+  pg_dump --rows-per-insert 100
+  pg_dump --create --schema-only | sed -n '/^ALTER .*DATABASE .* SET /p'`;
+
 /** This thread's hosts, keyed by their image, or by null for this machine. */
 const hosts = new Map<string | null, Promise<PostgresHost>>();
 /** The data directories from which new servers are copied, keyed by their image and content. They are built once per thread. */
 const templates = new Map<string, Promise<string>>();
 let directoryCount = 0;
+
+function hostFor(image: string | null): Promise<PostgresHost> {
+  return getOrCreate(hosts, image, () => (image === null ? InstalledHost.create() : ContainerHost.create(image)));
+}
 
 /** A real PostgreSQL server with a data directory of its own. Each run gets a new one, so even the IDs of tables and transactions repeat. */
 export class PostgresInstance {
@@ -78,33 +88,65 @@ export class PostgresInstance {
 
   /** Creates a server that has not been started, in a container if `image` is given. Rejects if it is unavailable, or if the content's SQL fails. */
   static async create(content: InitialContent, image: string | null = null): Promise<PostgresInstance> {
-    rejectServerSideCopy(content.sql);
-    const host = await getOrCreate(hosts, image, () =>
-      image === null ? InstalledHost.create() : ContainerHost.create(image),
-    );
+    for (const { sql } of [...(content.migrations ?? []), content]) rejectServerSideCopy(sql);
+    const host = await hostFor(image);
     const template = getOrCreate(templates, JSON.stringify([image, content]), () =>
       new PostgresInstance(host, content, '').#initialize(),
     );
     return new PostgresInstance(host, content, await template);
   }
 
-  /** Initializes the data directory, and resolves to its path. */
-  async #initialize(): Promise<string> {
-    const { database, user, sql } = this.#content;
+  /** Lets `fill` use an empty server with the real clock, and resolves to a SQL dump of the result. */
+  static async dump(
+    content: InitialContent,
+    image: string | null,
+    fill: (address: PostgresEndpoint['address']) => Promise<void>,
+  ): Promise<string> {
+    const server = new PostgresInstance(await hostFor(image), content, '');
+    try {
+      await server.#startEmpty();
+      const { address, settings } = present(server.#running, 'the server is not running').endpoint;
+      await fill(address);
+      const dump = server.#host.start(dumpScript, [server.#directory, settings.port, content.user, content.database]);
+      if ((await dump.exited) !== 0) throw new Error(`pg_dump failed: ${dump.lastOutput()}`);
+      return present((await server.query(`select pg_read_file('dump.sql')`))[0]?.[0], 'there is no dump');
+    } finally {
+      await server.discard();
+    }
+  }
+
+  async #startEmpty(): Promise<void> {
+    const { database, user } = this.#content;
     const initdb = this.#host.start(initScript, [this.#directory, user]);
     if ((await initdb.exited) !== 0) throw new Error(`initdb failed: ${initdb.lastOutput()}`);
+    if (database !== 'postgres') {
+      await this.#start({}, 'template1');
+      await this.query(`alter database postgres rename to "${database.replaceAll('"', '""')}"`);
+      await this.#shutdown('SIGINT');
+    }
+    await this.#start({}, database);
+  }
+
+  /** Initializes the data directory, and resolves to its path. */
+  async #initialize(): Promise<string> {
+    const { migrations = [], sql } = this.#content;
     try {
-      if (database !== 'postgres') {
-        await this.#start({}, 'template1');
-        await this.query(`alter database postgres rename to "${database.replaceAll('"', '""')}"`);
-        await this.#shutdown('SIGINT');
-      }
-      await this.#start({}, database);
+      await this.#startEmpty();
       // Removing the template databases leaves only a third of the files for each run to copy.
       await this.query('update pg_database set datistemplate = false');
       for (const name of ['template0', 'template1']) await this.query(`drop database ${name}`);
       await this.query(`${confinementSql}; ${virtualFunctions}; select setseed(0)`);
       this.setClock([initialContentTimeUs, initialContentTimeUs, initialContentTimeUs]);
+      for (const migration of migrations) {
+        await this.query(rewriteSql(migration.sql).sql).catch(({ message }: Error) => {
+          throw migrationError(
+            migration.source,
+            message,
+            'Fix it. If it needs its own tool, use `migrations: { command }`.',
+          );
+        });
+        await this.query('reset all');
+      }
       await this.query(rewriteSql(sql).sql).catch(({ message }: Error) => {
         throw new UsageError('bad-system', `the SQL of postgres() failed: ${message}`, {
           remedy: 'Fix its `sql` or `files` option.',

@@ -1,0 +1,172 @@
+/**
+ * Migration tools start native engines and take many seconds, so they are not simulated. A tool runs once for real, and a dump of its result is cached.
+ * All processes share that cache, so a swarm, its shrinker and a later replay start from the same rows.
+ */
+import { spawn } from 'node:child_process';
+import { createHash, type Hash } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { type AddressInfo, connect, createServer, type NetConnectOpts } from 'node:net';
+import { delimiter, dirname, join, resolve } from 'node:path';
+import { pipeline } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Outcome } from '../../../base/errors.ts';
+import type { DirectoryLock } from '../../../base/ports/disk.ts';
+import { lockDirectory } from '../../../base/real/directory-lock.ts';
+import { replaceFile } from '../../../base/real/folder-files.ts';
+import { withoutWatchdog } from '../../../base/subprocess/watchdog.ts';
+import type { PrepareRequest } from '../../../system/definition.ts';
+import { transpileCacheFolder } from '../../nodejs/transpile.ts';
+import type { MigrationCommand } from '../postgres.ts';
+import { type InitialContent, type Migration, migrationError } from './content.ts';
+import { PostgresInstance } from './installed/instance.ts';
+import { problemWith } from './server-choice.ts';
+
+interface Job extends Required<MigrationCommand> {
+  /** The name of the dependency. */
+  readonly host: string;
+  readonly content: InitialContent;
+}
+
+/** The lines of a dump that only psql or a newer server understands. */
+const unportableLine = /^(?:\\(?:un)?restrict \w+|SET \w+_timeout = 0;)$/gm;
+const maxOutputChars = 2000;
+const timeoutMs = 600_000;
+
+/** Resolves to the SQL that recreates the result of a command. `image` is null for the installed server. Rejects with a UsageError if the command fails. */
+export async function dumpMigrated(
+  { command, cwd = '.', environment }: MigrationCommand,
+  request: PrepareRequest,
+  content: InitialContent,
+  image: string | null,
+): Promise<Migration> {
+  const job: Job = {
+    command,
+    cwd: resolve(request.folder, cwd),
+    environment: { ...request.environment, ...environment },
+    host: request.name,
+    content,
+  };
+  if (!existsSync(job.cwd)) throw migrationError(command, `there is no folder ${job.cwd}`, 'Fix `cwd`.');
+  const cache = transpileCacheFolder();
+  if (cache === null) throw migrationError(command, 'there is no private folder for its result', 'Set TMPDIR to one.');
+  const jobHash = createHash('sha256')
+    .update(JSON.stringify([job, image]))
+    .digest('hex');
+  const folder = join(cache, `migrations-${jobHash.slice(0, 16)}`);
+  mkdirSync(folder, { recursive: true });
+  const dumpFile = (): string => join(folder, `${withoutWatchdog(() => hashProject(job.cwd))}.sql`);
+  const lock = await awaitLock(folder);
+  try {
+    const cached = dumpFile();
+    if (existsSync(cached)) return { source: cached, sql: readFileSync(cached, 'utf8') };
+    if (image !== null && problemWith('container') !== null)
+      throw migrationError(command, 'it needs a real server', 'Install PostgreSQL, or start Docker on this machine.');
+    const dump = await PostgresInstance.dump(content, image, (address) => runCommand(job, address));
+    // The project is hashed again, because the command may have built it.
+    const migration = { source: dumpFile(), sql: dump.replace(unportableLine, '') };
+    replaceFile(migration.source, [migration.sql]);
+    return migration;
+  } finally {
+    await new Promise((released) => lock.release(released));
+  }
+}
+
+async function awaitLock(folder: string): Promise<DirectoryLock> {
+  for (; ; await sleep(100)) {
+    const outcome = await new Promise<Outcome<DirectoryLock>>((done) => lockDirectory(folder, done));
+    if (outcome.ok) return outcome.value;
+    if (outcome.error.code !== 'directory-in-use') throw outcome.error;
+  }
+}
+
+function ancestorsOf(folder: string): readonly string[] {
+  return folder === dirname(folder) ? [folder] : [folder, ...ancestorsOf(dirname(folder))];
+}
+
+const lockFiles = ['package-lock.json', 'pnpm-lock.yaml', 'yarn.lock', 'bun.lock'];
+const ignoredName = /^(?:node_modules|\.(?!env|.*rc\b).*|.*\.(?:log|out|txt|md))$/;
+const runFolderName = /^runs$|^\d{8}T\d{6}\.\d{3}Z/;
+const maxHashedBytes = 10e6;
+
+/** Hashes the files that a command may read: all below the lock file, which stands for the installed packages. */
+function hashProject(cwd: string): string {
+  const root = ancestorsOf(cwd).find((folder) => lockFiles.some((name) => existsSync(join(folder, name)))) ?? cwd;
+  return hashFolder(root, createHash('sha256')).digest('hex');
+}
+
+function hashFolder(folder: string, hash: Hash): Hash {
+  const entries = readdirSync(folder, { withFileTypes: true }).filter(({ name }) => !ignoredName.test(name));
+  for (const entry of entries) {
+    const path = join(folder, entry.name);
+    if (entry.isDirectory() && !runFolderName.test(entry.name)) hashFolder(path, hash);
+    if (!entry.isFile()) continue;
+    const { size, mtimeMs } = statSync(path);
+    hash.update(`${path} ${size}`).update(size > maxHashedBytes ? String(mtimeMs) : readFileSync(path));
+  }
+  return hash;
+}
+
+/** Runs the command, and forwards a loopback port to the server meanwhile. */
+async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
+  let isConnected = false;
+  const proxy = createServer({ noDelay: true }, (socket) => {
+    isConnected = true;
+    pipeline(socket, connect(server), socket, () => undefined);
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  const env = commandEnvironment(job, (proxy.address() as AddressInfo).port);
+  // The standard input closes when the command or this process ends. The first line then kills whatever the command has left running.
+  const script = `exec 3<&0 </dev/null 2>&1; (read _ <&3; kill -KILL 0) >/dev/null 2>&1 &\n${job.command}`;
+  const child = spawn('/bin/sh', ['-c', script], { cwd: job.cwd, env, detached: true, timeout: timeoutMs });
+  let output = '';
+  child.stdout.on('data', (text: Buffer) => {
+    output = (output + text).slice(-maxOutputChars);
+  });
+  const [status] = await once(child, 'close').finally(() => proxy.close());
+  if (status === 0 && isConnected) return;
+  const ending = child.killed ? `it did not end within ${timeoutMs / 1000} s` : `it exited with status ${status}`;
+  throw migrationError(
+    job.command,
+    `${ending}${isConnected ? '' : `, without connecting to ${job.host}`}. Output: ${output.trim() || 'none'}`,
+    `It runs in ${job.cwd} with the system's environment, and reaches only ${job.host}. Adjust \`command\`, \`cwd\` or \`environment\` in \`migrations\`.`,
+  );
+}
+
+const urlStart = /^(?<start>postgres(?:ql)?:\/\/(?:[^/]*@)?)[^/?]*/;
+
+/** Points every PostgreSQL URL that the command may find at the temporary server, so that it does not migrate the user's real database. */
+function commandEnvironment({ cwd, host, environment, content }: Job, port: number): NodeJS.ProcessEnv {
+  const { user, database } = content;
+  const url = `postgres://${encodeURIComponent(user)}@127.0.0.1:${port}/${encodeURIComponent(database)}`;
+  const urlNames = Object.keys(process.env).filter((name) => urlStart.test(process.env[name] ?? ''));
+  const env: NodeJS.ProcessEnv = { ...process.env, PGUSER: user, PGDATABASE: database };
+  for (const name of ['DATABASE_URL', ...urlNames, ...urlNamesInEnvFiles(cwd)]) env[name] = url;
+  for (const [name, value] of Object.entries(environment))
+    env[name] = value.replace(urlStart, `$<start>127.0.0.1:${port}`);
+  // Drivers also take the host and port from separate variables, or from a configuration file.
+  const redirect = `import { Socket } from 'node:net';
+    const { connect } = Socket.prototype;
+    Socket.prototype.connect = function (...args) {
+      const [first, second] = args.flat();
+      const { host, port } = typeof first === 'object' ? first : { port: first, host: second };
+      if (host !== ${JSON.stringify(host)} && Number(port) !== 5432) return connect.apply(this, args);
+      return connect.call(this, ${port}, '127.0.0.1', args.flat().find((arg) => typeof arg === 'function'));
+    };`;
+  return {
+    ...env,
+    PGHOST: '127.0.0.1',
+    PGPORT: String(port),
+    PATH: [...ancestorsOf(cwd).map((folder) => join(folder, 'node_modules', '.bin')), env['PATH']].join(delimiter),
+    NODE_OPTIONS: `--import=data:text/javascript;base64,${btoa(redirect)} ${env['NODE_OPTIONS'] ?? ''}`,
+  };
+}
+
+function urlNamesInEnvFiles(cwd: string): readonly string[] {
+  return [join(cwd, 'prisma'), ...ancestorsOf(cwd)]
+    .flatMap((folder) =>
+      ['.env', '.env.local', '.env.development', '.env.test', '.env.production'].map((name) => join(folder, name)),
+    )
+    .filter((file) => existsSync(file) && statSync(file).isFile())
+    .flatMap((file) => readFileSync(file, 'utf8').match(/\w+(?=\s*=\s*["']?postgres(?:ql)?:\/\/)/g) ?? []);
+}

@@ -1,0 +1,148 @@
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, it } from 'vitest';
+import { readMigrations } from '../../../src/simulator/databases/postgres/migration-folder.ts';
+import { problemWith } from '../../../src/simulator/databases/postgres/server-choice.ts';
+import { run, withDirectory } from '../../cli/command-line.ts';
+import { isLong } from '../../support/long.ts';
+
+type Files = Readonly<Record<string, string>>;
+
+function write(folder: string, files: Files): string {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), text);
+  }
+  return folder;
+}
+
+it.each<[string, Files]>([
+  [
+    'Prisma',
+    {
+      '0_init/migration.sql': 'A',
+      '0_init/down.sql': 'X',
+      '20260101_b/migration.sql': 'B C',
+      'migration_lock.toml': 'X',
+    },
+  ],
+  [
+    'Drizzle',
+    {
+      'meta/_journal.json': '{"entries":[{"tag":"1_a"},{"tag":"0_b"}]}',
+      '1_a.sql': 'A',
+      '0_b.sql': 'B C',
+      '2_c.sql': 'X',
+    },
+  ],
+  ['Flyway', { 'V2__a.sql': 'A', 'V2_1__b.sql': 'B', 'U2__a.sql': 'X', 'R__view.sql': 'C' }],
+  ['golang-migrate', { '9_a.up.sql': 'A', '9_a.down.sql': 'X', '10_b.up.sql': 'B C' }],
+  ['suffixes', { '1-a-up.sql': 'A', '1-a-down.sql': 'X', '2_cool_down.sql': 'B C' }],
+  [
+    'comments',
+    {
+      '1.sql': '-- migrate:up\nA\n-- migrate:down\nX',
+      '2.sql': '-- +goose Down\nX\n-- +goose Up\nB',
+      '3.sql': '-- down to earth\nC\n-- Down Migration\r\nX',
+    },
+  ],
+])('reads only the up migrations, in order: %s', (_, files) =>
+  withDirectory(async (folder) => {
+    expect(readMigrations(write(folder, files)).flatMap(({ sql }) => sql.match(/\b[A-Z]\b/g))).toEqual(['A', 'B', 'C']);
+  }),
+);
+
+it.each<[string, Files]>([
+  ['no SQL files', {}],
+  ['is not SQL', { '1_a.sql': '', '2_b.ts': '' }],
+  ['does not begin with a version', { '1_a.sql': '', 'schema.sql': '' }],
+])('refuses a folder: %s', (message, files) =>
+  withDirectory(async (folder) => expect(() => readMigrations(write(folder, files))).toThrow(message)),
+);
+
+/** Runs a service whose IDs begin with the row that the migrations have put into the table `t`. */
+function runService(folder: string, options: string) {
+  write(folder, {
+    'package.json': '{}',
+    'server.cjs': `const pool = new (require('pg').Pool)({ host: process.env.DB_HOST, user: 'app', database: 'shop' });
+      require('http').createServer(async (_, response) => {
+        const { rows } = await pool.query('select v from t');
+        response.setHeader('content-type', 'application/json').end(JSON.stringify(rows[0].v + Math.random()));
+      }).listen(80);`,
+    'system.mjs': `import { defineSystem, postgres } from 'raft-chaos';
+      export default defineSystem({
+        name: 'migrated', program: './server.cjs', port: 80, nodes: 1, environment: () => ({ DB_HOST: 'db' }),
+        dependencies: { db: postgres({ user: 'app', database: 'shop', ${options} }) },
+        clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
+      });`,
+  });
+  const flags = '--backend sim --seed 1 --nemesis none --time-limit 2 --rate 30'.split(' ');
+  return run(['run', '--system', join(folder, 'system.mjs'), '--runs-dir', join(folder, 'runs'), ...flags]);
+}
+
+function withProject(files: Files, test: (folder: string) => Promise<void>) {
+  return withDirectory((folder) => {
+    symlinkSync(join(import.meta.dirname, '../../../node_modules'), join(folder, 'node_modules'));
+    return test(write(folder, files));
+  });
+}
+
+const withServer = it.runIf(isLong && problemWith('installed') === null);
+
+withServer.each(['installed', 'pglite'])(
+  'commits each migration of a folder on its own: %s',
+  (server) =>
+    withProject(
+      {
+        'm/1.sql': `create type e as enum ('a'); create table t (v e)`,
+        'm/2.sql': `alter type e add value 'b'; set search_path = ''`,
+        'm/3.sql': `insert into t values ('b')`,
+      },
+      async (folder) => {
+        const { status, stderr } = await runService(folder, `server: '${server}', migrations: 'm'`);
+        expect(status, stderr).toBe(0);
+      },
+    ),
+  120_000,
+);
+
+const migrate = `const client = new (require('pg').Client)({ host: process.env.DB_HOST, port: 5432 });
+  require('assert').match(process.env.DIRECT_URL, /@127.0.0.1:/);
+  client.connect().then(() => client.query('create role r; create table t as select gen_random_uuid() v; grant all on t to r')).then(() => client.end());`;
+
+withServer.each(['installed', 'pglite'])(
+  'reuses the result of a command until the project changes: %s',
+  (server) =>
+    withProject({ 'migrate.cjs': migrate, '.env': 'DIRECT_URL="postgres://production/shop"' }, async (folder) => {
+      const history = async (): Promise<string> => {
+        const { status, stderr } = await runService(
+          folder,
+          `server: '${server}', migrations: { command: 'node migrate.cjs' }`,
+        );
+        expect(status, stderr).toBe(0);
+        return readFileSync(join(folder, 'runs/latest/history.jsonl'), 'utf8');
+      };
+      const first = await history();
+      expect(await history()).toBe(first);
+      write(folder, { 'migrate.cjs': `${migrate}\n` });
+      expect(await history()).not.toBe(first);
+    }),
+  180_000,
+);
+
+withServer.each([
+  [`{ command: 'echo broken >&2; exit 3' }`, /status 3.*broken/s],
+  [`{ command: 'sleep 500 &' }`, /without\s+connecting/],
+  [`{ comand: 'true' }`, /did you mean migrations.command/],
+  [`'m'`, /1.sql:\s+syntax/],
+])(
+  'gives no verdict if the migrations fail: %s',
+  (migrations, message) =>
+    withProject({ 'm/1.sql': 'nonsense' }, async (folder) => {
+      expect(await runService(folder, `migrations: ${migrations}`)).toMatchObject({
+        status: 254,
+        stderr: expect.stringMatching(message),
+      });
+    }),
+  120_000,
+);
