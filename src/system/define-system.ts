@@ -87,6 +87,8 @@ const fields: Readonly<Record<keyof SystemDefinition, FieldRule>> = {
   status: functionRule,
   version: functionRule,
   keepFiles: ['a regular expression', isRegExp],
+  addOns: stringArray,
+  optionalCommands: stringArray,
   failurePatterns: regExpArray,
   ignorePatterns: regExpArray,
   finalChecks: functionMap,

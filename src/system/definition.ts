@@ -9,6 +9,7 @@ import type { Random } from '../base/random.ts';
 import { isTexts } from '../base/value-checks.ts';
 import type { CrashOrigin } from '../checker/health/crashes.ts';
 import type { SystemObserver } from './observer.ts';
+import type { Obstacles } from './obstacles.ts';
 import type { TestedNode } from './tested-node.ts';
 import type { SystemTuning } from './tuning.ts';
 import type { WorkloadClients } from './typed-clients.ts';
@@ -74,6 +75,18 @@ export interface SystemDefinition<Options extends string = string> {
    * and then every 4 s, and the verdict warns about it. The run is invalid if it keeps crashing after the faults are healed. By default, no node may exit on its own.
    */
   readonly restart?: 'on-failure';
+
+  /**
+   * Native add-ons that the system's programs may load in a simulation, by package name, or by file name without `.node` if they are in no package.
+   * argon2, bcrypt, their `@node-rs` versions and sharp need no entry. Virtual time stands still during each call, and all nodes share one instance.
+   * So list only add-ons whose results follow from their arguments: nothing keeps them from the real disk, network or clock. Docker loads all add-ons.
+   */
+  readonly addOns?: readonly string[];
+  /**
+   * Commands, such as `ffmpeg`, that the system's programs run but do not need. In a simulation they fail as if they were not installed, like probes
+   * such as `git --version`. Any other child process ends a simulation with the UsageError `not-simulated`. Docker runs those that the image has.
+   */
+  readonly optionalCommands?: readonly string[];
 
   readonly ready?: Readiness<Options>;
   /**
@@ -358,6 +371,8 @@ export function programOf(system: SystemDefinition, node: string): SystemDefinit
   };
   return {
     port: system.port,
+    addOns: system.addOns ?? [],
+    optionalCommands: system.optionalCommands ?? [],
     ...dependency,
     // The stub of an outside host is no part of the project, and would only be slowed by its preloaded modules.
     ...(dependency.program !== undefined && !node.includes('.') && { environment }),
@@ -474,6 +489,8 @@ export interface SimulatedMachine {
    * such as overlapping transactions.
    */
   readonly warn: (message: string) => void;
+  /** @hidden */
+  readonly obstacles: Obstacles;
   /**
    * Returns a value that outlasts the node's restarts, such as a handle to something on the real machine. The node's first call creates it with
    * `create`, and `dispose` is called when the run ends.

@@ -101,7 +101,7 @@ it.each([
   [
     'createServer(() => require("child_process").exec("true")).listen(3000)',
     'not-simulated',
-    'child_process.exec is not simulated',
+    'the child process `true` is not simulated',
   ],
   ['createServer(() => undefined).listen(4000)', 'node-not-up', 'does not listen on port 3000, but on 4000'],
   ['createServer(); throw new Error("no database")', 'node-not-up', 'no database'],

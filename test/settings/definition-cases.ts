@@ -1,5 +1,7 @@
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { Administration, Dependency, Readiness, SystemDefinition } from '../../src/system/definition.ts';
+import { compileAddOn } from '../support/add-on.ts';
 import {
   type Case,
   expectUsageError,
@@ -116,6 +118,18 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
   keepFiles: async (runner) => {
     const { file } = await fullRun(runner);
     expect([file('nodes/n1/data/kept.txt'), file('nodes/n1/data/dropped.txt')]).toEqual(['kept.txt', null]);
+  },
+  addOns: async ({ probe, backend, directory }) => {
+    const file = compileAddOn(join(directory, 'app'));
+    const loads = `environment: () => ({ ADD_ON: '${backend === 'sim' ? file : './adder.node'}' })`;
+    if (backend === 'sim') await expectUsageError(probe(loads), "addOns: ['adder']");
+    expect(output(await probe(`${loads}, addOns: ['adder']`), 'n1')).toContain('sum 3');
+  },
+  optionalCommands: async ({ probe, backend }) => {
+    const runs = `environment: () => ({ RUN: 'sync' })`;
+    if (backend === 'sim') await expectUsageError(probe(runs), "optionalCommands: ['sync']");
+    const outcome = await probe(`${runs}, optionalCommands: ['sync']`);
+    expect(output(outcome, 'n1')).toContain(backend === 'sim' ? 'status null' : 'status 0');
   },
   failurePatterns: async ({ probe, backend }) => {
     const fields = `environment: () => ({ PRINT: 'sum is off' }), failurePatterns: [/is off/]`;

@@ -16,6 +16,7 @@ export interface SimRunOptions {
   readonly environment?: Readonly<Record<string, string>>;
   /** Whether a program exits when its event loop is empty. */
   readonly exitsWhenIdle?: boolean;
+  readonly addOns?: readonly string[];
   /** Disk faults, by machine. */
   readonly impairments?: Readonly<Record<string, DiskFault>>;
   /** When the process of a machine is killed, or its power is cut. The program is started again at once. */
@@ -72,7 +73,7 @@ export async function runSimulated(
       };
       const program = new Program(
         { node, cluster, ...host.start(), random, log, exit, trace: trace && { ...trace, ...origins } },
-        { file, environment, arguments: [], start, exitsWhenIdle },
+        { file, environment, arguments: [], start, exitsWhenIdle, allowed: run },
       );
       void program.run();
     };

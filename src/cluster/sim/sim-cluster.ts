@@ -1,7 +1,7 @@
 import { present } from '../../base/assert.ts';
 import { AbortedError, asChaosError, type Callback, ChaosError, failure, UsageError } from '../../base/errors.ts';
 import { HttpErrors } from '../../base/http-errors.ts';
-import { type Clock, deadlineAfter, pollUntil, withTimeout } from '../../base/ports/clock.ts';
+import { type Clock, deadlineAfter, pollUntil, sleep, withTimeout } from '../../base/ports/clock.ts';
 import type { DelayDistribution } from '../../base/ports/conditions.ts';
 import type { Address, ApiRequest, ApiResponse, RequestClient } from '../../base/ports/network.ts';
 import { type Random, type ReseedableRandom, reseedableRandom } from '../../base/random.ts';
@@ -20,10 +20,10 @@ import {
   programOf,
   type SimulatedMachine,
   type SystemDefinition,
-  suggestBackend,
   workersOf,
 } from '../../system/definition.ts';
 import type { ClusterMonitor, TriggerStep } from '../../system/observer.ts';
+import { Obstacles } from '../../system/obstacles.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import type {
@@ -61,6 +61,8 @@ const clientHost = 'clients';
  */
 const observerHost = 'observer';
 const readyPollMs = 50;
+/** How long programs run on after a start with obstacles, to reach those in their first background work. */
+const obstacleSearchMs = 1000;
 /**
  * Spare addresses for the fault that moves a node to a new address. The node's old address becomes a spare in turn. There are only two, so that a
  * node soon ends up with another node's former address.
@@ -131,6 +133,9 @@ export class SimCluster implements Cluster {
   #statusClient: RequestClient | null = null;
   readonly #reachedStates = new Set<string>();
   readonly #warnings = new Set<string>();
+  readonly #obstacles: Obstacles = new Obstacles(() => {
+    if (this.#isStarted) this.#fail(this.#obstacles.toError(this.system.name));
+  });
   #clientLog = '';
   #isStarted = false;
   #stopped = false;
@@ -238,9 +243,7 @@ export class SimCluster implements Cluster {
     await this.#startClients(clients);
     for (const name of this.nodes) this.#nodes.set(name, this.#createNode(name));
     const serverNodes = this.#options.nodes;
-    const workers = workersOf(this.system);
-    await this.#startNodes(this.nodes.slice(serverNodes.length).filter((name) => !workers.includes(name)));
-    await Promise.all([this.#startNodes(serverNodes), this.#startNodes(workers)]);
+    await this.#startPrograms();
     this.#isStarted = true;
     this.#onFaultsChanged();
     const { cluster: isReady, clusterTimeoutMs = defaultReadyTimeoutMs } = this.system.ready ?? {};
@@ -429,6 +432,7 @@ export class SimCluster implements Cluster {
       exit: fail,
       onTerminate: () => {},
       warn: () => {},
+      obstacles: this.#obstacles,
       runScoped: (create) => create(),
       ...ports,
       server: ports.requestServer,
@@ -443,6 +447,22 @@ export class SimCluster implements Cluster {
     const { system, http } = await simulateClients(machine, this.clock);
     this.system = system;
     if (http !== null) [this.#client, this.#statusClient] = [http, http];
+  }
+
+  /** Starts the dependencies, then the nodes and workers. An obstacle does not stop that, so that the error lists those of all programs. */
+  async #startPrograms(): Promise<void> {
+    const obstacles = this.#obstacles;
+    const start = (names: readonly string[]): Promise<void> =>
+      this.#startNodes(names).catch((error: unknown) => {
+        if (obstacles.isEmpty) throw obstacles.withSuspects(error);
+      });
+    const { nodes } = this.#options;
+    const workers = workersOf(this.system);
+    await start(this.nodes.slice(nodes.length).filter((name) => !workers.includes(name)));
+    await Promise.all([start(nodes), start(workers)]);
+    if (obstacles.isEmpty) return;
+    await sleep(this.clock, obstacleSearchMs);
+    throw obstacles.withSuspects(obstacles.toError(this.system.name));
   }
 
   /**
@@ -531,21 +551,20 @@ export class SimCluster implements Cluster {
       random: this.#random,
       nextHttpError: (when) => this.#httpErrorsOf(name).nextStatus(when),
       nextWriteDelay: (points) => this.databases.nextDelay(name, points),
-      ...(isSupervised(system, name) && { supervisorClock: this.clock }),
+      clock: this.clock,
+      isSupervised: isSupervised(system, name),
     };
-    const onUnsupported = (error: Error): void =>
-      this.#fail(
-        error instanceof UsageError || error instanceof AbortedError
-          ? error
-          : new UsageError('not-simulated', `${name} cannot be simulated: ${error.message}`, {
-              remedy: `See docs/tutorials/node-service.md for what can be simulated.${suggestBackend('docker', this.system)}`,
-            }),
-      );
+    const onUnsupported = (error: Error): boolean => {
+      if (!(error instanceof UsageError || error instanceof AbortedError)) return this.#obstacles.add(name, error);
+      this.#fail(error);
+      return false;
+    };
     const observers: Observers = {
       traceTime: traced ? () => this.clock.nowNs() : null,
       monitor: nodes.includes(name) ? this.#monitor : null,
       onRareState: traced ? null : (state) => void this.#reachedStates.add(state),
       warn: (gap) => void this.#warnings.add(gap),
+      obstacles: this.#obstacles,
       onUnsupported,
       onFaultsChanged: () => this.#onFaultsChanged(),
     };

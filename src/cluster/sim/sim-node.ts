@@ -7,6 +7,7 @@ import type { CrashOrigin } from '../../checker/health/crashes.ts';
 import type { MemoryHost } from '../../simulator/world/world.ts';
 import type { ClusterInfo, Dependency, SimulatedMachine, SystemDefinition } from '../../system/definition.ts';
 import type { ClusterMonitor, CorruptionObserver, FlippedBit } from '../../system/observer.ts';
+import type { Obstacles } from '../../system/obstacles.ts';
 import type { NodeCrash, NodeObservation } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
@@ -24,8 +25,10 @@ export interface SimulatedProgram {
   readonly serverKind?: string | undefined;
   readonly nextHttpError?: SimulatedMachine['nextHttpError'];
   readonly nextWriteDelay?: SimulatedMachine['nextWriteDelay'];
-  /** The clock of a supervisor that restarts the program when it fails. Absent if there is no supervisor. */
-  readonly supervisorClock?: Clock;
+  /** The simulation's clock, which outlives the program's processes. */
+  readonly clock: Clock;
+  /** Whether a supervisor restarts the program when it fails. */
+  readonly isSupervised: boolean;
 }
 
 export interface Observers {
@@ -36,8 +39,9 @@ export interface Observers {
   readonly warn: (gap: string) => void;
   /** Called when `SimNode.isFaulty` may have changed. */
   readonly onFaultsChanged: () => void;
-  /** Called if the program uses something that the simulator does not support. Ends the simulation. */
-  readonly onUnsupported: (error: Error) => void;
+  readonly obstacles: Obstacles;
+  /** Called if the program uses something that the simulator does not support. Returns true if the node should start again, to find more obstacles. */
+  readonly onUnsupported: (error: Error) => boolean;
 }
 
 /** A simulated machine, along with the node program it runs and that program's output. */
@@ -159,6 +163,7 @@ export class SimNode {
       nextWriteDelay,
       nextHttpError: this.#program.nextHttpError,
       warn: this.#observers.warn,
+      obstacles: this.#observers.obstacles,
       runScoped: <Resource>(create: () => Resource, discard: (resource: Resource) => void) => {
         if (this.#runResource !== null) return this.#runResource.value as Resource;
         const value = create();
@@ -254,8 +259,13 @@ export class SimNode {
     if (this.state === 'dead') return;
     // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support. That is not a bug in the system under test, so end
     // the simulation with a usage error. The same goes for a simulated database that cannot be used on this machine.
-    if (error instanceof UsageError || error instanceof AbortedError || errorCode(error) === 'ERR_NOT_SIMULATED')
-      this.#observers.onUnsupported(error);
+    const isUnsupported =
+      error instanceof UsageError || error instanceof AbortedError || errorCode(error) === 'ERR_NOT_SIMULATED';
+    if (isUnsupported && this.#observers.onUnsupported(error)) {
+      this.stop('killed');
+      this.#restartAfter(0);
+      return;
+    }
     // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash. For a node written for the simulator (with
     // `simulate`), an error is a crash even during shutdown, unless the node has given up waiting for a disk that a fault has slowed.
     const isDiskTimeout = this.damage?.isDiskTimeout?.(error) === true && this.host.disk.isWaitingForSlowCall();
@@ -293,16 +303,20 @@ export class SimNode {
 
   /** Schedules a restart if a supervisor would make one. Returns the number of consecutive restarts, or null if the node stays down. */
   #scheduleRestart(exitCode: number): number | null {
-    const { supervisorClock: clock } = this.#program;
-    if (clock === undefined || exitCode === 0) return null;
+    const { clock, isSupervised } = this.#program;
+    if (!isSupervised || exitCode === 0) return null;
     const restart = this.#supervisor.nextRestart(this.name, clock.nowNs() / 1e6);
-    const pendingRestart: Promise<void> = sleep(clock, restartDelayMs(restart)).then(() =>
+    this.#restartAfter(restartDelayMs(restart));
+    return restart;
+  }
+
+  #restartAfter(delayMs: number): void {
+    const pendingRestart: Promise<void> = sleep(this.#program.clock, delayMs).then(() =>
       // During the restart delay, the node may have been started, discarded or powered off.
       this.#pendingRestart === pendingRestart && this.exitReason !== 'power off' ? this.start() : undefined,
     );
     pendingRestart.catch(() => undefined);
     this.#pendingRestart = pendingRestart;
-    return restart;
   }
 
   #isCausedByDiskFault(error: Error): boolean {

@@ -80,9 +80,14 @@ export class CallSites {
     const userIndex = frames.findIndex((frame) => sourceLocation(frame, this.#project) !== null);
     return frames
       .slice(0, userIndex < 0 ? undefined : userIndex)
-      .flatMap((frame) => /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(frame)?.[1] ?? [])
+      .flatMap((frame) => packageOf(frame) ?? [])
       .filter((name) => name !== 'raft-chaos');
   }
+}
+
+/** The name of the installed package that a path is in, if any. */
+export function packageOf(path: string): string | undefined {
+  return /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1];
 }
 
 function currentFrames(): readonly string[] {

@@ -25,7 +25,7 @@ interface CurrentProcess {
   warn(warning: Error): void;
   timeoutSignal(delayMs: number): AbortSignal;
   runInThreadPool<Value>(start: () => Promise<Value>): Promise<Value>;
-  handleUnsupported(error: Error): void;
+  readonly refusals: { callSite(): string; bypasses(error: Error): boolean; report(error: Error): void };
 }
 
 /**
@@ -55,9 +55,9 @@ export function enterProcess(process: CurrentProcess, event: () => void): () => 
   return leaveProcess;
 }
 
-/** Reports that the running program has called a function that is not simulated. */
-export function reportUnsupported(error: Error): void {
-  current?.handleUnsupported(error);
+/** The record of what the running program was refused. Undefined while the harness is running. */
+export function currentRefusals(): CurrentProcess['refusals'] | undefined {
+  return current?.refusals;
 }
 
 /** Runs code of the harness, such as a compiler, in the middle of a simulated process's turn. */

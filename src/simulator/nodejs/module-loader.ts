@@ -5,7 +5,6 @@ import { getOrCreate } from '../../base/multimap.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
 import { runAsHarness } from './current.ts';
 import { globalNames, type SimGlobals } from './globals.ts';
-import { isSqlite, NotSimulatedError, throwNotSimulated } from './not-simulated.ts';
 import { getCompiledCode, getSource, loadJson } from './program-source.ts';
 import { transpiler } from './transpile.ts';
 
@@ -36,6 +35,8 @@ export interface ModuleLoaderOptions {
   readonly reached: ((location: string) => void) | null;
   /** Called once a module's synchronous code has run. */
   readonly onLoad: (file: string, exports: unknown) => void;
+  /** Returns the exports of a file that the simulator replaces, such as a native add-on, or else undefined. */
+  readonly substitute: (file: string) => unknown;
   /** Modules that the harness provides to the program, keyed by import specifier or by file. */
   readonly providedModules: ReadonlyMap<string, unknown> | undefined;
 }
@@ -180,12 +181,8 @@ export class ModuleLoader {
     if (cached !== undefined) return cached.exports;
     if (this.#options.providedModules?.has(file) === true) return this.#options.providedModules.get(file);
     if (file === headerTableFile) return getModuleInfo(file).realRequire(file);
-    if (file.endsWith('.node')) {
-      const apiName = `the add-on ${file}`;
-      // Many packages try to load a native add-on and fall back to JavaScript. SQLite packages have no such fallback.
-      if (isSqlite(apiName)) throwNotSimulated(apiName);
-      throw new NotSimulatedError(apiName);
-    }
+    const substitute = this.#options.substitute(file);
+    if (substitute !== undefined) return substitute;
     this.#evaluate(file, true, parent);
     return this.#modules[file]?.exports;
   }

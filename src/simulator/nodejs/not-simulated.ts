@@ -1,36 +1,37 @@
-import { isAbsolute } from 'node:path';
 import { brandErrorClass } from '../../base/errors.ts';
-import { callStack, isUserCode } from '../../base/subprocess/call-stack.ts';
-import { reportUnsupported } from './current.ts';
+import { currentRefusals } from './current.ts';
 import { defineValue, type ModuleExports, overrideModule } from './override-module.ts';
 
-const sqliteRemedy =
-  ', because it would use the real disk. Use the package node-sqlite3-wasm, which works on the simulated disk (docs/guides/databases.md), or `--backend docker`';
-
-/** Whether an unsupported function or add-on belongs to native SQLite. */
-export function isSqlite(apiName: string): boolean {
-  return /^sqlite\.|(?:better[-_]sqlite3|node_sqlite3|@libsql\W).*\.node$/.test(apiName);
-}
+/** The features that programs use for real work, and not just to detect their environment, and what to do about each. */
+const remedies: readonly (readonly [RegExp, string])[] = [
+  [
+    /sqlite|libsql/,
+    'It would use the real disk. Use the package node-sqlite3-wasm (docs/guides/databases.md), or --backend docker.',
+  ],
+  [/add-on .*prisma/, 'Use Prisma with a driver adapter and `engineType = "client"`, or --backend docker.'],
+  [/add-on/, 'It does its own I/O. Use a package in JavaScript or WebAssembly, or --backend docker.'],
+  [/^cluster\./, 'Configure the service to run as one process and raise `nodes`, or use --backend docker.'],
+  [/^child_process\.fork/, 'Make the child a program of the system, or use --backend docker.'],
+  [/^worker_threads\.Worker/, 'Configure the service to work without threads, or use --backend docker.'],
+  [/^dgram\./, 'Turn off what uses UDP, such as a StatsD client, or use --backend docker.'],
+  [/^fs\.(promises\.)?watch/, 'Turn off file watching, as NODE_ENV=production often does, or use --backend docker.'],
+];
 
 /** Thrown by Node functions that would let a program escape the simulation. */
 export class NotSimulatedError extends Error {
   override readonly name = 'NotSimulated';
   readonly code = 'ERR_NOT_SIMULATED';
+  readonly remedy: string | undefined;
 
-  /** `apiName` is the function's name, such as `child_process.spawn`. The message includes the program's call site. */
-  constructor(apiName: string) {
-    super(`${apiName} is not simulated${formatCallSite()}${isSqlite(apiName) ? sqliteRemedy : ''}`);
+  /** `apiName` is the function's name, such as `dgram.createSocket`. The message includes the program's call site. */
+  constructor(apiName: string, remedy = remedies.find(([pattern]) => pattern.test(apiName))?.[1]) {
+    super(`${apiName} is not simulated${currentRefusals()?.callSite() ?? ''}`);
+    this.remedy = remedy;
   }
 
   static {
     brandErrorClass(NotSimulatedError, 'NotSimulated');
   }
-}
-
-/** Formats the first stack frame that belongs to the program: ` (called at /srv/shop/server.js:12:3)`. */
-function formatCallSite(): string {
-  const location = callStack(formatCallSite, 20).find((frame) => isAbsolute(frame) && isUserCode(frame));
-  return location === undefined ? '' : ` (called at ${location})`;
 }
 
 /**
@@ -49,15 +50,36 @@ export function stubModule(
 
 /** The stub shares nothing with the real function, whose prototype and `util.promisify.custom` would lead to the real machine. */
 export function stubFunction(apiName: string): object {
-  return function notSimulated(): never {
-    return throwNotSimulated(apiName);
+  return function notSimulated(): unknown {
+    return refuse(apiName);
   };
+}
+
+/** Like `throwNotSimulated`, but returns a placeholder once the run has failed because of this call. */
+export function refuse(apiName: string): unknown {
+  return currentRefusals()?.bypasses(new NotSimulatedError(apiName)) ? createPlaceholder() : throwNotSimulated(apiName);
+}
+
+/** Creates a value that accepts any use and does nothing. It takes a program past an obstacle, in a run that will have no verdict. */
+export function createPlaceholder(): unknown {
+  function target(): void {}
+  const placeholder: object = new Proxy(target, {
+    apply: () => placeholder,
+    construct: (_, __, subclass) => (subclass === placeholder ? placeholder : Object.create(subclass.prototype)),
+    set: () => true,
+    get: (_, key) => {
+      if (key === Symbol.toPrimitive || key === 'toJSON') return () => '';
+      if (key === Symbol.iterator) return () => [].values();
+      return key === 'then' || typeof key === 'symbol' ? undefined : placeholder;
+    },
+  });
+  return placeholder;
 }
 
 /** Throws `NotSimulatedError`, and reports it to the harness in case the program catches the error. */
 export function throwNotSimulated(apiName: string): never {
   const error = new NotSimulatedError(apiName);
-  reportUnsupported(error);
+  currentRefusals()?.report(error);
   throw error;
 }
 

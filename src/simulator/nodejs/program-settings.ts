@@ -1,17 +1,20 @@
-import { UsageError } from '../../base/errors.ts';
-import type { FileSystem } from '../../base/ports/file-system.ts';
+import type { SimulatedMachine } from '../../system/definition.ts';
 
 /** The variables that Node.js or the C library reads when a process starts. A simulated program shares its process, so they could have no effect. */
 const startupVariables =
   /^(NODE_(OPTIONS|PATH|DEBUG|EXTRA_CA_CERTS|ICU_DATA|PRESERVE_SYMLINKS|USE_ENV_PROXY|USE_SYSTEM_CA|V8_COVERAGE)|UV_THREADPOOL_SIZE|LD_PRELOAD|OPENSSL_CONF|SSL_CERT_(FILE|DIR))$/;
 
-/** Throws a UsageError if a simulation cannot honour one of a program's environment variables. */
-export function validateEnvironment(node: string, environment: Readonly<Record<string, string>>): void {
+/** Reports each of a program's environment variables that a simulation cannot honour as an obstacle. */
+export function validateEnvironment(
+  { node, obstacles }: SimulatedMachine,
+  environment: Readonly<Record<string, string>>,
+): void {
   for (const [name, value] of Object.entries(environment)) {
     if (!startupVariables.test(name) || value === '') continue;
     const advice =
       name === 'NODE_OPTIONS' ? 'Import preloaded modules at the top of the program' : 'Remove the variable';
-    throw new UsageError('not-simulated', `environment of ${node}: a simulation cannot honour ${name}=${value}`, {
+    obstacles.add(node, {
+      message: `environment: a simulation cannot honour ${name}=${value}`,
       remedy: `${advice}, or use --backend docker.`,
     });
   }
@@ -19,16 +22,18 @@ export function validateEnvironment(node: string, environment: Readonly<Record<s
 
 /**
  * Puts a definition's `files` on a node's disk, unless an earlier start has done so. `folder` is the program's package, which Docker has at /app.
- * Throws a UsageError for a file in either place, because modules are loaded from the real package and would not see it.
+ * A file in either place is an obstacle, because modules are loaded from the real package and would not see it.
  */
-export function provideFiles(disk: FileSystem, files: Readonly<Record<string, string>>, folder: string): void {
+export function provideFiles(machine: SimulatedMachine, files: Readonly<Record<string, string>>, folder: string): void {
   for (const [path, text] of Object.entries(files)) {
     if ([folder, '/app'].some((root) => path.startsWith(`${root}/`))) {
-      throw new UsageError('not-simulated', `files: a simulation cannot add ${path} to the program's package`, {
+      machine.obstacles.add(machine.node, {
+        message: `files: a simulation cannot add ${path} to the program's package`,
         remedy: 'Put the file elsewhere, such as in /etc, or use --backend docker.',
       });
+      continue;
     }
     const bytes = new TextEncoder().encode(text);
-    disk.provide(path, { kind: 'file', size: () => bytes.length, read: () => bytes.slice() });
+    machine.files.provide(path, { kind: 'file', size: () => bytes.length, read: () => bytes.slice() });
   }
 }

@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module';
+import type { SystemDefinition } from '../../system/definition.ts';
 import { programFolder } from '../../system/program.ts';
 import { announceDriverCalls } from './call-sites.ts';
 import { shareGlobal } from './current.ts';
@@ -8,6 +9,7 @@ import { ModuleLoader } from './module-loader.ts';
 import { createBuiltins } from './modules/builtins.ts';
 import { createCryptoModule } from './modules/crypto.ts';
 import { createTimersModule } from './modules/timers.ts';
+import { createSubstitutes } from './packages/substitutes.ts';
 import { createProcessObject, type ProgramStart } from './process-object.ts';
 import { type ProgramMachine, SimProcess } from './sim-process.ts';
 
@@ -24,6 +26,7 @@ export interface ProgramOptions extends ProgramStart {
   readonly exitsWhenIdle?: boolean;
   /** Modules that the harness provides to the program, keyed by import specifier or by file. */
   readonly providedModules?: ReadonlyMap<string, unknown> | undefined;
+  readonly allowed?: Pick<SystemDefinition, 'addOns' | 'optionalCommands'>;
 }
 
 /** An unmodified Node.js program running on a simulated machine, with virtual time and a simulated network. */
@@ -34,13 +37,21 @@ export class Program {
 
   constructor(machine: ProgramMachine, options: ProgramOptions) {
     const { file, start, providedModules } = options;
+    const { addOns = [], optionalCommands = [] } = options.allowed ?? {};
     const folder = programFolder(file);
     const simProcess = new SimProcess(machine, folder, start, options.exitsWhenIdle ?? false);
     const process = createProcessObject(simProcess, { ...options, arguments: [file, ...options.arguments] });
     const timers = createTimersModule(simProcess);
     const crypto = createCryptoModule(simProcess);
     const requireFrom = (from: string): NodeJS.Require => modules.requireFrom(from);
-    const builtin = createBuiltins(simProcess, { process, timers, crypto: crypto.module, folder, requireFrom });
+    const builtin = createBuiltins(simProcess, {
+      process,
+      timers,
+      crypto: crypto.module,
+      folder,
+      requireFrom,
+      optionalCommands,
+    });
     isolateProcess(simProcess, process, builtin);
     const globals = createGlobals(simProcess, {
       process,
@@ -49,11 +60,16 @@ export class Program {
       undici: (file) => requireFrom(undiciFile)(`./${file}`) as Record<string, unknown>,
     });
     simProcess.globals = globals;
-    const modules = new ModuleLoader({
+    const modules: ModuleLoader = new ModuleLoader({
       globals,
       builtin,
       reached: machine.onRareState ?? null,
       onLoad: (loaded, exports) => announceDriverCalls(loaded, exports, simProcess.callSites),
+      substitute: createSubstitutes(
+        simProcess,
+        { require: (id) => requireFrom(file)(id), import: (id) => modules.import(id, file) },
+        addOns,
+      ),
       providedModules,
     });
     // `import()` calls are rewritten to `jitiImport()`, which modules receive as a local variable. Define it as a global too, because code created

@@ -8,6 +8,7 @@ import { CallSites } from './call-sites.ts';
 import { type ErrorOrigin, enterProcess, installPatches } from './current.ts';
 import { restoreTimeZone } from './locale.ts';
 import { HostAddresses } from './modules/host-addresses.ts';
+import { Refusals } from './refusals.ts';
 import { sourceLocation } from './source-maps.ts';
 
 /** How long a thread pool task takes, in milliseconds of virtual time. */
@@ -36,7 +37,7 @@ const realSetImmediate = globalThis.setImmediate;
 /** The simulated machine that a program runs on. */
 export interface ProgramMachine
   extends Pick<SimulatedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
-    Partial<Pick<SimulatedMachine, 'onRareState' | 'trace' | 'warn'>> {
+    Partial<Pick<SimulatedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles'>> {
   readonly cluster: Pick<ClusterInfo, 'nodes' | 'dependencies'>;
 }
 
@@ -58,6 +59,7 @@ export class SimProcess {
   cwd: string;
   /** Null unless the run is traced. */
   readonly callSites: CallSites | null;
+  readonly refusals: Refusals;
   readonly #project: string;
   /** The open connections, including TLS connections. */
   readonly streams = new Set<object>();
@@ -99,6 +101,7 @@ export class SimProcess {
     this.cwd = project;
     this.#project = project;
     this.callSites = machine.trace ? new CallSites(project) : null;
+    this.refusals = new Refusals(this, project);
     this.#exitsWhenIdle = exitsWhenIdle;
     this.random = machine.random.fork(`program of ${machine.node}, start ${start}`);
     this.addresses = new HostAddresses(machine);
@@ -246,6 +249,7 @@ export class SimProcess {
   /** Appends text to the node's output, which is line-buffered. Stack frames in it are translated to the user's source. */
   print(text: string, source = this.callSites?.source()): void {
     if (this.isDead) return;
+    this.refusals.onOutput(text);
     const lines = (this.#partialLine + text).split('\n');
     this.#partialLine = lines.pop() ?? '';
     const log = this.machine.trace?.log ?? this.machine.log;
@@ -306,18 +310,8 @@ export class SimProcess {
     if (this.#partialLine !== '') this.print('\n');
     this.isDead = true;
     const exit = this.machine.trace?.exit ?? this.machine.exit;
-    exit(reason, this.callSites?.crashOrigin(reason));
+    exit(this.refusals.explainExit(reason), this.callSites?.crashOrigin(reason));
     this.onExit(reason);
-  }
-
-  /**
-   * Handles a call to a function that is not simulated. During startup, the error is only printed, because many packages probe such functions to
-   * detect their environment and catch the error. Once the program is serving clients, the process is terminated. Otherwise the resulting failures
-   * would look like a bug in the program.
-   */
-  handleUnsupported(error: Error): void {
-    this.print(`${error.message}\n`);
-    if (this.isServing) this.terminate(error);
   }
 
   #emitExit(): void {

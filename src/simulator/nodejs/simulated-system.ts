@@ -72,8 +72,8 @@ async function startProgram(
   const { node: name, cluster, incarnation } = machine;
   const node = { name, host: name };
   const environment = programEnvironment(system, node, cluster);
-  validateEnvironment(name, environment);
-  provideFiles(machine.files, resolveNodeField(system, 'files', node, cluster) ?? {}, programFolder(file));
+  validateEnvironment(machine, environment);
+  provideFiles(machine, resolveNodeField(system, 'files', node, cluster) ?? {}, programFolder(file));
   const stub = isOutsideHost(name) ? prepareStub(machine, system.port) : null;
   const program = new Program(stub?.machine ?? machine, {
     file,
@@ -81,6 +81,7 @@ async function startProgram(
     environment,
     arguments: resolveNodeField(system, 'command', node, cluster) ?? [],
     exitsWhenIdle: true,
+    allowed: system,
   });
   // A program that handles `SIGTERM` is responsible for exiting. Any other program is terminated immediately.
   const onTerminate = (end: () => void): void => {
@@ -123,7 +124,14 @@ async function loadSystemModule(machine: SimulatedMachine, definition: SystemDef
   const file = module?.file ?? process.argv[1] ?? process.cwd();
   const providedModules = module?.harnessModules;
   const { incarnation } = machine;
-  const program = new Program(machine, { file, start: incarnation, arguments: [], environment: null, providedModules });
+  const program = new Program(machine, {
+    file,
+    start: incarnation,
+    arguments: [],
+    environment: null,
+    providedModules,
+    allowed: definition,
+  });
   const loadedSystem = module === null ? definition : (defaultExportOf(await program.run()) as SystemDefinition);
   return { program, loadedSystem };
 }

@@ -1,14 +1,18 @@
 // A service that prints its configuration, so that tests can see whether a setting has reached it.
+import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
+import { createRequire } from 'node:module';
 
-const { NODE_NAME, PORT, GREETING, PRINT, CRASH, HANG, ROLE } = process.env;
+const { NODE_NAME, PORT, GREETING, PRINT, CRASH, HANG, ROLE, RUN, ADD_ON } = process.env;
 const print = (line) => process.stdout.write(`${line}\n`);
 const isFirstStart = !existsSync('/data/kept.txt');
 for (const name of ['kept.txt', 'dropped.txt']) writeFileSync(`/data/${name}`, name);
 const file = existsSync('/etc/probe.conf') ? readFileSync('/etc/probe.conf', 'utf8') : 'none';
 print(`args ${process.argv.slice(2)}; greeting ${GREETING}; file ${file}; port ${PORT}`);
 if (PRINT !== undefined) print(PRINT);
+if (RUN !== undefined) print(`status ${spawnSync(RUN).status}`);
+if (ADD_ON !== undefined) print(`sum ${createRequire(import.meta.url)(ADD_ON).add(1, 2)}`);
 if (CRASH === 'at-start') throw new Error(`${NODE_NAME} lost a race`);
 
 const sets = new Map();

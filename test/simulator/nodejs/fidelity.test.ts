@@ -13,7 +13,15 @@ import { memoryWorld } from '../../../src/simulator/world/world.ts';
  * after the other in one real process, but some need a separate process.
  */
 const folder = join(import.meta.dirname, 'programs');
-const sharedProcessFiles = ['context.mjs', 'http.mjs', 'modules.mjs', 'net.mjs', 'timers.mjs', 'web.mjs'];
+const sharedProcessFiles = [
+  'child-process.mjs',
+  'context.mjs',
+  'http.mjs',
+  'modules.mjs',
+  'net.mjs',
+  'timers.mjs',
+  'web.mjs',
+];
 const isolatedFiles = ['process.mjs'];
 
 /** Programs whose lines differ, and why. */

@@ -64,13 +64,16 @@ try { require('./code.json'); } catch (error) { console.log(error.name); }`,
 });
 
 it.each([
-  ["require('node:child_process').exec('true')", 'child_process.exec is not simulated (called at FILE:1:31)'],
-  ["require('node:fs').symlinkSync('/tmp/x', '/tmp/y')", 'fs.symlinkSync is not simulated (called at FILE:1:20)'],
+  [
+    "require('node:child_process').exec('true')",
+    'the child process `true` is not simulated (called at program.js:1:31)',
+  ],
+  ["require('node:fs').symlinkSync('/tmp/x', '/tmp/y')", 'fs.symlinkSync is not simulated (called at program.js:1:20)'],
 ])('blocks escapes from the simulation: %s', async (code, message) => {
   await withProgramFiles({ 'program.js': code }, async (folder) => {
     const file = join(folder, 'program.js');
     const lines = await runSimulated({ n1: file });
-    expect(lines.at(-1)?.replace(file, 'FILE')).toBe(`0.000 n1: ended: ${message}`);
+    expect(lines.at(-1)).toBe(`0.000 n1: ended: ${message}`);
   });
 });
 

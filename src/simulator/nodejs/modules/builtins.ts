@@ -9,6 +9,7 @@ import { createModuleBuiltin } from '../isolate-process.ts';
 import { NotSimulatedError, stubModule, stubRemaining } from '../not-simulated.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
+import { createChildProcessModule } from './child-process.ts';
 import { createDnsModule, type Lookup } from './dns.ts';
 import { createFsModule, homeDirectory } from './files.ts';
 import { createHttpModule } from './http.ts';
@@ -42,6 +43,7 @@ interface BuiltinDeps {
   /** The program's package folder. */
   readonly folder: string;
   readonly requireFrom: (file: string) => NodeJS.Require;
+  readonly optionalCommands: readonly string[];
 }
 
 /**
@@ -52,6 +54,7 @@ export function createBuiltins(simProcess: SimProcess, deps: BuiltinDeps): (name
   const { process, timers, crypto, folder, requireFrom } = deps;
   const cache = new Map<string, unknown>();
   const factories: Readonly<Record<string, () => unknown>> = {
+    child_process: () => createChildProcessModule(simProcess, deps.optionalCommands),
     cluster: createClusterModule,
     console: () => simProcess.globals?.console,
     crypto: () => crypto,

@@ -1,0 +1,169 @@
+import { AsyncResource } from 'node:async_hooks';
+import childProcess from 'node:child_process';
+import { EventEmitter } from 'node:events';
+import { basename } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { promisify } from 'node:util';
+import { isRecord } from '../../../base/value-checks.ts';
+import { createPlaceholder, NotSimulatedError, stubModule } from '../not-simulated.ts';
+import type { ModuleExports } from '../override-module.ts';
+import type { NodeCallback, SimProcess } from '../sim-process.ts';
+import { systemError } from '../system-error.ts';
+import { findWorkingProgram } from './probes.ts';
+
+/** A line that probes more often than this while the program serves clients is part of their requests. */
+const maxProbesWhileServing = 3;
+const notFoundStatus = 127;
+const shellPid = 99;
+
+/** The arguments of any function that starts a program. */
+interface Command {
+  /** The command line as the caller gave it. */
+  readonly line: string;
+  /** The executable, which may be a shell, and its arguments. */
+  readonly file: string;
+  readonly args: readonly string[];
+  /** What the shell prints about the missing program. Null if `file` itself is missing. */
+  readonly shellError: string | null;
+  readonly options: Readonly<Record<string, unknown>>;
+  readonly callback: NodeCallback | undefined;
+}
+
+/**
+ * Creates `node:child_process` for a machine that has no other programs. A probe, such as `git --version`, fails as it would there, and the verdict
+ * lists it. So do the programs in `optional`. Any other command ends the run, even if the caller would handle its failure.
+ */
+export function createChildProcessModule(simProcess: SimProcess, optional: readonly string[]): ModuleExports {
+  const { refusals, machine } = simProcess;
+  const probeCounts = new Map<string, number>();
+  const guard =
+    (name: string, run: (simProcess: SimProcess, command: Command) => unknown) =>
+    (...args: readonly unknown[]): unknown => {
+      const command = parseCommand(args, name === 'exec' || name === 'execSync');
+      const working = findWorkingProgram(command.line, optional);
+      // Arguments are left out of messages, because they may hold credentials.
+      const program = working ?? basename(/[\w./-]+/.exec(command.line)?.[0] ?? '');
+      const site = refusals.callSite();
+      const count = (probeCounts.get(program + site) ?? 0) + Number(simProcess.isServing);
+      probeCounts.set(program + site, count);
+      const isWork = working !== undefined || (count > maxProbesWhileServing && !optional.includes(program));
+      const remedy = isWork
+        ? `Use --backend docker. If the service works without it, add \`optionalCommands: ['${program}']\` to the system.`
+        : 'If the service cannot do without it, use --backend docker.';
+      const error = new NotSimulatedError(`the child process \`${program}\``, remedy);
+      if (refusals.bypasses(error)) return createPlaceholder();
+      if (isWork) {
+        simProcess.terminate(error);
+        throw error;
+      }
+      refusals.note(error, command.shellError === null ? `${command.file} ENOENT` : `Command failed: ${command.line}`);
+      machine.warn?.(`the child process \`${program}\` failed as if it were not installed${site}`);
+      return run(simProcess, command);
+    };
+  const overrides: ModuleExports = { spawn: guard('spawn', spawn), spawnSync: guard('spawnSync', spawnSync) };
+  for (const name of ['exec', 'execFile']) {
+    overrides[name] = Object.assign(guard(name, exec), { [promisify.custom]: guard(name, execAsPromise) });
+    overrides[`${name}Sync`] = guard(`${name}Sync`, execSync);
+  }
+  return stubModule('child_process', childProcess, [], overrides);
+}
+
+function parseCommand([first, ...rest]: readonly unknown[], usesShell: boolean): Command {
+  const args = rest.find(Array.isArray)?.map(String) ?? [];
+  const options = rest.find(isRecord) ?? {};
+  const callback = rest.find((value) => typeof value === 'function') as NodeCallback | undefined;
+  const line = [first, ...args].join(' ');
+  const { shell } = options;
+  if (!usesShell && !shell) return { line, file: String(first), args, shellError: null, options, callback };
+  const file = typeof shell === 'string' ? shell : '/bin/sh';
+  // Only a shell could evaluate more than a simple command. So the shell is missing then, as in a distroless image.
+  const [, program] = /^(?!command |type |ulimit )([\w./-]+)( [^|&;<>()`$\n]*)?$/.exec(line) ?? [];
+  const shellError = program !== undefined && file === '/bin/sh' ? `${file}: 1: ${program}: not found\n` : null;
+  return { line, file, args: ['-c', line], shellError, options, callback };
+}
+
+function missingFileError(syscall: string, { file, args }: Command): NodeJS.ErrnoException {
+  return Object.assign(systemError('ENOENT', `${syscall} ${file}`), { path: file, spawnargs: args });
+}
+
+function stdioMode({ options: { stdio } }: Command, fd: number): unknown {
+  return (Array.isArray(stdio) ? stdio[fd] : stdio) ?? 'pipe';
+}
+
+function encode(text: string, encoding: unknown): string | Buffer {
+  const name = String(encoding);
+  return Buffer.isEncoding(name) ? Buffer.from(text).toString(name) : Buffer.from(text);
+}
+
+function spawn(simProcess: SimProcess, command: Command): EventEmitter {
+  const { file, args, shellError } = command;
+  const stdio = [0, 1, 2].map((fd) => (stdioMode(command, fd) === 'pipe' ? new PassThrough() : null));
+  const [stdin, stdout, stderr] = stdio;
+  const child = Object.assign(new EventEmitter(), {
+    ...{ stdio, stdin, stdout, stderr, spawnfile: file, spawnargs: [file, ...args] },
+    ...{ exitCode: null as number | null | undefined, signalCode: null, killed: false, connected: false },
+    pid: shellError === null ? undefined : shellPid,
+    kill: () => false,
+    ref: () => undefined,
+    unref: () => undefined,
+  });
+  const later = (action: () => void): void => simProcess.scheduleInPhase('sockets', AsyncResource.bind(action));
+  process.nextTick(() => {
+    if (shellError !== null) return void child.emit('spawn');
+    const error = missingFileError('spawn', command);
+    child.exitCode = error.errno;
+    child.emit('error', error);
+  });
+  later(() => {
+    stdin?.destroy();
+    stdout?.end().resume();
+    stderr?.end(shellError).resume();
+    later(() => child.emit('close', child.exitCode, null));
+    if (shellError === null) return;
+    if (stdioMode(command, 2) === 'inherit') simProcess.print(shellError);
+    child.exitCode = notFoundStatus;
+    child.emit('exit', notFoundStatus, null);
+  });
+  return child;
+}
+
+function exec(simProcess: SimProcess, command: Command): EventEmitter {
+  const { line, shellError, options, callback } = command;
+  const { encoding = 'utf8' } = options;
+  const fail = (error: Error): void =>
+    callback?.(Object.assign(error, { cmd: line }), encode('', encoding), encode(shellError ?? '', encoding));
+  const child = spawn(simProcess, { ...command, options: {} });
+  if (shellError === null) return child.on('error', fail);
+  const error = new Error(`Command failed: ${line}\n${shellError}`);
+  return child.on('close', (code) => fail(Object.assign(error, { code, killed: false, signal: null })));
+}
+
+function execAsPromise(simProcess: SimProcess, command: Command): Promise<never> {
+  let child: EventEmitter | undefined;
+  const promise = new Promise<never>((_, reject) => {
+    const callback: NodeCallback = (error, stdout, stderr) => reject(Object.assign(error as Error, { stdout, stderr }));
+    child = exec(simProcess, { ...command, callback });
+  });
+  return Object.assign(promise, { child });
+}
+
+function spawnSync(simProcess: SimProcess, command: Command): ModuleExports {
+  const { shellError, options } = command;
+  if (shellError === null) {
+    const error = missingFileError('spawnSync', command);
+    const none = Number.parseInt(process.versions.node, 10) < 22 ? null : undefined;
+    return { error, status: null, signal: null, output: null, pid: 0, stdout: none, stderr: none };
+  }
+  if (stdioMode(command, 2) === 'inherit') simProcess.print(shellError);
+  const read = (fd: number, text: string) =>
+    stdioMode(command, fd) === 'pipe' ? encode(text, options['encoding']) : null;
+  const [stdout, stderr] = [read(1, ''), read(2, shellError)];
+  return { status: notFoundStatus, signal: null, output: [null, stdout, stderr], pid: shellPid, stdout, stderr };
+}
+
+function execSync(simProcess: SimProcess, command: Command): never {
+  const result = spawnSync(simProcess, command);
+  const { error, stderr } = result;
+  if (stderr && command.options['stdio'] === undefined) simProcess.print(String(stderr));
+  throw Object.assign(error ?? new Error(`Command failed: ${command.line}${stderr ? `\n${stderr}` : ''}`), result);
+}

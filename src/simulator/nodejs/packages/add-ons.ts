@@ -1,0 +1,150 @@
+import { AsyncResource } from 'node:async_hooks';
+import type fs from 'node:fs';
+import { createRequire } from 'node:module';
+import { basename } from 'node:path';
+import { clearTimeout, setTimeout } from 'node:timers';
+import { packageOf } from '../call-sites.ts';
+import { runAsHarness } from '../current.ts';
+import { createPlaceholder, NotSimulatedError, refuse } from '../not-simulated.ts';
+import { defineValue, type ModuleExports } from '../override-module.ts';
+import type { SimProcess } from '../sim-process.ts';
+import { adaptPasswordHash, isPasswordHash } from './password-hashes.ts';
+import { redirectSharpFiles } from './sharp.ts';
+import type { ProgramModules } from './substitutes.ts';
+
+export type NativeFunction = (...args: readonly unknown[]) => unknown;
+
+/** Well-known add-ons that use the disk, the network or other processes. They have no fallback in JavaScript, and cannot be allowed. */
+const ioAddOns =
+  /sqlite|libsql|duckdb|rocksdb|prisma|kafka|^(leveldown|classic-level|@lmdb\/lmdb|libpq|oracledb|couchbase|zeromq|grpc|uWebSockets\.js|node-pty|fs-ext|@parcel\/watcher|@temporalio\/core-bridge)$/;
+
+/** How much real time a call may take. An add-on that takes longer is probably waiting for an event. */
+const callTimeoutMs = 60_000;
+
+/** Loads a native add-on that only computes: a well-known one, or one in `allowed`. Throws `NotSimulatedError` for all others. */
+export function loadAddOn(
+  simProcess: SimProcess,
+  modules: ProgramModules,
+  file: string,
+  allowed: readonly string[],
+): unknown {
+  // Binaries often have a package for each platform, such as `@node-rs/argon2-linux-x64-gnu`.
+  const name = (packageOf(file) ?? basename(file, '.node')).replace(/[-/.](linux|darwin|win32|freebsd).*/, '');
+  const subject = `the add-on ${name}`;
+  const load = () => runAsHarness(() => createRequire(file)(file) as ModuleExports);
+  const inVirtualTime = (exports: unknown) => new AddOnWrapper(simProcess, subject).wrap(exports) as ModuleExports;
+  if (isPasswordHash(name)) return inVirtualTime(adaptPasswordHash(simProcess, name, file, load()));
+  if (name === 'sharp' || name === '@img/sharp')
+    return redirectSharpFiles(inVirtualTime(load()), modules.require('node:fs') as typeof fs);
+  if (ioAddOns.test(name)) return refuse(subject);
+  if (allowed.includes(name)) {
+    simProcess.machine.warn?.(`${subject} ran outside the simulation, so no fault reached it`);
+    return inVirtualTime(load());
+  }
+  const remedy = `If it only computes, add \`addOns: ['${name}']\` to the system. Otherwise use --backend docker.`;
+  const error = new NotSimulatedError(subject, remedy);
+  if (simProcess.refusals.bypasses(error)) return createPlaceholder();
+  // Many packages try an add-on and fall back to JavaScript, so the program goes on.
+  simProcess.refusals.note(error);
+  if (simProcess.isServing) simProcess.machine.warn?.(`${error.message}, and the program went on without it`);
+  throw error;
+}
+
+/** Gives one process its own copy of an add-on's exports. Virtual time stands still until each call has settled its promise or called its callback. */
+class AddOnWrapper {
+  readonly #process: SimProcess;
+  readonly #subject: string;
+  readonly #copies = new Map<unknown, object>();
+  /** The prototypes of the add-on's classes. */
+  readonly #prototypes = new Set<unknown>();
+
+  constructor(simProcess: SimProcess, subject: string) {
+    this.#process = simProcess;
+    this.#subject = subject;
+  }
+
+  wrap(real: unknown): unknown {
+    const isFunction = typeof real === 'function';
+    if (!isFunction && (!real || Object.getPrototypeOf(real) !== Object.prototype)) return real;
+    if (this.#copies.has(real)) return this.#copies.get(real);
+    const copy = isFunction ? this.#wrapFunction(real as NativeFunction) : {};
+    this.#copies.set(real, copy);
+    for (const name of Object.getOwnPropertyNames(real))
+      if (!(name in copy)) defineValue(copy, name, this.wrap((real as ModuleExports)[name]));
+    return copy;
+  }
+
+  #wrapFunction(real: NativeFunction): object {
+    const addOn = this;
+    function wrapper(this: unknown, ...args: readonly unknown[]): unknown {
+      if (new.target !== undefined) return addOn.#wrapMethods(Reflect.construct(real, args, new.target));
+      return addOn.#call((...values) => Reflect.apply(real, this, values), args);
+    }
+    this.#prototypes.add(real.prototype);
+    return Object.assign(wrapper, { prototype: real.prototype });
+  }
+
+  /** Wraps the methods of a native object on the object itself, because all processes share its prototype. */
+  #wrapMethods(object: unknown): unknown {
+    if (typeof object !== 'object' || object === null) return object;
+    for (let owner = Object.getPrototypeOf(object); owner !== null; owner = Object.getPrototypeOf(owner)) {
+      if (!this.#prototypes.has(owner)) continue;
+      for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+        if (name === 'constructor' || typeof value !== 'function' || Reflect.get(object, name) !== value) continue;
+        Reflect.defineProperty(object, name, { value: this.wrap(value), writable: true, configurable: true });
+      }
+    }
+    return object;
+  }
+
+  #call(real: NativeFunction, args: readonly unknown[]): unknown {
+    const last = args.at(-1);
+    const result =
+      typeof last === 'function'
+        ? this.#callWithCallback(real, args.slice(0, -1), last as NativeFunction)
+        : real(...args);
+    if (!(result instanceof Promise)) return this.#wrapMethods(result);
+    return this.#waitFor(result).then((value) => this.#wrapMethods(value));
+  }
+
+  #callWithCallback(real: NativeFunction, args: readonly unknown[], callback: NativeFunction): unknown {
+    let isSynchronous = false;
+    let onCall: NativeFunction = (...values) => {
+      isSynchronous = true;
+      return callback(...values);
+    };
+    const result = real(...args, (...values: readonly unknown[]) => onCall(...values));
+    const refuseEvent = (): void => this.#refuse('an event');
+    onCall = refuseEvent;
+    if (isSynchronous || result instanceof Promise) return result;
+    const outcome = new Promise<readonly unknown[]>((resolve) => {
+      onCall = (...values) => {
+        onCall = refuseEvent;
+        resolve(values);
+      };
+    });
+    const done = AsyncResource.bind(callback);
+    // In a tick, an error of the callback is an uncaught exception instead of a rejection.
+    void this.#waitFor(outcome).then((values) => process.nextTick(done, ...values));
+    return result;
+  }
+
+  #waitFor<Value>(work: Promise<Value>): Promise<Value> {
+    // The work may fail while earlier tasks are still awaited.
+    work.catch(() => undefined);
+    return this.#process.runInThreadPool(
+      () =>
+        new Promise((resolve, reject) => {
+          const timer = setTimeout(() => {
+            this.#refuse(`a call of over ${callTimeoutMs / 1000} s`);
+            reject(new Error('timed out'));
+          }, callTimeoutMs);
+          void work.finally(() => clearTimeout(timer)).then(resolve, reject);
+        }),
+    );
+  }
+
+  #refuse(what: string): void {
+    this.#process.schedule(0, () => this.#process.terminate(new NotSimulatedError(`${what} in ${this.#subject}`)));
+  }
+}

@@ -1,0 +1,136 @@
+import { EventEmitter } from 'node:events';
+import type { Writable } from 'node:stream';
+import type { ModuleExports } from '../override-module.ts';
+import type { SimProcess } from '../sim-process.ts';
+import type { ProgramModules } from './substitutes.ts';
+
+interface StreamOptions {
+  /** The module whose default export creates the transport from `workerData`. */
+  readonly filename: string;
+  readonly workerData?: object;
+}
+
+/** Runs pino's transports in the process that logs. On Node.js, the package thread-stream gives each a worker thread. */
+export class LogTransports {
+  readonly #process: SimProcess;
+  readonly #modules: ProgramModules;
+  /** Stands in for the workers' `parentPort`, over which pino sends its configuration. */
+  readonly #port = new EventEmitter();
+  #lastMessage: unknown;
+  #hasTransports = false;
+
+  constructor(simProcess: SimProcess, modules: ProgramModules) {
+    this.#process = simProcess;
+    this.#modules = modules;
+    // A real port keeps its messages until it has a listener.
+    this.#port.on('newListener', (_, listener) => {
+      if (this.#lastMessage !== undefined) process.nextTick(listener, this.#lastMessage);
+    });
+  }
+
+  /** Returns the replacement for the package thread-stream. */
+  createStreamClass(): unknown {
+    const transports = this;
+    return class ThreadStream extends TransportStream {
+      constructor(options: StreamOptions) {
+        super(transports.#process, transports.#modules, options);
+        transports.#hasTransports = true;
+        this.on('message', (message) => {
+          transports.#lastMessage = message;
+          transports.#port.emit('message', message);
+        });
+      }
+    };
+  }
+
+  /** Outside a worker, a transport flushes its file at the exit. That would throw, and change the exit status, if the file is not open yet. */
+  requireExitHooks(file: string): unknown {
+    type Hook = (stream: { readonly fd?: number }, event: string) => void;
+    const hooks = this.#modules.require(file) as { register(stream: object, hook: Hook): void };
+    const { register } = hooks;
+    hooks.register = (target, hook) =>
+      register(target, (stream, event) => {
+        if (!this.#hasTransports || stream.fd !== -1) hook(stream, event);
+      });
+    return hooks;
+  }
+
+  /** Loads a module that expects to be in a transport's thread. The rest of the program must still see the main thread. */
+  requireAsWorker(file: string): unknown {
+    const threads = this.#modules.require('node:worker_threads') as ModuleExports;
+    Object.assign(threads, { parentPort: this.#port, workerData: { workerData: { pinoWillSendConfig: true } } });
+    try {
+      return this.#modules.require(file);
+    } finally {
+      Object.assign(threads, { parentPort: null, workerData: null });
+    }
+  }
+}
+
+class TransportStream extends EventEmitter {
+  ready = false;
+  closed = false;
+  writable = true;
+  readonly #process: SimProcess;
+  readonly #transport: Promise<Writable>;
+  /** The lines that the transport has not been given yet. */
+  #pending = '';
+
+  constructor(simProcess: SimProcess, modules: ProgramModules, options: StreamOptions) {
+    super();
+    this.#process = simProcess;
+    this.#transport = new Promise((resolve) => {
+      this.#open(modules, options).then(resolve, (error) => process.nextTick(() => this.emit('error', error)));
+    });
+    // A thread would still write the last lines, which often say why the program exits. Here nothing runs after the exit, so they are printed as they are.
+    (modules.require('node:process') as EventEmitter).on('exit', () => simProcess.print(this.#pending));
+  }
+
+  async #open(modules: ProgramModules, { filename, workerData }: StreamOptions): Promise<Writable> {
+    let create = await modules.import(filename);
+    // A module that was compiled to CommonJS has two levels of `default`.
+    for (let level = 0; level < 2 && typeof create === 'object'; level++) create = (create as ModuleExports)['default'];
+    const transport = await (create as (data: unknown) => Promise<Writable>)(structuredClone(workerData));
+    transport.on('error', (error) => this.emit('error', error));
+    transport.on('close', () => {
+      this.closed = true;
+      this.emit('finish');
+      this.emit('close');
+    });
+    this.ready = true;
+    this.emit('ready');
+    return transport;
+  }
+
+  /** Uses the transport in a later event, once it is open. */
+  #send(use: (transport: Writable) => void): void {
+    this.#process.scheduleSoon(() => void this.#transport.then(use));
+  }
+
+  write(line: string): boolean {
+    if (!this.writable) return false;
+    if (this.#pending === '') {
+      this.#send((transport) => {
+        const lines = this.#pending;
+        this.#pending = '';
+        transport.write(lines);
+      });
+    }
+    this.#pending += line;
+    return true;
+  }
+
+  /** Gives the transport a millisecond to write, because programs often exit in `done`. */
+  flush(done?: () => void): void {
+    this.#send(() => this.#process.schedule(1, () => done?.()));
+  }
+
+  end(): void {
+    if (this.writable) this.#send((transport) => transport.end());
+    this.writable = false;
+  }
+
+  flushSync(): void {}
+  ref(): void {}
+  unref(): void {}
+}

@@ -1,0 +1,73 @@
+import type fs from 'node:fs';
+import { extname } from 'node:path';
+import { isRecord } from '../../../base/value-checks.ts';
+import { throwNotSimulated } from '../not-simulated.ts';
+import type { ModuleExports } from '../override-module.ts';
+import type { NodeCallback } from '../sim-process.ts';
+import type { NativeFunction } from './add-ons.ts';
+
+/** The file extensions from which sharp infers each output format. */
+const extensions = {
+  jpeg: /^\.jpe?g$/i,
+  png: /^\.png$/i,
+  webp: /^\.webp$/i,
+  gif: /^\.gif$/i,
+  tiff: /^\.tiff?$/i,
+  heif: /^\.(avif|hei[cf])$/i,
+  jp2: /^\.(jp[2x]|j2[kc])$/i,
+  jxl: /^\.jxl$/i,
+  dz: /^\.(dzi|zip|szi)$/i,
+  v: /^\.(v|vips)$/i,
+};
+
+/** Makes sharp's add-on work on buffers only. Its input and output files are on the simulated disk, `files`. */
+export function redirectSharpFiles(addOn: ModuleExports, files: typeof fs): ModuleExports {
+  for (const name of ['metadata', 'stats', 'pipeline']) {
+    const real = addOn[name] as NativeFunction;
+    addOn[name] = (options: ModuleExports, done: NodeCallback): void => {
+      const path = name === 'pipeline' ? String(options['fileOut']) : '';
+      const inputs: ModuleExports[] = [];
+      const copy = { ...(copyOptions(options, inputs) as object), fileOut: '', formatOut: outputFormat(options, path) };
+      const isFromFile = isRecord(options['input']) && 'file' in options['input'];
+      const onResult: NodeCallback = (error, ...results) => {
+        // Only the metadata of a buffer has a size.
+        if (!error && name === 'metadata' && isFromFile) delete (results[0] as ModuleExports)['size'];
+        if (error || path === '') return done(error, ...results);
+        files.writeFile(path, results[0] as Buffer, (failure) => (failure ? done(failure) : done(null, results[1])));
+      };
+      Promise.all(inputs.map((input) => readInput(input, files)))
+        .then(() => real(copy, onResult))
+        .catch(done);
+    };
+  }
+  return addOn;
+}
+
+/** Copies sharp's options, and adds each description of an input file in the copy to `inputs`. */
+function copyOptions(value: unknown, inputs: ModuleExports[]): unknown {
+  if (Array.isArray(value)) return value.map((item) => copyOptions(item, inputs));
+  if (!isRecord(value) || Object.getPrototypeOf(value) !== Object.prototype) return value;
+  const copy = Object.fromEntries(Object.entries(value).map(([name, item]) => [name, copyOptions(item, inputs)]));
+  const profile = copy['withIccProfile'] ?? copy['withMetadataIcc'] ?? '';
+  if (copy['textFontfile'] || !/^(srgb|p3|cmyk|)$/i.test(String(profile)))
+    throwNotSimulated("sharp's reading of a font or an ICC profile");
+  if (typeof copy['file'] === 'string') inputs.push(copy);
+  return copy;
+}
+
+async function readInput(input: ModuleExports, files: typeof fs): Promise<void> {
+  const path = String(input['file']);
+  delete input['file'];
+  const buffer = await files.promises.readFile(path).catch((error: NodeJS.ErrnoException) => {
+    throw error.code === 'ENOENT' ? new Error(`Input file is missing: ${path}`) : error;
+  });
+  if (buffer.length === 0) throw new Error('Input file contains unsupported image format');
+  input['buffer'] = buffer;
+}
+
+function outputFormat({ formatOut }: ModuleExports, path: string): unknown {
+  const [inferred = formatOut] = Object.entries(extensions).find(([, pattern]) => pattern.test(extname(path))) ?? [];
+  const format = formatOut === 'input' ? inferred : formatOut;
+  if (path !== '' && (format === 'dz' || format === 'v')) throwNotSimulated("sharp's output of tiles or VIPS files");
+  return format;
+}

@@ -1,0 +1,43 @@
+import type { ModuleExports } from '../override-module.ts';
+import type { SimProcess } from '../sim-process.ts';
+import { loadAddOn } from './add-ons.ts';
+import { saltArgon2 } from './password-hashes.ts';
+import { LogTransports } from './pino.ts';
+
+/** How a process loads modules. Files are given by their absolute path. */
+export interface ProgramModules {
+  require(id: string): unknown;
+  import(id: string): Promise<unknown>;
+}
+
+/**
+ * Returns a function that gives the exports of a module that needs native code or a thread, and undefined for all other modules. `addOns` names the
+ * add-ons that the user allows.
+ */
+export function createSubstitutes(
+  simProcess: SimProcess,
+  modules: ProgramModules,
+  addOns: readonly string[],
+): (file: string) => unknown {
+  const transports = new LogTransports(simProcess, modules);
+  const loaders = Object.entries<(file: string) => unknown>({
+    '.node': (file) => loadAddOn(simProcess, modules, file, addOns),
+    '/node_modules/argon2/argon2.cjs': (file) => saltArgon2(simProcess, modules.require(file) as ModuleExports),
+    '/node_modules/thread-stream/index.js': () => transports.createStreamClass(),
+    '/node_modules/on-exit-leak-free/index.js': (file) => transports.requireExitHooks(file),
+    '/node_modules/pino-abstract-transport/index.js': (file) => transports.requireAsWorker(file),
+  });
+  const loaded = new Map<string, unknown>();
+  return (file) => {
+    const [, load] = loaders.find(([suffix]) => file.endsWith(suffix)) ?? [];
+    if (load === undefined || loaded.has(file)) return loaded.get(file);
+    // A loader that requires its own file gets the original.
+    loaded.set(file, undefined);
+    try {
+      return loaded.set(file, load(file)).get(file);
+    } catch (error) {
+      loaded.delete(file);
+      throw error;
+    }
+  };
+}

@@ -1,0 +1,86 @@
+import { inspect } from 'node:util';
+import { callStack, isUserCode } from '../../base/subprocess/call-stack.ts';
+import { packageOf } from './call-sites.ts';
+import { NotSimulatedError } from './not-simulated.ts';
+import type { SimProcess } from './sim-process.ts';
+import { sourceLocation } from './source-maps.ts';
+
+/** Enough frames to get through the nested `require` calls of a framework to the user's code. */
+const maxFrames = 200;
+/** How much of a program's last output is searched for the reason of its exit. */
+const maxOutputChars = 4000;
+/** An error that a program printed longer than this before its exit is not the reason. */
+const maxExitDelayNs = 5e6;
+
+/**
+ * Tracks what the simulator has refused one process, and decides which of it is an obstacle. Many packages try a feature and fall back to another, so
+ * a refusal during startup is an obstacle only if the program dies of it. The node then starts again with a placeholder for it, to find the next one.
+ */
+export class Refusals {
+  readonly #process: SimProcess;
+  readonly #project: string;
+  /** Each refusal, keyed by the text of the error that the program received. */
+  readonly #errors = new Map<string, NotSimulatedError>();
+  #lastOutput = { text: '', timeNs: 0 };
+
+  constructor(simProcess: SimProcess, project: string) {
+    this.#process = simProcess;
+    this.#project = project;
+  }
+
+  /** Names the running line of the user's code, and the package that acts for it: ` (called by execa at src/pdf.ts:12:3)`. */
+  callSite(): string {
+    const frames = callStack(this.callSite, maxFrames).filter(isUserCode);
+    const sources = frames.map((frame) => sourceLocation(frame, this.#project));
+    const index = sources.findIndex((source) => source !== null);
+    const caller = packageOf((index < 0 ? frames[0] : frames[index - 1]) ?? '');
+    const location = sources[index] ?? frames[0]?.replace(/.*\/node_modules\//, 'node_modules/');
+    if (location === undefined) return '';
+    return ` (called${caller === undefined ? '' : ` by ${caller}`} at ${location})`;
+  }
+
+  /** Whether the run has already failed because of `error`, so that the program should get a placeholder instead. */
+  bypasses(error: NotSimulatedError): boolean {
+    const { obstacles, node } = this.#process.machine;
+    if (obstacles?.has(error) !== true) return false;
+    obstacles.add(node, error);
+    return true;
+  }
+
+  /** Notes a refusal that the program may survive. `text` is part of the error that the program receives. */
+  note(error: NotSimulatedError, text = error.message): void {
+    this.#errors.set(text, error);
+    if (error.remedy !== undefined) this.#process.machine.obstacles?.suspect(error);
+  }
+
+  /** Handles a call that is not simulated. It ends a program that serves clients, because the resulting failures would look like its bugs. */
+  report(error: NotSimulatedError): void {
+    const { machine, isServing, isDead } = this.#process;
+    if (isDead) return;
+    machine.log(error.message);
+    this.note(error);
+    // No program forks just to detect its environment.
+    if (isServing || /^\w+\.fork /.test(error.message)) this.#process.terminate(error);
+    else if (error.remedy !== undefined) machine.warn?.(`${error.message}, and the program went on without it`);
+  }
+
+  onOutput(text: string): void {
+    if (this.#errors.size === 0) return;
+    const timeNs = this.#process.machine.clock.nowNs();
+    this.#lastOutput = { text: this.#recentOutput().slice(-maxOutputChars) + text, timeNs };
+  }
+
+  /** Returns the refusal that made the program exit with `reason`, or else `reason`. Programs wrap errors, or print them and call `process.exit`. */
+  explainExit(reason: Error): Error {
+    if (this.#errors.size === 0 || reason instanceof NotSimulatedError) return reason;
+    const { exitCode } = reason as { readonly exitCode?: number };
+    const evidence = exitCode ? this.#recentOutput() : inspect(reason, { depth: 10 });
+    const [, cause] = [...this.#errors].findLast(([text]) => evidence.includes(text)) ?? [];
+    return cause ?? reason;
+  }
+
+  #recentOutput(): string {
+    const { text, timeNs } = this.#lastOutput;
+    return this.#process.machine.clock.nowNs() - timeNs <= maxExitDelayNs ? text : '';
+  }
+}
