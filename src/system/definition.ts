@@ -32,8 +32,8 @@ export interface SystemDefinition<Options extends string = string> {
    * without `.git`, `runs` and the paths in `.dockerignore`. Its Node.js is version 22, or this machine's if no registry can be reached;
    * `RAFT_CHAOS_BASE_IMAGE` selects another. Native add-ons are copied as installed, so on macOS and Windows they need a Dockerfile.
    *
-   * A simulation uses UTC and `en-US` unless `environment` sets `TZ`, `LC_ALL` or `LANG`. It rejects variables that Node.js reads at startup, such as
-   * `NODE_OPTIONS`, and `files` inside the package. It loads ES modules as leniently as `tsx`. `crypto.generateKey` and `generateKeyPair` stay
+   * A simulation uses UTC and `en-US` unless `environment` sets `TZ`, `LC_ALL` or `LANG`. It rejects variables that Node.js reads at startup, except for
+   * `--import` and `--require` in `NODE_OPTIONS`, and `files` inside the package. It loads ES modules as leniently as `tsx`. `crypto.generateKey` and `generateKeyPair` stay
    * nondeterministic, so keep their keys out of responses.
    */
   readonly program?: string;

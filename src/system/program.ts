@@ -1,6 +1,7 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { present } from '../base/assert.ts';
+import { getOrCreate } from '../base/multimap.ts';
 import {
   type ClusterInfo,
   dependenciesOf,
@@ -42,12 +43,33 @@ export async function prepareProgram(
 
 /**
  * Returns a program's package folder, which is also its working directory. This is the nearest enclosing folder with a package.json, or the program's
- * own folder if there is none.
+ * own folder if there is none. For a program in `node_modules`, it is the project that has installed it, as with `npx`.
  */
 export function programFolder(program: string): string {
+  const [, project] = /^(.+?)[\\/]node_modules[\\/]/.exec(program) ?? [];
   const parent = dirname(program);
-  for (let folder = parent; ; folder = dirname(folder)) {
-    if (existsSync(join(folder, 'package.json'))) return folder;
-    if (folder === dirname(folder)) return parent;
-  }
+  return project ?? ancestorFolders(parent).find((folder) => existsSync(join(folder, 'package.json'))) ?? parent;
+}
+
+/** Whether a file belongs to an installed package, and not to the user's own code. */
+export function isInPackage(file: string): boolean {
+  return /(^|[\\/])node_modules[\\/]/.test(file);
+}
+
+/** Returns a folder and all of its ancestors. */
+export function ancestorFolders(folder: string): readonly string[] {
+  const parent = dirname(folder);
+  return parent === folder ? [folder] : [folder, ...ancestorFolders(parent)];
+}
+
+const packageTypes = new Map<string, string | null>();
+
+/** The `type` field from the nearest `package.json` above a file or folder. Null if the field is absent. */
+export function packageType(path: string): string | null {
+  const folder = dirname(path);
+  return getOrCreate(packageTypes, folder, () => {
+    const manifest = join(folder, 'package.json');
+    if (existsSync(manifest)) return (JSON.parse(readFileSync(manifest, 'utf8')) as { type?: string }).type ?? null;
+    return dirname(folder) === folder ? null : packageType(folder);
+  });
 }

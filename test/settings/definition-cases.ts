@@ -89,7 +89,7 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
   environment: {
     sim: async (runner) => {
       expect(output(await fullRun(runner), 'n1')).toContain('greeting moin');
-      for (const variable of ["NODE_OPTIONS: '--import ./preload.js'", "NODE_PATH: '/lib'"])
+      for (const variable of ["NODE_OPTIONS: '--jitless'", "NODE_PATH: '/lib'"])
         await expectUsageError(runner.probe(`environment: () => ({ ${variable} })`), variable.replace(/:.*/, ''));
     },
     docker: async (runner) => expect(output(await fullRun(runner), 'n1')).toContain('greeting moin'),

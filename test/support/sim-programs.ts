@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { DiskFault } from '../../src/base/ports/conditions.ts';
@@ -6,6 +6,7 @@ import { seededRandom } from '../../src/base/random.ts';
 import type { CrashOrigin } from '../../src/checker/health/crashes.ts';
 import { Program } from '../../src/simulator/nodejs/program.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
+import { writeFiles } from '../cli/command-line.ts';
 
 export interface SimRunOptions {
   readonly seed?: number;
@@ -98,7 +99,7 @@ export async function withProgramFiles<Result>(
 ): Promise<Result> {
   const folder = mkdtempSync(join(tmpdir(), 'sim-program-'));
   try {
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+    writeFiles(folder, files);
     return await use(folder);
   } finally {
     rmSync(folder, { recursive: true });

@@ -1,3 +1,4 @@
+import { existsSync, readFileSync } from 'node:fs';
 import nodeModule from 'node:module';
 import { createJiti } from 'jiti';
 
@@ -15,4 +16,22 @@ process.mainModule = main;
 nodeModule.Module = new Proxy(nodeModule.Module, {
   construct: (target, args) => (args[0] === program ? main : Reflect.construct(target, args)),
 });
+
+const sourceMaps = new Map<string, nodeModule.SourceMap | null>();
+
+/** The image has compiled code under the names of the TypeScript files. Node.js does not apply the source maps of what jiti runs. */
+function toSourceLocation(location: string, file: string, line: string, column: string): string {
+  if (!sourceMaps.has(file)) {
+    const [, base64] = /sourceMappingURL=.*base64,(.*)$/.exec(existsSync(file) ? readFileSync(file, 'utf8') : '') ?? [];
+    sourceMaps.set(file, base64 === undefined ? null : new nodeModule.SourceMap(JSON.parse(atob(base64))));
+  }
+  // jiti keeps lines, but not columns.
+  const entry = sourceMaps.get(file)?.findEntry(Number(line) - 1, Number.MAX_SAFE_INTEGER) ?? {};
+  return 'originalLine' in entry ? `${file}:${Number(entry.originalLine) + 1}:${column}` : location;
+}
+
+const formatStack = Error.prepareStackTrace ?? ((error, frames) => [error, ...frames].join('\n    at '));
+Error.prepareStackTrace = (error, frames) =>
+  String(formatStack(error, frames)).replace(/(\/app\/[^:\n]+\.[cm]?tsx?):(\d+):(\d+)/g, toSourceLocation);
+
 await createJiti(program).import(program);

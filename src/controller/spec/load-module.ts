@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { asChaosError, UsageError } from '../../base/errors.ts';
 import { withWatchdog } from '../../base/subprocess/watchdog.ts';
 import { defaultExportOf } from '../../base/value-checks.ts';
+import { isInPackage } from '../../system/program.ts';
 
 /** This package's modules, keyed by import specifier and by file. User modules receive these instances instead of loading their own copies. */
 export async function harnessModules(): Promise<ReadonlyMap<string, object>> {
@@ -26,12 +27,13 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   }
   if (file.endsWith('.json')) return readJson(option, path);
   const { createJiti } = await import('jiti');
-  const { transpileCacheFolder } = await import('../../simulator/nodejs/transpile.ts');
+  const { codeCacheFolder } = await import('../../simulator/nodejs/code-cache.ts');
   // The loader's default cache folder may be shared with other users on this machine. With a cache, the compiler need not even be loaded.
-  const fsCache = transpileCacheFolder() ?? false;
-  const loader = createJiti(file, { fsCache, virtualModules: Object.fromEntries(await harnessModules()) });
+  const fsCache = codeCacheFolder() ?? false;
+  const virtualModules = Object.fromEntries(await harnessModules());
   let loaded: object;
   try {
+    const loader = createJiti(file, { fsCache, virtualModules, tsconfigPaths: !isInPackage(file) });
     loaded = await withWatchdog(() => loader.import<object>(file));
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown;

@@ -63,7 +63,7 @@ export function isolateProcess(
 const safeModuleFunctions = new Set([
   ...['isBuiltin', 'wrap', 'syncBuiltinESMExports', 'findSourceMap', 'SourceMap', 'getSourceMapsSupport'],
   ...['findPackageJSON', 'stripTypeScriptTypes', 'getCompileCacheDir', '_nodeModulePaths', '_resolveLookupPaths'],
-  ...['_resolveFilename', '_findPath', '_readPackage', '_stat', '_initPaths', '_debug'],
+  ...['_findPath', '_readPackage', '_stat', '_initPaths', '_debug'],
 ]);
 
 /** Creates `node:module` for a simulated program. Functions such as `createRequire` load the program's own copies of modules. */

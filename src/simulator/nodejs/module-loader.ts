@@ -1,10 +1,13 @@
+import { realpathSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
-import { basename, dirname, sep } from 'node:path';
+import { basename, dirname, join, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { errorCode } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
 import { runAsHarness } from './current.ts';
 import { globalNames, type SimGlobals } from './globals.ts';
+import type { Preloads } from './node-options.ts';
 import { getCompiledCode, getSource, loadJson } from './program-source.ts';
 import { transpiler } from './transpile.ts';
 
@@ -46,7 +49,7 @@ interface ModuleInfo {
   /** The module's real `require`, used to resolve packages. */
   readonly realRequire: NodeJS.Require;
   /** The resolved paths of its imports, keyed by specifier. */
-  readonly resolvedImports: Map<string, string>;
+  readonly resolvedImports: Readonly<Record<Condition, Map<string, string>>>;
   readonly folder: string;
   /** The folders in which the module looks for packages, like `module.paths`. */
   readonly paths: readonly string[];
@@ -62,25 +65,40 @@ function getModuleInfo(file: string): ModuleInfo {
     const folder = dirname(file);
     const isUserCode = !folder.split(sep).includes('node_modules') && !folder.startsWith(builtFolder);
     const realRequire = createRequire(file);
-    return { realRequire, resolvedImports: new Map(), folder, paths: realRequire.resolve.paths('') ?? [], isUserCode };
+    return {
+      realRequire,
+      resolvedImports: { import: new Map(), require: new Map() },
+      folder,
+      paths: realRequire.resolve.paths('') ?? [],
+      isUserCode,
+    };
   });
 }
 
 /** undici's table of header names. It never changes and takes a millisecond to build, so all processes share one copy. */
 const headerTableFile = createRequire(import.meta.url).resolve('undici/lib/core/tree.js');
 
-function resolveFile(id: string, importer: string): string {
+/** The condition that selects among a package's `exports`. */
+type Condition = 'import' | 'require';
+
+function resolveFile(id: string, importer: string, condition: Condition): string {
   const path = id.startsWith('file:') ? fileURLToPath(id) : id;
   const { realRequire } = getModuleInfo(importer);
+  const resolveImport = (): string | undefined => {
+    const options = { parentURL: pathToFileURL(importer).href, conditions: ['node', 'module-sync', 'import'] };
+    const url = transpiler.esmResolve(path, { ...options, try: true });
+    return url?.startsWith('file:') ? realpathSync(fileURLToPath(url)) : undefined;
+  };
   try {
-    return realRequire.resolve(path);
+    return (condition === 'import' && /^[@#\w]/.test(path) && resolveImport()) || realRequire.resolve(path);
   } catch (error) {
     // This version of Node does not have the module. Let Node throw its usual error, which packages recognize.
     if (id.startsWith('node:')) realRequire(id);
     // Node's `require` cannot resolve TypeScript files or ESM-only packages, so fall back to the `import` resolution rules.
-    const resolved = transpiler.esmResolve(path, { parentURL: pathToFileURL(importer).href, try: true });
-    if (resolved === undefined) throw error;
-    return fileURLToPath(resolved);
+    const resolved = resolveImport();
+    if (resolved !== undefined) return resolved;
+    const isMissingImport = condition === 'import' && errorCode(error) === 'MODULE_NOT_FOUND';
+    throw isMissingImport ? Object.assign(error as Error, { code: 'ERR_MODULE_NOT_FOUND' }) : error;
   }
 }
 
@@ -90,45 +108,64 @@ export class ModuleLoader {
   readonly #modules: Record<string, ProgramModule> = Object.create(null);
   readonly #loading = new Map<string, PendingModule>();
   readonly #namespaces = new WeakMap<object, object>();
-  #main: ProgramModule | undefined;
+  /** Hooks that a program adds here are not called, and must not reach the real `require`. They compile TypeScript, which the loader does anyway. */
+  readonly #extensions = { ...createRequire(import.meta.url).extensions };
+  readonly #moduleBuiltin: { _resolveFilename(id: string, parent: Partial<ProgramModule>): string };
+  #mainFile = '';
 
   constructor(options: ModuleLoaderOptions) {
     this.#options = options;
+    this.#moduleBuiltin = Object.assign(options.builtin('module') as object, {
+      _cache: this.#modules,
+      _extensions: this.#extensions,
+      _resolveFilename: (id: string, parent?: Partial<ProgramModule>) =>
+        isBuiltin(id) ? id : this.#resolve(id, parent?.filename ?? this.#mainFile, 'require'),
+    });
   }
 
   /** Creates the `require` function for the module `importer`. */
   requireFrom(importer: string): NodeJS.Require {
-    const { resolve, extensions } = getModuleInfo(importer).realRequire;
-    const require = (id: string): unknown => this.#findProvided(id) ?? this.#load(this.#resolve(id, importer), null);
+    const { resolve: realResolve } = getModuleInfo(importer).realRequire;
+    const require = (id: string): unknown =>
+      this.#findProvided(id) ?? this.#load(this.#resolveRequire(id, importer), this.#modules[importer] ?? null);
+    const resolve = (id: string, options?: NodeJS.RequireResolveOptions): string =>
+      isBuiltin(id) || options?.paths ? realResolve(id, options) : this.#resolveRequire(id, importer);
     return Object.assign(require, {
-      resolve: Object.assign((id: string) => (isBuiltin(id) ? id : this.#resolve(id, importer)), {
-        paths: resolve.paths,
-      }),
+      resolve: Object.assign(resolve, { paths: realResolve.paths }),
       cache: this.#modules,
-      main: this.#main,
-      extensions,
+      main: this.#modules[this.#mainFile],
+      extensions: this.#extensions,
     }) as unknown as NodeJS.Require;
   }
 
-  /** Runs the process's entry module and resolves to its exports. */
-  async runMain(file: string): Promise<unknown> {
+  /** Runs the preloads and then the process's entry module. Resolves to its exports. */
+  async runMain(path: string, cwd: string, { requires, imports }: Preloads): Promise<unknown> {
+    const preloader = join(cwd, 'NODE_OPTIONS');
+    for (const id of requires) this.requireFrom(preloader)(id);
+    for (const id of imports) await this.import(id, preloader);
+    const file = realpathSync(path);
+    this.#mainFile = file;
     if (!getSource(file).isAsync) return this.#load(file, null);
     await this.#startLoading(file).done;
     return this.#modules[file]?.exports;
   }
 
+  /** Loads an import of an ES module that was itself loaded with `require`, and returns its namespace. */
+  #importSync(id: string, importer: string): unknown {
+    const provided = this.#findProvided(id);
+    if (provided !== undefined) return this.#namespaceOf(provided, importer);
+    const file = this.#resolve(id, importer, 'import');
+    const exports = this.#load(file, null);
+    const hasNamespace = this.#modules[file] !== undefined && !isData(file) && getSource(file).hasNamespace;
+    return hasNamespace ? exports : this.#namespaceOf(exports, importer);
+  }
+
   /** Loads a module as `import` does, and resolves to its namespace. Rejects with a SyntaxError if an ES module lacks one of `names`. */
   async import(id: string, importer: string, names: readonly string[] = []): Promise<unknown> {
-    const builtin = this.#findProvided(id);
-    if (builtin !== undefined) return this.#namespaceOf(builtin, importer);
-    const file = this.#resolve(id, importer);
-    const provided = this.#options.providedModules?.get(file);
-    if (provided !== undefined) return this.#namespaceOf(provided, importer);
-    const source = /\.(json|node)$/.test(file) ? null : getSource(file);
-    if (source?.isAsync !== true || (this.#modules[file] !== undefined && !this.#loading.has(file))) {
-      const exports = this.#load(file, null);
-      return source?.hasNamespace === true ? exports : this.#namespaceOf(exports, importer);
-    }
+    if (this.#findProvided(id) !== undefined) return this.#importSync(id, importer);
+    const file = this.#resolve(id, importer, 'import');
+    const isAsync = !this.#options.providedModules?.has(file) && !isData(file) && getSource(file).isAsync;
+    if (!isAsync || (file in this.#modules && !this.#loading.has(file))) return this.#importSync(id, importer);
     const loading = this.#loading.get(file) ?? this.#startLoading(file);
     if (!this.#isCircular(file, importer)) {
       const importerState = this.#loading.get(importer);
@@ -170,9 +207,14 @@ export class ModuleLoader {
     );
   }
 
-  #resolve(id: string, importer: string): string {
-    return getOrCreate(getModuleInfo(importer).resolvedImports, id, () =>
-      runAsHarness(() => resolveFile(id, importer)),
+  /** Packages such as module-alias and tsconfig-paths resolve aliases by wrapping `Module._resolveFilename`. */
+  #resolveRequire(id: string, importer: string): string {
+    return this.#moduleBuiltin._resolveFilename(id, this.#modules[importer] ?? { filename: importer, paths: [] });
+  }
+
+  #resolve(id: string, importer: string, condition: Condition): string {
+    return getOrCreate(getModuleInfo(importer).resolvedImports[condition], id, () =>
+      runAsHarness(() => resolveFile(id, importer, condition)),
     );
   }
 
@@ -189,7 +231,6 @@ export class ModuleLoader {
 
   /** Runs a module. Returns a promise if the module is asynchronous. */
   #evaluate(file: string, mustBeSync: boolean, parent: ProgramModule | null): unknown {
-    const require = this.requireFrom(file);
     const { folder, paths } = getModuleInfo(file);
     const module: ProgramModule = {
       exports: {},
@@ -200,10 +241,11 @@ export class ModuleLoader {
       children: [],
       paths: [...paths],
       parent,
-      require,
+      require: null,
     };
-    this.#main ??= module;
     this.#modules[file] = module;
+    const require = this.requireFrom(file);
+    module.require = require;
     try {
       const isJson = file.endsWith('.json');
       if (isJson) module.exports = loadJson(file);
@@ -231,7 +273,14 @@ export class ModuleLoader {
     };
     const importModule = (id: string, names?: unknown): Promise<unknown> =>
       this.import(id, filename, Array.isArray(names) ? names : []);
-    const resolveModule = (id: string): string => pathToFileURL(this.#resolve(id, filename)).href;
+    const resolveModule = (id: string): string => pathToFileURL(this.#resolve(id, filename, 'import')).href;
+    const importMeta = () => ({
+      url: pathToFileURL(filename).href,
+      filename,
+      dirname: path,
+      main: filename === this.#mainFile,
+      resolve: resolveModule,
+    });
     return Reflect.apply(code, exports, [
       exports,
       require,
@@ -241,17 +290,32 @@ export class ModuleLoader {
       importModule,
       resolveModule,
       report,
+      (id: string) => this.#importSync(id, filename),
+      importMeta,
     ]);
   }
 
   /** The namespace object that `import * as` returns for a CommonJS or built-in module. */
   #namespaceOf(exports: unknown, importer: string): unknown {
     const isTranspiled = (exports as { readonly __esModule?: unknown } | null | undefined)?.__esModule === true;
-    if (isTranspiled && getSource(importer).usesEsModuleInterop) return exports;
+    if (isTranspiled && importer in this.#modules && getSource(importer).usesEsModuleInterop) return exports;
     const isObject = (typeof exports === 'object' && exports !== null) || typeof exports === 'function';
     if (!isObject) return { __esModule: true, default: exports };
-    return getOrCreate(this.#namespaces, exports, () =>
-      Object.create(exports, { __esModule: { value: true }, default: { value: exports, enumerable: true } }),
-    );
+    return getOrCreate(this.#namespaces, exports, () => {
+      // `export *` and `Object.keys` see only own properties.
+      const names = Object.keys(exports).map((name) => [
+        name,
+        { enumerable: true, get: () => Reflect.get(exports, name) },
+      ]);
+      return Object.create(exports, {
+        ...Object.fromEntries(names),
+        __esModule: { value: true },
+        default: { value: exports, enumerable: true },
+      });
+    });
   }
+}
+
+function isData(file: string): boolean {
+  return /\.(json|node)$/.test(file);
 }

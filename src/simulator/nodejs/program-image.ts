@@ -1,22 +1,28 @@
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
-import { dirname, join, sep } from 'node:path';
+import { join, sep } from 'node:path';
 import type { DiskImage, FileSystem } from '../../base/ports/file-system.ts';
+import { ancestorFolders } from '../../system/program.ts';
 
 const emptyDirectory: DiskImage = { kind: 'directory', list: () => [] };
 
 /**
- * Populates a simulated disk for a program's first start. The disk gets the program's package folder, the `node_modules` folders that it can import
+ * Populates a simulated disk for a program's first start. The disk gets the program's package folder or monorepo, the `node_modules` folders that it can import
  * from and a few empty directories. No other files from the real machine are visible, so the program behaves the same wherever the simulation runs.
  * Changes never reach the real disk.
  */
 export function provideProgramFiles(files: FileSystem, folder: string, home: string): void {
-  files.provide(folder, createDiskImage(folder));
-  // A program's packages may also be in the `node_modules` of an ancestor directory.
-  for (let ancestor = dirname(folder); ancestor !== dirname(ancestor); ancestor = dirname(ancestor)) {
-    const packages = join(ancestor, 'node_modules');
-    if (existsSync(packages)) files.provide(packages, createDiskImage(packages));
-  }
+  // Modules see their real paths. Outer folders come first, because a folder that is already on the disk is not filled.
+  const ancestors = [folder, realpathSync(folder)].flatMap((path) => ancestorFolders(path).slice(0, -1).reverse());
+  const packages = ancestors.map((ancestor) => join(ancestor, 'node_modules')).filter((path) => existsSync(path));
+  for (const path of [...ancestors.filter(isMonorepo), folder, ...packages])
+    for (const alias of [path, realpathSync(path)]) files.provide(alias, createDiskImage(alias));
   for (const path of ['/data', '/tmp', home]) files.provide(path, emptyDirectory);
+}
+
+function isMonorepo(folder: string): boolean {
+  if (['pnpm-workspace.yaml', 'nx.json', 'rush.json'].some((name) => existsSync(join(folder, name)))) return true;
+  const manifest = join(folder, 'package.json');
+  return existsSync(manifest) && /"workspaces"\s*:/.test(readFileSync(manifest, 'utf8'));
 }
 
 function createDiskImage(folder: string): DiskImage {

@@ -1,4 +1,5 @@
 import type { SimulatedMachine } from '../../system/definition.ts';
+import { parseNodeOptions } from './node-options.ts';
 
 /** The variables that Node.js or the C library reads when a process starts. A simulated program shares its process, so they could have no effect. */
 const startupVariables =
@@ -10,12 +11,11 @@ export function validateEnvironment(
   environment: Readonly<Record<string, string>>,
 ): void {
   for (const [name, value] of Object.entries(environment)) {
-    if (!startupVariables.test(name) || value === '') continue;
-    const advice =
-      name === 'NODE_OPTIONS' ? 'Import preloaded modules at the top of the program' : 'Remove the variable';
+    const refused = name === 'NODE_OPTIONS' ? parseNodeOptions(value).unsupported.join(' ') : value;
+    if (!startupVariables.test(name) || refused === '') continue;
     obstacles.add(node, {
-      message: `environment: a simulation cannot honour ${name}=${value}`,
-      remedy: `${advice}, or use --backend docker.`,
+      message: `environment: a simulation cannot honour ${name}=${refused}`,
+      remedy: 'Remove it, or use --backend docker.',
     });
   }
 }

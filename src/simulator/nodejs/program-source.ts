@@ -1,16 +1,17 @@
-import { existsSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import { compileFunction, Script } from 'node:vm';
 import { getOrCreate } from '../../base/multimap.ts';
+import { packageType } from '../../system/program.ts';
 import { runAsHarness } from './current.ts';
 import { globalNames } from './globals.ts';
 import { registerSourceMaps } from './source-maps.ts';
 import { positionsMarker, transpile } from './transpile.ts';
+import { isTypeScript, TypeScriptCompiler } from './typescript-compiler.ts';
 
 /** The names of the per-module variables, such as `exports`. They are the parameters of the module's wrapper function. */
 const moduleParameters = [
   ...['exports', 'require', 'module', '__filename', '__dirname'],
-  ...['jitiImport', 'jitiESMResolve', 'raftChaosReached'],
+  ...['jitiImport', 'jitiESMResolve', 'raftChaosReached', 'raftChaosImportSync', 'raftChaosMeta'],
 ];
 
 /** One of a program's source files. */
@@ -45,6 +46,7 @@ interface CompileOptions {
 }
 
 // Sources and compiled code are shared by all processes on this thread.
+const typeScript = new TypeScriptCompiler();
 const sourceCache = new Map<string, ProgramSource>();
 /** The code of each file, keyed by its kind and then by its path. A single key would have to be built and hashed at each use. */
 const codeCache = new Map<number, Map<string, ProgramCode>>();
@@ -129,17 +131,22 @@ function readSource(file: string): ProgramSource {
   };
 }
 
-function isTypeScript(file: string): boolean {
-  return /\.[cm]?tsx?$/.test(file);
-}
-
 function compile(filename: string, { mustBeSync, isInstrumented }: CompileOptions): ProgramCode {
-  const { text, hasNamespace, isAsync: allowsAwait } = getSource(filename);
+  const { text: original, hasNamespace, isAsync: allowsAwait } = getSource(filename);
+  const compiled = typeScript.compile(filename)?.replace(/^#!.*/, '');
+  const text = compiled ?? original;
   const isAsync = allowsAwait && !mustBeSync;
   const isTranspiled = hasNamespace || (isInstrumented && text.length <= maxInstrumentedChars);
   // The transpiler accepts more than Node does, such as `import` statements in CommonJS.
   if (!hasNamespace && (isTranspiled || text.search(possibleImport) >= 0)) compileFunction(text, [], { filename });
-  const file = { source: text, filename, ts: isTypeScript(filename), async: isAsync, isScript: !hasNamespace };
+  const file = {
+    source: text,
+    filename,
+    ts: isTypeScript(filename) && compiled === undefined,
+    checksImports: isAsync && !isTypeScript(filename),
+    async: isAsync,
+    isScript: !hasNamespace,
+  };
   const output = isTranspiled ? transpile(file, isInstrumented) : text;
   const tableStart = isTranspiled && isInstrumented ? output.lastIndexOf(positionsMarker) : -1;
   registerSourceMaps(filename, text, tableStart < 0 ? '[]' : output.slice(tableStart + positionsMarker.length));
@@ -148,16 +155,4 @@ function compile(filename: string, { mustBeSync, isInstrumented }: CompileOption
   const head = `(function (${globalNames.join(', ')}) { return function (${moduleParameters.join(', ')}) {${before}`;
   // The negative offset compensates for the wrapper prefix, so errors report the correct columns.
   return new Script(`${head}${code}${after}\n}; })`, { filename, columnOffset: -head.length }).runInThisContext();
-}
-
-const packageTypes = new Map<string, string | null>();
-
-/** The `type` field from the nearest `package.json` above a file or folder. Null if the field is absent. */
-function packageType(path: string): string | null {
-  const folder = dirname(path);
-  return getOrCreate(packageTypes, folder, () => {
-    const manifest = join(folder, 'package.json');
-    if (existsSync(manifest)) return (JSON.parse(readFileSync(manifest, 'utf8')) as { type?: string }).type ?? null;
-    return dirname(folder) === folder ? null : packageType(folder);
-  });
 }

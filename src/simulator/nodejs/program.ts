@@ -9,6 +9,7 @@ import { ModuleLoader } from './module-loader.ts';
 import { createBuiltins } from './modules/builtins.ts';
 import { createCryptoModule } from './modules/crypto.ts';
 import { createTimersModule } from './modules/timers.ts';
+import { parseNodeOptions } from './node-options.ts';
 import { createSubstitutes } from './packages/substitutes.ts';
 import { createProcessObject, type ProgramStart } from './process-object.ts';
 import { type ProgramMachine, SimProcess } from './sim-process.ts';
@@ -88,7 +89,9 @@ export class Program {
       this.process.schedule(0, () => {
         this.process.phase = 'timers';
         // No rejection handler is needed, because an error in the entry module is handled like any other uncaught error.
-        void this.#modules.runMain(this.#file).then(resolve);
+        void this.#modules
+          .runMain(this.#file, this.process.cwd, parseNodeOptions(this.process.env['NODE_OPTIONS']))
+          .then(resolve);
       });
     });
   }

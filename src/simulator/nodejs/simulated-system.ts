@@ -12,8 +12,8 @@ import {
   type SystemDefinition,
 } from '../../system/definition.ts';
 import { resolveNodeField } from '../../system/node-config.ts';
-import { isOutsideHost } from '../../system/stubs.ts';
 import { prepareProgram, programEnvironment, programFolder } from '../../system/program.ts';
+import { isOutsideHost } from '../../system/stubs.ts';
 import { runInRealTime } from '../databases/real-time.ts';
 import { Program } from './program.ts';
 import { provideFiles, validateEnvironment } from './program-settings.ts';

@@ -3,6 +3,7 @@ import { SourceMap, type SourceMapPayload } from 'node:module';
 import { dirname, isAbsolute, relative, resolve } from 'node:path';
 import { getOrCreate } from '../../base/multimap.ts';
 import { isUserCode } from '../../base/subprocess/call-stack.ts';
+import { isInPackage } from '../../system/program.ts';
 import { runAsHarness } from './current.ts';
 import type { CodePositions } from './transpile.ts';
 
@@ -45,10 +46,6 @@ export function sourceLocation(location: string, project: string): string | null
   // Node resolves the symbolic links in the paths of imported files, but the path of the program is as the user gave it.
   const root = source.file.startsWith(project) ? project : realpathSync(project);
   return `${isAbsolute(source.file) ? relative(root, source.file) : source.file}:${source.line}:${source.column}`;
-}
-
-function isInPackage(file: string): boolean {
-  return /(^|\/)node_modules\//.test(file);
 }
 
 /** Creates a translation only when it is first needed, because most runs never look at a stack. Every log line and call then repeats the same few. */

@@ -1,10 +1,7 @@
-import { createHash } from 'node:crypto';
-import { lstatSync, mkdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { createJiti, type Jiti } from 'jiti';
-import { replaceFile } from '../../base/real/folder-files.ts';
+import { cachedCode } from './code-cache.ts';
 
 /** A jiti instance, used to translate TypeScript and ES modules to CommonJS. The simulation's own module loader runs the result, not jiti. */
 export const transpiler: Jiti = createJiti(import.meta.url, { fsCache: false });
@@ -14,6 +11,8 @@ interface SourceFile {
   readonly filename: string;
   /** Whether the source is TypeScript. */
   readonly ts: boolean;
+  /** Whether to check that imported names exist. TypeScript may import types, which no module exports at run time. */
+  readonly checksImports: boolean;
   /** Whether the code may use top-level `await`. */
   readonly async: boolean;
   /** Whether the source is plain CommonJS, which must not be put into strict mode. */
@@ -23,32 +22,14 @@ interface SourceFile {
 /**
  * Translates a file to CommonJS. If `isInstrumented` is set, the code is instrumented to report the line number of each block it executes, and ends with
  * `positionsMarker` and its `CodePositions`. Throws a SyntaxError if the file cannot be parsed.
- *
- * Translation can take seconds, and every thread of every search needs the same output, so results are cached in a directory shared by all of the
- * user's processes.
  */
 export function transpile(file: SourceFile, isInstrumented: boolean): string {
-  // TypeScript may import types, which no module exports at run time.
   const plugins = isInstrumented
-    ? [instrumentBlocks, appendPositions, ...(file.async && !file.ts ? [checkImports] : [])]
+    ? [instrumentBlocks, appendPositions, ...(file.checksImports ? [checkImports] : [])]
     : [];
-  const babel = { plugins, ...(file.isScript && { sourceType: 'script' }) };
+  const babel = { plugins: [...plugins, useLoader], ...(file.isScript && { sourceType: 'script' }) };
   const transform = (): string => throwOnSyntaxError(transpiler.transform({ ...file, babel }), file.filename);
-  const folder = transpileCacheFolder();
-  if (folder === null) return transform();
-  const name = createHash('sha256').update(JSON.stringify([transpilerVersion(), file, isInstrumented]));
-  const path = join(folder, `${name.digest('hex')}.js`);
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    const code = transform();
-    try {
-      replaceFile(path, [code]);
-    } catch {
-      // Ignore a failure to cache the result, for example on a full disk. The file is simply translated again next time.
-    }
-    return code;
-  }
+  return cachedCode([transpilerVersion(), file, isInstrumented], transform);
 }
 
 /** jiti does not throw for a syntax error. It returns a module that exports the error. */
@@ -61,28 +42,11 @@ function throwOnSyntaxError(code: string, filename: string): string {
 
 let version: string | null = null;
 
-/** Identifies everything a translation depends on apart from the source file: the Node version, the jiti version, and this module's source. */
+/** Identifies everything a translation depends on apart from the source file: the jiti version and this module's source. */
 function transpilerVersion(): string {
   const { version: jitiVersion } = createRequire(import.meta.url)('jiti/package.json') as { readonly version: string };
-  version ??= `${process.version} ${jitiVersion} ${readFileSync(import.meta.filename, 'utf8')}`;
+  version ??= `${jitiVersion} ${readFileSync(import.meta.filename, 'utf8')}`;
   return version;
-}
-
-/**
- * Returns the translation cache directory, or null if it is unusable. The cached files are executed, so the directory must not be writable by other
- * users.
- */
-export function transpileCacheFolder(): string | null {
-  const user = process.getuid?.();
-  if (user === undefined) return null;
-  const folder = join(tmpdir(), `raft-chaos-translations-${user}`);
-  try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    const stats = lstatSync(folder);
-    return stats.isDirectory() && stats.uid === user && (stats.mode & 0o077) === 0 ? folder : null;
-  } catch {
-    return null;
-  }
 }
 
 /** The parts of Babel that the plugins use. */
@@ -156,6 +120,24 @@ function appendPositions({ types, parseSync }: Babel): object {
       return { code: `${code}${positionsMarker}${JSON.stringify(table)}` };
     },
   };
+}
+
+interface ModulePath {
+  readonly node: SyntaxNode & { readonly callee?: { name?: string }; readonly meta?: { readonly name: string } };
+  replaceWithSourceString(code: string): void;
+}
+
+/** A Babel plugin that hands to the loader what jiti leaves of `import.meta`, and the imports that it has turned into calls of `require`. */
+function useLoader(): object {
+  const visitor = {
+    MetaProperty: (path: ModulePath) => {
+      if (path.node.meta?.name === 'import') path.replaceWithSourceString('raftChaosMeta()');
+    },
+    CallExpression: ({ node: { callee, loc } }: ModulePath) => {
+      if (callee?.name === 'require' && !loc) callee.name = 'raftChaosImportSync';
+    },
+  };
+  return { post: (file: { path: { traverse(visitor: object): void } }) => file.path.traverse(visitor) };
 }
 
 interface ImportPath {

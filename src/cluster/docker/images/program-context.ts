@@ -6,7 +6,8 @@ import dockerIgnore from '@balena/dockerignore';
 import { UsageError } from '../../../base/errors.ts';
 import { builtFolder } from '../../../base/real/package-folder.ts';
 import { isRecord } from '../../../base/value-checks.ts';
-import { programFolder } from '../../../system/program.ts';
+import { isTypeScript, TypeScriptCompiler } from '../../../simulator/nodejs/typescript-compiler.ts';
+import { ancestorFolders, isInPackage, programFolder } from '../../../system/program.ts';
 import { type BuildContext, type ContextFile, listFiles, posixPath } from './build-context.ts';
 
 /**
@@ -15,13 +16,20 @@ import { type BuildContext, type ContextFile, listFiles, posixPath } from './bui
  */
 export async function programContext(program: string): Promise<BuildContext> {
   const file = await realpath(program);
-  const folder = programFolder(file);
-  const filesByPath = await collectFiles(folder);
+  const folder = await realpath(programFolder(program));
+  const compiler = new TypeScriptCompiler();
+  compiler.compile(file);
+  // An alias or a relative import may lead to another package of a monorepo that is not among the `dependencies`.
+  const filesByPath = await collectFiles(
+    folder,
+    [file, ...compiler.importedFiles].filter((path) => !path.startsWith(folder + sep)).map(programFolder),
+  );
   if (!filesByPath.has(file)) {
     throw new UsageError('bad-system', `${join(folder, '.dockerignore')} excludes the program ${file}`, {
       remedy: 'Add `!` exceptions to .dockerignore for the program and the files that it imports.',
     });
   }
+  if (isTypeScript(file)) compileFiles(compiler, filesByPath, dirname(file));
   const root = commonAncestor(filesByPath.keys(), folder);
   const files = [...filesByPath].map(([path, copied]): [string, ContextFile] => {
     const contextPath = posixPath(root, path);
@@ -31,6 +39,25 @@ export async function programContext(program: string): Promise<BuildContext> {
   });
   const text = programDockerfile(posix.join('/app', posixPath(root, folder)), `/app/${posixPath(root, file)}`);
   return new Map([...files, ...(await loaderFiles()), ['Dockerfile', { text }]]);
+}
+
+/** Replaces the contents of the TypeScript files that the program imports, and of those in its `sourceFolder`, which it may load dynamically. */
+function compileFiles(compiler: TypeScriptCompiler, files: Map<string, ContextFile>, sourceFolder: string): void {
+  const isSource = (path: string): boolean =>
+    path.startsWith(sourceFolder + sep) && !isInPackage(path) && !/[.-](d|test|spec)\.\w+$/.test(path);
+  // This set grows during the loop.
+  const paths = new Set([...compiler.importedFiles, ...[...files.keys()].filter(isSource)]);
+  for (const path of paths) {
+    if (!isTypeScript(path) || !('source' in (files.get(path) ?? {}))) continue;
+    try {
+      const text = compiler.compile(path);
+      if (text !== null) files.set(path, { text });
+    } catch (error) {
+      // Only a program that loads the file fails.
+      files.set(path, { text: `throw new SyntaxError(${JSON.stringify((error as Error).message)});` });
+    }
+    for (const imported of compiler.importedFiles) paths.add(imported);
+  }
 }
 
 const loaderFile = 'start-program.js';
@@ -50,7 +77,6 @@ async function loaderFiles(): Promise<readonly (readonly [string, ContextFile])[
 }
 
 function programDockerfile(folder: string, program: string): string {
-  const isTypeScript = /\.[cm]?tsx?$/.test(program);
   const lines = [
     'ARG BASE_IMAGE',
     // biome-ignore lint/suspicious/noTemplateCurlyInString: Docker substitutes the build argument.
@@ -59,7 +85,7 @@ function programDockerfile(folder: string, program: string): string {
     'COPY packages /',
     'COPY program /',
     `WORKDIR ${folder}`,
-    `ENTRYPOINT ${JSON.stringify(['node', ...(isTypeScript ? [`/raft-chaos/${loaderFile}`] : []), program])}`,
+    `ENTRYPOINT ${JSON.stringify(['node', ...(isTypeScript(program) ? [`/raft-chaos/${loaderFile}`] : []), program])}`,
   ];
   return `${lines.join('\n')}\n`;
 }
@@ -77,10 +103,10 @@ function commonAncestor(paths: Iterable<string>, folder: string): string {
 const maxFiles = 200_000;
 
 /** Returns the files and symlinks that a program in this folder may need, keyed by local path. */
-async function collectFiles(folder: string): Promise<ReadonlyMap<string, ContextFile>> {
+async function collectFiles(folder: string, otherPackages: readonly string[]): Promise<Map<string, ContextFile>> {
   const filesByPath = new Map<string, ContextFile>();
   // This set grows during the loop as transitive dependencies are found.
-  const packages = new Set([folder]);
+  const packages = new Set([folder, ...otherPackages]);
   const addDependencies = async (manifest: string): Promise<void> => {
     for (const name of await readDependencyNames(manifest)) {
       const installed = resolvePackage(dirname(manifest), name);
@@ -151,12 +177,6 @@ async function readDependencyNames(manifest: string): Promise<readonly string[]>
 function resolvePackage(folder: string, name: string): string | null {
   const candidates = ancestorFolders(folder).map((ancestor) => join(ancestor, 'node_modules', name));
   return candidates.find((candidate) => existsSync(candidate)) ?? null;
-}
-
-/** Returns a folder and all of its ancestors. */
-function ancestorFolders(folder: string): readonly string[] {
-  const parent = dirname(folder);
-  return parent === folder ? [folder] : [folder, ...ancestorFolders(parent)];
 }
 
 function tooManyFilesError(folder: string): UsageError {

@@ -7,7 +7,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type NetConnectOpts } from 'node:net';
-import { delimiter, dirname, join, resolve } from 'node:path';
+import { delimiter, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Outcome } from '../../../base/errors.ts';
@@ -16,7 +16,8 @@ import { lockDirectory } from '../../../base/real/directory-lock.ts';
 import { replaceFile } from '../../../base/real/folder-files.ts';
 import { withoutWatchdog } from '../../../base/subprocess/watchdog.ts';
 import type { PrepareRequest } from '../../../system/definition.ts';
-import { transpileCacheFolder } from '../../nodejs/transpile.ts';
+import { ancestorFolders } from '../../../system/program.ts';
+import { codeCacheFolder } from '../../nodejs/code-cache.ts';
 import type { MigrationCommand } from '../postgres.ts';
 import { type InitialContent, type Migration, migrationError } from './content.ts';
 import { PostgresInstance } from './installed/instance.ts';
@@ -48,7 +49,7 @@ export async function dumpMigrated(
     content,
   };
   if (!existsSync(job.cwd)) throw migrationError(command, `there is no folder ${job.cwd}`, 'Fix `cwd`.');
-  const cache = transpileCacheFolder();
+  const cache = codeCacheFolder();
   if (cache === null) throw migrationError(command, 'there is no private folder for its result', 'Set TMPDIR to one.');
   const jobHash = createHash('sha256')
     .update(JSON.stringify([job, image]))
@@ -80,10 +81,6 @@ async function awaitLock(folder: string): Promise<DirectoryLock> {
   }
 }
 
-function ancestorsOf(folder: string): readonly string[] {
-  return folder === dirname(folder) ? [folder] : [folder, ...ancestorsOf(dirname(folder))];
-}
-
 const lockFiles = ['package-lock.json', 'pnpm-lock.yaml', 'yarn.lock', 'bun.lock'];
 const ignoredName = /^(?:node_modules|\.(?!env|.*rc\b).*|.*\.(?:log|out|txt|md))$/;
 const runFolderName = /^runs$|^\d{8}T\d{6}\.\d{3}Z/;
@@ -91,7 +88,7 @@ const maxHashedBytes = 10e6;
 
 /** Hashes the files that a command may read: all below the lock file, which stands for the installed packages. */
 function hashProject(cwd: string): string {
-  const root = ancestorsOf(cwd).find((folder) => lockFiles.some((name) => existsSync(join(folder, name)))) ?? cwd;
+  const root = ancestorFolders(cwd).find((folder) => lockFiles.some((name) => existsSync(join(folder, name)))) ?? cwd;
   return hashFolder(root, createHash('sha256')).digest('hex');
 }
 
@@ -157,13 +154,13 @@ function commandEnvironment({ cwd, host, environment, content }: Job, port: numb
     ...env,
     PGHOST: '127.0.0.1',
     PGPORT: String(port),
-    PATH: [...ancestorsOf(cwd).map((folder) => join(folder, 'node_modules', '.bin')), env['PATH']].join(delimiter),
+    PATH: [...ancestorFolders(cwd).map((folder) => join(folder, 'node_modules', '.bin')), env['PATH']].join(delimiter),
     NODE_OPTIONS: `--import=data:text/javascript;base64,${btoa(redirect)} ${env['NODE_OPTIONS'] ?? ''}`,
   };
 }
 
 function urlNamesInEnvFiles(cwd: string): readonly string[] {
-  return [join(cwd, 'prisma'), ...ancestorsOf(cwd)]
+  return [join(cwd, 'prisma'), ...ancestorFolders(cwd)]
     .flatMap((folder) =>
       ['.env', '.env.local', '.env.development', '.env.test', '.env.production'].map((name) => join(folder, name)),
     )

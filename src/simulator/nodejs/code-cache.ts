@@ -1,0 +1,45 @@
+import { createHash } from 'node:crypto';
+import { lstatSync, mkdirSync, readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { replaceFile } from '../../base/real/folder-files.ts';
+
+/**
+ * Returns the result of `compile` from a cache that all of the user's processes share, because compiling can take seconds, and every worker of
+ * every swarm needs the same output. `key` is JSON with everything that the output depends on, except for what `isFresh` checks.
+ */
+export function cachedCode(key: unknown, compile: () => string, isFresh = (_cached: string) => true): string {
+  const folder = codeCacheFolder();
+  if (folder === null) return compile();
+  const path = join(folder, `${createHash('sha256').update(JSON.stringify(key)).digest('hex')}.js`);
+  try {
+    const cached = readFileSync(path, 'utf8');
+    if (isFresh(cached)) return cached;
+  } catch {
+    // A cache miss.
+  }
+  const code = compile();
+  try {
+    replaceFile(path, [code]);
+  } catch {
+    // Ignore a failure to cache the result, for example on a full disk. The file is simply compiled again next time.
+  }
+  return code;
+}
+
+/**
+ * Returns the cache directory, or null if it is unusable. The cached files are executed, so the directory must not be writable by other
+ * users.
+ */
+export function codeCacheFolder(): string | null {
+  const user = process.getuid?.();
+  if (user === undefined) return null;
+  const folder = join(tmpdir(), `raft-chaos-translations-${user}`);
+  try {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const stats = lstatSync(folder);
+    return stats.isDirectory() && stats.uid === user && (stats.mode & 0o077) === 0 ? folder : null;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,26 @@
+/** The modules that a process loads before its program, as specifiers relative to its working directory. */
+export interface Preloads {
+  readonly requires: readonly string[];
+  readonly imports: readonly string[];
+}
+
+/** The preloads that run TypeScript, and the flags whose effect every simulated program has. */
+const builtInLoader =
+  /^(tsx(\/esm|\/cjs)?|ts-node\/(register|esm).*|@swc-node\/register.*|(jiti|source-map-support)\/register|esbuild-register)$/;
+const builtInFlag = /^--(enable-source-maps|no-deprecation|experimental-(strip-types|transform-types|require-module))$/;
+
+/** Parses `NODE_OPTIONS`. `unsupported` has the words that a simulation cannot honour. */
+export function parseNodeOptions(text = ''): Preloads & { readonly unsupported: readonly string[] } {
+  const words = (text.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).map((word) => word.replaceAll('"', ''));
+  const [requires, imports, unsupported]: [string[], string[], string[]] = [[], [], []];
+  for (let word = words.shift(); word !== undefined; word = words.shift()) {
+    if (builtInFlag.test(word)) continue;
+    const [, flag, inlineValue] = /^(-r|--require|--import|--loader)(?:=(.+))?$/.exec(word) ?? [];
+    const specifier = flag && (inlineValue ?? words.shift());
+    if (specifier === undefined) unsupported.push(word);
+    else if (builtInLoader.test(specifier)) continue;
+    else if (flag === '--loader') unsupported.push(flag, specifier);
+    else (flag === '--import' ? imports : requires).push(specifier);
+  }
+  return { requires, imports, unsupported };
+}

@@ -1,0 +1,216 @@
+import { createHash } from 'node:crypto';
+import { readFileSync, realpathSync } from 'node:fs';
+import { createRequire, isBuiltin } from 'node:module';
+import { dirname, relative } from 'node:path';
+import type TypeScript from 'typescript';
+import { getOrCreate } from '../../base/multimap.ts';
+import { withoutWatchdog } from '../../base/subprocess/watchdog.ts';
+import { isInPackage, packageType } from '../../system/program.ts';
+import { cachedCode } from './code-cache.ts';
+import { findTsconfig, loadTypeScript, projectOptions } from './tsconfig.ts';
+
+/** JavaScript with an inline source map, or the message of a syntax error. */
+type Output = { readonly code: string } | { readonly error: string };
+
+/** The result of compiling a file together with those that it imports. */
+interface Compilation {
+  /** The digest of each file that the compiler read or looked for, keyed by path. */
+  readonly inputs: Readonly<Record<string, string | null>>;
+  readonly outputs: Readonly<Record<string, Output>>;
+}
+
+const decoratorPattern = /(^|[({,;])\s*@[\w$]/m;
+
+export function isTypeScript(file: string): boolean {
+  return /\.[cm]?tsx?$/.test(file);
+}
+
+/**
+ * Compiles TypeScript as its project's tsconfig.json says, without checking types. A file is compiled together with its imports, because its output
+ * depends on their types: the metadata of an imported enum is `String`, for example. An instance reads each file once, and misses later edits.
+ */
+export class TypeScriptCompiler {
+  readonly #outputs = new Map<string, Output>();
+  readonly #digests = new Map<string, string | null>();
+  /** Saves parsing the types of packages for each file that a program loads dynamically. It is weak, because it can take hundreds of megabytes. */
+  #parsedFiles = new WeakRef(new Map<string, TypeScript.SourceFile | undefined>());
+
+  /** The user's TypeScript and JavaScript files that the compiled files import. */
+  get importedFiles(): readonly string[] {
+    const files = [...this.#digests].filter(([, digest]) => digest !== null).map(([file]) => file);
+    return files.filter((file) => !isInPackage(file) && /(?<!\.d)\.[cm]?[jt]sx?$/.test(file));
+  }
+
+  /**
+   * Returns the JavaScript for a file, in which aliases from `paths` are relative paths. Returns null if stripping the types is enough, because
+   * there is neither a tsconfig.json nor a decorator. Throws a SyntaxError, or a UsageError for a broken tsconfig.json.
+   */
+  compile(file: string): string | null {
+    if (!isTypeScript(file)) return null;
+    const tsconfig = findTsconfig(file);
+    if (tsconfig === undefined && !decoratorPattern.test(readFileSync(file, 'utf8'))) return null;
+    if (!this.#outputs.has(file)) {
+      const json = cachedCode(
+        [compilerVersion(), file, tsconfig, packageType(file)],
+        () => JSON.stringify(withoutWatchdog(() => this.#compileWithImports(file))),
+        (cached) => Object.entries(JSON.parse(cached).inputs).every(([path, digest]) => this.#digest(path) === digest),
+      );
+      for (const entry of Object.entries((JSON.parse(json) as Compilation).outputs)) this.#outputs.set(...entry);
+    }
+    // A declaration file has no output.
+    const output = this.#outputs.get(file) ?? { code: '' };
+    if ('error' in output) throw new SyntaxError(output.error);
+    return output.code;
+  }
+
+  #digest(path: string): string | null {
+    return getOrCreate(this.#digests, path, () => {
+      try {
+        return createHash('sha1').update(readFileSync(path)).digest('base64');
+      } catch {
+        return null;
+      }
+    });
+  }
+
+  #compileWithImports(root: string): Compilation {
+    const ts = loadTypeScript();
+    const inputs: Record<string, string | null> = {};
+    const fileExists = (path: string): boolean => {
+      inputs[path] = this.#digest(path);
+      return inputs[path] !== null;
+    };
+    const readFile = (path: string) => (fileExists(path) ? ts.sys.readFile(path) : undefined);
+    const project = projectOptions(root, { ...ts.sys, readFile });
+    const options = emitOptions(project, root);
+    const host = { ...ts.createCompilerHost(options), fileExists, readFile };
+    const program = this.#createProgram(root, options, host);
+    const isOfProject = (file: string): boolean =>
+      isTypeScript(file) && findTsconfig(file) === findTsconfig(root) && packageType(file) === packageType(root);
+    const outputs: Record<string, Output> = {};
+    for (const source of program.getSourceFiles()) {
+      const { fileName, isDeclarationFile } = source;
+      if (isDeclarationFile || this.#outputs.has(fileName) || !isOfProject(fileName)) continue;
+      const output = emit(program, source, host, project);
+      if (output !== undefined) outputs[fileName] = output;
+    }
+    return { inputs, outputs };
+  }
+
+  /** The types of packages take seconds to load, so they are left out unless the metadata of decorators depends on them. */
+  #createProgram(root: string, options: TypeScript.CompilerOptions, host: TypeScript.CompilerHost) {
+    const ts = loadTypeScript();
+    const parsedFiles = this.#parsedFiles.deref() ?? new Map();
+    this.#parsedFiles = new WeakRef(parsedFiles);
+    const create = (isIncluded: (file: string) => boolean) =>
+      ts.createProgram([root], options, {
+        ...host,
+        getSourceFile: (file, format) =>
+          isIncluded(file) && host.fileExists(file)
+            ? getOrCreate(parsedFiles, JSON.stringify([file, options]), () => host.getSourceFile(file, format))
+            : undefined,
+      });
+    const program = create((file) => !isInPackage(file) || file === root);
+    const hasDecorators = program.getSourceFiles().some(({ text }) => decoratorPattern.test(text));
+    return options.emitDecoratorMetadata === true && hasDecorators ? create(() => true) : program;
+  }
+}
+
+let version: readonly string[] | undefined;
+
+function compilerVersion(): readonly string[] {
+  const manifest = createRequire(import.meta.url).resolve('typescript/package.json');
+  const ownFiles = [import.meta.filename, import.meta.filename.replace(/typescript-compiler(?=\.\w+$)/, 'tsconfig')];
+  version ??= [manifest, ...ownFiles].map((file) => readFileSync(file, 'utf8'));
+  return version;
+}
+
+/** The options that only say what to write where. */
+const outputOptionPattern = /^(noEmit|out|declaration|emitDeclaration|composite|incremental|source|mapRoot|inline)/;
+
+/** Adapts a project's options, so that each file gets self-contained code that every supported Node.js can run. */
+function emitOptions(project: TypeScript.CompilerOptions, file: string): TypeScript.CompilerOptions {
+  const { JsxEmit, ModuleKind, ModuleResolutionKind, ScriptTarget } = loadTypeScript();
+  const { module = ModuleKind.Preserve, target = ScriptTarget.ES2022, jsx = JsxEmit.Preserve } = project;
+  const followsNode = module >= ModuleKind.Node16 && module <= ModuleKind.NodeNext;
+  const isCommonJs = module === ModuleKind.CommonJS && packageType(file) !== 'module';
+  return {
+    ...Object.fromEntries(Object.entries(project).filter(([name]) => !outputOptionPattern.test(name))),
+    ...(!followsNode && {
+      module: isCommonJs ? module : ModuleKind.Preserve,
+      moduleResolution: ModuleResolutionKind.Bundler,
+    }),
+    target: ScriptTarget.ES2022,
+    useDefineForClassFields: project.useDefineForClassFields ?? target >= ScriptTarget.ES2022,
+    jsx: jsx === JsxEmit.Preserve ? JsxEmit.ReactJSX : jsx,
+    esModuleInterop: true,
+    importHelpers: false,
+    preserveConstEnums: true,
+    rewriteRelativeImportExtensions: false,
+    suppressOutputPathCheck: true,
+    inlineSourceMap: true,
+    noCheck: true,
+    types: [],
+  };
+}
+
+/** Returns undefined for a file that was imported as a package, which TypeScript does not emit. */
+function emit(
+  program: TypeScript.Program,
+  source: TypeScript.SourceFile,
+  host: TypeScript.CompilerHost,
+  project: TypeScript.CompilerOptions,
+): Output | undefined {
+  const [error] = program.getSyntacticDiagnostics(source);
+  if (error !== undefined) {
+    const { line, character } = source.getLineAndCharacterOfPosition(error.start);
+    const message = loadTypeScript().flattenDiagnosticMessageText(error.messageText, ' ');
+    return { error: `${message} (${source.fileName}:${line + 1}:${character + 1})` };
+  }
+  let output: Output | undefined;
+  const write = (_: string, code: string): void => {
+    // Without `esModuleInterop`, `import * as f` yields the module itself, which may be called. Default imports still get the interop, as in tsx.
+    const blank = (name: string): string => ' '.repeat(name.length);
+    output = { code: project.esModuleInterop === false ? code.replace(/__importStar(?=\(require)/g, blank) : code };
+  };
+  program.emit(source, write, undefined, false, { after: [rewriteAliases(host)] });
+  return output;
+}
+
+/** A transformer that replaces each specifier that only `paths` or `baseUrl` resolves by a relative path, as tsc-alias and Nest's CLI do. */
+function rewriteAliases(host: TypeScript.CompilerHost): TypeScript.TransformerFactory<TypeScript.SourceFile> {
+  const ts = loadTypeScript();
+  const specifierOf = (node: TypeScript.Node): TypeScript.Node | undefined => {
+    if (ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) return node.moduleSpecifier;
+    if (!ts.isCallExpression(node)) return undefined;
+    const { expression: callee } = node;
+    const isRequire = ts.isIdentifier(callee) && callee.text === 'require';
+    return isRequire || callee.kind === ts.SyntaxKind.ImportKeyword ? node.arguments[0] : undefined;
+  };
+  return (context) => (source) => {
+    const rewrite = ({ text }: TypeScript.StringLiteral): TypeScript.Node => {
+      const target = resolveAlias(text, source.fileName, context.getCompilerOptions(), host);
+      return ts.factory.createStringLiteral(target === null ? text : `./${relative(dirname(source.fileName), target)}`);
+    };
+    const visit = <Node extends TypeScript.Node>(node: Node): Node =>
+      ts.visitEachChild(
+        node,
+        (child) => (ts.isStringLiteral(child) && child === specifierOf(node) ? rewrite(child) : visit(child)),
+        context,
+      );
+    return visit(source);
+  };
+}
+
+function resolveAlias(
+  specifier: string,
+  importer: string,
+  options: TypeScript.CompilerOptions,
+  host: TypeScript.CompilerHost,
+): string | null {
+  if ((options.paths ?? options.baseUrl) === undefined || specifier.startsWith('.') || isBuiltin(specifier))
+    return null;
+  const runtimeOptions = { ...options, noDtsResolution: true, resolveJsonModule: true };
+  const { resolvedModule } = loadTypeScript().resolveModuleName(specifier, importer, runtimeOptions, host);
+  return resolvedModule?.isExternalLibraryImport === false ? realpathSync(resolvedModule.resolvedFileName) : null;
+}
