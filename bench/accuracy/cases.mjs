@@ -26,6 +26,9 @@ export const cases = [
   { is: 'broken', system: 'examples/counts.ts', option: 'read=plain' },
   { is: 'correct', system: 'examples/seats.ts', option: 'booking=atomic', docker: true },
   { is: 'broken', system: 'examples/seats.ts', option: 'booking=steps' },
+  { is: 'correct', system: 'examples/shop.ts', option: 'mistake=none' },
+  { is: 'broken', system: 'examples/shop.ts', option: 'mistake=charge' },
+  { is: 'broken', system: 'examples/shop.ts', option: 'mistake=outbox' },
 
   styled('shop', 'ok-plain', 'requests'),
   styled('shop', 'ok-202', 'requests', { docker: true }),

@@ -39,6 +39,7 @@ const selected = cases.filter(
 );
 
 if (selected.some(({ system }) => system.startsWith('bench/npm-bugs/'))) installServices();
+if (selected.some(({ system }) => system === 'examples/shop.ts')) installServices(join(root, 'examples/shop'));
 
 const startMs = Date.now();
 // A swarm uses all cores. Containers mostly wait, but a busy machine makes their verdicts unknown, so they do not run concurrently with a swarm.
