@@ -198,8 +198,12 @@ export async function executeRun(baseContext: RunContext): Promise<void> {
       record({ type: 'info', process: 'nemesis', f: firstOperations });
     }
     await runWorkloadWithFaults(context, clients, random, offsets.originNs, failed);
-    if (options.script?.ending.kind !== 'cut-off')
+    if (options.script?.ending.kind !== 'cut-off') {
       await recoverAndRead(context, clients, workloadRun, machine, crashes);
+      const unknownHosts = (await cluster.unknownHosts?.()) ?? [];
+      const skipped = [...cluster.skippedFaults, ...unknownHosts.map(unknownHostWarning)];
+      if (skipped.length > 0) recordNemesisOp(record, notTriedOpName, undefined, skipped);
+    }
     await Promise.race([failed, null]);
     const logMatches = searchSimulatedLogs(cluster, damagedNodes);
     if (logMatches !== null) recordEvent('node-logs', null, logMatches);
@@ -311,12 +315,6 @@ async function recoverAndRead(
     record({ type: 'invoke', process: 'nemesis', f: connectionsOpName });
     const value = await cluster.connections().catch(() => []);
     record({ type: 'info', process: 'nemesis', f: connectionsOpName, value });
-  }
-  const unknownHosts = cluster.unknownHosts === undefined ? [] : await cluster.unknownHosts();
-  const skipped = [...cluster.skippedFaults, ...unknownHosts.map(unknownHostWarning)];
-  if (skipped.length > 0) {
-    record({ type: 'invoke', process: 'nemesis', f: notTriedOpName });
-    record({ type: 'info', process: 'nemesis', f: notTriedOpName, value: skipped });
   }
   await clientsStopped;
   if (ending.kind === 'recovery') return;

@@ -25,7 +25,7 @@ export const httpErrors: NemesisKind = {
     const named = parseNodesOption(options, httpErrorsName, context);
     const percent = parseNumberOption(httpErrorsName, 'percent', options.get('percent') ?? '70', 1, 100);
     const text = options.get('status');
-    const status = text === undefined ? null : parseNumberOption(httpErrorsName, 'status', text, 400, 599);
+    const status = text === undefined ? null : Math.trunc(parseNumberOption(httpErrorsName, 'status', text, 400, 599));
     const isRefusal = status !== null && (status < 500 || status === 503) && !options.has('when');
     const cycle = new ShuffledCycle(
       allowedChoices(options, 'when', isRefusal ? (['before'] as const) : moments),

@@ -7,7 +7,7 @@ import { createStubProxy } from '../../base/real/stub-proxy.ts';
 import type { SimulatedMachine } from '../../system/definition.ts';
 import type { Program } from './program.ts';
 
-/** Where a stub really listens if it asks for one of the proxy's ports. */
+/** The port on which a stub really listens if it asks for one of the proxy's ports. */
 const movedPort = 10_080;
 
 /** Returns the machine on which to run a stub that listens on `port`, and a function that starts the proxy in its process once it does. */

@@ -148,9 +148,12 @@ export function createTlsModule(
 }
 
 /** The options that make a connection to a stub trust its certificate. As with `NODE_EXTRA_CA_CERTS`, a program's own `ca` takes precedence. */
-function stubOptions({ addresses }: SimProcess, { servername, host = '', ca }: ConnectionOptions): ConnectionOptions {
+function stubOptions(
+  { addresses }: SimProcess,
+  { servername, host = '', port = 443, ca }: ConnectionOptions,
+): ConnectionOptions {
   const name = servername || host;
-  if (ca || !isOutsideHost(name) || addresses.addressOf(name) === undefined) return {};
+  if (ca || Number(port) !== 443 || !isOutsideHost(name) || addresses.addressOf(name) === undefined) return {};
   // The default algorithms, and with them the size of a handshake, depend on the version of Node.js.
   return {
     ca: stubCertificate(name).cert,
