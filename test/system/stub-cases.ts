@@ -7,12 +7,11 @@ import { root } from '../support/pages.ts';
 
 const payments = join(root, 'bench/accuracy/systems/payments.mjs');
 
-/** The tests that stubs must pass on both backends. Each bug shows at only one of the two moments, which proves when the stub has acted. */
+/** The tests that stubs must pass on both backends. The bug shows at only one of the two moments, which proves when the stub has acted. */
 export function testStubs(backend: 'sim' | 'docker'): void {
   it.runIf(isLong).each([
     ['bad-new-key', 'before', true],
     ['bad-new-key', 'after', false],
-    ['bad-unchecked', 'before', false],
   ])('%s with errors %s the stub acts is valid: %s', { timeout: 240_000 }, (style, when, valid) =>
     withDirectory(async (directory) => {
       const options = `--backend ${backend} --option style=${style} --nemesis http-errors:when=${when}:at=1:for=1 --time-limit 4 --rate 40 --seed 1`;
