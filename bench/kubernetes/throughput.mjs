@@ -36,7 +36,10 @@ try {
   const ratio = local.seconds / seconds;
   process.stdout.write(`${seeds} runs: local ${local.seconds} s, two shards ${seconds} s, ratio ${ratio.toFixed(2)}\n`);
   if (!(ratio >= 0.8)) process.exitCode = 1;
-} finally {
   rmSync(directory, { recursive: true });
+} catch (error) {
+  process.stderr.write(`The benchmark failed. Its runs are kept in ${directory}\n`);
+  throw error;
+} finally {
   await kubectl.run(['delete', 'namespace', kubectl.namespace, '--wait=false']);
 }
