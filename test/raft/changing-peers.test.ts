@@ -105,6 +105,18 @@ describe('a peer that has moved', () => {
     expect(numbersOf(b)).toEqual([1, 2]);
   });
 
+  it('finds another that has moved at the same time', async () => {
+    const world = memoryWorld(6);
+    start(world, 'c', ['a', 'b']);
+    const a = start(world, 'a', ['b', 'c'], 1, 'here');
+    const b = start(world, 'b', ['a', 'c'], 1, 'there');
+    await pass(world, 10);
+    a.transport.send('b', forward(1));
+    b.transport.send('a', forward(2));
+    await pass(world, 1500);
+    expect([numbersOf(a), numbersOf(b)]).toEqual([[2], [1]]);
+  });
+
   it('cannot be reached at an invalid address, but again at a valid one', async () => {
     const world = memoryWorld(7);
     const a = start(world, 'a', []);

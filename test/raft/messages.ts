@@ -188,6 +188,10 @@ const frames: Table<Frame> = {
     directoryId: number,
     peerDirectoryIds: fc.array(fc.tuple(name, number)).map((directories) => new Map(directories)),
   }),
+  addresses: fc.record({
+    kind: is('addresses'),
+    members: fc.array(fc.record({ from: name, boot: number, address: name })),
+  }),
   refused: fc.record({ kind: is('refused'), reason: name, isRemoved: fc.boolean() }),
   understands: fc.record({ kind: is('understands'), newest: fc.nat(300) }),
 };

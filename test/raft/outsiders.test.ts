@@ -107,3 +107,31 @@ describe('a cluster whose addresses have all changed', () => {
     await worksOn(nodes, await nodes.startAll(moved), 1);
   });
 });
+
+describe('a member that missed the addition of the leader', () => {
+  for (const [when, ownPeers, leaderPeers] of [
+    ['it has moved', { n1: `m1:${port}` }, {}],
+    ['the leader has moved, with outdated `peers`', {}, { n1: `old:${port}`, n4: `m4:${port}` }],
+  ] as const) {
+    scenario(`catches up when ${when}`, async (nodes) => {
+      const rafts = await nodes.startAll(at(...names));
+      await rafts[0]?.broadcast(bytes('before'));
+      await nodes.stop('n1');
+      await sleep(nodes.clock, 3000);
+      const voters = at(...names, 'n4');
+      await nodes.start('n4', voters, { join: true });
+      await rafts[1]?.changeMembership({ voters }, 30_000);
+      await sleep(nodes.clock, 1000);
+      // A restart empties the send queues, from which n1 would still learn of the change.
+      await nodes.stop('n2', 'n3', 'n4');
+      for (const name of ['n2', 'n3']) await nodes.start(name, voters);
+      const leader = await nodes.start('n4', { ...voters, ...leaderPeers }, { join: true });
+      await sleep(nodes.clock, 3000);
+      await leader.transferLeadership('n4');
+      const late = await nodes.start('n1', { ...at(...names), ...ownPeers });
+      await sleep(nodes.clock, 2000);
+      expect(late.status().leader).toBe('n4');
+      await worksOn(nodes, [late, leader], 1);
+    });
+  }
+});

@@ -6,10 +6,10 @@ import { directoryIds, incarnation } from '../codec/directories.ts';
 import { message } from '../codec/messages.ts';
 import { type Codec, flag, list, oneOf, optional, record, text, u53 } from '../codec/values.ts';
 import type { Message, NodeId } from '../protocol/messages.ts';
-import type { Hello } from './roster.ts';
+import type { AdvertisedAddress, Hello } from './roster.ts';
 
 /** The version of the peer protocol. Any change to a frame or message requires a new version. Other versions are refused. */
-export const protocolVersion = 3;
+export const protocolVersion = 4;
 
 /**
  * A frame exchanged between peers:
@@ -42,7 +42,9 @@ export type Frame =
   | { readonly kind: 'refused'; readonly reason: string; readonly isRemoved: boolean }
   | { readonly kind: 'understands'; readonly newest: number }
   /** Announces a part of an encoded `message` frame. Its `bytes` follow outside of any frame, so they are neither copied nor checksummed again. */
-  | ({ readonly kind: 'fragment'; readonly bytes: number } & FragmentPosition);
+  | ({ readonly kind: 'fragment'; readonly bytes: number } & FragmentPosition)
+  /** Follows each `pong` while there are members that the receiver may be unable to find (see `Roster.addressesToRelay`). */
+  | { readonly kind: 'addresses'; readonly members: readonly AdvertisedAddress[] };
 
 /** A byte offset in a fragmented frame. `stream` identifies the frame among those of its sender. */
 export interface FragmentPosition {
@@ -72,6 +74,9 @@ const toIncarnation = optional(incarnation);
 const logId = optional(u53);
 const clientAddress = optional(text);
 const fragments = optional(fragmentPosition);
+const advertisedAddresses = list(
+  record<AdvertisedAddress>((field) => ({ from: field(text), boot: field(u53), address: field(text) })),
+);
 
 const frameCodec = oneOf<Frame, 'kind'>('kind', {
   hello: (field) => ({
@@ -102,6 +107,7 @@ const frameCodec = oneOf<Frame, 'kind'>('kind', {
   refused: (field) => ({ kind: 'refused', reason: field(text), isRemoved: field(flag) }),
   understands: (field) => ({ kind: 'understands', newest: field(u32) }),
   fragment: (field) => ({ kind: 'fragment', stream: field(u53), offset: field(u53), bytes: field(u32) }),
+  addresses: (field) => ({ kind: 'addresses', members: field(advertisedAddresses) }),
 });
 
 const frameWriter = new ByteWriter(64 * 1024);

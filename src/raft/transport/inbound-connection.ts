@@ -5,7 +5,7 @@ import type { ConnectionRejection, NoticeCode } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
 import { encodeFrame, type Frame, FrameReader, type KnownDirectories, protocolVersion } from './frames.ts';
 import { handshakeTimeoutMs, maxFrameBytes, maxHelloBytes, maxUnreadReplyBytes, pingIntervalMs } from './limits.ts';
-import { formatName, type Hello } from './roster.ts';
+import { type AdvertisedAddress, formatName, type Hello } from './roster.ts';
 
 /** The reassembly state of a fragmented frame from one node. It survives reconnects. `offset` is where the next fragment must start. */
 export interface Reassembly {
@@ -22,6 +22,7 @@ export interface InboundEvents {
   onMessage(frame: Frame & { kind: 'message' }, connection: InboundConnection): void;
   /** Returns the directory ids of this node and the other members, for inclusion in replies to hello frames and pings. */
   directories(): KnownDirectories;
+  addressesToRelay(connection: InboundConnection): readonly AdvertisedAddress[];
   onNotice(message: string, code: NoticeCode): void;
   /** Called when the connection closes, regardless of which side closed it. */
   onClose(connection: InboundConnection): void;
@@ -194,6 +195,8 @@ export class InboundConnection {
     }
     const fragments = this.#events.reassembly(this).current;
     this.#write({ kind: 'pong', sequence: this.#pingSequence, fragments, ...this.#events.directories() });
+    const members = this.#events.addressesToRelay(this);
+    if (members.length > 0) this.#write({ kind: 'addresses', members });
   }
 
   #write(frame: Frame): void {

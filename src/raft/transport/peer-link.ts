@@ -15,7 +15,7 @@ import {
   reconnectDelayMs,
 } from './limits.ts';
 import { type ConnectionProblem, explainClose, OutageTracker, pendingReasons } from './outage.ts';
-import { formatName, type Hello, quote } from './roster.ts';
+import { type AdvertisedAddress, formatName, type Hello, quote } from './roster.ts';
 import { SendQueue } from './send-queue.ts';
 
 export interface PeerLinkDeps {
@@ -24,6 +24,7 @@ export interface PeerLinkDeps {
   readonly createHello: () => Hello;
   /** Handles a reply from the peer. Returns a rejection if the peer has the wrong directory id. */
   readonly onPong: (directories: KnownDirectories) => ConnectionRejection | null;
+  readonly onAddresses: (members: readonly AdvertisedAddress[]) => void;
   readonly notice: (message: string, code: NoticeCode) => void;
   /** Reports a notice, even if the same one was reported before. */
   readonly noticeUnfiltered: (message: string, code: NoticeCode) => void;
@@ -207,7 +208,10 @@ export class PeerLink {
   #onFrame(connection: Connection, frame: Frame): void {
     if (frame.kind === 'understands') this.#onPeerVersion(frame.newest);
     else if (frame.kind === 'pong') this.#onPong(connection, frame);
-    else if (frame.kind === 'refused') {
+    else if (frame.kind === 'addresses') {
+      // Only a pong proves that the right node has answered.
+      if (this.#phase === 'open') this.#ports.onAddresses(frame.members);
+    } else if (frame.kind === 'refused') {
       const code = frame.isRemoved ? 'removed' : 'refused';
       this.#onRejection(`was rejected by ${this.#describePeer()}: ${quote(frame.reason)}`, code);
     } else connection.close();

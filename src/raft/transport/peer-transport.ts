@@ -14,7 +14,7 @@ import type { ConnectionProblem } from './outage.ts';
 import { type IdentityStore, PeerIdentities } from './peer-identities.ts';
 import { PeerLink } from './peer-link.ts';
 import { ReplayWindow } from './replay-window.ts';
-import { formatName, type Hello, Roster } from './roster.ts';
+import { type AdvertisedAddress, formatName, type Hello, Roster } from './roster.ts';
 import { isUrgent, messageId, type Peer, type Transport, type TransportEvents } from './transport.ts';
 
 export interface PeerTransportSettings {
@@ -195,6 +195,7 @@ export class PeerTransport implements Transport {
           ...this.#identities.identityFor(id),
         }),
         onPong: (directories: KnownDirectories) => this.#onPong(id, directories),
+        onAddresses: (members: readonly AdvertisedAddress[]) => this.#onAddresses(id, members),
         notice: (text: string, code: NoticeCode) => this.#notices.report(text, code),
         noticeUnfiltered: (text: string, code: NoticeCode) => this.#events?.onNotice(text, code, 1),
         nextStream: () => ++this.#lastStream,
@@ -248,6 +249,7 @@ export class PeerTransport implements Transport {
       directoryId: this.#identities.directoryId,
       peerDirectoryIds: this.#identities.knownDirectoryIds(this.#roster.peerIds()),
     }),
+    addressesToRelay: (connection) => this.#roster.addressesToRelay(this.#nodeIdOf(connection)),
     onNotice: (text, code) => this.#notices.report(text, code),
     onClose: (connection) => {
       this.#inbound.delete(connection);
@@ -349,6 +351,17 @@ export class PeerTransport implements Transport {
     if (members.length > 0) this.#addPeers(toKnownPeers(members), () => {});
     for (const [id] of newClaims) this.#links.get(id)?.restartHandshake();
     return null;
+  }
+
+  /** Tries the addresses that a member has relayed, but never gives up a working connection for them. */
+  #onAddresses(sender: NodeId, members: readonly AdvertisedAddress[]): void {
+    if (!this.#roster.isPeer(sender)) return;
+    for (const member of members) {
+      const link = this.#links.get(member.from);
+      if (link?.problems.length === 0 || !this.#roster.recordRelayed(member)) continue;
+      this.#syncLinks();
+      link?.retryNow();
+    }
   }
 
   /**

@@ -38,6 +38,9 @@ export interface Hello extends NodeInfo {
 /** The fields of a hello that are the same for all receivers. */
 export type LocalNodeInfo = Omit<NodeInfo, 'to' | 'configurationIndex'>;
 
+/** The address that a node gave in a hello. Of two addresses, the one with the higher boot count is newer. */
+export type AdvertisedAddress = Pick<NodeInfo, 'from' | 'boot' | 'address'>;
+
 interface AdmittedNode {
   readonly info: NodeInfo;
   /**
@@ -71,6 +74,8 @@ export class Roster {
   #hasMoved = false;
   /** The latest hello from each accepted node, oldest first. */
   readonly #admitted = new Map<NodeId, AdmittedNode>();
+  /** The addresses that members advertised to other members, where they are newer than those in `#admitted`. */
+  readonly #relayed = new Map<NodeId, AdvertisedAddress>();
 
   constructor(self: LocalNodeInfo, configured: ReadonlyMap<NodeId, string>) {
     parseAddress(self.address);
@@ -84,6 +89,7 @@ export class Roster {
     this.#hasMoved = addresses.get(localId) !== localAddress;
     addresses.delete(localId);
     this.#peers = addresses;
+    for (const id of this.#relayed.keys()) if (!addresses.has(id)) this.#relayed.delete(id);
     this.#configurationIndex = configurationIndex;
     this.#evictUnknownNodes();
   }
@@ -118,6 +124,7 @@ export class Roster {
 
   /** Remembers an accepted node. */
   admit(info: NodeInfo, isAuthenticated: boolean, nowMs: number): void {
+    this.#relayed.delete(info.from);
     this.#admitted.delete(info.from);
     this.#admitted.set(info.from, { info, isAuthenticated, admittedMs: nowMs });
     this.#evictUnknownNodes();
@@ -151,10 +158,34 @@ export class Roster {
   addressesOf(id: NodeId): readonly string[] {
     const admitted = this.#admitted.get(id);
     const advertised = admitted !== undefined && this.#isAllowed(admitted) ? admitted.info.address : undefined;
+    const latest = this.#relayed.get(id)?.address ?? advertised;
     const peer = this.#peers.get(id);
     const configured = peer === undefined ? undefined : this.#configuredAddresses.get(id);
-    const addresses = [this.#hasMoved && configured !== undefined ? undefined : peer, configured, advertised];
+    const addresses = [this.#hasMoved && configured !== undefined ? undefined : peer, configured, latest];
     return [...new Set(addresses.filter((address) => address !== undefined))];
+  }
+
+  /**
+   * Returns the addresses of the members that `to` may be unable to find, because one of the two is not at its address in the log. A node that has
+   * moved cannot always say so itself: it may have missed the change that added the other, or both may have moved.
+   */
+  addressesToRelay(to: NodeId): readonly AdvertisedAddress[] {
+    const hasMoved = (id: NodeId): boolean => this.#admitted.get(id)?.info.address !== this.#peers.get(id);
+    if (!this.isPeer(to)) return [];
+    return [...this.#admitted]
+      .filter(([id, { isAuthenticated }]) => isAuthenticated && id !== to && this.isPeer(id))
+      .filter(([id]) => hasMoved(id) || hasMoved(to))
+      .map(([, { info }]) => info);
+  }
+
+  /** Records a member's address that another member has relayed, unless it is outdated. Returns whether it is a new candidate. */
+  recordRelayed(relayed: AdvertisedAddress): boolean {
+    const { from, boot, address } = relayed;
+    const known = this.#relayed.get(from) ?? this.#admitted.get(from)?.info;
+    if (!this.isPeer(from) || boot <= (known?.boot ?? 0)) return false;
+    const isNew = !this.addressesOf(from).includes(address);
+    this.#relayed.set(from, relayed);
+    return isNew;
   }
 
   /** The addresses of all accepted nodes. */
