@@ -16,9 +16,11 @@ const program = `
   import { existsSync, readFileSync, writeFileSync } from 'node:fs';
   import { createServer } from 'node:http';
   import { Place } from './place';
+  import { facts } from '@lib/facts';
   const { PORT, NODE_NAME, NODES = '' } = process.env;
   const read = (): number => (existsSync(Place.File) ? Number(readFileSync(Place.File, 'utf8')) : 0);
   const server = createServer(async ({ url }, response) => {
+    if (url === '/facts') return response.end(JSON.stringify(facts));
     if (url === '/add') writeFileSync(Place.File, String(read() + 1));
     const others = url === '/others' ? NODES.split(',').filter((name) => name !== NODE_NAME) : [];
     const numbers = await Promise.all(others.map(async (name) => (await fetch(\`http://\${name}:\${PORT}/\`)).json()));
@@ -45,6 +47,14 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
       'packages/numbers/src/place.ts': "export { Place } from 'place';",
       'packages/place/package.json': '{ "main": "place.ts" }',
       'packages/place/place.ts': "export enum Place { File = '/data/number' }",
+      'tsconfig.json': JSON.stringify({
+        compilerOptions: { experimentalDecorators: true, paths: { '@lib/*': ['./packages/lib/*'] } },
+      }),
+      'packages/numbers/tsconfig.json': '{ "extends": "../../tsconfig.json" }',
+      'packages/lib/package.json': '{}',
+      'packages/lib/facts.ts': `export const facts: unknown[] = [];
+        class Order { @((_: object, name: string) => void facts.push(name)) key!: string }
+        facts.push(new Error().stack);`,
       'node_modules/other/package.json': '{}',
     });
     symlinkSync('../packages/place', join(directory, 'node_modules/place'));
@@ -61,6 +71,11 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
       words: ['--name', 'n2'],
       folder: '/app/packages/numbers',
     });
+  });
+
+  it('is compiled with its tsconfig.json, and its stacks have the lines of the source', async () => {
+    const facts = await new TestedNode('n2', cluster, 2000).get('/facts');
+    expect(facts).toEqual(['key', expect.stringContaining('/app/packages/lib/facts.ts:3:')]);
   });
 
   it.runIf(isLong)('on the wrong port is reported after the startup timeout', async () => {

@@ -126,8 +126,7 @@ export class ModuleLoader {
   /** Creates the `require` function for the module `importer`. */
   requireFrom(importer: string): NodeJS.Require {
     const { resolve: realResolve } = getModuleInfo(importer).realRequire;
-    const require = (id: string): unknown =>
-      this.#findProvided(id) ?? this.#load(this.#resolveRequire(id, importer), this.#modules[importer] ?? null);
+    const require = (id: string): unknown => this.#findProvided(id) ?? this.#require(id, importer);
     const resolve = (id: string, options?: NodeJS.RequireResolveOptions): string =>
       isBuiltin(id) || options?.paths ? realResolve(id, options) : this.#resolveRequire(id, importer);
     return Object.assign(require, {
@@ -148,6 +147,12 @@ export class ModuleLoader {
     if (!getSource(file).isAsync) return this.#load(file, null);
     await this.#startLoading(file).done;
     return this.#modules[file]?.exports;
+  }
+
+  #require(id: string, importer: string): unknown {
+    const exports = this.#load(this.#resolveRequire(id, importer), this.#modules[importer] ?? null);
+    // An ES module may choose what `require` returns, with an export of this name.
+    return Object.hasOwn(exports ?? {}, 'module.exports') ? Reflect.get(exports as object, 'module.exports') : exports;
   }
 
   /** Loads an import of an ES module that was itself loaded with `require`, and returns its namespace. */

@@ -134,6 +134,10 @@ console.log(build, named, typeof whole, url);`,
   it.each<[string, Files, Files?]>([
     ['import gets the ES module build', { ...dual, 'main.js': "import('./uses.mjs');" }],
     ['a required ES module gets it too', { ...dual, 'main.js': "require('./uses.mjs');" }],
+    [
+      'an ES module chooses what require returns',
+      { 'a.mjs': "const a = 7; export { a as 'module.exports' };", 'main.js': "console.log(require('./a.mjs'));" },
+    ],
     ['a missing import has its code', { 'main.js': "import('missing').catch(({ code }) => console.log(code));" }],
     [
       'only the entry module is the main one',

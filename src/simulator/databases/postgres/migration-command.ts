@@ -10,6 +10,7 @@ import { type AddressInfo, connect, createServer, type NetConnectOpts } from 'no
 import { delimiter, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { stripVTControlCharacters } from 'node:util';
 import type { Outcome } from '../../../base/errors.ts';
 import type { DirectoryLock } from '../../../base/ports/disk.ts';
 import { lockDirectory } from '../../../base/real/directory-lock.ts';
@@ -81,7 +82,7 @@ async function awaitLock(folder: string): Promise<DirectoryLock> {
   }
 }
 
-const lockFiles = ['package-lock.json', 'pnpm-lock.yaml', 'yarn.lock', 'bun.lock'];
+const lockFiles = ['package-lock.json', 'pnpm-lock.yaml', 'yarn.lock', 'bun.lock', 'node_modules/.package-lock.json'];
 const ignoredName = /^(?:node_modules|\.(?!env|.*rc\b).*|.*\.(?:log|out|txt|md))$/;
 const runFolderName = /^runs$|^\d{8}T\d{6}\.\d{3}Z/;
 const maxHashedBytes = 10e6;
@@ -125,7 +126,7 @@ async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
   const ending = child.killed ? `it did not end within ${timeoutMs / 1000} s` : `it exited with status ${status}`;
   throw migrationError(
     job.command,
-    `${ending}${isConnected ? '' : `, without connecting to ${job.host}`}. Output: ${output.trim() || 'none'}`,
+    `${ending}${isConnected ? '' : `, without connecting to ${job.host}`}. Output: ${stripVTControlCharacters(output).trim() || 'none'}`,
     `It runs in ${job.cwd} with the system's environment, and reaches only ${job.host}. Adjust \`command\`, \`cwd\` or \`environment\` in \`migrations\`.`,
   );
 }
