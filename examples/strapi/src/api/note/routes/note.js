@@ -1,0 +1,3 @@
+module.exports = require('@strapi/strapi').factories.createCoreRouter('api::note.note', {
+  config: { find: { auth: false }, create: { auth: false } },
+});
