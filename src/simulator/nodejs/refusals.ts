@@ -19,11 +19,13 @@ const maxExitDelayNs = 5e6;
 export class Refusals {
   readonly #process: SimProcess;
   readonly #project: string;
+  readonly #isRestart: boolean;
   /** Each refusal, keyed by the text of the error that the program received. */
   readonly #errors = new Map<string, NotSimulatedError>();
   #lastOutput = { text: '', timeNs: 0 };
 
-  constructor(simProcess: SimProcess, project: string) {
+  constructor(simProcess: SimProcess, project: string, isRestart: boolean) {
+    this.#isRestart = isRestart;
     this.#process = simProcess;
     this.#project = project;
   }
@@ -74,6 +76,9 @@ export class Refusals {
   explainExit(reason: Error): Error {
     if (this.#errors.size === 0 || reason instanceof NotSimulatedError) return reason;
     const { exitCode } = reason as { readonly exitCode?: number };
+    const { machine, isServing } = this.#process;
+    // The first start has survived what this one printed, so the reason is another, such as a database that is down.
+    if (exitCode && this.#isRestart && !isServing && machine.obstacles?.isEmpty) return reason;
     const evidence = exitCode ? this.#recentOutput() : inspect(reason, { depth: 10 });
     const [, cause] = [...this.#errors].findLast(([text]) => evidence.includes(text)) ?? [];
     return cause ?? reason;

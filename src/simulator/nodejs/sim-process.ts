@@ -101,7 +101,7 @@ export class SimProcess {
     this.cwd = project;
     this.#project = project;
     this.callSites = machine.trace ? new CallSites(project) : null;
-    this.refusals = new Refusals(this, project);
+    this.refusals = new Refusals(this, project, start > 1);
     this.#exitsWhenIdle = exitsWhenIdle;
     this.random = machine.random.fork(`program of ${machine.node}, start ${start}`);
     this.addresses = new HostAddresses(machine);

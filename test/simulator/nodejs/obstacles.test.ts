@@ -58,6 +58,16 @@ it('still reports the crash of a service that has probed', async () => {
   expect(stdout).toMatch(/^INVALID.*node-crash/s);
 });
 
+it('does not blame a logged probe for a failed restart', async () => {
+  const startup = `const fs = require('fs'), isRestart = fs.existsSync('/data/lock');
+    fs.writeFileSync('/data/lock', '');
+    try { cp.execSync('git --version'); } catch (error) { console.error(error); }
+    if (isRestart) process.exit(1);`;
+  const files = { 'system.ts': moduleOf("restart: 'on-failure'") };
+  const { stdout } = await runService(startup, 'if (n === 9) process.exit(1)', files, ['--recovery-timeout', '9']);
+  expect(stdout).toMatch(/^INVALID/);
+});
+
 it('lists the obstacles of all programs at once', async () => {
   const startup = `try { require('./optional.node'); } catch {}
     new (require('./lib/node_modules/orm'))().prepare('SELECT 1').get();
