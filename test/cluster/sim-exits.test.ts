@@ -7,6 +7,7 @@ import { createDiskFaults } from '../../src/cluster/sim/disk-faults.ts';
 import { SimNode } from '../../src/cluster/sim/sim-node.ts';
 import { raft } from '../../src/node/raft.ts';
 import { type HostPorts, type MemoryHost, memoryWorld } from '../../src/simulator/world/world.ts';
+import { Obstacles } from '../../src/system/obstacles.ts';
 
 const eio = { kind: 'error', code: 'EIO', ratio: 1, operations: ['fdatasync'] } as const;
 const slow = { kind: 'slow', operations: ['fdatasync'], extra: { kind: 'constant', ns: 500e6 } } as const;
@@ -28,7 +29,7 @@ function singleNodeCluster() {
   const crashes: NodeCrash[] = [];
   const prober = world.network.host('n1');
   const node = new SimNode(
-    { node: 'n1', system: raft, plan: () => plan, random: seededRandom(5) },
+    { node: 'n1', system: raft, plan: () => plan, random: seededRandom(5), clock: world.clock, isSupervised: false },
     host,
     prober,
     {
@@ -37,7 +38,8 @@ function singleNodeCluster() {
       onRareState: null,
       onFaultsChanged: () => undefined,
       warn: () => undefined,
-      onUnsupported: () => undefined,
+      obstacles: new Obstacles(() => undefined),
+      onUnsupported: () => false,
     },
     (crash) => crashes.push(crash),
   );

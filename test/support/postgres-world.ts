@@ -3,6 +3,7 @@ import { type PostgresOptions, postgres } from '../../src/simulator/databases/po
 import { Program } from '../../src/simulator/nodejs/program.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 import type { SimulatedMachine } from '../../src/system/definition.ts';
+import { Obstacles } from '../../src/system/obstacles.ts';
 
 export interface PostgresRun extends PostgresOptions, Pick<SimulatedMachine, 'nextWriteDelay'> {
   readonly seed?: number;
@@ -47,6 +48,7 @@ export async function runWithPostgres(file: string, run: PostgresRun = {}): Prom
       onRareState: null,
       onTerminate: () => undefined,
       warn: () => undefined,
+      obstacles: new Obstacles(() => undefined),
       log: () => undefined,
     };
     const machine = {

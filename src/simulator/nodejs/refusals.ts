@@ -1,8 +1,8 @@
 import { inspect } from 'node:util';
 import { callStack, isUserCode } from '../../base/subprocess/call-stack.ts';
+import type { SimulatedMachine } from '../../system/definition.ts';
 import { packageOf } from './call-sites.ts';
 import { NotSimulatedError } from './not-simulated.ts';
-import type { SimProcess } from './sim-process.ts';
 import { sourceLocation } from './source-maps.ts';
 
 /** Enough frames to get through the nested `require` calls of a framework to the user's code. */
@@ -12,19 +12,27 @@ const maxOutputChars = 4000;
 /** An error that a program printed longer than this before its exit is not the reason. */
 const maxExitDelayNs = 5e6;
 
+interface RefusedProcess {
+  readonly machine: Pick<SimulatedMachine, 'node' | 'clock' | 'log'> &
+    Partial<Pick<SimulatedMachine, 'warn' | 'obstacles'>>;
+  readonly isServing: boolean;
+  readonly isDead: boolean;
+  terminate(reason: Error): void;
+}
+
 /**
  * Tracks what the simulator has refused one process, and decides which of it is an obstacle. Many packages try a feature and fall back to another, so
  * a refusal during startup is an obstacle only if the program dies of it. The node then starts again with a placeholder for it, to find the next one.
  */
 export class Refusals {
-  readonly #process: SimProcess;
+  readonly #process: RefusedProcess;
   readonly #project: string;
   readonly #isRestart: boolean;
   /** Each refusal, keyed by the text of the error that the program received. */
   readonly #errors = new Map<string, NotSimulatedError>();
   #lastOutput = { text: '', timeNs: 0 };
 
-  constructor(simProcess: SimProcess, project: string, isRestart: boolean) {
+  constructor(simProcess: RefusedProcess, project: string, isRestart: boolean) {
     this.#isRestart = isRestart;
     this.#process = simProcess;
     this.#project = project;

@@ -71,7 +71,7 @@ describe.runIf(isFull)('published packages', () => {
       'run --system ./system.ts --backend sim --seed 1 --time-limit 4 --rate 10 --nemesis kill:every=2:for=0.5'.split(
         ' ',
       );
-    for (const command of [[...args, '--seeds', '3'], args, ['replay', 'runs/latest']]) {
+    for (const command of [[...args, '--seeds', '3'], args, ['replay', 'runs/latest', '--system', './system.ts']]) {
       const { status, stdout, stderr } = await run(command, {}, folder);
       expect(status, stdout + stderr).toBe(0);
     }

@@ -23,7 +23,7 @@ interface Command {
   /** The executable, which may be a shell, and its arguments. */
   readonly file: string;
   readonly args: readonly string[];
-  /** What the shell prints about the missing program. Null if `file` itself is missing. */
+  /** The shell's message about the missing program. Null if `file` itself is missing. */
   readonly shellError: string | null;
   readonly options: Readonly<Record<string, unknown>>;
   readonly callback: NodeCallback | undefined;

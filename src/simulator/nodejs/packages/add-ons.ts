@@ -10,9 +10,7 @@ import { defineValue, type ModuleExports } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { adaptPasswordHash, isPasswordHash } from './password-hashes.ts';
 import { redirectSharpFiles } from './sharp.ts';
-import type { ProgramModules } from './substitutes.ts';
-
-export type NativeFunction = (...args: readonly unknown[]) => unknown;
+import type { NativeFunction, ProgramModules } from './types.ts';
 
 /** Well-known add-ons that use the disk, the network or other processes. They have no fallback in JavaScript, and cannot be allowed. */
 const ioAddOns =

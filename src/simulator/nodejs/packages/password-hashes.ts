@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { getOrCreate } from '../../../base/multimap.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
-import type { NativeFunction } from './add-ons.ts';
+import type { NativeFunction } from './types.ts';
 
 /** Changes a native function so that it takes its salt from `nextSalt`. */
 type Salter = (real: NativeFunction, nextSalt: (password?: unknown) => Buffer) => NativeFunction;

@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import type { Writable } from 'node:stream';
 import type { ModuleExports } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
-import type { ProgramModules } from './substitutes.ts';
+import type { ProgramModules } from './types.ts';
 
 interface StreamOptions {
   /** The module whose default export creates the transport from `workerData`. */

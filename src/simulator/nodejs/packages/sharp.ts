@@ -4,7 +4,7 @@ import { isRecord } from '../../../base/value-checks.ts';
 import { throwNotSimulated } from '../not-simulated.ts';
 import type { ModuleExports } from '../override-module.ts';
 import type { NodeCallback } from '../sim-process.ts';
-import type { NativeFunction } from './add-ons.ts';
+import type { NativeFunction } from './types.ts';
 
 /** The file extensions from which sharp infers each output format. */
 const extensions = {

@@ -3,12 +3,7 @@ import type { SimProcess } from '../sim-process.ts';
 import { loadAddOn } from './add-ons.ts';
 import { saltArgon2 } from './password-hashes.ts';
 import { LogTransports } from './pino.ts';
-
-/** How a process loads modules. Files are given by their absolute path. */
-export interface ProgramModules {
-  require(id: string): unknown;
-  import(id: string): Promise<unknown>;
-}
+import type { ProgramModules } from './types.ts';
 
 /**
  * Returns a function that gives the exports of a module that needs native code or a thread, and undefined for all other modules. `addOns` names the
