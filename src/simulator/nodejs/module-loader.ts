@@ -9,6 +9,7 @@ import { runAsHarness } from './current.ts';
 import { globalNames, type SimGlobals } from './globals.ts';
 import type { Preloads } from './node-options.ts';
 import { getCompiledCode, getSource, loadJson } from './program-source.ts';
+import { typeScriptLine } from './source-maps.ts';
 import { transpiler } from './transpile.ts';
 
 /** A program's module, as it appears in `require.cache`. */
@@ -274,7 +275,7 @@ export class ModuleLoader {
     const report = (line: number): void => {
       if (reached === null || reported.has(line)) return;
       reported.add(line);
-      reached(`${basename(filename)}:${line}`);
+      reached(`${basename(filename)}:${typeScriptLine(filename, line)}`);
     };
     const importModule = (id: string, names?: unknown): Promise<unknown> =>
       this.import(id, filename, Array.isArray(names) ? names : []);

@@ -6,6 +6,7 @@ import { isUserCode } from '../../base/subprocess/call-stack.ts';
 import { isInPackage } from '../../system/program.ts';
 import { runAsHarness } from './current.ts';
 import type { CodePositions } from './transpile.ts';
+import { isTypeScript } from './typescript-compiler.ts';
 
 /** A position in a file. Lines and columns count from 1, as in a stack trace. */
 interface Position {
@@ -46,6 +47,12 @@ export function sourceLocation(location: string, project: string): string | null
   // Node resolves the symbolic links in the paths of imported files, but the path of the program is as the user gave it.
   const root = source.file.startsWith(project) ? project : realpathSync(project);
   return `${isAbsolute(source.file) ? relative(root, source.file) : source.file}:${source.line}:${source.column}`;
+}
+
+/** Translates a line of compiled TypeScript to its line in `file`. The lines of other files stay as they are. */
+export function typeScriptLine(file: string, line: number): number {
+  const end = { file, line, column: Number.MAX_SAFE_INTEGER };
+  return (isTypeScript(file) ? translations.get(file)?.toSource(end)?.line : undefined) ?? line;
 }
 
 /** Creates a translation only when it is first needed, because most runs never look at a stack. Every log line and call then repeats the same few. */
