@@ -11,8 +11,8 @@ import {
   type SystemDefinition,
   workersOf,
 } from '../../system/definition.ts';
-import { stubsOf } from '../../system/stubs.ts';
 import { prepareProgram } from '../../system/program.ts';
+import { stubsOf } from '../../system/stubs.ts';
 import { settleAll } from '../agent/promises.ts';
 import { nameServerAddress } from '../agent/protocol.ts';
 import type { AgentLink } from '../containers/agent-link.ts';

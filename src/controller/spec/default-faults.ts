@@ -1,8 +1,8 @@
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
-import { stubsOf } from '../../system/stubs.ts';
 import { dependenciesOf, isWorker, type SystemDefinition, survives } from '../../system/definition.ts';
+import { stubsOf } from '../../system/stubs.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import { fitsPlatform } from './kubernetes.ts';
 

@@ -7,7 +7,7 @@ import { isRecord, isText } from '../../base/value-checks.ts';
 import { type FieldRule, fieldProblems, stringRule } from '../../system/define-system.ts';
 import type { Dependency, PrepareRequest } from '../../system/definition.ts';
 import { acknowledgesCommit } from '../tracing/postgres-messages.ts';
-import type { Migration } from './postgres/content.ts';
+import type { Migration, MigrationCommand } from './postgres/content.ts';
 import {
   choosePostgresServer,
   type PostgresServerKind,
@@ -52,23 +52,6 @@ export interface PostgresOptions {
    * runs use it too, and need it to be based on Debian.
    */
   readonly image?: string;
-}
-
-/**
- * The project's own migration command. It runs on this machine, against a temporary server that is installed or in a container. No other dependency is
- * running. Every run of either backend starts from a dump of the result, which is cached until the variables or a file of the project change.
- * Times and random values in that dump are real, so a history that shows them replays only with the same cache.
- */
-export interface MigrationCommand {
-  /** A shell command, such as `prisma migrate deploy` or `npm run migrate && npm run seed`. */
-  readonly command: string;
-  /** Its working directory, relative to the system's module. */
-  readonly cwd?: string;
-  /**
-   * Variables that override the system's `environment`. The temporary server is reached through `DATABASE_URL`, `PGHOST` and `PGPORT`, and through
-   * every PostgreSQL URL in a variable or a `.env` file. Node.js programs also reach it by the dependency's name.
-   */
-  readonly environment?: Readonly<Record<string, string>>;
 }
 
 const commandFields: Readonly<Record<keyof MigrationCommand, FieldRule>> = {

@@ -17,6 +17,23 @@ export interface Migration {
   readonly sql: string;
 }
 
+/**
+ * The project's own migration command. It runs on this machine, against a temporary server that is installed or in a container. No other dependency is
+ * running. Every run of either backend starts from a dump of the result, which is cached until the variables or a file of the project change.
+ * Times and random values in that dump are real, so a history that shows them replays only with the same cache.
+ */
+export interface MigrationCommand {
+  /** A shell command, such as `prisma migrate deploy` or `npm run migrate && npm run seed`. */
+  readonly command: string;
+  /** Its working directory, relative to the system's module. */
+  readonly cwd?: string;
+  /**
+   * Variables that override the system's `environment`. The temporary server is reached through `DATABASE_URL`, `PGHOST` and `PGPORT`, and through
+   * every PostgreSQL URL in a variable or a `.env` file. Node.js programs also reach it by the dependency's name.
+   */
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
 export function migrationError(source: string, problem: string, remedy: string): UsageError {
   return new UsageError('bad-system', `migrations of postgres(): ${source}: ${problem}`, { remedy });
 }

@@ -19,8 +19,7 @@ import { withoutWatchdog } from '../../../base/subprocess/watchdog.ts';
 import type { PrepareRequest } from '../../../system/definition.ts';
 import { ancestorFolders } from '../../../system/program.ts';
 import { codeCacheFolder } from '../../nodejs/code-cache.ts';
-import type { MigrationCommand } from '../postgres.ts';
-import { type InitialContent, type Migration, migrationError } from './content.ts';
+import { type InitialContent, type Migration, type MigrationCommand, migrationError } from './content.ts';
 import { PostgresInstance } from './installed/instance.ts';
 import { problemWith } from './server-choice.ts';
 
