@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readMigrations } from '../../../src/simulator/databases/postgres/migration-folder.ts';
@@ -124,10 +126,31 @@ withServer.each(['installed', 'pglite'])(
       };
       const first = await history();
       expect(await history()).toBe(first);
-      write(folder, { 'migrate.cjs': `${migrate}\n` });
+      write(folder, { 'src/runs/run.entity.ts': '' });
       expect(await history()).not.toBe(first);
     }),
   180_000,
+);
+
+withServer(
+  'keeps a command from a real database on another port',
+  async () => {
+    let connections = 0;
+    const real = createServer((socket) => {
+      connections++;
+      socket.destroy();
+    }).unref();
+    await once(real.listen(0, '127.0.0.1'), 'listening');
+    const { port } = real.address() as AddressInfo;
+    const script = `new (require('pg').Client)({ host: '127.0.0.1', port: ${port} }).connect();`;
+    await withProject({ 'migrate.cjs': script }, async (folder) => {
+      const { stderr } = await runService(folder, `migrations: { command: 'node migrate.cjs' }`);
+      real.close();
+      expect(connections).toBe(0);
+      expect(stderr).toContain(`127.0.0.1:${port}`);
+    });
+  },
+  120_000,
 );
 
 withServer.each([

@@ -29,7 +29,7 @@ export interface MigrationCommand {
   readonly cwd?: string;
   /**
    * Variables that override the system's `environment`. The temporary server is reached through `DATABASE_URL`, `PGHOST` and `PGPORT`, and through
-   * every PostgreSQL URL in a variable or a `.env` file. Node.js programs also reach it by the dependency's name.
+   * every PostgreSQL URL in a variable or a `.env` file. Node.js programs also reach it by the dependency's name, and their other TCP connections fail.
    */
   readonly environment?: Readonly<Record<string, string>>;
 }

@@ -5,9 +5,9 @@
 import { spawn } from 'node:child_process';
 import { createHash, type Hash } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type NetConnectOpts } from 'node:net';
-import { delimiter, join, resolve } from 'node:path';
+import { basename, delimiter, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
@@ -83,7 +83,7 @@ async function awaitLock(folder: string): Promise<DirectoryLock> {
 
 const lockFiles = ['package-lock.json', 'pnpm-lock.yaml', 'yarn.lock', 'bun.lock', 'node_modules/.package-lock.json'];
 const ignoredName = /^(?:node_modules|\.(?!env|.*rc\b).*|.*\.(?:log|out|txt|md))$/;
-const runFolderName = /^runs$|^\d{8}T\d{6}\.\d{3}Z/;
+const runFolderName = /^\d{8}T\d{6}\.\d{3}Z/;
 const maxHashedBytes = 10e6;
 
 /** Hashes the files that a command may read: all below the lock file, which stands for the installed packages. */
@@ -94,14 +94,27 @@ function hashProject(cwd: string): string {
 
 function hashFolder(folder: string, hash: Hash): Hash {
   const entries = readdirSync(folder, { withFileTypes: true }).filter(({ name }) => !ignoredName.test(name));
+  // A folder with this name holds the harness's results, unless it is part of the source.
+  if (basename(folder) === 'runs' && !entries.some(({ name }) => /\.([cm]?[jt]s|sql|prisma)$/.test(name))) return hash;
   for (const entry of entries) {
     const path = join(folder, entry.name);
+    if (!isReadable(path)) continue;
     if (entry.isDirectory() && !runFolderName.test(entry.name)) hashFolder(path, hash);
     if (!entry.isFile()) continue;
     const { size, mtimeMs } = statSync(path);
     hash.update(`${path} ${size}`).update(size > maxHashedBytes ? String(mtimeMs) : readFileSync(path));
   }
   return hash;
+}
+
+/** A project may contain files of other users, such as the volume of a database in docker-compose. */
+function isReadable(path: string): boolean {
+  try {
+    accessSync(path, constants.R_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Runs the command, and forwards a loopback port to the server meanwhile. */
@@ -141,17 +154,28 @@ function commandEnvironment({ cwd, host, environment, content }: Job, port: numb
   for (const name of ['DATABASE_URL', ...urlNames, ...urlNamesInEnvFiles(cwd)]) env[name] = url;
   for (const [name, value] of Object.entries(environment))
     env[name] = value.replace(urlStart, `$<start>127.0.0.1:${port}`);
-  // Drivers also take the host and port from separate variables, or from a configuration file.
+  // Drivers also take the host and port from separate variables, or from a configuration file. Any other address may be a real database,
+  // queue or payment service from `.env`, so it is refused. Tools such as tsx need their own Unix sockets.
   const redirect = `import { Socket } from 'node:net';
     const { connect } = Socket.prototype;
     Socket.prototype.connect = function (...args) {
       const [first, second] = args.flat();
-      const { host, port } = typeof first === 'object' ? first : { port: first, host: second };
-      if (host !== ${JSON.stringify(host)} && Number(port) !== 5432) return connect.apply(this, args);
+      const { host = 'localhost', port, path } = typeof first === 'object' ? first
+        : isNaN(first) ? { path: first } : { port: first, host: typeof second === 'string' ? second : undefined };
+      if (path && !path.includes('.s.PGSQL.')) return connect.apply(this, args);
+      if (!path && host !== ${JSON.stringify(host)} && ![5432, ${port}].includes(Number(port))) {
+        const error = new Error('raft-chaos keeps migrations from connecting to ' + host + ':' + port);
+        return connect.call(this, { host: 'refused', port, lookup: (_, __, done) => setImmediate(done, error) });
+      }
+      // Stack traces would otherwise print this whole module as its URL.
+      //# sourceURL=raft-chaos-redirect
       return connect.call(this, ${port}, '127.0.0.1', args.flat().find((arg) => typeof arg === 'function'));
     };`;
   return {
     ...env,
+    // libpq prefers these two to PGHOST.
+    PGHOSTADDR: undefined,
+    PGSERVICE: undefined,
     PGHOST: '127.0.0.1',
     PGPORT: String(port),
     PATH: [...ancestorFolders(cwd).map((folder) => join(folder, 'node_modules', '.bin')), env['PATH']].join(delimiter),
