@@ -60,6 +60,14 @@ it('retries a failed cron job, and reports one that keeps failing', async () => 
   expect((await failing((start) => start >= 2)).valid).toBe(false);
 });
 
+it.each([
+  ['worker', true],
+  ['job', false],
+])('warns of a cron job that never ends: %s', async (ROLE, isWarned) => {
+  const { warnings } = await withWorker({ intervalMs: 500, environment: () => ({ ROLE }) });
+  expect(warnings.join().includes('never ran to completion')).toBe(isWarned);
+});
+
 it('warns that a dependency was never killed', async () => {
   const { results } = await simulated(await loadSystem(shop), 1, { nemeses: ['kill:nodes=n1+n2:at=0.5:for=0.2'] });
   expect(results.warnings).toContain('ledger was never killed');
@@ -122,9 +130,9 @@ it('reports missing fields in a dependency definition', async () => {
     specOf({ backend, system: { module, definition: { ...definition, dependencies: ['db'] } } }, 1);
   expect(complete('sim')).toThrow('shop cannot be simulated: its dependency db has no `program`');
   expect(complete('docker')).toThrow('shop cannot run in Docker: its dependency db has no `image`');
-  const wrong = { db: { program: './db.ts' }, mail: { port: 25, ports: 1 } };
+  const wrong = { db: { image: 'db' }, mail: { port: 25, ports: 1 } };
   expect(() => defineSystem({ ...definition, dependencies: wrong })).toThrow(
-    /dependencies.db.port is missing; unknown field dependencies.mail.ports; did you mean dependencies.mail.port\?/,
+    /dependencies.db.port is missing.*; unknown field dependencies.mail.ports; did you mean dependencies.mail.port\?/,
   );
 });
 

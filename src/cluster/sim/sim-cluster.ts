@@ -409,7 +409,10 @@ export class SimCluster implements Cluster {
   }
 
   get skippedFaults(): readonly string[] {
-    return [...this.#warnings];
+    const unfinishedJobs = [...this.#nodes.values()]
+      .filter(({ name, hasCompleted }) => !hasCompleted && programOf(this.system, name).intervalMs !== undefined)
+      .map(({ name }) => `the cron job ${name} never ran to completion, so its schedule was not tested`);
+    return [...this.#warnings, ...unfinishedJobs];
   }
 
   /** Makes a node's process exit unexpectedly. Used in tests. */

@@ -56,6 +56,8 @@ export class SimNode {
   startCount = 0;
   /** Whether a cron job is waiting for its next start. */
   isIdle = false;
+  /** Whether a cron job has ever run to completion. */
+  hasCompleted = false;
   log = '';
   /** The true time and the source of each line of `log`. Empty if tracing is off. */
   readonly logOrigins: { readonly time: number; readonly source: string | undefined }[] = [];
@@ -294,6 +296,7 @@ export class SimNode {
     this.#shutdownHandler = null;
     this.state = 'running';
     this.isIdle = true;
+    this.hasCompleted = true;
     this.onFaultsChanged();
     this.#clock.setTimer(Math.max(0, intervalMs - elapsedMs), () => {
       this.stop('exited with 0');

@@ -13,6 +13,10 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   [/^cluster\./, 'Configure the service to run as one process and raise `nodes`, or use --backend docker.'],
   [/^child_process\.fork/, 'Make the child a program of the system, or use --backend docker.'],
   [/^worker_threads\.Worker/, 'Configure the service to work without threads, or use --backend docker.'],
+  [
+    /^module\.register/,
+    'Turn off the loader hooks, such as those of OpenTelemetry or Sentry, or use --backend docker.',
+  ],
   [/^dgram\./, 'Turn off what uses UDP, such as a StatsD client, or use --backend docker.'],
   [/^fs\.(promises\.)?watch/, 'Turn off file watching, as NODE_ENV=production often does, or use --backend docker.'],
 ];

@@ -88,10 +88,18 @@ export class Program {
     return clock.promise((resolve) => {
       this.process.schedule(0, () => {
         this.process.phase = 'timers';
+        const { prototype } = this.builtin('module') as { readonly prototype: { readonly require: unknown } };
+        const { require } = prototype;
         // No rejection handler is needed, because an error in the entry module is handled like any other uncaught error.
         void this.#modules
           .runMain(this.#file, this.process.cwd, parseNodeOptions(this.process.env['NODE_OPTIONS']))
-          .then(resolve);
+          .then((exports) => {
+            if (prototype.require !== require)
+              this.process.machine.warn?.(
+                'hooks on `require`, with which OpenTelemetry and Sentry instrument packages, did not run',
+              );
+            resolve(exports);
+          });
       });
     });
   }

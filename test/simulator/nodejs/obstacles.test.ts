@@ -30,6 +30,10 @@ it('lists a probe in the verdict of a run', async () => {
   expect(await runService(probe)).toMatchObject({ status: 0, stdout: expect.stringMatching(probeWarning) });
 });
 
+it('warns that hooks on require do not run', async () => {
+  expect((await runService("require('module').prototype.require = () => {};")).stdout).toContain('hooks on `require`');
+});
+
 it.runIf(isLong)('lists a probe in the verdict of a swarm', async () => {
   expect((await runService(probe, '', {}, ['--seeds', '3'])).stdout).toMatch(probeWarning);
 });
