@@ -33,7 +33,8 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   const virtualModules = Object.fromEntries(await harnessModules());
   let loaded: object;
   try {
-    const loader = createJiti(file, { fsCache, virtualModules, tsconfigPaths: !isInPackage(file) });
+    const tsconfigPaths = /\.[cm]?tsx?$/.test(file) && !isInPackage(file);
+    const loader = createJiti(file, { fsCache, virtualModules, tsconfigPaths });
     loaded = await withWatchdog(() => loader.import<object>(file));
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown;

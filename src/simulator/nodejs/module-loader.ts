@@ -172,11 +172,11 @@ export class ModuleLoader {
     const file = this.#resolve(id, importer, 'import');
     const isAsync = !this.#options.providedModules?.has(file) && !isData(file) && getSource(file).isAsync;
     if (!isAsync || (file in this.#modules && !this.#loading.has(file))) return this.#importSync(id, importer);
-    const loading = this.#loading.get(file) ?? this.#startLoading(file);
     if (!this.#isCircular(file, importer)) {
       const importerState = this.#loading.get(importer);
       if (importerState !== undefined) importerState.waitsFor = file;
-      await loading.done;
+      // Loading starts only now, because the module's first import may already lead back to the importer.
+      await (this.#loading.get(file) ?? this.#startLoading(file)).done;
       if (importerState !== undefined) importerState.waitsFor = null;
       const missing = names.find((name) => !Object.hasOwn(this.#modules[file]?.exports ?? {}, name));
       if (missing !== undefined)
@@ -277,8 +277,7 @@ export class ModuleLoader {
       reported.add(line);
       reached(`${basename(filename)}:${typeScriptLine(filename, line)}`);
     };
-    const importModule = (id: string, names?: unknown): Promise<unknown> =>
-      this.import(id, filename, Array.isArray(names) ? names : []);
+    const importModule = inTurns((id, names) => this.import(id, filename, Array.isArray(names) ? names : []));
     const resolveModule = (id: string): string => pathToFileURL(this.#resolve(id, filename, 'import')).href;
     const importMeta = () => ({
       url: pathToFileURL(filename).href,
@@ -320,6 +319,29 @@ export class ModuleLoader {
       });
     });
   }
+}
+
+type Import = (id: string, names?: unknown) => Promise<unknown>;
+
+/**
+ * Makes each of a module's concurrent imports wait until the earlier ones have loaded as far as they can without I/O. Node.js evaluates one graph of
+ * modules at a time, and interleaved graphs would enter a cycle at the wrong module.
+ */
+function inTurns(load: Import): Import {
+  let pendingCount = 0;
+  let turn: Promise<unknown> = Promise.resolve();
+  return async (id, names) => {
+    if (pendingCount++ > 0) {
+      // A tick that a microtask schedules runs after all microtasks.
+      turn = turn.then(() => new Promise((resolve) => process.nextTick(resolve)));
+      await turn;
+    }
+    try {
+      return await load(id, names);
+    } finally {
+      pendingCount--;
+    }
+  };
 }
 
 function isData(file: string): boolean {

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { readFileSync, realpathSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { dirname, relative } from 'node:path';
 import type TypeScript from 'typescript';
@@ -14,7 +14,7 @@ type Output = { readonly code: string } | { readonly error: string };
 
 /** The result of compiling a file together with those that it imports. */
 interface Compilation {
-  /** The digest of each file that the compiler read or looked for, keyed by path. */
+  /** The digest of each file that the compiler read or looked for, and null for each missing folder, keyed by path. */
   readonly inputs: Readonly<Record<string, string | null>>;
   readonly outputs: Readonly<Record<string, Output>>;
 }
@@ -65,6 +65,7 @@ export class TypeScriptCompiler {
 
   #digest(path: string): string | null {
     return getOrCreate(this.#digests, path, () => {
+      if (path.endsWith('/')) return existsSync(path) ? 'folder' : null;
       try {
         return createHash('sha1').update(readFileSync(path)).digest('base64');
       } catch {
@@ -83,7 +84,9 @@ export class TypeScriptCompiler {
     const readFile = (path: string) => (fileExists(path) ? ts.sys.readFile(path) : undefined);
     const project = projectOptions(root, { ...ts.sys, readFile });
     const options = emitOptions(project, root);
-    const host = { ...ts.createCompilerHost(options), fileExists, readFile };
+    // The compiler looks for no files in a missing folder, which a generator or an installation may create later.
+    const directoryExists = (path: string): boolean => ts.sys.directoryExists(path) || fileExists(`${path}/`);
+    const host = { ...ts.createCompilerHost(options), fileExists, directoryExists, readFile };
     const program = this.#createProgram(root, options, host);
     const isOfProject = (file: string): boolean =>
       isTypeScript(file) && findTsconfig(file) === findTsconfig(root) && packageType(file) === packageType(root);
@@ -97,7 +100,7 @@ export class TypeScriptCompiler {
     return { inputs, outputs };
   }
 
-  /** The types of packages take seconds to load, so they are left out unless the metadata of decorators depends on them. */
+  /** The types of packages take seconds to load, so they are left out unless the metadata of decorators or a `const enum` needs them. */
   #createProgram(root: string, options: TypeScript.CompilerOptions, host: TypeScript.CompilerHost) {
     const ts = loadTypeScript();
     const parsedFiles = this.#parsedFiles.deref() ?? new Map();
@@ -110,7 +113,9 @@ export class TypeScriptCompiler {
             ? getOrCreate(parsedFiles, JSON.stringify([file, options]), () => host.getSourceFile(file, format))
             : undefined,
       });
-    const program = create((file) => !isInPackage(file) || file === root);
+    const program = create(
+      (file) => !isInPackage(file) || file === root || /\bconst enum /.test(host.readFile(file) ?? ''),
+    );
     const hasDecorators = program.getSourceFiles().some(({ text }) => decoratorPattern.test(text));
     return options.emitDecoratorMetadata === true && hasDecorators ? create(() => true) : program;
   }
@@ -177,7 +182,10 @@ function emit(
   return output;
 }
 
-/** A transformer that replaces each specifier that only `paths` or `baseUrl` resolves by a relative path, as tsc-alias and Nest's CLI do. */
+/**
+ * A transformer that replaces each specifier that only `paths` or `baseUrl` resolves by a relative path, as tsc-alias and Nest's CLI do. A relative
+ * specifier of a TypeScript file gets its extension, because Node.js would prefer JSON or stale JavaScript of the same name.
+ */
 function rewriteAliases(host: TypeScript.CompilerHost): TypeScript.TransformerFactory<TypeScript.SourceFile> {
   const ts = loadTypeScript();
   const specifierOf = (node: TypeScript.Node): TypeScript.Node | undefined => {
@@ -208,9 +216,12 @@ function resolveAlias(
   options: TypeScript.CompilerOptions,
   host: TypeScript.CompilerHost,
 ): string | null {
-  if ((options.paths ?? options.baseUrl) === undefined || specifier.startsWith('.') || isBuiltin(specifier))
-    return null;
+  const isRelative = specifier.startsWith('.');
+  if (isBuiltin(specifier) || (!isRelative && (options.paths ?? options.baseUrl) === undefined)) return null;
   const runtimeOptions = { ...options, noDtsResolution: true, resolveJsonModule: true };
   const { resolvedModule } = loadTypeScript().resolveModuleName(specifier, importer, runtimeOptions, host);
-  return resolvedModule?.isExternalLibraryImport === false ? realpathSync(resolvedModule.resolvedFileName) : null;
+  if (resolvedModule?.isExternalLibraryImport !== false) return null;
+  const { resolvedFileName: file } = resolvedModule;
+  if (!isRelative) return realpathSync(file);
+  return isTypeScript(file) ? file : null;
 }

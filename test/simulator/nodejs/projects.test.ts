@@ -3,6 +3,7 @@ import { mkdirSync, symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { loadModule } from '../../../src/controller/spec/load-module.ts';
 import { parseNodeOptions } from '../../../src/simulator/nodejs/node-options.ts';
 import { TypeScriptCompiler } from '../../../src/simulator/nodejs/typescript-compiler.ts';
 import { writeFiles } from '../../cli/command-line.ts';
@@ -90,6 +91,31 @@ import('libs/b').then(({ b }) => console.log(new Error(String(a + b)).stack));`,
     expect(output).toEqual(['called A {}']);
   });
 
+  it('prefers a source to JSON or stale JavaScript of the same name, and inlines the const enums of packages', async () => {
+    const output = await outputOf('main.ts', {
+      'tsconfig.json': tsconfig({ module: 'commonjs' }),
+      'a.ts': 'export const a = 1;',
+      'a.json': '{}',
+      'b.ts': 'export const b = 2;',
+      'b.js': "exports.b = 'stale';",
+      'node_modules/c/index.d.ts': 'export declare const enum C { Max = 3 }',
+      'node_modules/c/index.js': '',
+      'main.ts':
+        "import { a } from './a'; import { b } from './b.js'; import { C } from 'c'; console.log(a, b, C.Max);",
+    });
+    expect(output).toEqual(['1 2 3']);
+  });
+
+  it('is compiled again after a generator has created the folder of an alias', () => {
+    const files = { 'tsconfig.json': tsconfig({ paths: { '@db': ['./generated/db'] } }), 'main.ts': "import '@db';" };
+    return withProgramFiles(files, async (folder) => {
+      const compile = () => new TypeScriptCompiler().compile(join(folder, 'main.ts'));
+      expect(compile()).toContain('@db');
+      writeFiles(folder, { 'generated/db.ts': '' });
+      expect(compile()).toContain('./generated/db.ts');
+    });
+  });
+
   it('has standard decorators without experimentalDecorators', async () => {
     const main = 'class A { @((_: unknown, { kind }: DecoratorContext) => console.log(kind)) a = 1 }';
     expect(await outputOf('main.ts', { 'tsconfig.json': '{}', 'main.ts': main })).toEqual(['field']);
@@ -138,6 +164,14 @@ console.log(build, named, typeof whole, url);`,
       'an ES module chooses what require returns',
       { 'a.mjs': "const a = 7; export { a as 'module.exports' };", 'main.js': "console.log(require('./a.mjs'));" },
     ],
+    [
+      'concurrent imports enter a cycle one after the other',
+      {
+        'main.js': "Promise.all([import('./a.mjs'), import('./b.mjs')]).then(([{ a }]) => console.log(a));",
+        'a.mjs': "import 'fs'; import 'os'; import { b } from './b.mjs'; export const a = b + 1;",
+        'b.mjs': "import './a.mjs'; export const b = 1;",
+      },
+    ],
     ['a missing import has its code', { 'main.js': "import('missing').catch(({ code }) => console.log(code));" }],
     [
       'only the entry module is the main one',
@@ -183,6 +217,14 @@ console.log(process.cwd(), read('../.env'), read(__dirname + '/../other/data'));
     });
   });
 });
+
+it('loads a JavaScript module beside a tsconfig.json that it does not need', () =>
+  withProgramFiles(
+    { 'tsconfig.json': '{ "extends": "missing" }', 'system.mjs': 'export default 7;' },
+    async (folder) => {
+      expect(await loadModule('--system', join(folder, 'system.mjs'))).toBe(7);
+    },
+  ));
 
 it('skips the TypeScript loaders in NODE_OPTIONS, and lists what it cannot honour', () => {
   expect(parseNodeOptions('--import tsx -r ts-node/register --jitless --loader ./hooks.js --require')).toEqual({
