@@ -64,7 +64,7 @@ it.each([
   ['worker', true],
   ['job', false],
 ])('warns of a cron job that never ends: %s', async (ROLE, isWarned) => {
-  const { warnings } = await withWorker({ intervalMs: 500, environment: () => ({ ROLE }) });
+  const { warnings = [] } = await withWorker({ intervalMs: 500, environment: () => ({ ROLE }) });
   expect(warnings.join().includes('never ran to completion')).toBe(isWarned);
 });
 
