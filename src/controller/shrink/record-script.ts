@@ -1,5 +1,6 @@
 import { firstOperations } from '../../checker/health/healthy-windows.ts';
 import type { Results } from '../../checker/verdict.ts';
+import { clientPairs, type Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { extractFaultPlan } from '../../nemesis/plan.ts';
 import { fullEnding, type ScriptedOperation } from '../script.ts';
@@ -31,6 +32,8 @@ interface FailedScript {
   readonly sentence: string;
   /** The time at which the failure became visible, in milliseconds since the start of the run. */
   readonly detectedMs: number;
+  /** The times of the operations that sent the first value that the failure's description names, in nanoseconds. */
+  readonly suspectTimesNs: readonly number[];
 }
 
 export function recordScriptIn(pool: SimulationPool, run: FailedRun): Promise<FailedScript | null> {
@@ -77,5 +80,13 @@ export default async function recordScript(
     failure: failureName(anomaly),
     sentence: anomaly.sentence,
     detectedMs: atMs,
+    suspectTimesNs: findSuspects(anomaly.sentence, history),
   };
+}
+
+/** Searches the description, because a final check cites no operations, but its rows usually quote a request's key. */
+function findSuspects(sentence: string, history: readonly Operation[]): readonly number[] {
+  const invocations = clientPairs(history).map(({ invocation }) => invocation);
+  const named = sentence.match(/[\w-]+/g)?.find((word) => invocations.some(({ value }) => value === word));
+  return named === undefined ? [] : invocations.filter(({ value }) => value === named).map(({ time = 0 }) => time);
 }

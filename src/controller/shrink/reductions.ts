@@ -61,6 +61,22 @@ export function tailOf(run: ScriptedRun, durationMs: number): ScriptedRun {
   return removeInterval(late, 0, fromMs);
 }
 
+const maxFocusedOperations = 6;
+
+/**
+ * Variants of a run with few operations, which end with the final reads. One has only the operations at `timesNs`. The other has the last ones before
+ * the fault that could have hit those, so that background work is pending when it starts. Nothing moves in time, so polling loops keep their phase.
+ */
+export function focusedRuns(run: ScriptedRun, timesNs: readonly number[]): readonly ScriptedRun[] {
+  const faults = run.script.faults.filter(({ stopNs }) => stopNs >= Math.min(...timesNs));
+  const candidates = run.script.operations.filter(({ isReadOnly }) => !isReadOnly);
+  const suspects = candidates.filter(({ atNs }) => timesNs.includes(atNs));
+  const beforeFault = candidates.filter(({ atNs }) => atNs < (faults[0]?.startNs ?? 0)).slice(-maxFocusedOperations);
+  return [suspects, beforeFault]
+    .filter((operations) => operations.length > 0)
+    .map((operations) => withScript(run, { faults, operations, ending: { kind: 'reads', readIndexes: null } }));
+}
+
 /** Keeps an evenly spaced fraction of the operations. */
 export function sampleOperations(run: ScriptedRun, fraction: number): ScriptedRun {
   const { operations } = run.script;

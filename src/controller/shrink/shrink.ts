@@ -5,6 +5,7 @@ import type { ScriptEnding } from '../script.ts';
 import { simulationCost } from '../simulation.ts';
 import type { SimulationPool } from '../simulation-pool.ts';
 import {
+  focusedRuns,
   idleIntervals,
   removeInterval,
   type ScriptedRun,
@@ -31,6 +32,8 @@ export interface ShrinkRequest {
   readonly detectedMs: number;
   /** The failure that smaller runs must reproduce, as returned by `failureName`. */
   readonly failure: string;
+  /** The times of the operations that sent the first value that the failure's description names, in nanoseconds. */
+  readonly suspectTimesNs?: readonly number[];
   readonly pool: SimulationPool;
   readonly shouldStop: () => boolean;
   readonly onProgress: (now: ShrinkProgress) => void;
@@ -88,6 +91,8 @@ const targetSimulationCost = 10;
 const programCostFactor = 10;
 const minSeeds = 3;
 const maxSeeds = 200;
+/** How often the suspected operations get `minSeeds` new seeds. A fault that resets a fifth of the responses misses them in most runs. */
+const suspectRounds = 3;
 const maxClients = 4;
 const minGapMs = 50;
 
@@ -119,7 +124,7 @@ class Shrinker {
   }
 
   async run(): Promise<ShrinkOutcome> {
-    await this.#findStartingRun();
+    if (!(await this.#trySuspects())) await this.#findStartingRun();
     this.#skipConfirmation = true;
     for (let index = 0; index < stepBudgets.length && !this.#shouldStop(); ) {
       this.#budget = present(stepBudgets[index], 'index out of range');
@@ -165,6 +170,19 @@ class Shrinker {
     }
     if (this.#smallest?.run === last?.run) this.#skipConfirmation = true;
     else await reduce();
+  }
+
+  /**
+   * Tries runs with little more than the operations that the failure names. A large program allows only a few dozen runs in the whole budget, which
+   * is too few for a blind search.
+   */
+  async #trySuspects(): Promise<boolean> {
+    const { withoutEmptyCalls: run, suspectTimesNs = [], pool } = this.#request;
+    if (suspectTimesNs.length === 0 || pool.code.system.definition.program === undefined) return false;
+    const candidates = focusedRuns(run, suspectTimesNs);
+    for (let round = 0; round < suspectRounds; round++)
+      if (await this.#tryCandidates(candidates, 0, round)) return true;
+    return false;
   }
 
   /**
