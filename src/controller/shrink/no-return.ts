@@ -63,8 +63,14 @@ interface BranchPoint {
 export async function findPointOfNoReturn(request: NoReturnRequest): Promise<PointOfNoReturn | null> {
   const { run, endMs, shouldStop } = request;
   const sample = async ({ atMs, outcomes }: BranchPoint, count: number): Promise<void> => {
-    const variants = Array.from({ length: count - outcomes.length }, (_, offset) => outcomes.length + offset);
-    outcomes.push(...(await Promise.all(variants.map((branch) => isFailing(request, atMs, branch)))));
+    // No run is queued in the pool, where it would start even after the deadline.
+    const runWorker = async (): Promise<void> => {
+      while (outcomes.length < count) {
+        const branch = outcomes.push(null) - 1;
+        outcomes[branch] = await isFailing(request, atMs, branch);
+      }
+    };
+    await Promise.all(Array.from({ length: request.pool.size }, runWorker));
   };
   const isAvoidable = ({ outcomes }: BranchPoint): boolean =>
     outcomes.filter((hasFailed) => hasFailed === false).length > maxPasses;
