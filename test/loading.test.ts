@@ -35,6 +35,6 @@ it('`check` of a small file loads at most 160 files', async () => {
 
 it('importing the package to define a system loads no harness', async () => {
   await withDirectory(async (directory) => {
-    expect(await filesLoadedBy([join(built, 'index.js')], directory)).toBeLessThanOrEqual(55);
+    expect(await filesLoadedBy([join(built, 'index.js')], directory)).toBeLessThanOrEqual(56);
   });
 });
