@@ -1,4 +1,3 @@
-import { stripVTControlCharacters } from 'node:util';
 import { present } from '../../base/assert.ts';
 import { AbortedError, asChaosError, type Callback, ChaosError, failure, UsageError } from '../../base/errors.ts';
 import { HttpErrors } from '../../base/http-errors.ts';
@@ -634,9 +633,8 @@ function maxDelayMs(delays: DelayDistribution): number {
 async function startNode(node: SimNode, clock: Clock, timeoutMs: number): Promise<void> {
   await withTimeout(clock, timeoutMs, node.start()).catch((error: unknown) => {
     if (error instanceof UsageError) throw error;
-    const output = stripVTControlCharacters(node.log);
-    if (node.state === 'dead') throw new StartupExitError(`${node.name} did not start: ${output}`);
-    throw new ChaosError('node-not-up', `${node.name} did not start within ready.nodeTimeoutMs: ${output}`);
+    if (node.state === 'dead') throw new StartupExitError(`${node.name} did not start: ${node.log}`);
+    throw new ChaosError('node-not-up', `${node.name} did not start within ready.nodeTimeoutMs: ${node.log}`);
   });
 }
 
