@@ -1,4 +1,5 @@
 import { present } from '../../base/assert.ts';
+import { mixBits } from '../../base/mix-bits.ts';
 import { addToList } from '../../base/multimap.ts';
 import { seededRandom } from '../../base/random.ts';
 
@@ -27,7 +28,8 @@ export class CoverageGuide {
 
   /** Chooses the seeds for a run's options: either the run's own seed, or the seeds of an earlier run that reached a rare state. */
   chooseSeeds(seed: number): OptionSeeds {
-    const random = seededRandom(seed).fork('steering');
+    // A stream's first draw follows the low bits of its seed. Unmixed, only seeds of one parity would get new options, and so only half of the options.
+    const random = seededRandom(mixBits(seed) >>> 0).fork('steering');
     if (this.#seedsByState.size === 0 || random.integer(1, 2) === 1) return { faults: seed, others: seed };
     // Favour rare states: a state reached by half as many runs is chosen twice as often.
     const states = [...this.#seedsByState.values()].map((candidates) => ({
