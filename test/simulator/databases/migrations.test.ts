@@ -124,10 +124,16 @@ withServer.each(['installed', 'pglite'])(
         expect(status, stderr).toBe(0);
         return readFileSync(join(folder, 'runs/latest/history.jsonl'), 'utf8');
       };
+      write(folder, { '.shared/1.sql': '' });
+      symlinkSync('.shared', join(folder, 'linked'));
+      symlinkSync('.', join(folder, 'cycle'));
       const first = await history();
       expect(await history()).toBe(first);
       write(folder, { 'src/runs/run.entity.ts': '' });
-      expect(await history()).not.toBe(first);
+      const second = await history();
+      expect(second).not.toBe(first);
+      write(folder, { '.shared/2.sql': '' });
+      expect(await history()).not.toBe(second);
     }),
   180_000,
 );

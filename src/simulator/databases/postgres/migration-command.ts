@@ -5,7 +5,16 @@
 import { spawn } from 'node:child_process';
 import { createHash, type Hash } from 'node:crypto';
 import { once } from 'node:events';
-import { accessSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  statSync,
+} from 'node:fs';
 import { type AddressInfo, connect, createServer, type NetConnectOpts } from 'node:net';
 import { basename, delimiter, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream';
@@ -92,16 +101,22 @@ function hashProject(cwd: string): string {
   return hashFolder(root, createHash('sha256')).digest('hex');
 }
 
-function hashFolder(folder: string, hash: Hash): Hash {
-  const entries = readdirSync(folder, { withFileTypes: true }).filter(({ name }) => !ignoredName.test(name));
+/** Follows symbolic links. `visited` has the real paths of the folders so far, because links may form a cycle. */
+function hashFolder(folder: string, hash: Hash, visited = new Set<string>()): Hash {
+  const realPath = realpathSync(folder);
+  if (visited.has(realPath)) return hash.update(realPath);
+  visited.add(realPath);
+  const names = readdirSync(folder).filter((name) => !ignoredName.test(name));
   // A folder with this name holds the harness's results, unless it is part of the source.
-  if (basename(folder) === 'runs' && !entries.some(({ name }) => /\.([cm]?[jt]s|sql|prisma)$/.test(name))) return hash;
-  for (const entry of entries) {
-    const path = join(folder, entry.name);
+  if (basename(folder) === 'runs' && !names.some((name) => /\.([cm]?[jt]s|sql|prisma)$/.test(name))) return hash;
+  for (const name of names) {
+    const path = join(folder, name);
     if (!isReadable(path)) continue;
-    if (entry.isDirectory() && !runFolderName.test(entry.name)) hashFolder(path, hash);
-    if (!entry.isFile()) continue;
-    const { size, mtimeMs } = statSync(path);
+    const stats = statSync(path);
+    // The link `latest` points to a run's folder.
+    if (stats.isDirectory() && !runFolderName.test(basename(realpathSync(path)))) hashFolder(path, hash, visited);
+    if (!stats.isFile()) continue;
+    const { size, mtimeMs } = stats;
     hash.update(`${path} ${size}`).update(size > maxHashedBytes ? String(mtimeMs) : readFileSync(path));
   }
   return hash;
