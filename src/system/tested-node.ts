@@ -53,7 +53,7 @@ export class TestedNode {
    * nothing was sent, with a `ResponseError` if the status is not 2xx, and otherwise with the underlying error, such as a timeout.
    *
    * In clients and final checks, a response that is not JSON, such as a login page, rejects with the code `bad-response`, unless it is empty or only
-   * says `OK`, `Created` or `Accepted`. Elsewhere, as in `ready`, it resolves to its text.
+   * says `OK`, `Created` or `Accepted`, without a JSON content type. Elsewhere, as in `ready`, it resolves to its text.
    */
   post<Body>(path: string, body: unknown, headers?: ApiRequest['headers']): Promise<Body> {
     return this.#send(toRequest('POST', path, body, headers), this.#jsonOf<Body>);
@@ -76,7 +76,7 @@ export class TestedNode {
 
   /**
    * Sends an HTTP request with any method, and resolves to the response whatever its status, so the caller must check that. Redirects are not followed.
-   * Rejects with `Refused` if nothing was sent, and otherwise with the underlying error, such as a timeout.
+   * Rejects with `Refused` if nothing was sent, and otherwise with the underlying error, such as a timeout or malformed JSON.
    *
    * `body` is sent as JSON, or as a form if it is a `URLSearchParams`. Bytes are sent as they are, and so is a string with a `content-type` other than
    * JSON. Throws for a `FormData` or `Blob`.
@@ -116,10 +116,12 @@ export class TestedNode {
     return read(outcome.value, `${request.method} ${request.path}`, logged);
   }
 
-  readonly #jsonOf = <Body>({ status, body, isRaw }: ApiResponse, request: string, logged: LoggedRequest): Body => {
+  readonly #jsonOf = <Body>(response: ApiResponse, request: string, logged: LoggedRequest): Body => {
+    const { status, headers, body, isRaw } = response;
     if (status < 200 || status > 299) throw new ResponseError(request, status, body);
-    if (!isRaw || this.#requests === undefined || /^(ok|created|accepted)?\s*$/i.test(String(body)))
-      return body as Body;
+    if (!isRaw || this.#requests === undefined) return body as Body;
+    const claimsJson = /json/i.test(headers?.['content-type'] ?? '');
+    if (!claimsJson && /^(ok|created|accepted)?\s*$/i.test(String(body))) return body as Body;
     logged.outcome = 'unknown';
     const start = JSON.stringify(String(body).slice(0, 60));
     throw new ChaosError(

@@ -12,6 +12,7 @@ const server = createServer(async (request, response) => {
   const body = await text(request);
   if (request.url === '/login') response.writeHead(303, { location: '/', 'set-cookie': cookies }).end();
   else if (request.url === '/say') response.end(JSON.parse(body));
+  else if (request.url === '/empty') response.setHeader('content-type', 'application/json').end();
   else {
     response.setHeader('content-type', 'application/json');
     response.end(JSON.stringify([request.method, request.headers['content-type'], body]));
@@ -62,6 +63,11 @@ describe("a client's HTTP requests", () => {
 
   it.each(['', 'OK', 'Created'])('succeed with the bare acknowledgement "%s"', async (body) => {
     expect(await node.post('/say', body)).toBe(body);
+  });
+
+  it('get an empty response that claims to be JSON only through `request`', async () => {
+    await expect(node.get('/empty')).rejects.toMatchObject({ code: 'bad-response' });
+    expect(await node.request('GET', '/empty')).toMatchObject({ status: 200, body: '' });
   });
 
   it('cannot go to a dependency that does not exist', () => {

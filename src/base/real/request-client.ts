@@ -128,7 +128,7 @@ function readBody(method: string, response: IncomingMessage, done: Callback<ApiR
     );
     const hasBody = method !== 'HEAD' && status !== 204 && status !== 304;
     const content = hasBody ? parseBody(Buffer.concat(chunks)) : { body: null };
-    if (content.isRaw && status < 300 && isJsonType(headers['content-type'] ?? ''))
+    if (content.isRaw && content.body !== '' && status < 300 && isJsonType(headers['content-type'] ?? ''))
       done(failure(new ChaosError('bad-response', 'the response is not valid JSON')));
     else done(success({ status, headers, ...content }));
   });
