@@ -32,7 +32,10 @@ try {
   assert.equal(local.completed, Number(seeds));
   const { id } = swarm('--kubernetes', target, '--shards=2', '--runner-image', image);
   // This excludes the start of the pods, but not that of each batch's processes.
-  const seconds = timeUsedMs(readNightly(join(directory, 'runs/swarms', id)).batches) / 1000;
+  const { batches } = readNightly(join(directory, 'runs/swarms', id));
+  for (const { index, startedAt, seconds, valid } of batches)
+    process.stdout.write(`batch ${index}: started at ${startedAt}, ${valid} valid runs in ${seconds} s\n`);
+  const seconds = timeUsedMs(batches) / 1000;
   const ratio = local.seconds / seconds;
   process.stdout.write(`${seeds} runs: local ${local.seconds} s, two shards ${seconds} s, ratio ${ratio.toFixed(2)}\n`);
   if (!(ratio >= 0.8)) process.exitCode = 1;
