@@ -54,7 +54,7 @@ describe('httpRequestClient', () => {
     ['bytes that are no HTTP', 'SSH-2.0-garbage\r\n\r\n', 'bad-response'],
     ['an answer without content', 'HTTP/1.1 204 No Content\r\n\r\n', { status: 204, body: null }],
     ['an answer that is not JSON', jsonAnswer('<html>'), 'bad-response'],
-    ['an empty answer', jsonAnswer(''), 'bad-response'],
+    ['an empty answer', jsonAnswer(''), { status: 200, body: '', isRaw: true }],
     ['the text of a health check', rawResponse('text/plain', 'OK'), { status: 200, body: 'OK' }],
     ['a status without a body', 'HTTP/1.1 201 Created\r\ncontent-length: 0\r\n\r\n', { status: 201, body: '' }],
     [
