@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { checkCrashes } from '../../src/checker/health/crashes.ts';
+import { checkCrashes, unlessKilledExternally } from '../../src/checker/health/crashes.ts';
 import { checkRecovery } from '../../src/checker/health/recovery.ts';
 import type { Operation } from '../../src/history/operation.ts';
 
@@ -37,6 +37,14 @@ test.each([
   const result = checkCrashes(nemesis('node-crash', { node: 'n2', cause, exitCode: 137, output: '' }));
   expect(result).toMatchObject({ valid: 'unknown', anomalies: [] });
   expect(result.reason).toContain(`n2 was killed externally: ${culprit}`);
+});
+
+test.each([
+  ['operator', 'unknown'],
+  ['itself', false],
+])('after an exit caused by %s, a failed recovery has the verdict %s', (cause, valid) => {
+  const failed = { valid: false, reason: 'n1 did not recover.', anomalies: [] };
+  expect(unlessKilledExternally(failed, nemesis('node-crash', { node: 'db', cause })).valid).toBe(valid);
 });
 
 test('a node that a supervisor restarted is only mentioned, unless it stays down', () => {

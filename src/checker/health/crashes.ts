@@ -93,6 +93,17 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
   };
 }
 
+/** Makes a failed check of liveness unknown if a node was killed externally. Nothing says when that outage began or ended: an eviction has a grace period. */
+export function unlessKilledExternally(result: CheckerResult, history: readonly Operation[]): CheckerResult {
+  if (result.valid !== false) return result;
+  const killed = nemesisEvents(history, 'node-crash')
+    .map(({ value }) => value as NodeCrashValue)
+    .find(({ cause = 'itself' }) => externalCauses[cause] !== null);
+  if (killed === undefined) return result;
+  const reason = `${result.reason.replace(/\.$/, '')}, but ${killed.node} was killed externally`;
+  return { valid: 'unknown', reason, anomalies: [], stats: result.stats ?? {} };
+}
+
 /** By default, Kubernetes takes 30 s to decide that a probe has failed, and gives the process 30 s to exit. */
 const probeDelayNs = 60e9;
 

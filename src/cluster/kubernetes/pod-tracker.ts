@@ -174,7 +174,8 @@ export class PodTracker implements AgentLink {
   #handleExit(termination: Termination | undefined): void {
     if (this.#running === null) return;
     const { lifecycle } = this;
-    const { kill } = lifecycle;
+    // The kernel's kill has the same exit code as the harness's, and may come first.
+    const kill = termination?.reason === 'OOMKilled' ? null : lifecycle.kill;
     const exitRequested = lifecycle.exitRequested || this.#running.uid === this.deletedUid;
     const exitCode = termination?.exitCode ?? (kill === null ? null : killedExitCode);
     // The runtime reports these reasons if its machine has restarted, or if it could not start the process.

@@ -1,7 +1,12 @@
 import { formatElapsed } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
-import { type CrashOrigins, checkCrashes, restartWarnings } from '../../checker/health/crashes.ts';
+import {
+  type CrashOrigins,
+  checkCrashes,
+  restartWarnings,
+  unlessKilledExternally,
+} from '../../checker/health/crashes.ts';
 import { checkDriverErrors } from '../../checker/health/driver-errors.ts';
 import { coverageWarnings, notTried, skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { extractFaults } from '../../checker/health/faults.ts';
@@ -56,13 +61,19 @@ export function checkRun(
     progress: (operations: readonly Operation[]) => {
       // Simulated nodes start at once. A real process needs seconds on a busy machine, so its start gets the recovery timeout.
       const startMs = options.backend === 'docker' ? options.recoveryTimeoutMs : 0;
-      const progress = checkProgress(operations, progressTimeoutMs(options), machine, startMs);
+      const progress = unlessKilledExternally(
+        checkProgress(operations, progressTimeoutMs(options), machine, startMs),
+        history,
+      );
       // A normal run must also complete enough operations to be meaningful. A scripted run is exempt, because a script is short by design.
       return options.script === null
         ? requireMinSuccesses(progress, requestedLoad(options, operations, machine))
         : progress;
     },
-    recovery: aroundFinalRestart((operations) => checkRecovery(operations, machine), true),
+    recovery: aroundFinalRestart(
+      (operations) => unlessKilledExternally(checkRecovery(operations, machine), history),
+      true,
+    ),
     ...(hasFinalChecks(options) && { finalChecks: aroundFinalRestart(checkFinalChecks, false) }),
     ...logCheckers(history),
     ...(driverErrors === null ? {} : { drivers: () => driverErrors }),
