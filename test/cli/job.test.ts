@@ -8,7 +8,7 @@ import { describeStart } from '../../src/api/nightly/nightly.ts';
 import { mergeShards } from '../../src/api/nightly/result.ts';
 import type { ShardInput } from '../../src/api/nightly/shard.ts';
 import { Interrupt } from '../../src/base/interrupt.ts';
-import type { StoredNightly } from '../../src/controller/nightly/folder.ts';
+import { mergeAttempts, type StoredNightly } from '../../src/controller/nightly/folder.ts';
 import type { BatchRecord } from '../../src/controller/nightly/outcome.ts';
 import { BatchScheduler } from '../../src/controller/nightly/scheduler.ts';
 import { decodeShard, encodeShard } from '../../src/controller/nightly/shard-log.ts';
@@ -94,6 +94,8 @@ describe("a shard's log", () => {
   it.each([
     ['all seeds were checked', true, [{}, {}]],
     ['a shard is missing', 'unknown', [{}]],
+    ['no shard could check a workload', 'unknown', [{ unknownReason: 'no run' }, { unknownReason: 'no run' }]],
+    ['only one shard could check a workload', true, [{ unknownReason: 'no run' }, {}]],
     ['a seed did not run', 'unknown', [{}, { valid: 199 }]],
     [
       'many runs have no verdict',
@@ -112,6 +114,14 @@ describe("a shard's log", () => {
       expect(mergeShards(shards, output, { interrupt: new Interrupt(), emit: () => {} }).record.valid).toBe(valid);
     }),
   );
+
+  it('keeps the failure of a stopped pod, whose retry ran out of time before that seed', async () => {
+    const failed = await shardOf('', 1, { valid: 150, invalid: 1 });
+    const stopped = { ...failed, manifest: { ...failed.manifest, isFinished: false } };
+    const retry = await shardOf('', 1, { valid: 100 });
+    for (const merged of [mergeAttempts(stopped, retry), mergeAttempts(retry, stopped)])
+      expect(merged).toMatchObject({ manifest: { isFinished: true }, batches: [{ valid: 150, invalid: 1 }] });
+  });
 
   it('has the folders that fit, and lists the other failures without one', () =>
     withDirectory(async (folder) => {

@@ -162,6 +162,18 @@ describe('a run on a machine that was too busy', () => {
   });
 });
 
+it('warns of what no batch of a test has checked', () => {
+  const batches = [['disk', 'clock'], ['disk']].map((kinds) => {
+    const warnings = kinds.map((ineffectiveFault) => ({ sentence: '', ineffectiveFault }));
+    const swarm = { completed: 200, interrupted: false, notValid: [], unknownReason: 'no set was checked', warnings };
+    return { ...batch('a', 200, []), ...summarizeBatch(swarm, test('a'), '') };
+  });
+  expect(nightlyWith(batches).summary.match(/Warning: [^.]*/g)).toEqual([
+    'Warning: no disk fault took effect (a)',
+    'Warning: no set was checked (a)',
+  ]);
+});
+
 describe('a run that failed to start', () => {
   it('is listed separately with the reason', () => {
     const error = { code: 'no-engine', message: 'no Docker engine answers', remedy: 'start one' };

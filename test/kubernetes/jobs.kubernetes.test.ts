@@ -152,6 +152,14 @@ it('an evicted shard is retried, and Ctrl-C deletes the Job', async () => {
   await expectStatus(swarm, 2);
 });
 
+it('a deleted pod reports the bug that it has found, even if its retry never does', async () => {
+  const nightly = command(`nightly ${jobFlags(1)} ${buggy} --budget 1h --seed 5 --json`);
+  await expect.poll(() => logOf(1), patiently).toContain(' invalid');
+  await kubectl(`delete pod ${shardSelector(1)}`);
+  nightly.kill('SIGINT');
+  expect((await recordOf(nightly, 1)).groups).toMatchObject([{ fingerprint: 'raft: lost-ack' }]);
+});
+
 it('names a module that the image lacks', async () => {
   writeFiles(project, { 'new.ts': projectFiles['system.ts'] });
   const { stderr } = await expectStatus(command(`nightly ${jobFlags(1)} --system ./new.ts`), 2);

@@ -5,7 +5,7 @@ import { AbortedError, asChaosError, ChaosError, errorCode } from '../../base/er
 import type { WithDefaults } from '../../base/options.ts';
 import { type EndedPod, followJob } from '../../cluster/kubernetes/follow-job.ts';
 import type { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
-import type { StoredNightly } from '../../controller/nightly/folder.ts';
+import { mergeAttempts, type StoredNightly } from '../../controller/nightly/folder.ts';
 import { checkWritable } from '../../controller/nightly/past-results.ts';
 import { decodeShard } from '../../controller/nightly/shard-log.ts';
 import { isDifferentBuild } from '../../controller/versions.ts';
@@ -55,10 +55,11 @@ export async function collectJob(
     const label = `shard ${shard.number}/${shard.count}`;
     try {
       const results = decodeShard(log, shard, join(downloads, String(shard.number)));
-      // Kubernetes may run a shard twice. Only one result counts, and it must not hide a failure.
-      if (shards.get(shard.number)?.batches.some(({ invalid }) => invalid > 0)) return;
-      shards.set(shard.number, isRetry ? withWarning(results, `${label} lost a pod, and was restarted`) : results);
-      loggerOf(context)(`${label} has reported`);
+      const merged = mergeAttempts(shards.get(shard.number) ?? results, results);
+      shards.set(shard.number, isRetry ? withWarning(merged, `${label} lost a pod, and was restarted`) : merged);
+      loggerOf(context)(
+        `${label} ${results.manifest.isFinished ? 'has reported' : 'was stopped, and has reported its failures'}`,
+      );
     } catch (thrown) {
       warn(`${label} (${description}): ${asChaosError(thrown, 'its log').message}`);
     }

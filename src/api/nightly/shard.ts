@@ -1,11 +1,12 @@
 import { tmpdir } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError, UsageError } from '../../base/errors.ts';
 import { shardVariables } from '../../cluster/kubernetes/job-manifest.ts';
 import { createNightly, type NightlyManifest } from '../../controller/nightly/folder.ts';
 import { encodeShard } from '../../controller/nightly/shard-log.ts';
 import { triage } from '../../controller/nightly/triage.ts';
 import type { Context } from '../progress.ts';
-import { exitStatusOf } from '../status.ts';
+import { exitStatus, exitStatusOf } from '../status.ts';
 import { describeStart, executeBatches } from './nightly.ts';
 import { createTestCase } from './tests.ts';
 
@@ -14,6 +15,9 @@ export interface ShardInput extends Omit<NightlyManifest, keyof ReturnType<typeo
   readonly seed: number | undefined;
   readonly shards: number;
 }
+
+/** A deleted pod's log vanishes when it exits. This is the time that `followJob` has to start reading it, within the grace period of 30 s. */
+const lingerMs = 10_000;
 
 /** Executes the shard that the environment of a Job's pod describes. Resolves to the pod's exit status, and the lines to print. */
 export async function runShard(context: Context): Promise<{ status: number; lines: readonly string[] }> {
@@ -29,14 +33,21 @@ export async function runShard(context: Context): Promise<{ status: number; line
   for (const { options } of tests) await createTestCase(options, false);
   const nightly = createNightly(tmpdir(), { ...manifest, tests });
   const batches = await executeBatches(nightly, null, context);
-  // The exit status of a verdict would keep Kubernetes from retrying the shard.
-  if (context.interrupt.requested) throw new ChaosError('pod-stopped', 'the pod was stopped before its shard ended');
+  const encode = (isFinished: boolean) =>
+    encodeShard({ folder: nightly.folder, manifest: { ...manifest, isFinished }, batches });
+  if (context.interrupt.requested) {
+    if (batches.every(({ invalid }) => invalid === 0))
+      throw new ChaosError('pod-stopped', 'the pod was stopped before its shard ended');
+    // The retry may not reach the same seeds within its budget. The exit status of a verdict would keep Kubernetes from retrying.
+    await sleep(lingerMs);
+    return { status: exitStatus.failure, lines: encode(false) };
+  }
   // The other shards have the rest of a swarm, and may have all batches.
   const ownTests = tests.map(({ swarmSize: _, ...test }) => test);
   const metadata = { ...manifest, endedAt: new Date().toISOString(), wasInterrupted: false };
   return {
     status: exitStatusOf(batches.length === 0 || triage(metadata, ownTests, batches, []).valid),
-    lines: encodeShard({ folder: nightly.folder, manifest: { ...manifest, isFinished: true }, batches }),
+    lines: encode(true),
   };
 }
 

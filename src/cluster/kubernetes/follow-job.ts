@@ -64,6 +64,7 @@ export async function followJob(kubectl: Kubectl, name: string, options: FollowO
   const { metadata, spec } = await kubectl.json<Job>(['get', `job/${name}`]);
   const selector = `--selector=batch.kubernetes.io/controller-uid=${metadata.uid}`;
   const fetched = new Set<string>();
+  const followed = new Set<string>();
   const problems = new Set<string>();
   let lastActiveMs = Date.now();
   const report = (problem: string | undefined): void => {
@@ -78,16 +79,26 @@ export async function followJob(kubectl: Kubectl, name: string, options: FollowO
     report(error.message);
     return false;
   };
-  const fetchLog = async (pod: Pod): Promise<void> => {
+  const fetchLog = async (pod: Pod, flags: readonly string[] = []): Promise<void> => {
     const args = ['logs', pod.metadata.name, `--container=${shardContainer}`, `--limit-bytes=${maxLogBytes}`];
-    onPod({ ...describePod(pod, spec.completions), log: await kubectl.run(args, { timeoutMs: 120_000 }) });
+    onPod({
+      ...describePod(pod, spec.completions),
+      log: await kubectl.run([...args, ...flags], { timeoutMs: 120_000 }),
+    });
     fetched.add(pod.metadata.name);
     lastActiveMs = Date.now();
+  };
+  /** The log of a pod that is being deleted vanishes when it exits. There is only one attempt, because its node may be dead. */
+  const followLog = async (pod: Pod): Promise<void> => {
+    if (followed.has(pod.metadata.name)) return;
+    followed.add(pod.metadata.name);
+    await fetchLog(pod, ['--follow', '--request-timeout=40s']).catch(tolerate);
   };
   const poll = async (): Promise<boolean> => {
     // The Job is read first, so that the list of an ended Job has all its pods.
     const job = await kubectl.json<Job>(['get', `job/${name}`]);
     const { items: pods } = await kubectl.json<{ items: readonly Pod[] }>(['get', 'pods', selector]);
+    await Promise.all(pods.filter((pod) => pod.status.phase === 'Running' && !isRunning(pod)).map(followLog));
     const unread = () => pods.filter((pod) => hasLog(pod) && !fetched.has(pod.metadata.name));
     for (const pod of unread()) if (!interrupt.forced) await fetchLog(pod).catch(tolerate);
     if (hasEnded(job)) return unread().length === 0;
@@ -122,7 +133,7 @@ function describePod({ metadata: { name, annotations = {} }, status }: Pod, coun
   return {
     shard: { number: Number(annotations['batch.kubernetes.io/job-completion-index']) + 1, count },
     isRetry: Number(annotations['batch.kubernetes.io/job-index-failure-count']) > 0,
-    description: `pod ${name}: ${reason}, exit code ${exitCode}`,
+    description: `pod ${name}: ${exitCode === undefined ? 'deleted' : `${reason}, exit code ${exitCode}`}`,
   };
 }
 

@@ -33,7 +33,7 @@ export interface NightlyManifest extends Omit<NightlyMetadata, 'endedAt' | 'wasI
   /** The command-line options. `--resume` checks that the current options match them. */
   readonly options: Readonly<Record<string, unknown>>;
   /** Whether the nightly run was completed. Absent if it was interrupted or killed. */
-  readonly isFinished?: true;
+  readonly isFinished?: boolean;
 }
 
 export interface StoredNightly {
@@ -106,6 +106,13 @@ export function readNightly(folder: string): StoredNightly {
 /** Keeps only the latest record of each batch. A batch has several records if it was interrupted and then repeated. */
 export function dedupeBatches(batches: readonly BatchRecord[]): readonly BatchRecord[] {
   return [...new Map(batches.map((batch) => [JSON.stringify([batch.test, batch.index]), batch])).values()];
+}
+
+/** Combines two attempts at one shard, which share a folder. Each batch counts once: the one with more failures, or else that of a finished attempt. */
+export function mergeAttempts(a: StoredNightly, b: StoredNightly): StoredNightly {
+  const [other, preferred] = b.manifest.isFinished ? [a, b] : [b, a];
+  const batches = dedupeBatches([...other.batches, ...preferred.batches].sort((x, y) => x.invalid - y.invalid));
+  return { ...preferred, batches: batches.toSorted((x, y) => x.index - y.index) };
 }
 
 /** Reads a nightly run's results. Throws a UsageError if there are none. */

@@ -19,6 +19,10 @@ export interface BatchRecord {
   readonly inconclusive: readonly Omit<InconclusiveReason, 'tests'>[];
   /** Caveats on the runs' verdicts, such as restarts after crashes. Absent if there are none. */
   readonly warnings?: readonly string[];
+  /** Why this batch would be unknown as a swarm of its own. */
+  readonly unknownReason?: string;
+  /** The kinds of faults that had no effect in any of this batch's simulated runs. */
+  readonly ineffectiveFaults?: readonly string[];
   readonly recoveryMs: readonly number[];
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
   /** Whether machine overload affected any run. */
@@ -49,6 +53,7 @@ export interface ErrorJson {
 export interface SwarmJson {
   readonly completed: number;
   readonly interrupted: boolean;
+  readonly unknownReason?: string | null;
   readonly notValid: readonly SwarmRunJson[];
   readonly warnings?: readonly { readonly sentence: string; readonly ineffectiveFault?: string }[];
 }
@@ -120,13 +125,14 @@ function summarizeRun(
 }
 
 function summarizeSwarm(
-  { completed, interrupted, notValid, warnings = [] }: SwarmJson,
+  { completed, interrupted, notValid, unknownReason, warnings = [] }: SwarmJson,
   { name: test }: Pick<NightlyTest, 'name' | 'workload'>,
   nightlyFolder: string,
 ): Outcome {
   const invalid = notValid.filter(({ valid }) => valid === false);
   const inconclusive = notValid.filter(({ valid }) => valid !== false);
-  // Omit warnings about ineffective faults, because a fault that had no effect in one batch usually has one in the next.
+  // Ineffective faults are kept apart, because a fault that had no effect in one batch usually has one in the next.
+  const ineffectiveFaults = warnings.flatMap(({ ineffectiveFault }) => ineffectiveFault ?? []);
   const persistent = warnings
     .filter(({ ineffectiveFault }) => ineffectiveFault === undefined)
     .map(({ sentence }) => sentence);
@@ -154,6 +160,8 @@ function summarizeSwarm(
       runs: 1,
     })),
     ...(persistent.length > 0 && { warnings: persistent }),
+    ...(ineffectiveFaults.length > 0 && { ineffectiveFaults }),
+    ...(unknownReason && { unknownReason }),
     wasInterrupted: interrupted,
   };
 }

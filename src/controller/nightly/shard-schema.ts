@@ -45,7 +45,7 @@ const manifest = v.object({
   budgetMs: duration,
   tests: v.array(test),
   options: v.looseObject({}),
-  isFinished: v.literal(true),
+  isFinished: v.boolean(),
 });
 
 const run = v.object({
@@ -72,6 +72,8 @@ const batch = v.object({
   runs: v.array(run),
   inconclusive: v.array(v.object({ code: string, sentence: string, remedy: v.nullable(string), runs: count })),
   warnings: v.exactOptional(strings),
+  unknownReason: v.exactOptional(string),
+  ineffectiveFaults: v.exactOptional(strings),
   recoveryMs: v.array(v.number()),
   duringFaults: v.record(string, v.object({ ok: count, all: count })),
   wasOverloaded: v.boolean(),

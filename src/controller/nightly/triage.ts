@@ -58,7 +58,9 @@ export function triage(
   const valid = groups.length > 0 ? false : tests.length === 0 || unknownTests.length > 0 ? 'unknown' : true;
   const { id, startedAt, endedAt, commit, versions, machines, command, missingShards } = metadata;
   const swarmGaps = testCases.flatMap((test) => describeSwarmGap(test, tests));
-  const isIncomplete = metadata.wasInterrupted || missingShards.length > 0 || swarmGaps.length > 0;
+  const isUnknownSwarm =
+    testCases.some(({ swarmSize }) => swarmSize) && batches.every(({ unknownReason }) => unknownReason);
+  const isIncomplete = metadata.wasInterrupted || missingShards.length > 0 || swarmGaps.length > 0 || isUnknownSwarm;
   return {
     format: 1,
     id,
@@ -73,6 +75,7 @@ export function triage(
       summaryOf(valid, tests, groups, unknownTests.length, [...inconclusive.filter(isAbort), ...inconclusive]),
       ...describeGaps(tests.length === 0 ? [] : skippedTests, metadata),
       ...swarmGaps,
+      ...tests.flatMap((test) => describeUnchecked(test, batches)),
       ...new Set(batches.flatMap(({ warnings = [] }) => warnings.map((warning) => `Warning: ${warning}.`))),
     ].join(' '),
     tests,
@@ -297,6 +300,16 @@ function describeSwarmGap({ name, swarmSize }: TestCase, tests: readonly Nightly
   const { valid, invalid, inconclusive } = sumCounts(tests.filter((test) => test.name === name));
   const isChecked = valid + invalid + inconclusive >= swarmSize && inconclusive <= maxUnknownRatio * swarmSize;
   return isChecked ? [] : [`Only ${formatCount(valid + invalid)} of ${plural(swarmSize, 'seed')} were checked.`];
+}
+
+/** Lists what none of a test's batches has checked. */
+function describeUnchecked({ name }: NightlyTest, allBatches: readonly BatchRecord[]): readonly string[] {
+  const [first, ...others] = allBatches.filter(({ test }) => test === name);
+  const gaps = (first?.ineffectiveFaults ?? [])
+    .filter((kind) => others.every(({ ineffectiveFaults }) => ineffectiveFaults?.includes(kind)))
+    .map((kind) => `no ${kind} fault took effect`);
+  if (first?.unknownReason && others.every(({ unknownReason }) => unknownReason)) gaps.push(first.unknownReason);
+  return gaps.map((gap) => `Warning: ${gap} (${name}).`);
 }
 
 /** Extracts the results that later nightly runs need from this nightly run. */

@@ -303,7 +303,7 @@ function requireStubs(system: SystemDefinition, label: string, nodes: string | u
     `${label} has no stub${other === undefined ? '' : ` ${other}`}, which --nemesis ${httpErrors.name} needs`,
     {
       remedy:
-        'A stub is a dependency that is named after its host, such as api.stripe.com. See docs/guides/backends.md.',
+        'A stub is a dependency that is named after its host, such as api.stripe.com. Compose projects and pods have none. See docs/guides/backends.md.',
     },
   );
 }
