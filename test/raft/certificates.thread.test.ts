@@ -125,7 +125,12 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
     let connections = 0;
     const written: number[] = [];
     let open: Connection | null = null;
+    let hasEnded = false;
+    endings.push(() => {
+      hasEnded = true;
+    });
     const connect = (): void => {
+      if (hasEnded) return;
       const connection = a.network.connect(listener.address, {
         opened: () => {
           connections++;
