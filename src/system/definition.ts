@@ -370,10 +370,10 @@ export function programOf(system: SystemDefinition, node: string): SystemDefinit
     return { ...shared, ...dependency.environment?.(...args) };
   };
   return {
-    port: system.port,
     addOns: system.addOns ?? [],
     optionalCommands: system.optionalCommands ?? [],
     ...dependency,
+    port: dependency.port ?? system.port,
     // The stub of an outside host is no part of the project, and would only be slowed by its preloaded modules.
     ...(dependency.program !== undefined && !node.includes('.') && { environment }),
     ...(isSupervised(system, node) && { restart: 'on-failure' }),

@@ -32,7 +32,7 @@ export interface NightlyManifest extends Omit<NightlyMetadata, 'endedAt' | 'wasI
   readonly tests: readonly TestCase[];
   /** The command-line options. `--resume` checks that the current options match them. */
   readonly options: Readonly<Record<string, unknown>>;
-  /** Whether the nightly run was completed. Absent if it was interrupted or killed. */
+  /** Whether the nightly run was completed. False or absent if it was interrupted or killed. */
   readonly isFinished?: boolean;
 }
 
