@@ -16,10 +16,6 @@ const parts = {
   checker: { workers: [] },
 };
 
-// Makes the files of an empty PostgreSQL server, which are published because that takes seconds.
-const { cacheEmptyServer: keepEmptyServer } = await import('../dist/simulator/databases/postgres/data.js');
-await keepEmptyServer();
-
 const target = resolve(process.argv[2] ?? join(root, 'packages'));
 pack(root);
 for (const part of Object.keys(parts)) {

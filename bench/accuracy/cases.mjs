@@ -75,8 +75,6 @@ export const cases = [
   styled('counts', 'bad-plain', 'counter', { docker: true }),
   styled('counts', 'bad-audit', 'counter'),
   styled('counts', 'bad-tenant', 'counter'),
-  styled('pglite-counts', 'ok-statement', 'counter'),
-  styled('pglite-counts', 'bad-retry', 'counter'),
 
   ...handlers.flatMap((handler, index) =>
     ['ok', 'bad'].map((kind) =>

@@ -3,7 +3,7 @@ import { nodeNames } from '../../base/node-names.ts';
 import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
-import { lateWrites } from '../../nemesis/faults/late-writes.ts';
+import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { createNemesis, getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
@@ -32,7 +32,7 @@ import { validateKubernetes } from './kubernetes.ts';
 import { defaultFailoverMs, defaultNemeses, profileCount, profileOptions } from './profiles.ts';
 import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
 import { machinesOf, type RunSpec, type SystemSpec } from './run-spec.ts';
-import { canDelayWrites, chooseServers } from './servers.ts';
+import { chooseServers } from './servers.ts';
 import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
 
 /** A run's parsed options, with its system, workload and nemeses loaded. Omitted options get their defaults, or random values in a swarm. */
@@ -263,10 +263,10 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
     if (name === 'partition' && nemesis.options['shape'] === 'diverge' && system.status === undefined)
       throw usageError(`${label} has no \`status\`, by which shape=diverge finds the leader`, 'Use another shape.');
     if (name === httpErrors.name) requireStubs(system, label, nemesis.options['nodes']);
-    if (name === lateWrites.name && !canDelayWrites(system, spec.system)) {
+    if (name === lateWrites.name && databasesWithLateWrites(system).length === 0) {
       throw usageError(
         `${label} has no PostgreSQL server, whose writes --nemesis ${name} delays`,
-        'Use postgres() with a real server: PGlite runs one transaction at a time. Or omit the nemesis.',
+        'Add postgres() to its dependencies, or omit the nemesis.',
       );
     }
     if (name === lateWrites.name && backend === 'docker') {

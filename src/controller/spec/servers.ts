@@ -1,4 +1,3 @@
-import { databasesWithLateWrites } from '../../nemesis/faults/late-writes.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
 import { dependenciesOf, type SystemDefinition } from '../../system/definition.ts';
 import type { SystemSpec } from './run-spec.ts';
@@ -19,11 +18,6 @@ export function chooseServers(
       : [[name, chooseServer({ name, faults, recorded: recorded[name] })] as const];
   });
   return servers.length === 0 ? {} : { servers: Object.fromEntries(servers) };
-}
-
-/** Whether a simulation on these servers has a database whose writes can wait. PGlite's cannot, because it runs one transaction at a time. */
-export function canDelayWrites(system: SystemDefinition, { servers = {} }: Pick<SystemSpec, 'servers'>): boolean {
-  return databasesWithLateWrites(system).some((name) => servers[name] !== 'pglite');
 }
 
 /** Names each server of a run, such as `db: pglite`. */

@@ -1,9 +1,8 @@
 import { seededRandom } from '../../base/random.ts';
-import { lateWrites } from '../../nemesis/faults/late-writes.ts';
+import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
 import { dependenciesOf } from '../../system/definition.ts';
 import type { RunRequest } from '../spec/resolve.ts';
-import { canDelayWrites, chooseServers } from '../spec/servers.ts';
 import { dependencyTurns } from './connection-faults.ts';
 
 /** The number of race runs with which a swarm begins. Races are the most common bugs of services, and the cheapest to find. */
@@ -22,7 +21,7 @@ export function withRaceSearch(request: RunRequest, index: number, seed: number)
   const { timeLimitMs = 3000 } = request;
   const system = request.system.definition;
   const isAllowed = system.survives?.includes(lateWrites.name) ?? true;
-  const hasLateWrites = isAllowed && canDelayWrites(system, chooseServers(system, []));
+  const hasLateWrites = isAllowed && databasesWithLateWrites(system).length > 0;
   const nemeses = hasLateWrites ? [nemesisSpec(lateWrites.name, { at: 0, for: timeLimitMs / 1000 })] : [];
   return { burst: 4, rate: 30, concurrency: { count: 12 }, ...request, timeLimitMs, nemeses };
 }

@@ -38,8 +38,6 @@ export interface PostgresOptions {
    * The server that simulations use. By default it is the first that this machine has, and the verdict names it:
    * - `installed`: PostgreSQL 14 or newer, which need not be running. Transactions overlap as in production. Each run starts a private server.
    * - `container`: the same in a container of `image`, on this machine's Docker engine.
-   * - `pglite`: the package @electric-sql/pglite, which runs one transaction at a time. Only its files are on the simulated disk, so it is also the
-   *   default for runs with `power:nodes=db` or `disk:nodes=db`. A real server refuses disk faults and crash points with the UsageError `not-simulated`.
    *
    * On a real server, `now()`, `current_timestamp`, `pg_sleep`, `random()` and random UUIDs follow from the seed. So do the timeouts for statements, locks, deadlocks
    * and idle transactions, if they come from `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or a deadlock as `query_canceled`.
@@ -151,11 +149,7 @@ function createServer(
     survives: ['pause', 'late-writes', ...(isDurable ? ['kill', 'power'] : [])],
     simulate: async (machine) => {
       const kind = present(machine.serverKind ?? server, 'no kind of server was chosen');
-      const simulate = await runInRealTime(machine, async () =>
-        kind !== 'pglite'
-          ? (await import('./postgres/installed/simulate.ts')).simulateRealPostgres
-          : (await import('./postgres/simulate.ts')).simulatePostgres,
-      );
+      const { simulateRealPostgres: simulate } = await runInRealTime(machine, () => import('./postgres/installed/simulate.ts'));
       const config = { port, content: { database, user, migrations, sql }, settings, isDurable };
       await simulate(machine, config, kind === 'container' ? (image ?? defaultImage) : null);
     },

@@ -4,7 +4,7 @@ import type { ServerRequest } from '../../../system/definition.ts';
 import { findPrograms } from './installed/programs.ts';
 
 /** The kinds of server that simulations can use, in order of preference. */
-export const postgresServers = ['installed', 'container', 'pglite'] as const;
+export const postgresServers = ['installed', 'container'] as const;
 export type PostgresServerKind = (typeof postgresServers)[number];
 
 /** The server trusts every client, so its port is published only on the loopback address. The client `docker` is asked because a spec is resolved synchronously. */
@@ -17,11 +17,10 @@ function requireLocalEngine(): void {
   });
 }
 
-/** Each function throws a UsageError if this machine lacks that kind of server. A missing PGlite is reported when it is loaded. */
+/** Each function throws a UsageError if this machine lacks that kind of server. */
 const requireServer: Readonly<Record<PostgresServerKind, () => unknown>> = {
   installed: findPrograms,
   container: requireLocalEngine,
-  pglite: () => undefined,
 };
 const availability = new Map<PostgresServerKind, UsageError | null>();
 
@@ -56,17 +55,13 @@ export function choosePostgresServer(
     ({ name: fault, options }) =>
       fault === 'disk' || (fault === 'power' && 'call' in options) || (!isDurable && ['kill', 'power'].includes(fault)),
   );
-  if (wanted === undefined) {
-    if (wrong !== undefined || faults.some((fault) => fault.name === 'power')) return 'pglite';
-    return postgresServers.find((kind) => problemWith(kind) === null) ?? 'pglite';
-  }
-  if (wrong !== undefined && wanted !== 'pglite') {
-    const message = `the nemesis ${wrong.name} needs the simulated disk of ${name}, which the server '${wanted}' does not use`;
-    throw new UsageError('not-simulated', message, {
-      remedy: "Use postgres({ server: 'pglite' }) or `--backend docker`, or omit that nemesis.",
+  if (wrong !== undefined) {
+    throw new UsageError('not-simulated', `the nemesis ${wrong.name} needs a simulated disk, which ${name} does not use`, {
+      remedy: 'Use `--backend docker`, or omit that nemesis.',
     });
   }
-  const problem = problemWith(wanted);
+  const kind = wanted ?? postgresServers.find((candidate) => problemWith(candidate) === null) ?? 'installed';
+  const problem = problemWith(kind);
   if (problem !== null) throw problem;
-  return wanted;
+  return kind;
 }

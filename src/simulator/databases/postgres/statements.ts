@@ -12,22 +12,3 @@ export function isCopyFromStdin(sql: string): boolean {
 export function isWriteStatement(sql: string): boolean {
   return /(?:^|[;()])\s*(?:insert|update|delete|merge)\s/i.test(stripLeadingComments(sql));
 }
-
-/** The names of the custom settings, such as `app.tenant`, that the SQL sets with `SET`. */
-export function customSettingsIn(sql: string): readonly string[] {
-  return [...sql.replaceAll('"', '').matchAll(/\bset\s+(?:session\s+)?(\w+(?:\.\w+)+)/gi)].map(([, name = '']) => name);
-}
-
-/** Applies any `listen` and `unlisten` commands in the SQL to a session's channel set. */
-export function applyListens(sql: string, channels: Set<string>): void {
-  for (const [, unlistenPrefix, name = ''] of sql.matchAll(/\b(un)?listen\s+("(?:[^"]|"")+"|[\w$]+|\*)/gi)) {
-    const channel = name.startsWith('"') ? name.slice(1, -1).replaceAll('""', '"') : name.toLowerCase();
-    if (unlistenPrefix === undefined) channels.add(channel);
-    else if (channel === '*') channels.clear();
-    else channels.delete(channel);
-  }
-}
-
-export function quoteLiteral(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
-}

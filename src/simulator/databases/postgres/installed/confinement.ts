@@ -5,7 +5,24 @@
  * foreign-data wrappers are replaced in the catalog, which also covers dynamic SQL. Only `COPY` has no entry there, and is found in the text.
  */
 import { UsageError } from '../../../../base/errors.ts';
-import { refuseFunctionsSql, unsupportedPrefix } from '../limits.ts';
+
+const unsupportedPrefix = 'not simulated: ';
+
+/**
+ * Returns SQL that makes the built-in functions whose names match `pattern` fail. They are replaced in the catalog, so that calls from other functions
+ * and from triggers are seen too. `assert_failure` is an error that `exception when others` does not catch. The originals get the prefix `real_`.
+ */
+function refuseFunctionsSql(pattern: string): string {
+  return `do $$ declare f record; begin
+    for f in select proname, pg_get_function_identity_arguments(oid) as types, pg_get_function_result(oid) as result, pg_get_function_arguments(oid) as args
+      from pg_proc where proname ~ '${pattern}'
+    loop
+      execute format('alter function pg_catalog.%s(%s) rename to real_%1$s', f.proname, f.types);
+      execute format('create function pg_catalog.%s(%s) returns %s language plpgsql as %L', f.proname, f.args, f.result,
+        format('begin raise assert_failure using message = %L; end', '${unsupportedPrefix}' || f.proname || '()'));
+    end loop;
+  end $$`;
+}
 
 const raise = `begin raise assert_failure using message = '${unsupportedPrefix}%s'; end`;
 

@@ -1,4 +1,0 @@
-import { defineSystem } from 'raft-chaos';
-import { counts } from './counts.mjs';
-
-export default defineSystem(counts('pglite'));
