@@ -34,7 +34,6 @@ const shardedOnDocker = [
   'cli/init',
   'cli/run',
   'cli/run-shutdown',
-  'cli/run-thread',
   'cluster/cluster',
   'cluster/compose-project',
   'cluster/conformance',
@@ -47,8 +46,6 @@ const [shard = 1, shardCount = 1] = process.env['RAFT_CHAOS_TEST_SHARD']?.split(
 const inOtherShards = shardedOnDocker.filter((_, index) => index % shardCount !== shard - 1);
 /** Tests that need the cluster of `test/kubernetes/cluster.sh`. Only `npm run test:kubernetes` runs them. */
 const onKubernetes = 'test/**/*.kubernetes.test.ts';
-/** Tests of the Raft library on real sockets and disks, which run both with and without `thread`. */
-const inBothModes = 'test/**/*.thread.test.ts';
 /** Searches of the model checker, and simulated programs that may end their process. */
 const isolated = ['test/{model,simulator/nodejs,simulator/tracing}/**/*.test.ts', 'test/cli/model-*.test.ts'];
 
@@ -109,17 +106,6 @@ export default defineConfig({
           include: ['test/**/*.test.ts'],
           exclude: [onDocker, onKubernetes, ...isolated],
           // A process for each file would take half a second of processor time, which is more than most of them need.
-          isolate: false,
-          maxWorkers: 2,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'thread',
-          include: [inBothModes],
-          env: { RAFT_CHAOS_TEST_THREAD: 'true' },
           isolate: false,
           maxWorkers: 2,
           sequence: { groupOrder: 1 },

@@ -12,7 +12,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const main = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 /** The parts that are also packages. `workers` are the modules that threads load by URL, which no import reaches. */
 const parts = {
-  raft: { workers: ['dist/raft/thread/member-thread.js'] },
+  raft: { workers: [] },
   checker: { workers: [] },
 };
 

@@ -38,7 +38,6 @@ export const raftOptions = {
     values: applications,
   },
   padding: { summary: 'the maximum number of random bytes added to a message', default: '0' },
-  thread: { summary: 'runs the library with `thread: true`; Docker only', default: 'false', values: ['true', 'false'] },
   bug: {
     summary: 'a planted bug, as with --bug',
     default: 'none',
@@ -48,7 +47,7 @@ export const raftOptions = {
 
 export type RaftSettings = Pick<
   Required<NodeSettings>,
-  'bug' | 'timing' | 'application' | 'paddingBytes' | 'compaction' | 'limits' | 'thread'
+  'bug' | 'timing' | 'application' | 'paddingBytes' | 'compaction' | 'limits'
 >;
 
 /** Parses the node's options. Throws a UsageError if one is invalid. */
@@ -70,7 +69,6 @@ export function raftSettings(options: SystemOptions): RaftSettings {
     // Some entries are kept, so that a follower that is slightly behind can catch up without the snapshot.
     compaction: snapshotEvery === null ? null : { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) },
     limits: rawValue('limits') === 'none' ? {} : parseLimits(rawValue('limits')),
-    thread: rawValue('thread') === 'true',
   };
 }
 
@@ -89,16 +87,12 @@ const minElectionSpreadMs = 5;
 
 /** Throws a UsageError if options conflict, or if the run's timeouts are too short for any correct cluster. Such a run would raise false alarms. */
 export function validateRaftOptions(options: SystemOptions, run: RunConditions): void {
-  const { timing, application, bug, thread } = raftSettings(options);
+  const { timing, application, bug } = raftSettings(options);
   const { electionTimeoutMs, heartbeatIntervalMs, leaseClockDrift = 0 } = timing;
-  const { backend, opTimeoutMs, recoveryTimeoutMs, maxLatencyUs } = run;
+  const { opTimeoutMs, recoveryTimeoutMs, maxLatencyUs } = run;
   const [minMs, maxMs] = electionTimeoutMs;
   const election = `election-timeout=${electionTimeoutMs.join('ms..')}ms`;
   const badOption = (message: string, remedy: string) => new UsageError('bad-option', message, { remedy });
-  if (thread && backend === 'sim') {
-    const remedy = 'Threads cannot be simulated. Omit the option, or use Docker.';
-    throw new UsageError('wrong-backend', '--option thread=true requires --backend docker', { remedy });
-  }
   if (application === 'deliveries' && bug !== null && plantedBug(bug).target === 'snapshots') {
     throw badOption(
       `--bug ${bug} requires snapshots, which application=deliveries does not use`,

@@ -1,23 +1,10 @@
-import type { ExtraNightlyTest, SystemOptions, SystemTuning } from '../system/tuning.ts';
+import type { SystemOptions, SystemTuning } from '../system/tuning.ts';
 import { raftOptions, raftSettings, validateRaftOptions } from './options.ts';
 import { plantedBugs } from './program/bugs.ts';
-import { applications } from './program/settings.ts';
 import { randomNodeOptions, randomTiming } from './random-options.ts';
 
 /** A nemesis that isolates every new leader and delays messages until a later term. This stresses Raft, and random tests rarely combine the two. */
 export const raftStressNemesis = 'network:fault=reorder,partition:shape=isolate-leader:every=election';
-
-/** Nightly tests of the `thread: true` option, which needs Docker. They cover each application, with frequent snapshots sent between the threads. */
-const workerThreadTests: readonly ExtraNightlyTest[] = [
-  ...applications.map(
-    (application): ExtraNightlyTest => ({
-      backend: 'docker',
-      workload: 'append',
-      option: { thread: 'true', application, 'snapshot-every': '100' },
-    }),
-  ),
-  { backend: 'docker', workload: 'register', nemesis: 'pause,membership,transfer', option: { thread: 'true' } },
-];
 
 export const raftTuning: SystemTuning = {
   defaults: { opTimeoutMs: 5000, recoveryTimeoutMs: 30_000, clientsPerNode: 2 },
@@ -34,11 +21,7 @@ export const raftTuning: SystemTuning = {
   // Favor the `sessions` workload, because no other reaches the limit on client sessions.
   swarm: { favoredWorkload: 'sessions', randomTiming, randomOptions: randomNodeOptions },
   simplify,
-  nightlyTests: (options) => [
-    // Skip the `thread: true` tests if a bug is planted, because the bug needs a specific workload and application.
-    ...(raftSettings(options).bug === null ? workerThreadTests : []),
-    { backend: 'sim', nemesis: raftStressNemesis },
-  ],
+  nightlyTests: () => [{ backend: 'sim', nemesis: raftStressNemesis }],
 };
 
 function hasLeases(options: SystemOptions): boolean {

@@ -23,7 +23,6 @@ const configKeys = [
   'clientAddress',
   'join',
   'stateMachine',
-  'thread',
   'compaction',
   'requestTimeoutMs',
   'tls',
@@ -40,7 +39,7 @@ export type ResolvedRaftConfig = Readonly<ReturnType<typeof resolveConfig>>;
 /** Validates a node's configuration and fills in the defaults. Throws `bad-config` if anything is invalid. */
 export function resolveConfig(config: RaftConfig) {
   checkKeys('the configuration', config, configKeys);
-  const { path, clusterId = 'raft', join = false, thread = false, requestTimeoutMs = 10_000 } = config;
+  const { path, clusterId = 'raft', join = false, requestTimeoutMs = 10_000 } = config;
   const addresses = resolveAddresses(config);
   const address = addresses[config.self] as string;
   const timing = resolveTiming(config.params);
@@ -48,7 +47,6 @@ export function resolveConfig(config: RaftConfig) {
   checkPath(path, 'Pass the path of a data directory that only this node uses.');
   check(typeof join === 'boolean', 'join', join, 'Pass true if this node joins an existing cluster, or omit it.');
   checkTimeout('requestTimeoutMs', requestTimeoutMs);
-  check(typeof thread === 'boolean', 'thread', thread, 'Pass a boolean, or omit it.');
   if (config.clientAddress !== undefined) checkName('clientAddress', config.clientAddress);
   checkStateMachine(config.stateMachine);
   for (const name of ['onNotice', 'onFailure', 'onLeaderChange'] as const) {
@@ -70,14 +68,6 @@ export function resolveConfig(config: RaftConfig) {
     leaseClockDrift: validateDrift(config.leaseClockDrift ?? null, timing),
     seed: validateSeed(config.seed ?? null),
   };
-}
-
-/** Throws `bad-config` unless the constructor's second argument is `RaftPorts` without `thread`, or a hooks module with it. */
-export function checkPorts({ thread = false }: RaftConfig, ports: object | null): void {
-  if (ports === null || 'module' in ports === thread) return;
-  throw thread
-    ? badConfig('thread', 'true, but custom ports cannot be passed to a thread', 'Omit either `thread` or the ports.')
-    : badConfig('thread', 'disabled, but worker thread hooks are set', 'Set `thread: true`, or pass ports instead.');
 }
 
 /** Validates member names and addresses. `where` names the option they came from. */

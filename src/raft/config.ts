@@ -36,11 +36,6 @@ export interface RaftConfig<Result = unknown> {
    * The state machine that applies messages. If omitted, read messages from `deliveries` instead; in that case, the log grows until you call `trim`.
    */
   readonly stateMachine?: AnyStateMachine<Result>;
-  /**
-   * Whether to run the protocol, log and connections in a separate thread. This keeps a busy event loop from costing the node its leadership, but
-   * every request and response must cross threads. Defaults to false. With custom `RaftPorts`, the constructor throws `bad-config`.
-   */
-  readonly thread?: boolean;
   /** Controls when the log is compacted into a snapshot and how much of it stays in memory. Defaults to `defaultCompaction`. Set to null to disable snapshots. */
   readonly compaction?: Compaction | null;
   /** The default request timeout in milliseconds. Defaults to 10 seconds. */

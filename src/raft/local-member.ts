@@ -25,31 +25,6 @@ import { pickTransferTarget, type RaftStatus, statusOf } from './status.ts';
 import { readWithRetries, StoredPositionCheck } from './stored-position-check.ts';
 import type { PeerTransport } from './transport/peer-transport.ts';
 
-/**
- * The part of a cluster member that excludes the application: the protocol, log, connections and timers. It runs either on the application's event
- * loop or in a separate thread.
- */
-export interface MemberPort {
-  /** Starts the node. Calls `loadStoredPosition`, which returns the application's stored position, just before reading the node's directory. */
-  start(loadStoredPosition: () => StoredPosition): Promise<void>;
-  /** Throws `stopped` if the node is not running. */
-  assertRunning(): void;
-  /** Sends a request to the leader. If there is no leader, retries until the request's timeout expires. See `withRetries` for the retry rules. */
-  submit(request: Request, options: RequestOptions): Promise<LogPosition>;
-  /** Resolves once the application has received every message that was committed on any node before this call. */
-  read(timeoutMs: number): Promise<LogPosition>;
-  /** Writes a backup to an empty or nonexistent directory. See `Raft.backup`. */
-  backup(path: string, timeoutMs: number): Promise<Recovery>;
-  transferLeadership(to: NodeId, timeoutMs: number): Promise<void>;
-  changeMembership(members: Configuration, timeoutMs: number): Promise<void>;
-  /** Returns the node's status, excluding the application's position. Throws `stopped` if the node is not running. */
-  status(): Omit<RaftStatus, 'position'>;
-  metrics(): MemberMetrics;
-  /** Checks the certificates and switches to new ones, if any. See `Certificates.reload`. */
-  reloadCertificates(loaded: Outcome<TlsOptions>): void;
-  stop(graceful: boolean): Promise<void>;
-}
-
 /** The events, other than messages, that a member reports to its application. */
 export interface MemberEvents {
   onNotice(message: string, code: NoticeCode, count: number): void;
@@ -70,7 +45,7 @@ export interface MemberEnvironment {
 }
 
 /** A member whose protocol runs on the application's event loop. */
-export class LocalMember implements MemberPort {
+export class LocalMember {
   readonly #settings: ResolvedRaftConfig;
   readonly #ports: RaftPorts;
   readonly #directory: string;

@@ -76,14 +76,6 @@ export interface RaftPorts {
 /** The hooks that observe or alter the protocol without replacing the clock, disk or network. */
 export type ProtocolHooks = Pick<RaftPorts, 'trace' | 'step' | 'limits'>;
 
-/** Takes the place of `RaftPorts` on a node with `thread: true`. Functions cannot be passed to a thread, so the thread imports them. */
-export interface ThreadHooks {
-  /** The URL of a module that exports `createHooks(data, clock): ProtocolHooks`. If it cannot be loaded, `start` rejects. */
-  readonly module: string;
-  /** The first argument of `createHooks`. It is copied as by `structuredClone`. */
-  readonly data: unknown;
-}
-
 export type BroadcastInfo = Pick<Request & { readonly type: 'broadcast' }, 'payload' | 'stamp'>;
 
 /** The outcome of a broadcast or read, as reported to its caller. */

@@ -9,7 +9,6 @@ import {
   checkMembership,
   checkName,
   checkPath,
-  checkPorts,
   checkPosition,
   checkStamp,
   checkStopOptions,
@@ -24,8 +23,8 @@ import type { LogPosition } from './driver/pending-calls.ts';
 import { RequestLimiter } from './driver/request-limiter.ts';
 import { RaftError } from './errors.ts';
 import { type AppliedMessage, LocalApplication } from './local-application.ts';
-import { LocalMember, type MemberEvents, type MemberPort } from './local-member.ts';
-import { type BroadcastInfo, defaultMemoryLimitBytes, type RaftPorts, type ThreadHooks, toVoters } from './member.ts';
+import { LocalMember, type MemberEvents } from './local-member.ts';
+import { type BroadcastInfo, defaultMemoryLimitBytes, type RaftPorts, toVoters } from './member.ts';
 import type { RaftMetrics } from './metrics.ts';
 import type { NodeId, Request, SessionStamp } from './protocol/messages.ts';
 import { realEnvironment } from './real-environment.ts';
@@ -35,7 +34,6 @@ import type { RequestOptions } from './requests/retry.ts';
 import { Session } from './requests/session.ts';
 import type { RaftStatus } from './status.ts';
 import { aheadOfLogError, readWithRetries } from './stored-position-check.ts';
-import { ThreadedMember } from './thread/threaded-member.ts';
 
 /**
  * One node of a replicated log. Messages broadcast on any node are delivered on all nodes in the same order. The cluster is available as long as a
@@ -45,7 +43,7 @@ export class Raft<Result = unknown> {
   readonly #settings: ResolvedRaftConfig;
   readonly #clock: Clock;
   readonly #application: LocalApplication<Result>;
-  readonly #member: MemberPort;
+  readonly #member: LocalMember;
   readonly #onRequest: RaftPorts['onRequest'];
   readonly #limiter = new RequestLimiter(defaultMemoryLimitBytes);
   readonly #leaderTasks: LeaderTaskRunner;
@@ -54,11 +52,9 @@ export class Raft<Result = unknown> {
   /** Resolves a user-supplied path to a path on the node's disk. */
   readonly #resolvePath: (path: string) => string;
 
-  /** Throws `bad-config` if the configuration is invalid. `custom` lets tests replace the I/O or, with `thread: true`, install hooks. */
-  constructor(config: RaftConfig<Result>, custom: RaftPorts | ThreadHooks | null = null) {
+  /** Throws `bad-config` if the configuration is invalid. `ports` lets tests replace the I/O. */
+  constructor(config: RaftConfig<Result>, ports: RaftPorts | null = null) {
     this.#settings = resolveConfig(config);
-    checkPorts(config, custom);
-    const [ports, hooks] = custom !== null && 'module' in custom ? [null, custom] : [custom, null];
     const { tls, path } = this.#settings;
     const identity = (path: string): string => path;
     const environment =
@@ -86,16 +82,7 @@ export class Raft<Result = unknown> {
     };
     const source = config.tls;
     this.#readTls = environment.tlsNetwork === null || source === undefined ? null : () => loadTls(source);
-    this.#member =
-      config.thread === true
-        ? new ThreadedMember(
-            { ...this.#settings, path: environment.directory },
-            hooks,
-            this.#clock,
-            this.#application,
-            events,
-          )
-        : new LocalMember(this.#settings, environment, this.#application, events);
+    this.#member = new LocalMember(this.#settings, environment, this.#application, events);
   }
 
   /** Reads the directory and joins the cluster, without waiting for a quorum. Rejects with a ChaosError if the node cannot start. */

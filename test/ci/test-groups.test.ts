@@ -14,12 +14,6 @@ it('exactly the test files that need Docker end in .docker.test.ts', () => {
   expect(endingWith('.docker.test.ts')).toEqual(containing(/needsDocker\(\)/));
 });
 
-it('exactly the test files that start Raft nodes on real sockets end in .thread.test.ts', () => {
-  // This file sets `thread` itself.
-  const expected = containing(/await configs\(/).filter((file) => file !== 'test/raft/threaded.test.ts');
-  expect(endingWith('.thread.test.ts')).toEqual(expected);
-});
-
 it('no test is retried, because a retry would hide a race condition', () => {
   expect(readRepoFile('vitest.config.ts')).not.toMatch(/\bretry\b/);
   expect(containing(/[{,]\s+retry: (\d|\{)/)).toEqual([]);

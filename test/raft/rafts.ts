@@ -6,8 +6,6 @@ import { freeAddresses } from '../../examples/addresses.ts';
 import { Raft, type RaftConfig, type StateMachine } from '../../src/raft/index.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 
-/** Set by the project `thread`, which runs the tests on real sockets a second time. */
-const thread = process.env['RAFT_CHAOS_TEST_THREAD'] === 'true';
 
 /** Nodes on real sockets and disks, which are stopped when their test has finished. */
 const running: Raft[] = [];
@@ -29,7 +27,7 @@ export function node(config: RaftConfig): Raft {
   // One that starts alone need not wait for others.
   const isAlone = Object.keys(config.peers ?? {}).length === 1;
   const electionTimeoutMs: [number, number] = isAlone ? [50, 100] : [300, 600];
-  const raft = new Raft({ params: { electionTimeoutMs }, thread, ...config });
+  const raft = new Raft({ params: { electionTimeoutMs }, ...config });
   if (running.length + directories.length === 0) onTestFinished(cleanUp);
   running.push(raft);
   return raft;

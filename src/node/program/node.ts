@@ -5,7 +5,7 @@ import { formatAddress, type Network, type RequestClient, type RequestServer } f
 import { type Random, seededRandom } from '../../base/random.ts';
 import type { RaftConfig } from '../../raft/config.ts';
 import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
-import type { ProtocolHooks, RaftPorts, ThreadHooks } from '../../raft/member.ts';
+import type { ProtocolHooks, RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
 import { step } from '../../raft/protocol/step.ts';
 import { Raft } from '../../raft/raft.ts';
@@ -86,8 +86,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   );
   await toPromise(clock, (done) => ports.server.serve({ host: wildcardAddress, port: clientPort }, api, done));
   const { self, boot } = raft.status();
-  const mode = config.thread === true ? ', with a thread' : '';
-  ports.log(`${self} is ready, boot ${boot}, peers on ${peerPort}, clients on ${clientPort}${mode}`);
+  ports.log(`${self} is ready, boot ${boot}, peers on ${peerPort}, clients on ${clientPort}`);
   return async () => {
     await raft.stop();
     await application.stopped();
@@ -110,7 +109,7 @@ function withPadding(messages: StateAccess, { paddingBytes, seed, node }: NodeSe
 }
 
 function raftConfig({ node, members, dataDirectory, timing, ...rest }: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
-  const { clusterId, seed, compaction, thread = false } = rest;
+  const { clusterId, seed, compaction } = rest;
   const { leaseClockDrift = null, ...params } = timing;
   const { host = node } = members.find(({ name }) => name === node) ?? {};
   return {
@@ -125,12 +124,10 @@ function raftConfig({ node, members, dataDirectory, timing, ...rest }: NodeSetti
     seed,
     compaction,
     requestTimeoutMs,
-    thread,
   };
 }
 
-function raftPorts(settings: NodeSettings, ports: NodeDeps): RaftPorts | ThreadHooks {
-  if (settings.thread === true) return { module: new URL('./thread-hooks.js', import.meta.url).href, data: settings };
+function raftPorts(settings: NodeSettings, ports: NodeDeps): RaftPorts {
   const { clock, disk, network, random, observer } = ports;
   return {
     clock,

@@ -58,8 +58,6 @@ export interface NodeSettings {
   readonly compaction: Compaction | null;
   /** Overrides for the Raft library's default limits, such as the maximum message size. */
   readonly limits: Partial<NodeLimits>;
-  /** Whether the Raft library runs with `thread: true`, which needs the real clock, disk and network. Defaults to false. */
-  readonly thread?: boolean;
   /** The directory that holds the log and the trace. */
   readonly dataDirectory: string;
 }
