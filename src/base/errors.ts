@@ -1,11 +1,3 @@
-const copiesKey = Symbol.for('raft-chaos.copies');
-Reflect.set(globalThis, copiesKey, harnessCopies() + 1);
-
-/** How many copies of the harness this thread has loaded. Each of them loads this module. */
-export function harnessCopies(): number {
-  return Reflect.get(globalThis, copiesKey) ?? 0;
-}
-
 /**
  * Makes `instanceof` recognize errors created by another copy of the same class. Each of the project's npm packages bundles its own copy, and errors
  * can cross package boundaries.

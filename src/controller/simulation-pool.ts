@@ -1,9 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
-import { AbortedError, ChaosError } from '../base/errors.ts';
-import { getOrCreate } from '../base/multimap.ts';
+import { AbortedError } from '../base/errors.ts';
 import { integerType, parseOption } from '../base/options.ts';
-import { builtModule } from '../base/real/built-module.ts';
 import { loadScaledTimeout } from '../base/real/load-scaling.ts';
 import { Subprocess, type TaskContext } from '../base/subprocess/subprocess.ts';
 import type { StoredEnvironment } from '../system/module-environment.ts';
@@ -42,9 +40,6 @@ const execArgv = [
   ...process.execArgv.filter((flag) => /^--(max|cpu-prof)/.test(flag)),
 ];
 
-/** The entry point of the bundle that `packages/bundle-worker.mjs` builds. It has a copy of everything that a worker loads. */
-const bundledMain = new URL('../bundle/subprocess-main.mjs', builtModule(import.meta.url)).href;
-
 /**
  * A pool of processes for simulated runs. If a run hangs or exhausts its memory, only that run fails. Threads would share a fatal error of V8.
  * Inline definitions cannot be sent to other processes, so their runs execute in this one, one at a time.
@@ -54,11 +49,9 @@ export class SimulationPool {
   readonly size: number;
   readonly code: PoolCode;
   readonly #isInProcess: boolean;
-  /** Every process, and whether it has loaded the bundle. */
-  readonly #subprocesses = new Map<Subprocess, boolean>();
+  readonly #subprocesses = new Set<Subprocess>();
   readonly #idle: Subprocess[] = [];
   readonly #queue: (() => void)[] = [];
-  #usesBundle: boolean;
   #activeCount = 0;
   #isClosed = false;
 
@@ -66,8 +59,6 @@ export class SimulationPool {
     const { system, workload, userNemeses } = code;
     const modules = [system.module, workload?.module ?? null, ...(userNemeses?.keys() ?? [])];
     this.#isInProcess = modules.some(isInline);
-    // Node.js itself loads JavaScript modules, and would give them a second copy of the harness.
-    this.#usesBundle = !modules.some((module) => /\.[cm]?js$/.test(module ?? ''));
     const workers = process.env['RAFT_CHAOS_SIM_WORKERS'] || availableParallelism();
     this.size = this.#isInProcess
       ? 1
@@ -88,15 +79,7 @@ export class SimulationPool {
         await setImmediate();
         return await (await import(worker.href)).default(task, definitionsOf(this.code), options.context);
       }
-      for (;;) {
-        if (this.#isClosed) throw interruptedError('by a forced stop');
-        try {
-          return await this.#runInSubprocess(worker, task, options);
-        } catch (error) {
-          if (!(error instanceof ChaosError && error.code === 'needs-modules')) throw error;
-          this.#usesBundle = false;
-        }
-      }
+      return await this.#runInSubprocess(worker, task, options);
     } finally {
       this.#activeCount--;
       this.#queue.shift()?.();
@@ -116,15 +99,15 @@ export class SimulationPool {
   #runInSubprocess<Result, Event>(worker: URL, task: object, options: TaskOptions<Event>): Promise<Result> {
     const { timeLimitMs, timeoutMs = defaultTimeoutMs(timeLimitMs), context } = options;
     // The process that has been idle longest goes first, so that a repeated run tends to get another process, which reveals more nondeterminism.
-    const subprocess = this.#idle.shift() ?? new Subprocess({ execArgv }, this.#usesBundle ? bundledMain : undefined);
-    const isBundled = getOrCreate(this.#subprocesses, subprocess, () => this.#usesBundle);
+    const subprocess = this.#idle.shift() ?? new Subprocess({ execArgv });
+    this.#subprocesses.add(subprocess);
     const { system, workload, userNemeses, environment = {} } = this.code;
     const modules = {
       system: system.module ?? undefined,
       workload: workload?.module ?? undefined,
       nemesis: [...(userNemeses?.keys() ?? [])],
     };
-    const request: WorkerTask = { worker: worker.href, modules, environment, task, isBundled };
+    const request: WorkerTask = { worker: worker.href, modules, environment, task };
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): void => {
         reject(error);

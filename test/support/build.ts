@@ -10,7 +10,7 @@ const compiler = 'node_modules/typescript-native/bin/tsc';
  */
 export async function buildProgram(): Promise<void> {
   await run(compiler, '--build', 'tsconfig.build.json');
-  await Promise.all([run('src/browser/build.mjs'), run('packages/bundle-worker.mjs')]);
+  await run('src/browser/build.mjs');
   await run(compiler, '--build', 'examples');
 }
 

@@ -7,7 +7,6 @@ import type { Random } from '../../base/random.ts';
 import { callStack, isUserCode } from '../../base/subprocess/call-stack.ts';
 import { addNodeLocator, heartbeat } from '../../base/subprocess/watchdog.ts';
 import { patchLocale, useTimeZone } from './locale.ts';
-import { maskHarnessFrames } from './program-stacks.ts';
 
 /** The events that Node emits for uncaught errors. */
 export type ErrorOrigin = 'uncaughtException' | 'unhandledRejection';
@@ -137,7 +136,6 @@ function patchProcessEmit(): void {
  * see only their own globals (see module-loader.ts), but some code reaches the real ones, for example via `new Function('return this')()`.
  */
 function patchGlobals(): void {
-  maskHarnessFrames(() => current !== null);
   const { setTimeout, setInterval, fetch } = globalThis;
   const real = { setTimeout, setInterval, setImmediate, fetch };
   for (const name of ['setTimeout', 'setInterval', 'setImmediate', 'fetch'] as const) {
