@@ -1,7 +1,6 @@
 import type { Clock, Deadline } from '../base/ports/clock.ts';
 import type { Random } from '../base/random.ts';
 import type { Budget } from '../checker/budget.ts';
-import type { LinearizabilityOptions } from '../checker/linearizability/check.ts';
 import type { CheckerResult } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
 import type { Completion, Invocation } from '../system/tested-node.ts';
@@ -55,11 +54,6 @@ export interface CheckerContext {
   readonly optionalGuarantees?: readonly string[] | undefined;
   /** The time and memory limits for a checker's search. */
   readonly budget: Budget;
-  /**
-   * Returns the value to pass as the `checkParallel` option of `checkLinearizability`, which makes it check keys in parallel on several threads. `model`
-   * names the model to check against, such as `mutex`.
-   */
-  readonly checkParallel: (model: string) => NonNullable<LinearizabilityOptions['checkParallel']>;
 }
 
 export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantees'> {

@@ -31,14 +31,6 @@ export interface LinearizabilityOptions {
   readonly semantics?: Semantics;
   /** Resource limits for the check. Each key may use the entire memory budget. */
   readonly budget?: Budget;
-  /**
-   * A function that checks several keys in parallel. If omitted, keys are checked sequentially. `workLimit` caps the work per key, in units of a few
-   * hundred search steps (the interval at which a search checks its budget).
-   */
-  readonly checkParallel?: (
-    histories: readonly (readonly Operation[])[],
-    workLimit: number,
-  ) => readonly CheckerResult[];
 }
 
 /**
@@ -64,11 +56,11 @@ export function checkLinearizability(
 function check(
   history: readonly Operation[],
   model: SequentialModel,
-  { semantics = defaultSemantics, budget, checkParallel }: LinearizabilityOptions & { readonly budget: Budget },
+  { semantics = defaultSemantics, budget }: LinearizabilityOptions & { readonly budget: Budget },
 ): CheckerResult {
   const checkBudget = withDeadline(budget, () => {});
   const { parts, operations, required } = partitionHistory(history, model, semantics, checkBudget);
-  const verdicts = checkParts(parts, budget, checkParallel);
+  const verdicts = checkParts(parts, budget);
   const keys = new Set(parts.map(({ key }) => key)).size;
   const noun = keys === parts.length ? 'key' : 'part';
   const invalid = verdicts.flatMap((verdict) => (verdict.kind === 'invalid' ? [verdict] : []));
@@ -120,11 +112,7 @@ const roundWorkLimits = [40, 2000, Number.POSITIVE_INFINITY];
  * Checks the independent parts of a history, usually one per key. One non-linearizable part decides the verdict. After such a part is found,
  * undecided parts get further rounds of search only if a time limit bounds the extra work.
  */
-function checkParts(
-  parts: readonly ObjectCalls[],
-  budget: Budget,
-  checkParallel: LinearizabilityOptions['checkParallel'],
-): readonly PartVerdict[] {
+function checkParts(parts: readonly ObjectCalls[], budget: Budget): readonly PartVerdict[] {
   const verdicts: PartVerdict[] = [];
   let listedCount = 0;
   // Checks one part of the history. A violation is explained immediately, before searches on other parts can exhaust the time budget.
@@ -154,16 +142,9 @@ function checkParts(
     }
   };
   let remaining = [...parts.entries()];
-  for (const [round, roundLimit] of roundWorkLimits.entries()) {
+  for (const roundLimit of roundWorkLimits) {
     const workLimit = remaining.length < 2 ? Number.POSITIVE_INFINITY : roundLimit;
-    const results =
-      round === 0 || remaining.length < 2 || checkParallel === undefined
-        ? remaining.map(([, part]) => checkPart(part, workLimit))
-        : checkParallel(
-            remaining.map(([, part]) => historyOf(part)),
-            workLimit,
-          ).map(toVerdict);
-    for (const [i, [index]] of remaining.entries()) verdicts[index] = results[i] as PartVerdict;
+    for (const [index, part] of remaining) verdicts[index] = checkPart(part, workLimit);
     remaining = remaining.filter(([index]) => verdicts[index]?.kind === 'undecided');
     const isDecided = budget.timeMs === undefined && verdicts.some(({ kind }) => kind === 'invalid');
     if (remaining.length === 0 || isDecided || workLimit === Number.POSITIVE_INFINITY) break;
@@ -174,20 +155,6 @@ function checkParts(
 function buildWitness(part: ObjectCalls, refutation: Refutation, budget: Budget): Witness {
   const contradiction = refutation.contradiction ?? findDoubleAcquire(part);
   return findWitness(part.problem, contradiction ? { ...refutation, contradiction } : refutation, budget);
-}
-
-/** Converts the checker result for one independently checked part of a history, usually one key, into a linearizability verdict. */
-function toVerdict({ valid, reason, anomalies: [anomaly] }: CheckerResult): PartVerdict {
-  if (anomaly !== undefined) return { kind: 'invalid', anomaly };
-  return valid === true ? { kind: 'linearizable' } : { kind: 'undecided', reason: () => reason };
-}
-
-/** Returns the invocations and completions of all calls on one object, in history order. */
-function historyOf({ pairs, failed }: ObjectCalls): readonly Operation[] {
-  const operations = [...pairs, ...failed].flatMap(({ invocation, completion }) =>
-    completion === null ? [invocation] : [invocation, completion],
-  );
-  return operations.sort((a, b) => a.index - b.index);
 }
 
 /** All built-in models. If several of them support every operation in a history, the first is chosen. */

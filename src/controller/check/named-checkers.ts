@@ -15,7 +15,6 @@ import type { HistoryFormat } from '../../history/formats/format.ts';
 import { type Operation, RejectedOperationError } from '../../history/operation.ts';
 import type { CheckerContext, Workload } from '../../workload/workload.ts';
 import type { SystemSpec } from '../spec/run-spec.ts';
-import { createParallelCheck } from './parallel/threads.ts';
 import { createBudget, type ResourceLimits } from './search-limits.ts';
 
 /** Options for checking a history. Missing ones are inferred from the history or its format. */
@@ -206,8 +205,7 @@ function modelCandidate(model: SequentialModel): Candidate {
       const semantics = semanticsOf(request, model.semantics);
       return (operations) => {
         const budget = createBudget(request);
-        const checkParallel = createParallelCheck(model.name, semantics, budget);
-        return checkLinearizability(operations, model, { semantics, budget, checkParallel });
+        return checkLinearizability(operations, model, { semantics, budget });
       };
     },
   };
@@ -283,7 +281,6 @@ export function workloadCheckers(
     guarantee: guarantee ?? guarantees?.[0],
     optionalGuarantees,
     budget,
-    checkParallel: (model) => createParallelCheck(model, defaultSemantics, budget),
   };
   return Object.fromEntries(
     Object.entries(checkers).map(([name, checker]) => [

@@ -24,11 +24,8 @@ export const lock: Workload<LockClient> = {
     release: async (client, owner: string, { key }) => void (await client.release(key, owner)),
   },
   checkers: {
-    linearizability: (history, { budget, checkParallel }) =>
-      checkLinearizability(markAbandonedLocks(history), getModel('mutex'), {
-        budget,
-        checkParallel: checkParallel('mutex'),
-      }),
+    linearizability: (history, { budget }) =>
+      checkLinearizability(markAbandonedLocks(history), getModel('mutex'), { budget }),
   },
 };
 

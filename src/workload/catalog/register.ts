@@ -29,8 +29,7 @@ export const register: Workload<RegisterClient> = {
     },
   },
   checkers: {
-    linearizability: (history, { budget, checkParallel }) =>
-      checkRegister(history, { budget, checkParallel: checkParallel('cas-register') }),
+    linearizability: (history, { budget }) => checkRegister(history, { budget }),
   },
 };
 
