@@ -51,20 +51,14 @@ export function drawSpec(
     ...userRequest.systemOptions,
   };
   const config = { system, nodeCount, options: resolveSystemOptions(userRequest.system, timingOptions) };
-  const aimed = drawConnectionRun(faultRandom.fork('connections'), optionSeeds.faults, config, userRequest);
-  const isRandom = userRequest.nemeses === undefined && aimed === null;
-  const diverges = isRandom && canDiverge(config) && faultRandom.fork('diverge').integer(1, 5) === 1;
-  const isSingleFault = diverges || faultRandom.fork('alone').integer(1, 6) === 1;
-  const drawnRate =
-    aimed?.rate ?? random.fork('rate').pick(system.program === undefined ? ratesPerS : programRatesPerS);
-  const drawnMs = isRandom && !isSingleFault ? mixedDurationMs(drawnRate) : plainOptions.timeLimitMs.default;
-  const { rate = drawnRate, timeLimitMs = aimed?.timeLimitMs ?? drawnMs } = userRequest;
-  const randomNemeses = () =>
-    diverges ? [divergence(timeLimitMs)] : drawNemeses(faultRandom.fork('nemeses'), config, timeLimitMs, isSingleFault);
-  const nemeses = userRequest.nemeses ?? [
-    ...(aimed?.nemeses ?? []),
-    ...(isRandom || aimed?.isMixed ? randomNemeses() : []),
-  ];
+
+  const scenario = chooseScenario(userRequest, config, optionSeeds.faults);
+  const rates = system.program === undefined ? ratesPerS : programRatesPerS;
+  const drawnRate = scenario.rate ?? random.fork('rate').pick(rates);
+  const rate = userRequest.rate ?? drawnRate;
+  const timeLimitMs = userRequest.timeLimitMs ?? scenario.timeLimitMs?.(drawnRate) ?? plainOptions.timeLimitMs.default;
+  const nemeses = scenario.nemeses(timeLimitMs);
+
   const {
     link = drawLinkLatencyUs(random.fork('link latency'), timing?.(config.options).electionTimeoutMs[0]),
     sync = random.fork('sync latency').pick(syncLatenciesUs),
@@ -82,8 +76,8 @@ export function drawSpec(
   const spec = resolveSpec(
     {
       workload: { module: null, definition: workload, options: {} },
-      concurrency: { perNode: diverges ? Math.max(perNode, 8) : perNode },
-      ...(aimed?.recoveryTimeoutMs !== undefined && { recoveryTimeoutMs: aimed.recoveryTimeoutMs }),
+      concurrency: { perNode: Math.max(perNode, scenario.minClientsPerNode ?? 1) },
+      ...(scenario.recoveryTimeoutMs !== undefined && { recoveryTimeoutMs: scenario.recoveryTimeoutMs }),
       ...userRequest,
       nodeCount,
       nemeses,
@@ -101,6 +95,45 @@ export function drawSpec(
   throw new UsageError('bad-option', `survives: cannot generate random faults for ${unsupported.join(', ')}`, {
     remedy: 'Specify the faults with --nemesis, or use --backend docker.',
   });
+}
+
+/** What one run of a swarm sets out to test: its faults, and the defaults that suit them. */
+interface Scenario {
+  nemeses(timeLimitMs: number): readonly NemesisSpec[];
+  timeLimitMs?(rate: number): number;
+  readonly rate?: number;
+  readonly recoveryTimeoutMs?: number;
+  readonly minClientsPerNode?: number;
+}
+
+/** Chooses the first scenario that applies. */
+function chooseScenario(request: RunRequest, config: SystemConfig, seed: number): Scenario {
+  const { nemeses: requested } = request;
+  if (requested !== undefined) return { nemeses: () => requested };
+
+  const random = seededRandom(seed).fork('swarm');
+  const oneIn = (count: number, label: string) => random.fork(label).integer(1, count) === 1;
+  const isSingleFault = oneIn(6, 'alone');
+  const randomFaults = (ms: number) => drawNemeses(random.fork('nemeses'), config, ms, isSingleFault);
+
+  // Resets and outages of connections, which find bugs in drivers and pools.
+  const connections = drawConnectionRun(random.fork('connections'), seed, config, request);
+  if (connections !== null) {
+    return {
+      ...connections,
+      nemeses: (ms) => [...connections.nemeses, ...(connections.isMixed ? randomFaults(ms) : [])],
+      timeLimitMs: () => connections.timeLimitMs,
+    };
+  }
+
+  // An isolated leader with many clients, so that its log diverges.
+  if (canDiverge(config) && oneIn(5, 'diverge')) {
+    return { nemeses: (ms) => [divergence(ms)], minClientsPerNode: 8 };
+  }
+
+  // One long fault tests liveness. Many short ones reach rare states.
+  if (isSingleFault) return { nemeses: randomFaults };
+  return { nemeses: randomFaults, timeLimitMs: mixedDurationMs };
 }
 
 /** Whether a swarm may use `partition:shape=diverge`. A system that tunes its swarms has short timeouts, and random faults make its logs diverge. */
