@@ -88,7 +88,7 @@ describe('layers', () => {
       .flatMap((file) => importedFiles(file).map((imported) => [file, imported]));
     expect(imports.filter(([, imported = '']) => /^(node|raft)\//.test(imported))).toEqual([
       ['controller/spec/definitions.ts', 'node/raft.ts'],
-      ['controller/spec/definitions.ts', 'node/raft-traces.ts'],
+      ['controller/spec/definitions.ts', 'raft-rules/raft-traces.ts'],
     ]);
   });
 

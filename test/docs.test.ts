@@ -41,7 +41,7 @@ const properties = (expectation: string) =>
   namesOf(raftProperties(wholeScope).filter((property) => property.expectation === expectation));
 const statusFields = fieldsOf('node/program/client-api.ts', 'StatusResponse');
 const [, effects = ''] = sourceOf('raft/protocol/events.ts').split('export type Effect =');
-const traceFields = captured(sourceOf('node/trace.ts'), /readonly (\w+)\??:/g);
+const traceFields = captured(sourceOf('raft-rules/trace.ts'), /readonly (\w+)\??:/g);
 const historyFields = matchSources('history', /const \{ (.*) \} = fields;/g).flatMap((fields) => fields.split(', '));
 const plantedFile = join(root, 'bench/sim/planted.mjs');
 const variables = matchSources('cluster', /environment\['(\w+)'\]/g);
@@ -121,7 +121,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
     ],
     'events of the trace': [
       table('| event |'),
-      captured(captured(sourceOf('node/trace.ts'), /event: (.*);/g).join(), /'(\w+)'/g),
+      captured(captured(sourceOf('raft-rules/trace.ts'), /event: (.*);/g).join(), /'(\w+)'/g),
     ],
     'fields of the trace': [among(traceFields), traceFields],
   },

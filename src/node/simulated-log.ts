@@ -3,7 +3,7 @@ import { sectorBytes } from '../raft/storage/fragments.ts';
 import { LogReplay, liveSegmentNumbers } from '../raft/storage/log-replay.ts';
 import { segmentHeaderBytes, segmentNameOf, segmentNumbers } from '../raft/storage/segments.ts';
 import type { CorruptionObserver, FlippedBit, StoredFiles } from '../system/observer.ts';
-import type { LogView } from './rules/rules.ts';
+import type { LogView } from '../raft-rules/rules/rules.ts';
 
 /** The log directory on a simulated node's disk. */
 export const simulatedDirectory = 'data';

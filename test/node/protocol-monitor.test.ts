@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { ProtocolRule, RuleViolation } from '../../src/checker/protocol.ts';
-import { ProtocolMonitor } from '../../src/node/rules/protocol-monitor.ts';
-import type { LogView } from '../../src/node/rules/rules.ts';
+import { ProtocolMonitor } from '../../src/raft-rules/rules/protocol-monitor.ts';
+import type { LogView } from '../../src/raft-rules/rules/rules.ts';
 import type { Effect, Event, Step } from '../../src/raft/protocol/events.ts';
 import type { Message } from '../../src/raft/protocol/messages.ts';
 import type { DurableState, State } from '../../src/raft/protocol/state.ts';

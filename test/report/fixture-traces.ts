@@ -1,7 +1,7 @@
 import { present } from '../../src/base/assert.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import type { TraceEvent } from '../../src/node/trace.ts';
-import { TraceCollector } from '../../src/node/trace-summary.ts';
+import type { TraceEvent } from '../../src/raft-rules/trace.ts';
+import { TraceCollector } from '../../src/raft-rules/trace-summary.ts';
 import type { NodeTrace } from '../../src/system/node-trace.ts';
 import { NODES, SECOND, traceStart } from './fixture-run.ts';
 

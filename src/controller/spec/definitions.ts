@@ -2,7 +2,7 @@ import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import type { UserNemeses } from '../../nemesis/nemesis.ts';
 import { raft } from '../../node/raft.ts';
-import { foreignTraceObserver } from '../../node/raft-traces.ts';
+import { foreignTraceObserver } from '../../raft-rules/raft-traces.ts';
 import { trafficObserver } from '../../simulator/tracing/traffic-explainer.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemObserver, TraceObserver } from '../../system/observer.ts';

@@ -1,5 +1,5 @@
-import { sameStamp } from '../../node/rules/entries.ts';
-import type { CommittedEntry } from '../../node/rules/rules.ts';
+import { sameStamp } from '../../raft-rules/rules/entries.ts';
+import type { CommittedEntry } from '../../raft-rules/rules/rules.ts';
 import type { Configuration, Entry } from '../../raft/protocol/messages.ts';
 import { messageNumberOf } from './deliveries.ts';
 import { PlainLog } from './logs.ts';

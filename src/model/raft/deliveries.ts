@@ -1,4 +1,4 @@
-import { sameBytes } from '../../node/rules/entries.ts';
+import { sameBytes } from '../../raft-rules/rules/entries.ts';
 import type { Delivery } from '../../raft/protocol/events.ts';
 import type { RequestReply, SnapshotMeta } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';

@@ -1,8 +1,8 @@
 import { unreachable } from '../../base/assert.ts';
 import { checkElectionSafety } from '../../checker/protocol.ts';
-import { sameEntry } from '../../node/rules/entries.ts';
-import { checkReadFreshness } from '../../node/rules/guarantees.ts';
-import { checkStateMachineSafety } from '../../node/rules/rules.ts';
+import { sameEntry } from '../../raft-rules/rules/entries.ts';
+import { checkReadFreshness } from '../../raft-rules/rules/guarantees.ts';
+import { checkStateMachineSafety } from '../../raft-rules/rules/rules.ts';
 import { finalConfiguration, sameConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Entry } from '../../raft/protocol/messages.ts';
 import type { HistoryRecorder } from '../actors/actor.ts';

@@ -1,5 +1,5 @@
-import { sameEntry } from '../../node/rules/entries.ts';
-import { checkLogMatching, type LoggedEntry, type LogView } from '../../node/rules/rules.ts';
+import { sameEntry } from '../../raft-rules/rules/entries.ts';
+import { checkLogMatching, type LoggedEntry, type LogView } from '../../raft-rules/rules/rules.ts';
 import type { Entry } from '../../raft/protocol/messages.ts';
 import type { PlainState } from './local-state.ts';
 

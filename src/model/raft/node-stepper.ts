@@ -1,6 +1,6 @@
 import { AssertionError, assert, present, unreachable } from '../../base/assert.ts';
-import { checkLeaderAppendOnly } from '../../node/rules/rules.ts';
-import { StateLog } from '../../node/rules/state-log.ts';
+import { checkLeaderAppendOnly } from '../../raft-rules/rules/rules.ts';
+import { StateLog } from '../../raft-rules/rules/state-log.ts';
 import { EffectQueue } from '../../raft/protocol/effect-queue.ts';
 import type { Effect, Event, TimerName } from '../../raft/protocol/events.ts';
 import type { Message, RequestReply } from '../../raft/protocol/messages.ts';

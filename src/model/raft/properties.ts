@@ -1,5 +1,5 @@
-import { sameEntry } from '../../node/rules/entries.ts';
-import { checkLeaderCompleteness } from '../../node/rules/rules.ts';
+import { sameEntry } from '../../raft-rules/rules/entries.ts';
+import { checkLeaderCompleteness } from '../../raft-rules/rules/rules.ts';
 import type { Entry } from '../../raft/protocol/messages.ts';
 import type { ActorProperty, ActorView, SystemView } from '../actors/actor.ts';
 import { expectedDeliveries } from './committed.ts';

@@ -1,7 +1,7 @@
 import { assert, present } from '../../../src/base/assert.ts';
 import type { RuleViolation } from '../../../src/checker/protocol.ts';
 import type { ProtocolObserver } from '../../../src/node/program/node-observer.ts';
-import { ProtocolMonitor } from '../../../src/node/rules/protocol-monitor.ts';
+import { ProtocolMonitor } from '../../../src/raft-rules/rules/protocol-monitor.ts';
 import type { DriverTrace } from '../../../src/raft/driver/driver-ports.ts';
 import type { RequestResult } from '../../../src/raft/member.ts';
 import { latestConfiguration } from '../../../src/raft/protocol/configuration.ts';
