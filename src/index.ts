@@ -4,7 +4,7 @@ export type { CheckResult } from './api/check/check.ts';
 export type { CheckOptions } from './api/check/options.ts';
 export { type Config, defineConfig } from './api/config.ts';
 export { type CallOptions, check, nightly, replay, runChaos, shrink } from './api/index.ts';
-export type { NightlyResult } from './api/nightly/result.ts';
+export type { NightlyResult } from './nightly/result.ts';
 export type { ChaosOptions, Matrix, NightlyOptions, ReplayOptions, ShrinkOptions } from './api/options.ts';
 export type { ProgressEvent } from './api/progress.ts';
 export type { ReplayResult } from './api/replay.ts';

@@ -7,7 +7,7 @@ import { consistencyModelNames } from '../src/checker/elle/models.ts';
 import { invariants } from '../src/checker/invariants/registry.ts';
 import { models } from '../src/checker/linearizability/check.ts';
 import { protocolRules } from '../src/checker/protocol.ts';
-import { nightlyFiles } from '../src/controller/nightly/folder.ts';
+import { nightlyFiles } from '../src/nightly/folder.ts';
 import { runFiles } from '../src/controller/store/run-folder.ts';
 import { raftProperties } from '../src/model/raft/properties.ts';
 import { defaultScope } from '../src/model/raft/scope.ts';

@@ -6,7 +6,7 @@ import { linkSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { listFilesRecursive } from '../../dist/base/real/folder-files.js';
-import { createNightly, readNightly, writeBatches } from '../../dist/controller/nightly/folder.js';
+import { createNightly, readNightly, writeBatches } from '../../dist/nightly/folder.js';
 
 const [shardCount, batchesPerShard, batchSize] = [1000, 5, 200];
 /** Valid runs are only counted, so the work depends on how many fail. */

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Kubectl } from '../../dist/cluster/kubernetes/kubectl.js';
-import { readNightly, timeUsedMs } from '../../dist/controller/nightly/folder.js';
+import { readNightly, timeUsedMs } from '../../dist/nightly/folder.js';
 
 const [seeds = '800'] = process.argv.slice(2);
 const root = join(import.meta.dirname, '../..');

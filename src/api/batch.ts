@@ -4,7 +4,7 @@ import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import { builtFolder } from '../base/real/package-folder.ts';
 import { Subprocess } from '../base/subprocess/subprocess.ts';
-import type { BatchOptions, BatchResult, ErrorJson } from '../controller/nightly/outcome.ts';
+import type { BatchOptions, BatchResult, ErrorJson } from '../nightly/outcome.ts';
 import type { ApiCall } from './call.ts';
 import { errorToJson } from './status.ts';
 

@@ -5,7 +5,7 @@ import type { ApiCall } from './call.ts';
 import type { ChaosResult } from './chaos-result.ts';
 import type { CheckResult } from './check/check.ts';
 import type { CheckOptions } from './check/options.ts';
-import type { NightlyResult } from './nightly/result.ts';
+import type { NightlyResult } from '../nightly/result.ts';
 import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './options.ts';
 import type { Context, ProgressEvent } from './progress.ts';
 import type { ReplayResult } from './replay.ts';

@@ -11,7 +11,7 @@ import {
   stringType,
 } from '../base/options.ts';
 import { type Fields, isRecord, tryParseJson } from '../base/value-checks.ts';
-import type { Shard } from '../controller/nightly/scheduler.ts';
+import type { Shard } from '../nightly/scheduler.ts';
 import { codeOptions, type RunOptions, runOptions } from '../controller/spec/run-options.ts';
 import { checkOptions, historyOptions } from './check/options.ts';
 

@@ -1,7 +1,7 @@
 import { AbortedError, type ChaosError, UsageError } from '../base/errors.ts';
 import type { Validity } from '../checker/verdict.ts';
 import { isInterruptedError } from '../controller/harness-failure.ts';
-import type { ErrorJson } from '../controller/nightly/outcome.ts';
+import type { ErrorJson } from '../nightly/outcome.ts';
 
 /** The exit statuses of the command line, which match Jepsen's. Every result of the API has one as its `status`. */
 export const exitStatus = { valid: 0, invalid: 1, unknown: 2, usage: 254, failure: 255 } as const;

@@ -16,9 +16,9 @@ export default async function executeCall(call: ApiCall, context: Context): Prom
       return (await import('./check/check.ts')).checkRunOrFile(call.path, call.options, context);
     case 'nightly':
       if ((await import('./options.ts')).wantsJob(call.options)) {
-        const job = await (await import('./nightly/prepare-job.ts')).prepareNightlyJob(call.options, context);
-        return (await import('./nightly/job.ts')).runJob(job, context);
+        const job = await (await import('../nightly/kubernetes/prepare-job.ts')).prepareNightlyJob(call.options, context);
+        return (await import('../nightly/kubernetes/job.ts')).runJob(job, context);
       }
-      return (await import('./nightly/nightly.ts')).runNightly(call.options, context);
+      return (await import('../nightly/nightly.ts')).runNightly(call.options, context);
   }
 }

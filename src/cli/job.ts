@@ -1,6 +1,6 @@
 import { stringify } from 'yaml';
-import { runJob } from '../api/nightly/job.ts';
-import { type PreparedJob, reusableManifestOf } from '../api/nightly/prepare-job.ts';
+import { runJob } from '../nightly/kubernetes/job.ts';
+import { type PreparedJob, reusableManifestOf } from '../nightly/kubernetes/prepare-job.ts';
 import type { Context } from '../api/progress.ts';
 import { callAndPrint } from './call-api.ts';
 import { printNightly } from './print-results.ts';

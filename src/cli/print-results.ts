@@ -1,4 +1,4 @@
-import type { NightlyResult } from '../api/nightly/result.ts';
+import type { NightlyResult } from '../nightly/result.ts';
 import type { RunsResult, SeriesResult } from '../api/run.ts';
 import type { HistoryShrinkResult } from '../api/shrink/history.ts';
 import type { RunShrinkResult } from '../api/shrink/run.ts';
@@ -6,7 +6,7 @@ import { exitStatus } from '../api/status.ts';
 import type { SwarmResult } from '../api/swarm.ts';
 import { abbreviate, pluralize } from '../checker/verdict.ts';
 import { describeSize } from '../controller/shrink/trial.ts';
-import { formatFailedRuns, formatRate } from '../report/nightly/format.ts';
+import { formatFailedRuns, formatRate } from '../nightly/report/format.ts';
 import { describeCounts } from './print-progress.ts';
 import { printRun } from './print-run.ts';
 import { headlineOf, type Note, printNotes, printReportPath, printResults, printVerbatim } from './print-verdict.ts';

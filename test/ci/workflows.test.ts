@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { withDirectory } from '../cli/command-line.ts';
-import { withGitHub } from '../report/nightly/github-api.ts';
+import { withGitHub } from '../nightly/report/github-api.ts';
 import { isFull, isLong } from '../support/long.ts';
 import {
   action,

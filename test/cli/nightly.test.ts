@@ -3,8 +3,8 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createTestCase, expandTests } from '../../src/api/nightly/tests.ts';
-import type { NightlyRecord } from '../../src/controller/nightly/record.ts';
+import { createTestCase, expandTests } from '../../src/nightly/plan.ts';
+import type { NightlyRecord } from '../../src/nightly/record.ts';
 import type { RunOptions } from '../../src/controller/spec/run-options.ts';
 import { raftStressNemesis } from '../../src/node/tuning.ts';
 import { isLong } from '../support/long.ts';

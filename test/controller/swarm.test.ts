@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { Interrupt } from '../../src/base/interrupt.ts';
-import { BatchScheduler, type TestCase } from '../../src/controller/nightly/scheduler.ts';
+import { BatchScheduler, type TestCase } from '../../src/nightly/scheduler.ts';
 import { withPool } from '../../src/controller/simulation-pool.ts';
 import { drawSpec } from '../../src/controller/swarm/draw.ts';
 import { swarm } from '../../src/controller/swarm/swarm.ts';

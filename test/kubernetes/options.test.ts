@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { expandTests } from '../../src/api/nightly/tests.ts';
+import { expandTests } from '../../src/nightly/plan.ts';
 import { Kubectl } from '../../src/cluster/kubernetes/kubectl.ts';
 import { resolveSpec } from '../../src/controller/spec/resolve.ts';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';

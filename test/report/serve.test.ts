@@ -24,7 +24,7 @@ import { SharedPage } from '../support/browser.ts';
 import { get } from '../support/get.ts';
 import { isLong } from '../support/long.ts';
 import { needsChromium } from '../support/needs.ts';
-import { failingNightly, pastNightlyRuns } from './nightly/fixtures.ts';
+import { failingNightly, pastNightlyRuns } from '../nightly/report/fixtures.ts';
 
 const HOSTILE = `</script></td><img src=x onerror="document.title='broken'">`;
 

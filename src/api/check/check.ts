@@ -6,7 +6,7 @@ import { argsOf, parseOptions } from '../../base/options.ts';
 import { checkOutput, writeOutput } from '../../base/real/folder-files.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
-import type { ErrorJson } from '../../controller/nightly/outcome.ts';
+import type { ErrorJson } from '../../nightly/outcome.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type HistoryStream, streamHistory } from '../../history/read-file.ts';
 import { type Context, loggerOf } from '../progress.ts';

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { executeBatch } from '../../api/batch.ts';
-import { collectJob } from '../../api/nightly/job.ts';
-import { runNightly } from '../../api/nightly/nightly.ts';
-import { prepareNightlyJob } from '../../api/nightly/prepare-job.ts';
-import { mergeShards, type NightlyResult } from '../../api/nightly/result.ts';
-import { runShard } from '../../api/nightly/shard.ts';
+import { collectJob } from '../../nightly/kubernetes/job.ts';
+import { runNightly } from '../../nightly/nightly.ts';
+import { prepareNightlyJob } from '../../nightly/kubernetes/prepare-job.ts';
+import { mergeShards, type NightlyResult } from '../../nightly/result.ts';
+import { runShard } from '../../nightly/kubernetes/shard.ts';
 import {
   collectOptions,
   dryRunOption,
@@ -19,11 +19,11 @@ import { exitStatus } from '../../api/status.ts';
 import { UsageError } from '../../base/errors.ts';
 import { parseOptions, withDefaults } from '../../base/options.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
-import { type BisectResult, bisect } from '../../controller/nightly/bisect.ts';
-import { readNightly, readNightlyRecord } from '../../controller/nightly/folder.ts';
+import { type BisectResult, bisect } from '../../nightly/bisect.ts';
+import { readNightly, readNightlyRecord } from '../../nightly/folder.ts';
 import { optionsOfSpec } from '../../controller/spec/command.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
-import { reportFailures } from '../../report/nightly/issues.ts';
+import { reportFailures } from '../../nightly/report/issues.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';
 import { executeJob } from '../job.ts';

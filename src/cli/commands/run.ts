@@ -36,7 +36,7 @@ export function configure(command: Command, exit: Exit): void {
     .action(async ({ dryRun, ...options }: WithJsonFlag<ChaosOptions> & { dryRun?: boolean }) => {
       if (wantsJob({ ...options, dryRun })) {
         const { json, ...swarm } = options;
-        const { prepareSwarmJob } = await import('../../api/nightly/prepare-job.ts');
+        const { prepareSwarmJob } = await import('../../nightly/kubernetes/prepare-job.ts');
         const { executeJob } = await import('../job.ts');
         return exit(await executeJob({ json, dryRun }, (context) => prepareSwarmJob(swarm, context)));
       }

@@ -4,7 +4,7 @@ import { convergenceOpName } from '../../checker/invariants/convergence.ts';
 import { type Anomaly, lastOutputLine, type Results } from '../../checker/verdict.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
 import { convergenceTimeoutMsOf } from '../convergence.ts';
-import type { FindingSummary } from '../nightly/record.ts';
+import type { FindingSummary } from '../../nightly/record.ts';
 import { type Reseed, simulateRun } from '../simulation.ts';
 import type { SimulationPool } from '../simulation-pool.ts';
 import type { Definitions } from '../spec/definitions.ts';

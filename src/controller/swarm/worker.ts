@@ -2,7 +2,7 @@ import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
-import type { FindingSummary } from '../nightly/record.ts';
+import type { FindingSummary } from '../../nightly/record.ts';
 import { summarizeFindings } from '../shrink/trial.ts';
 import { simulateRun } from '../simulation.ts';
 import type { Definitions } from '../spec/definitions.ts';

@@ -1,0 +1,207 @@
+import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { asChaosError, type Outcome, UsageError, writeError } from '../base/errors.ts';
+import type { DirectoryLock } from '../base/ports/disk.ts';
+import { lockDirectory } from '../base/real/directory-lock.ts';
+import { listFilesRecursive, replaceFile, resolveFile } from '../base/real/folder-files.ts';
+import { makeDirectories } from '../controller/store/run-folder.ts';
+import type { BatchRecord } from './outcome.ts';
+import type { NightlyRecord } from './record.ts';
+import type { Shard, TestCase } from './scheduler.ts';
+import type { NightlyMetadata } from './triage.ts';
+
+export const nightlyFiles = {
+  /** The file that holds the nightly run's options. Together with the batch results, it is enough to resume the run or summarize it again. */
+  manifest: 'manifest.json',
+  /** The file that holds the batch results, one per line. */
+  batches: 'batches.jsonl',
+  record: 'nightly.json',
+  page: 'index.html',
+  junit: 'junit.xml',
+  summary: 'summary.md',
+  runs: 'runs',
+} as const;
+
+export interface NightlyManifest extends Omit<NightlyMetadata, 'endedAt' | 'wasInterrupted'> {
+  readonly seed: number;
+  /** The number of runs per test. Null for as many as time allows. */
+  readonly runsPerTest: number | null;
+  readonly shard: Shard;
+  readonly budgetMs: number;
+  readonly tests: readonly TestCase[];
+  /** The command-line options. `--resume` checks that the current options match them. */
+  readonly options: Readonly<Record<string, unknown>>;
+  /** Whether the nightly run was completed. False or absent if it was interrupted or killed. */
+  readonly isFinished?: boolean;
+}
+
+export interface StoredNightly {
+  readonly folder: string;
+  readonly manifest: NightlyManifest;
+  readonly batches: readonly BatchRecord[];
+}
+
+export function createNightly(nightlyDir: string, manifest: NightlyManifest): StoredNightly {
+  const folder = join(nightlyDir, manifest.id);
+  wrapWriteErrors(folder, () => {
+    makeDirectories(folder, '--nightly-dir');
+    writeManifest(folder, manifest);
+  });
+  const nightly = { folder, manifest, batches: [] };
+  writeBatches(nightly);
+  return nightly;
+}
+
+/** Rewrites the batch file. When a nightly run is resumed after a crash, this also removes any incomplete last line. */
+export function writeBatches({ folder, batches }: StoredNightly): void {
+  wrapWriteErrors(folder, () => replaceFile(join(folder, nightlyFiles.batches), batches.map(toJsonLine)));
+}
+
+/**
+ * Locks a nightly run so that two processes cannot execute the same runs. Resolves to a function that releases the lock. The lock is also released
+ * when this process exits. Rejects with an `already-running` UsageError if another process holds the lock.
+ */
+export async function lockNightly({
+  folder,
+  manifest,
+}: Pick<StoredNightly, 'folder' | 'manifest'>): Promise<() => void> {
+  // The lock is a socket. It lives outside the nightly run's folder, because people copy and upload that folder, and sockets cannot be copied.
+  const directory = join(tmpdir(), `raft-chaos-nightly-${manifest.id}`);
+  wrapWriteErrors(directory, () => mkdirSync(directory, { recursive: true }), null);
+  const lock = await new Promise<Outcome<DirectoryLock>>((resolve) => lockDirectory(directory, resolve));
+  if (lock.ok) return () => rmSync(directory, { recursive: true, force: true });
+  if (lock.error.code !== 'directory-in-use') throw lock.error;
+  throw new UsageError('already-running', `${folder} is in use by another process`, {
+    remedy: 'Wait for it to finish, or omit --resume to start a new nightly run.',
+  });
+}
+
+/** Marks the nightly run as completed, so that it is not resumed. */
+export function markFinished({ folder, manifest }: StoredNightly): void {
+  wrapWriteErrors(folder, () => writeManifest(folder, { ...manifest, isFinished: true }));
+}
+
+function writeManifest(folder: string, manifest: NightlyManifest): void {
+  replaceFile(join(folder, nightlyFiles.manifest), [`${JSON.stringify(manifest, null, 2)}\n`]);
+}
+
+export function appendBatch(folder: string, batch: BatchRecord): void {
+  const path = join(folder, nightlyFiles.batches);
+  wrapWriteErrors(path, () => appendFileSync(path, toJsonLine(batch)));
+}
+
+function toJsonLine(batch: BatchRecord): string {
+  return `${JSON.stringify(batch)}\n`;
+}
+
+export function readNightly(folder: string): StoredNightly {
+  return {
+    folder,
+    manifest: readJsonFile<NightlyManifest>(folder, nightlyFiles.manifest),
+    batches: dedupeBatches(readJsonLines<BatchRecord>(resolveFile(folder, nightlyFiles.batches))),
+  };
+}
+
+/** Keeps only the latest record of each batch. A batch has several records if it was interrupted and then repeated. */
+export function dedupeBatches(batches: readonly BatchRecord[]): readonly BatchRecord[] {
+  return [...new Map(batches.map((batch) => [JSON.stringify([batch.test, batch.index]), batch])).values()];
+}
+
+/** Combines two attempts at one shard, which share a folder. Each batch counts once: the one with more failures, or else that of a finished attempt. */
+export function mergeAttempts(a: StoredNightly, b: StoredNightly): StoredNightly {
+  const [other, preferred] = b.manifest.isFinished ? [a, b] : [b, a];
+  const batches = dedupeBatches([...other.batches, ...preferred.batches].sort((x, y) => x.invalid - y.invalid));
+  return { ...preferred, batches: batches.toSorted((x, y) => x.index - y.index) };
+}
+
+/** Reads a nightly run's results. Throws a UsageError if there are none. */
+export function readNightlyRecord(folder: string): NightlyRecord {
+  return readJsonFile<NightlyRecord>(folder, nightlyFiles.record);
+}
+
+function readJsonFile<T>(folder: string, name: string): T {
+  const path = resolveFile(folder, name);
+  if (path !== null) return parseJson<T>(path, readFileSync(path, 'utf8'));
+  throw new UsageError('not-a-nightly-run', `${folder} is not a nightly run: ${name} is missing`, {
+    remedy: 'Pass a folder created by `raft-chaos nightly`, such as nightly-runs/20261218T230000Z.',
+  });
+}
+
+/** Returns the latest nightly run if it is unfinished, or null otherwise. */
+export function findUnfinished(nightlyDir: string): StoredNightly | null {
+  if (!existsSync(nightlyDir)) return null;
+  const folders = readdirSync(nightlyDir).map((name) => join(nightlyDir, name));
+  const newest = folders.sort().findLast((folder) => existsSync(join(folder, nightlyFiles.manifest)));
+  const nightly = newest === undefined ? null : readNightly(newest);
+  return nightly?.manifest.isFinished ? null : nightly;
+}
+
+/** The total time during which at least one batch was running. */
+export function timeUsedMs(batches: readonly BatchRecord[]): number {
+  const intervals = batches
+    .map(({ startedAt, seconds }) => ({ startMs: Date.parse(startedAt), lengthMs: seconds * 1000 }))
+    .sort((a, b) => a.startMs - b.startMs);
+  let [usedMs, endMs] = [0, 0];
+  for (const { startMs, lengthMs } of intervals) {
+    usedMs += Math.max(0, startMs + lengthMs - Math.max(startMs, endMs));
+    endMs = Math.max(endMs, startMs + lengthMs);
+  }
+  return usedMs;
+}
+
+/** Merges a nightly run's shards into one folder. Copies their runs and returns all their batches. */
+export function copyShards(shards: readonly StoredNightly[], folder: string): readonly BatchRecord[] {
+  return shards.flatMap(({ folder: from, manifest, batches }) => {
+    const shardPath = `${nightlyFiles.runs}/shard-${manifest.shard.number}`;
+    wrapWriteErrors(folder, () => {
+      for (const { path } of listFilesRecursive(join(from, nightlyFiles.runs))) {
+        const copy = join(folder, shardPath, path);
+        mkdirSync(dirname(copy), { recursive: true });
+        copyFileSync(join(from, nightlyFiles.runs, path), copy);
+      }
+    });
+    const relocate = (path: string | null): string | null => path?.replace(nightlyFiles.runs, shardPath) ?? null;
+    return batches.map((batch) => {
+      const runs = batch.runs.map((run) => {
+        return { ...run, folder: relocate(run.folder), ...(run.shrunk && { shrunk: relocate(run.shrunk) }) };
+      });
+      const merged = { ...batch, runs };
+      appendBatch(folder, merged);
+      return merged;
+    });
+  });
+}
+
+/** Reads a file with one JSON document per line. An incomplete last line is ignored. */
+function readJsonLines<T>(path: string | null): readonly T[] {
+  if (path === null) return [];
+  const lines = readFileSync(path, 'utf8').split('\n');
+  lines.pop();
+  return lines.filter((line) => line !== '').map((line) => parseJson<T>(path, line));
+}
+
+function parseJson<T>(path: string, text: string): T {
+  try {
+    return JSON.parse(text) as T;
+  } catch (thrown) {
+    const { message } = asChaosError(thrown, path);
+    throw new UsageError('bad-nightly-run', message, {
+      remedy: 'The file is corrupt. Start a new nightly run.',
+      cause: thrown,
+    });
+  }
+}
+
+/** Calls `write`, and converts any error to a user-facing one that suggests choosing another path with `flag`. */
+export function wrapWriteErrors(
+  path: string,
+  write: (path: string) => void,
+  flag: string | null = '--nightly-dir',
+): void {
+  try {
+    write(path);
+  } catch (thrown) {
+    throw writeError(thrown, path, flag);
+  }
+}

@@ -1,0 +1,65 @@
+import { join, relative, sep } from 'node:path';
+import { UsageError } from '../base/errors.ts';
+import type { Interrupt } from '../base/interrupt.ts';
+import type { StoredNightly } from './folder.ts';
+import type { BatchRecord } from './outcome.ts';
+import type { RunSummary } from './record.ts';
+import { groupByCause } from './triage.ts';
+import { readEmbeddedRun } from '../controller/store/report-data.ts';
+import { modulesOf, readTestRecord, runFiles } from '../controller/store/run-folder.ts';
+import { callInSubprocess } from '../api/batch.ts';
+import type { RunShrinkResult } from '../api/shrink/run.ts';
+
+interface Investigation {
+  readonly nightly: StoredNightly;
+  /** The batches that have been recorded. */
+  readonly earlier: readonly BatchRecord[];
+  readonly deadlineMs: number;
+  readonly interrupt: Interrupt;
+}
+
+/** Shrinking one failure takes a quarter of the remaining time, within these limits. */
+const shrinkBudgetMs = { min: 2000, max: 30_000 };
+
+/** Adds the cause from its report to each failed run of a batch, and shrinks one simulated run for each failure that has not been tried yet. */
+export async function investigate(batch: BatchRecord, investigation: Investigation): Promise<BatchRecord> {
+  const { folder, manifest } = investigation.nightly;
+  const runs = batch.runs.map((run) => (run.valid === false ? withCause(run, folder) : run));
+  if (manifest.tests.find(({ name }) => name === batch.test)?.backend !== 'sim') return { ...batch, runs };
+  const allRuns = [...investigation.earlier.flatMap((earlier) => earlier.runs), ...runs];
+  for (const group of groupByCause(allRuns, manifest.tests)) {
+    const run = runs.find((run) => run.folder !== null && group.includes(run));
+    if (run === undefined || group.some(({ shrunk }) => shrunk !== undefined)) continue;
+    const budgetMs = Math.min(shrinkBudgetMs.max, (investigation.deadlineMs - Date.now()) / 4);
+    if (budgetMs < shrinkBudgetMs.min || investigation.interrupt.requested) break;
+    runs[runs.indexOf(run)] = { ...run, shrunk: await shrink(run, budgetMs, investigation) };
+  }
+  return { ...batch, runs };
+}
+
+function withCause(run: RunSummary, nightlyFolder: string): RunSummary {
+  if (run.folder === null) return run;
+  try {
+    const { cause } = readEmbeddedRun(join(nightlyFolder, run.folder, runFiles.report));
+    return cause === null ? run : { ...run, cause };
+  } catch (error) {
+    // A failure counts even if its report could not be written.
+    if (error instanceof UsageError) return run;
+    throw error;
+  }
+}
+
+/** Resolves to the folder of the shrunk run, or to null if there is none. */
+async function shrink(
+  run: RunSummary,
+  budgetMs: number,
+  { nightly, interrupt }: Investigation,
+): Promise<string | null> {
+  const path = join(nightly.folder, run.folder ?? '');
+  const modules = Object.entries(modulesOf(readTestRecord(path).options)).filter(([, module]) => module !== null);
+  const runsDir = join(nightly.folder, 'runs');
+  const options = { ...Object.fromEntries(modules), budget: Math.floor(budgetMs / 1000), runsDir };
+  const result = await callInSubprocess<RunShrinkResult>({ name: 'shrink', path, options }, { interrupt });
+  if ('error' in result || result.run?.valid !== false) return null;
+  return relative(nightly.folder, result.run.folder).replaceAll(sep, '/');
+}

@@ -1,0 +1,91 @@
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { AbortedError, asChaosError, ChaosError, errorCode } from '../../base/errors.ts';
+import type { WithDefaults } from '../../base/options.ts';
+import { type EndedPod, followJob } from './follow-job.ts';
+import type { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
+import { mergeAttempts, type StoredNightly } from '../folder.ts';
+import { checkWritable } from '../past-results.ts';
+import { decodeShard } from './shard-log.ts';
+import { isDifferentBuild } from '../../controller/versions.ts';
+import type { collectOptions } from '../../api/options.ts';
+import { type Context, loggerOf } from '../../api/progress.ts';
+import { manifestOf, type PreparedJob } from './prepare-job.ts';
+import { mergeShards, type NightlyResult } from '../result.ts';
+
+/** Creates a Job, merges the results of its shards, and deletes it, also after an interrupt. It is kept if its results could not be stored. */
+export async function runJob(job: PreparedJob, context: Context): Promise<NightlyResult> {
+  const { kubectl, values, input } = job;
+  const name = `raft-chaos-${randomBytes(4).toString('hex')}`;
+  checkWritable(values.nightlyDir, values.knownFailures);
+  let hasUnreadResults = false;
+  try {
+    await kubectl.run(['create', '--filename=-'], { input: JSON.stringify(manifestOf(job, name)) });
+    loggerOf(context)(`started the Job ${name} in ${values.kubernetes}, shards: ${input.shards}`);
+    return await collectJob(kubectl, name, values, context).catch((error: unknown) => {
+      hasUnreadResults = !['job-stuck', 'no-shards'].includes(errorCode(error) ?? '');
+      throw error;
+    });
+  } finally {
+    const args = ['delete', `job/${name}`, '--ignore-not-found', '--wait=false'];
+    const warn = loggerOf(context, 'warning');
+    if (hasUnreadResults)
+      warn(`the Job is kept for \`raft-chaos nightly collect ${name} --kubernetes ${values.kubernetes}\``);
+    else
+      await kubectl
+        .run(args)
+        .catch(({ message }: Error) => warn(`delete the Job ${name} yourself, if it exists: ${message}`));
+  }
+}
+
+/** Waits for a Job, and merges the shards that report. Rejects if none does. */
+export async function collectJob(
+  kubectl: Kubectl,
+  name: string,
+  values: WithDefaults<typeof collectOptions>,
+  context: Context,
+): Promise<NightlyResult> {
+  const { nightlyDir, knownFailures, pendingTimeoutMs } = values;
+  const warn = loggerOf(context, 'warning');
+  checkWritable(nightlyDir, knownFailures);
+  const downloads = mkdtempSync(join(nightlyDir, '.shards-'));
+  const shards = new Map<number, StoredNightly>();
+  const onPod = ({ shard, log, isRetry, description }: EndedPod): void => {
+    const label = `shard ${shard.number}/${shard.count}`;
+    try {
+      const results = decodeShard(log, shard, join(downloads, String(shard.number)));
+      const merged = mergeAttempts(shards.get(shard.number) ?? results, results);
+      shards.set(shard.number, isRetry ? withWarning(merged, `${label} lost a pod, and was restarted`) : merged);
+      loggerOf(context)(
+        `${label} ${results.manifest.isFinished ? 'has reported' : 'was stopped, and has reported its failures'}`,
+      );
+    } catch (thrown) {
+      warn(`${label} (${description}): ${asChaosError(thrown, 'its log').message}`);
+    }
+  };
+  try {
+    const problem = await followJob(kubectl, name, { interrupt: context.interrupt, pendingTimeoutMs, onPod, warn });
+    const job = `the Job ${name} in ${values.kubernetes}`;
+    if (problem !== null) {
+      const message = `${job} made no progress for ${pendingTimeoutMs / 1000} s: ${problem}`;
+      const remedy = 'A pod needs access to --runner-image, a core and 1 GiB. To wait longer, raise --pending-timeout.';
+      if (shards.size === 0) throw new ChaosError('job-stuck', message, { remedy });
+      warn(message);
+    }
+    if (shards.size === 0) {
+      const remedy = context.interrupt.requested ? undefined : 'Check that the runner image has your current project.';
+      throw new AbortedError('no-shards', `no shard of ${job} has reported`, { remedy });
+    }
+    if ([...shards.values()].some(({ manifest }) => isDifferentBuild(manifest.versions)))
+      warn('the runner image has another build of raft-chaos, so its runs may not replay here');
+    return mergeShards([...shards.values()], values, context);
+  } finally {
+    rmSync(downloads, { recursive: true, force: true });
+  }
+}
+
+function withWarning(shard: StoredNightly, warning: string): StoredNightly {
+  const batches = shard.batches.map((batch) => ({ ...batch, warnings: [...(batch.warnings ?? []), warning] }));
+  return { ...shard, batches };
+}

@@ -1,0 +1,91 @@
+import { join } from 'node:path';
+import { UsageError } from '../../base/errors.ts';
+import { shellQuote } from '../../base/escape.ts';
+import { argsOf, flagOf, type InputOf, parseOptions, withDefaults } from '../../base/options.ts';
+import type { Fields } from '../../base/value-checks.ts';
+import { jobManifest } from './job-manifest.ts';
+import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
+import { readKnownFailures } from '../past-results.ts';
+import { randomSeed } from '../../controller/spec/resolve.ts';
+import { type NightlyOptions, nightlyOptions, swarmJobOptions } from '../../api/options.ts';
+import { type Context, loggerOf } from '../../api/progress.ts';
+import { createManifest, type NightlyValues } from '../nightly.ts';
+import type { ShardInput } from './shard.ts';
+
+/** A Job whose options are valid. Preparing it does not contact the cluster. */
+export interface PreparedJob {
+  readonly kubectl: Kubectl;
+  readonly image: string;
+  readonly values: NightlyValues;
+  readonly input: ShardInput;
+}
+
+/** Prepares a nightly run as a Job. The arguments are those of `runNightly`. Throws a UsageError if a Job cannot honour them. */
+export async function prepareNightlyJob(
+  options: NightlyOptions,
+  context: Context,
+  defaults: NightlyOptions = {},
+): Promise<PreparedJob> {
+  const all = { ...defaults, ...options };
+  const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, all));
+  const { kubernetes, shards, runnerImage: image } = values;
+  if (kubernetes === undefined || shards === undefined || image === undefined) {
+    throw new UsageError('bad-option', 'a Job requires --kubernetes, --shards and --runner-image', {
+      remedy: 'Give all three, or omit --shards, --runner-image, --pending-timeout and --dry-run.',
+    });
+  }
+  const kubectl = new Kubectl(kubernetes);
+  refuse({ shard: all.shard, parallel: all.parallel, resume: all.resume || undefined });
+  const known = readKnownFailures(values.knownFailures);
+  const manifest = await createManifest(values, options, defaults, known, context);
+  const skipped = manifest.tests.filter(({ backend }) => backend !== 'sim');
+  for (const { name } of skipped) loggerOf(context, 'warning')(`skipped, because it is not simulated: ${name}`);
+  const { commit, command, seed, runsPerTest, missingShards, budgetMs, tests } = manifest;
+  const input = { commit, command, seed, runsPerTest, missingShards, budgetMs, tests, options: all, shards };
+  return { kubectl, image, values, input };
+}
+
+/** A swarm has no time limit, but its pods need a deadline. */
+const swarmBudget = '168h';
+
+/** Prepares a swarm as a Job: a nightly run of one test with consecutive seeds. */
+export async function prepareSwarmJob(
+  options: InputOf<typeof swarmJobOptions>,
+  context: Context,
+): Promise<PreparedJob> {
+  const values = parseOptions(swarmJobOptions, options);
+  const { seeds, runsDir, seed = randomSeed() } = withDefaults(swarmJobOptions, values);
+  const { shrink, keep, keepGoing, runsDir: _, ...shared } = options;
+  const nightlyDir = join(runsDir, 'swarms');
+  const knownFailures = join(nightlyDir, 'failures.json');
+  const job = await prepareNightlyJob(
+    { ...shared, tests: [{}], budget: swarmBudget, nightlyDir, knownFailures },
+    context,
+  );
+  refuse({ shrink, keep: keep || undefined });
+  if (keepGoing === false)
+    throw new UsageError('bad-option', 'shards cannot stop at the first failure', { remedy: 'Add --keep-going.' });
+  if (seeds === 1) throw new UsageError('bad-option', '--shards requires a swarm', { remedy: 'Add --seeds 10000.' });
+  // A swarm runs only its own seeds, and does not retest known failures.
+  const tests = job.input.tests
+    .filter((test) => test.seed === undefined)
+    .map((test) => ({ ...test, swarmSize: seeds }));
+  const command = ['raft-chaos run', ...argsOf(swarmJobOptions, values).map(shellQuote)].join(' ');
+  return { ...job, input: { ...job.input, seed, tests, command, options } };
+}
+
+/** Returns the Kubernetes manifest of a Job. */
+export function manifestOf({ kubectl: { namespace }, image, input }: PreparedJob, name: string): object {
+  return jobManifest({ name, namespace, image, input, shards: input.shards, budgetMs: input.budgetMs });
+}
+
+/** Returns a manifest that can be applied on any later day: it names no commit, and no seed that the user did not choose. */
+export function reusableManifestOf(job: PreparedJob): object {
+  return manifestOf({ ...job, input: { ...job.input, commit: null, seed: job.values.seed } }, 'raft-chaos');
+}
+
+function refuse(options: Fields): void {
+  const name = Object.keys(options).find((key) => options[key] !== undefined);
+  if (name !== undefined)
+    throw new UsageError('bad-option', `${flagOf(name)} does not apply with --shards`, { remedy: 'Omit it.' });
+}

@@ -1,0 +1,87 @@
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
+import * as v from 'valibot';
+import { asChaosError, ChaosError } from '../../base/errors.ts';
+import { listFilesRecursive } from '../../base/real/folder-files.ts';
+import { type StoredNightly, wrapWriteErrors } from '../folder.ts';
+import type { Shard } from '../scheduler.ts';
+import { runFilesSchema, shardSchema } from './shard-schema.ts';
+import { exampleRank, groupByCause } from '../triage.ts';
+
+/*
+ * A shard's results as lines of its pod's log, which outlives the container and needs neither a volume nor credentials. There is a line for each
+ * run's folder, and a last one for the batches.
+ */
+
+const prefixes = { run: 'raft-chaos-run ', shard: 'raft-chaos-shard ' } as const;
+/** The kubelet rotates a log at 10 MiB by default, and serves only the newest file. */
+const maxLogChars = 7 * 2 ** 20;
+/** The limit on the decompressed size of a line. */
+const maxLineBytes = 256 * 2 ** 20;
+const maxFolders = 20;
+const maxExamplesPerFailure = 3;
+
+/** Encodes all batches of a shard, and the folders of as many of its best examples as fit. */
+export function encodeShard({ folder, manifest, batches }: StoredNightly): readonly string[] {
+  const runs = batches.flatMap((batch) => batch.runs).sort((a, b) => exampleRank(a) - exampleRank(b));
+  const groups = [...groupByCause(runs, manifest.tests), runs.filter(({ valid }) => valid === 'unknown')];
+  const examples = Array.from({ length: maxExamplesPerFailure }, (_, rank) => groups.map((group) => group[rank]));
+  const paths = examples.flat().flatMap((run) => [run?.shrunk ?? [], run?.folder ?? []].flat());
+  const lines = [encodeLine(prefixes.shard, { manifest, batches })];
+  for (const path of paths.slice(0, maxFolders)) {
+    const files = listFilesRecursive(join(folder, path));
+    if (files.reduce((sum, { bytes }) => sum + bytes, 0) > maxLineBytes / 8) continue;
+    // Latin-1 preserves any bytes, and compresses better than Base64.
+    const contents = files.map((file) => [file.path, readFileSync(join(folder, path, file.path), 'latin1')]);
+    const line = encodeLine(prefixes.run, { path, files: contents });
+    if (lines.reduce((sum, { length }) => sum + length, line.length) <= maxLogChars) lines.unshift(line);
+  }
+  return lines;
+}
+
+/** Decodes an untrusted log, and writes its runs to `folder`. Throws a ChaosError with the code `bad-shard-log` unless it has the results of `shard`. */
+export function decodeShard(log: string, shard: Shard, folder: string): StoredNightly {
+  const lines = log.trimEnd().split('\n');
+  const last = lines.findLast((line) => line.startsWith(prefixes.shard));
+  if (last === undefined) throw badLogError(`it ends with: ${lines.slice(-3).join(' ').slice(-500)}`);
+  const { manifest, batches } = decodeLine(last, shardSchema);
+  if (manifest.shard.number !== shard.number || manifest.shard.count !== shard.count)
+    throw badLogError(`it is that of shard ${manifest.shard.number}/${manifest.shard.count}`);
+  const stored = new Set<unknown>();
+  for (const line of lines.filter((line) => line.startsWith(prefixes.run)).slice(-maxFolders)) {
+    const { path, files } = decodeLine(line, runFilesSchema);
+    for (const [name, content] of files) {
+      wrapWriteErrors(join(folder, path, name), (file) => {
+        mkdirSync(dirname(file), { recursive: true });
+        writeFileSync(file, content, 'latin1');
+      });
+    }
+    stored.add(path);
+  }
+  const ifStored = (path: string | null): string | null => (stored.has(path) ? path : null);
+  const linked = batches.map((batch) => ({
+    ...batch,
+    runs: batch.runs.map((run) => ({ ...run, folder: ifStored(run.folder), shrunk: ifStored(run.shrunk ?? null) })),
+  }));
+  return { folder, manifest, batches: linked };
+}
+
+function encodeLine(prefix: string, document: object): string {
+  const params = { [constants.BROTLI_PARAM_QUALITY]: 5 };
+  return prefix + brotliCompressSync(JSON.stringify(document), { params }).toString('base64');
+}
+
+function decodeLine<Document>(line: string, schema: v.GenericSchema<unknown, Document>): Document {
+  try {
+    const compressed = Buffer.from(line.slice(line.indexOf(' ') + 1), 'base64');
+    const json = brotliDecompressSync(compressed, { maxOutputLength: maxLineBytes }).toString();
+    return v.parse(schema, JSON.parse(json), { abortEarly: true });
+  } catch (thrown) {
+    throw badLogError(asChaosError(thrown, 'it is corrupt').message.slice(0, 500));
+  }
+}
+
+function badLogError(reason: string): ChaosError {
+  return new ChaosError('bad-shard-log', `its log has no results: ${reason}`);
+}

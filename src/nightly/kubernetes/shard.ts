@@ -1,0 +1,60 @@
+import { tmpdir } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ChaosError, UsageError } from '../../base/errors.ts';
+import { shardVariables } from './job-manifest.ts';
+import { createNightly, type NightlyManifest } from '../folder.ts';
+import { encodeShard } from './shard-log.ts';
+import { triage } from '../triage.ts';
+import type { Context } from '../../api/progress.ts';
+import { exitStatus, exitStatusOf } from '../../api/status.ts';
+import { describeStart, executeBatches } from '../nightly.ts';
+import { createTestCase } from '../plan.ts';
+
+/** The input that all pods of a Job share. Without a seed, each Job that is made from the manifest tests other seeds. */
+export interface ShardInput extends Omit<NightlyManifest, keyof ReturnType<typeof describeStart> | 'seed' | 'shard'> {
+  readonly seed: number | undefined;
+  readonly shards: number;
+}
+
+/** A deleted pod's log vanishes when it exits. This is the time that `followJob` has to start reading it, within the grace period of 30 s. */
+const lingerMs = 10_000;
+
+/** Executes the shard that the environment of a Job's pod describes. Resolves to the pod's exit status, and the lines to print. */
+export async function runShard(context: Context): Promise<{ status: number; lines: readonly string[] }> {
+  const { shards, seed, ...shared } = JSON.parse(readVariable(shardVariables.input)) as ShardInput;
+  const manifest = {
+    ...shared,
+    ...describeStart(),
+    seed: seed ?? Number.parseInt(readVariable(shardVariables.jobId).slice(0, 8), 16),
+    shard: { number: Number(readVariable(shardVariables.index)) + 1, count: shards },
+  };
+  const tests = manifest.tests.filter(({ backend }) => backend === 'sim');
+  // Fails at once if the image lacks a module.
+  for (const { options } of tests) await createTestCase(options, false);
+  const nightly = createNightly(tmpdir(), { ...manifest, tests });
+  const batches = await executeBatches(nightly, null, context);
+  const encode = (isFinished: boolean) =>
+    encodeShard({ folder: nightly.folder, manifest: { ...manifest, isFinished }, batches });
+  if (context.interrupt.requested) {
+    if (batches.every(({ invalid }) => invalid === 0))
+      throw new ChaosError('pod-stopped', 'the pod was stopped before its shard ended');
+    // The retry may not reach the same seeds within its budget. The exit status of a verdict would keep Kubernetes from retrying.
+    await sleep(lingerMs);
+    return { status: exitStatus.failure, lines: encode(false) };
+  }
+  // The other shards have the rest of a swarm, and may have all batches.
+  const ownTests = tests.map(({ swarmSize: _, ...test }) => test);
+  const metadata = { ...manifest, endedAt: new Date().toISOString(), wasInterrupted: false };
+  return {
+    status: exitStatusOf(batches.length === 0 || triage(metadata, ownTests, batches, []).valid),
+    lines: encode(true),
+  };
+}
+
+function readVariable(name: string): string {
+  const value = process.env[name];
+  if (value) return value;
+  throw new UsageError('not-in-job', `${name} is not set: this command runs in the pods of a Job`, {
+    remedy: 'Start one with `raft-chaos nightly --kubernetes CONTEXT/NAMESPACE --shards N`.',
+  });
+}

@@ -1,0 +1,191 @@
+import { relative, sep } from 'node:path';
+import { hasRestarts, restartsWarning } from '../checker/health/crashes.ts';
+import { recoveredAfterMs } from '../checker/health/recovery.ts';
+import { asSentence, firstOfEachKind, type Results, type Validity } from '../checker/verdict.ts';
+import { summarizeFindings } from '../controller/shrink/trial.ts';
+import type { RunOptions } from '../controller/spec/run-options.ts';
+import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally } from './record.ts';
+
+/** One batch's results, stored as one line of the nightly run's `batches.jsonl`. */
+export interface BatchRecord {
+  readonly test: string;
+  readonly index: number;
+  readonly startedAt: string;
+  readonly seconds: number;
+  readonly valid: number;
+  readonly invalid: number;
+  /** The invalid runs, plus any others that have a report. */
+  readonly runs: readonly RunSummary[];
+  readonly inconclusive: readonly Omit<InconclusiveReason, 'tests'>[];
+  /** Caveats on the runs' verdicts, such as restarts after crashes. Absent if there are none. */
+  readonly warnings?: readonly string[];
+  /** Why this batch would be unknown as a swarm of its own. */
+  readonly unknownReason?: string;
+  /** The kinds of faults that had no effect in any of this batch's simulated runs. */
+  readonly ineffectiveFaults?: readonly string[];
+  readonly recoveryMs: readonly number[];
+  readonly duringFaults: Readonly<Record<string, SuccessTally>>;
+  /** Whether machine overload affected any run. */
+  readonly wasOverloaded: boolean;
+  /** Whether the batch was interrupted. If so, its runs are repeated when the nightly run is resumed. */
+  readonly wasInterrupted: boolean;
+}
+
+export type BatchOptions = RunOptions & { readonly seeds: number; readonly runsDir: string };
+export type BatchResult = RunJson | SwarmJson;
+
+/** The result of a single run. A run that failed before it had a history has only the error. */
+export interface RunJson extends Partial<Results> {
+  readonly folder?: string;
+  readonly seed?: number;
+  readonly command?: string;
+  readonly interrupted?: boolean;
+  readonly error?: ErrorJson;
+}
+
+export interface ErrorJson {
+  readonly code: string;
+  readonly message: string;
+  readonly remedy?: string;
+}
+
+/** The result of a swarm. */
+export interface SwarmJson {
+  readonly completed: number;
+  readonly interrupted: boolean;
+  readonly unknownReason?: string | null;
+  readonly notValid: readonly SwarmRunJson[];
+  readonly warnings?: readonly { readonly sentence: string; readonly ineffectiveFault?: string }[];
+}
+
+interface SwarmRunJson extends Omit<RunSummary, 'test' | 'valid'> {
+  /** The verdict. Null if the harness failed. */
+  readonly valid: Validity | null;
+  readonly abortCode?: string | undefined;
+}
+
+type Outcome = Omit<BatchRecord, 'test' | 'index' | 'startedAt' | 'seconds'>;
+
+const emptyOutcome: Outcome = {
+  valid: 0,
+  invalid: 0,
+  runs: [],
+  inconclusive: [],
+  recoveryMs: [],
+  duringFaults: {},
+  wasOverloaded: false,
+  wasInterrupted: false,
+};
+
+/** Summarizes a batch's output. Run paths are made relative to `folder`. */
+export function summarizeBatch(
+  result: BatchResult,
+  test: Pick<NightlyTest, 'name' | 'workload'>,
+  nightlyFolder: string,
+): Outcome {
+  return 'notValid' in result ? summarizeSwarm(result, test, nightlyFolder) : summarizeRun(result, test, nightlyFolder);
+}
+
+function summarizeRun(
+  result: RunJson,
+  { name: test, workload }: Pick<NightlyTest, 'name' | 'workload'>,
+  nightlyFolder: string,
+): Outcome {
+  const { valid, stats, checkers = {} } = result;
+  const wasOverloaded = isOverloaded(result);
+  const { seed = 0, command = '', summary = '', anomalies = [], findings = [], folder } = result;
+  const run = {
+    test,
+    workload: workload ?? '',
+    seed,
+    valid: valid ?? 'unknown',
+    summary,
+    command,
+    anomalies: firstOfEachKind(anomalies),
+    findings: summarizeFindings({ findings, anomalies }),
+    folder: folder === undefined ? null : relativePath(nightlyFolder, folder),
+  };
+  // An interrupted run is repeated, unless it has already found an anomaly.
+  if (result.interrupted === true && valid !== false) return { ...emptyOutcome, wasInterrupted: true };
+  if (valid !== true && valid !== false) {
+    const runs = run.folder === null ? [] : [run];
+    return { ...emptyOutcome, runs, inconclusive: [inconclusiveReasonOf(result)], wasOverloaded };
+  }
+  const recoveryMs = recoveredAfterMs(checkers);
+  return {
+    ...emptyOutcome,
+    valid: valid ? 1 : 0,
+    invalid: valid ? 0 : 1,
+    runs: [run],
+    ...(hasRestarts({ checkers }) && { warnings: [restartsWarning] }),
+    recoveryMs: recoveryMs === null ? [] : [recoveryMs],
+    duringFaults: stats?.duringFaults ?? {},
+    wasOverloaded,
+  };
+}
+
+function summarizeSwarm(
+  { completed, interrupted, notValid, unknownReason, warnings = [] }: SwarmJson,
+  { name: test }: Pick<NightlyTest, 'name' | 'workload'>,
+  nightlyFolder: string,
+): Outcome {
+  const invalid = notValid.filter(({ valid }) => valid === false);
+  const inconclusive = notValid.filter(({ valid }) => valid !== false);
+  // Ineffective faults are kept apart, because a fault that had no effect in one batch usually has one in the next.
+  const ineffectiveFaults = warnings.flatMap(({ ineffectiveFault }) => ineffectiveFault ?? []);
+  const persistent = warnings
+    .filter(({ ineffectiveFault }) => ineffectiveFault === undefined)
+    .map(({ sentence }) => sentence);
+  return {
+    ...emptyOutcome,
+    valid: completed - notValid.length,
+    invalid: invalid.length,
+    runs: [...invalid, ...inconclusive.filter(({ folder }) => folder !== null)].map(
+      ({ seed, workload, valid, summary, anomalies, findings, command, folder }) => ({
+        test,
+        workload,
+        seed,
+        valid: valid ?? 'unknown',
+        summary,
+        command,
+        anomalies,
+        findings,
+        folder: folder === null ? null : relativePath(nightlyFolder, folder),
+      }),
+    ),
+    inconclusive: inconclusive.map(({ valid, abortCode, summary }) => ({
+      code: abortCode ?? (valid === null ? 'simulation-failed' : 'no-verdict'),
+      sentence: summary,
+      remedy: null,
+      runs: 1,
+    })),
+    ...(persistent.length > 0 && { warnings: persistent }),
+    ...(ineffectiveFaults.length > 0 && { ineffectiveFaults }),
+    ...(unknownReason && { unknownReason }),
+    wasInterrupted: interrupted,
+  };
+}
+
+function inconclusiveReasonOf(result: RunJson): Outcome['inconclusive'][number] {
+  const { error, summary = '', stats } = result;
+  if (error !== undefined) {
+    return { code: error.code, sentence: asSentence(error.message), remedy: error.remedy ?? null, runs: 1 };
+  }
+  if (!isOverloaded(result)) return { code: 'no-verdict', sentence: summary, remedy: null, runs: 1 };
+  // Round up to whole seconds. The exact value is in the run's report.
+  const seconds = Math.ceil((stats?.machineTooBusyNs ?? 0) / 1e9);
+  return {
+    code: 'busy-machine',
+    sentence: `The machine was overloaded for ${seconds} s during a run.`,
+    remedy: 'Reduce the load on this machine, or use --parallel 1.',
+    runs: 1,
+  };
+}
+
+function isOverloaded({ stats }: RunJson): boolean {
+  return (stats?.machineTooBusyNs ?? 0) > 0;
+}
+
+function relativePath(nightlyFolder: string, folder: string): string {
+  return relative(nightlyFolder, folder).split(sep).join('/');
+}

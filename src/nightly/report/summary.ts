@@ -1,0 +1,59 @@
+import { plural, truncateText } from '../../base/format.ts';
+import type { FailureGroup, InconclusiveReason, NightlyRecord } from '../record.ts';
+import { sumCounts } from '../triage.ts';
+import { runFiles } from '../../controller/store/run-folder.ts';
+import { formatTimestamp } from '../../report/format.ts';
+import { codeBlock, escapeMarkdown, verdictHeading } from '../../report/markdown.ts';
+import { commitSuffix, formatFailedRuns, formatNightlyRun, formatRate, formatRunCounts } from './format.ts';
+
+const maxFailureGroups = 10;
+const maxInconclusiveReasons = 10;
+
+/** Renders a nightly run's results as Markdown, short enough for a CI step summary. */
+export function renderNightlySummary(nightly: NightlyRecord): string {
+  const { valid, summary, startedAt, tests, groups, inconclusive } = nightly;
+  const facts = `${formatTimestamp(startedAt)}${commitSuffix(nightly)} · ${plural(tests.length, 'test')} · runs: ${formatRunCounts(sumCounts(tests))}`;
+  const parts = [
+    verdictHeading(valid, truncateText(summary, 600)),
+    escapeMarkdown(facts),
+    ...groups.slice(0, maxFailureGroups).map(failureSection),
+    ...(groups.length > maxFailureGroups ? [`And ${plural(groups.length - maxFailureGroups, 'more failure')}.`] : []),
+    ...(inconclusive.length === 0 ? [] : [inconclusiveSection(inconclusive)]),
+    'See `index.html` in the folder of this nightly run for all tests, run reports and trends.',
+  ];
+  return `${parts.join('\n\n')}\n`;
+}
+
+function failureSection(failure: FailureGroup): string {
+  return `### ${escapeMarkdown(truncateText(failure.title, 300))}\n\n${renderFailure(failure)}`;
+}
+
+/** Describes a failure: how often it occurs, when it first appeared and how to reproduce it. */
+export function renderFailure(group: FailureGroup): string {
+  const { sentence, cause, rate, firstSeen, lastGood, runs } = group;
+  const [example] = runs;
+  const facts = [
+    `Failed: **${formatFailedRuns(group)}**`,
+    `Highest rate: ${escapeMarkdown(formatRate(rate))}`,
+    `First seen: ${escapeMarkdown(formatNightlyRun(firstSeen))}`,
+    ...(lastGood === null ? [] : [`Last nightly run without it: ${escapeMarkdown(formatNightlyRun(lastGood))}`]),
+    `${plural(rate.cleanRunsNeeded, 'clean run')} in a row make a fix 99 % certain`,
+    ...(example?.shrunk ? [`Shrunk report: ${escapeMarkdown(`${example.shrunk}/${runFiles.report}`)}`] : []),
+  ];
+  const parts = [
+    escapeMarkdown(truncateText(sentence, 400)),
+    ...(cause === null ? [] : [`**Cause:** ${escapeMarkdown(truncateText(cause, 400))}`]),
+    facts.map((fact) => `- ${fact}`).join('\n'),
+    ...(example === undefined ? [] : [codeBlock(example.command)]),
+  ];
+  return parts.join('\n\n');
+}
+
+/** Lists the reasons why some runs were inconclusive. These are not failures of the systems under test. */
+function inconclusiveSection(inconclusive: readonly InconclusiveReason[]): string {
+  const lines = inconclusive.slice(0, maxInconclusiveReasons).map(({ sentence, remedy, runs }) => {
+    const text = remedy === null ? sentence : `${sentence} ${remedy}`;
+    return `- ${plural(runs, 'run')}: ${escapeMarkdown(truncateText(text, 400))}`;
+  });
+  return `### Runs without a verdict\n\nThese could not be checked.\n\n${lines.join('\n')}`;
+}

@@ -1,0 +1,90 @@
+import { formatCount, formatDuration, plural } from '../../base/format.ts';
+import { ownValue } from '../../base/value-checks.ts';
+import type { PastNightly, SuccessTally } from '../record.ts';
+import { verdictLabel } from '../../report/format.ts';
+import { type Html, html } from '../../report/html.ts';
+import type { TrendsData } from '../../report/page-data.ts';
+import { verdictClass, verdictSymbol } from '../../report/sections/header-section.ts';
+import { dateOf, formatRunCounts, shortCommit } from './format.ts';
+
+/** Charts recent nightly runs, oldest first: verdicts, recovery times and the operation success rate during each kind of fault. */
+export function trendsSection(nightlyRuns: readonly PastNightly[]): Html {
+  const [hasRecovery, kinds] = [nightlyRuns.some(({ recoveryMs }) => recoveryMs !== null), faultKinds(nightlyRuns)];
+  return html`<section id="trends" aria-labelledby="trends-title"><h2 id="trends-title">The last ${formatCount(nightlyRuns.length)} nightly runs</h2>
+<noscript><p class="note">The charts need JavaScript. The table below does not.</p></noscript>
+${chart('verdicts', 'Verdicts', 'the verdict of each nightly run, and how many of its runs failed or were inconclusive', ['failed', 'inconclusive'])}
+${hasRecovery && chart('recovery', 'Recovery', 'time from the last fault until each node served clients again', ['median', 'longest'])}
+${kinds.length > 0 && successRateCharts(kinds, nightlyRuns)}
+<details class="others nightlies"><summary>Show as a table</summary>
+${nightlyRunsTable(nightlyRuns.toReversed())}</details>
+</section>`;
+}
+
+function chart(id: string, title: string, description: string, series: readonly string[]): Html {
+  return html`<figure><figcaption><h3>${title}</h3><p>${description}</p><ul class="legend static">${series.map((name) => html`<li class="${name}">${name}</li>`)}</ul></figcaption>
+<div class="canvas"><canvas id="${id}" role="img" aria-label="${title}: ${description}. The values are in the table below."></canvas></div></figure>
+`;
+}
+
+/** Draws one small chart for each kind of fault, because a single chart would have too many lines. */
+function successRateCharts(kinds: readonly string[], nightlyRuns: readonly PastNightly[]): Html {
+  const charts = kinds.map((kind, index) => {
+    const rates = nightlyRuns.map(({ duringFaults }) => successPercent(ownValue(duringFaults, kind)));
+    const latest = rates.at(-1) ?? null;
+    const knownRates = rates.filter((rate) => rate !== null);
+    const description = `${kind}: from ${Math.min(...knownRates)} to ${Math.max(...knownRates)} % in these nightly runs`;
+    return html`<li><h4>${kind} <b>${latest === null ? '–' : `${latest} %`}</b></h4>
+<div class="canvas"><canvas id="kind-${index}" role="img" aria-label="${description}"></canvas></div></li>
+`;
+  });
+  return html`<figure><figcaption><h3>Success during faults</h3><p>success rate of the operations that began during each kind of fault; the number is from the latest nightly run</p></figcaption>
+<ul class="kinds-of-faults">${charts}</ul></figure>
+`;
+}
+
+/** Renders a table of nightly runs. `reportUrlOf` returns the URL of a nightly run's page, or null to omit the link. */
+export function nightlyRunsTable(
+  nightlyRuns: readonly PastNightly[],
+  reportUrlOf: (nightly: PastNightly) => string | null = () => null,
+): Html {
+  const rows = nightlyRuns.map((nightly) => {
+    const { valid, counts, groups, recoveryMs } = nightly;
+    const recovery = recoveryMs === null ? '–' : formatDuration(recoveryMs.median * 1e6);
+    const failures = groups.map(
+      ({ fingerprint, failed, runs }) => `${fingerprint} (${failed} of ${plural(runs, 'run')})`,
+    );
+    const page = reportUrlOf(nightly);
+    return html`<tr><td class="nowrap">${page === null ? dateOf(nightly) : html`<a href="${page}">${dateOf(nightly)}</a>`}</td><td class="nowrap ${verdictClass(valid)}">${verdictSymbol(valid)} ${verdictLabel(valid)}</td>
+<td class="code">${nightly.commit !== null && shortCommit(nightly.commit)}</td><td>${formatRunCounts(counts)}</td><td class="num" data-label="median recovery">${recovery}</td>
+<td class="wide">${failures.join('; ')}</td></tr>
+`;
+  });
+  return html`<table class="stack"><thead><tr><th>date</th><th>verdict</th><th>commit</th><th>runs</th><th class="num">median recovery</th><th>failures</th></tr></thead>
+<tbody>${rows}</tbody></table>`;
+}
+
+export function trendsData(nightlyRuns: readonly PastNightly[]): TrendsData {
+  return {
+    nightlies: nightlyRuns.map((nightly) => ({
+      date: dateOf(nightly),
+      verdict: verdictClass(nightly.valid),
+      sign: verdictSymbol(nightly.valid),
+      failed: nightly.counts.invalid,
+      inconclusive: nightly.counts.inconclusive,
+      median: nightly.recoveryMs?.median ?? null,
+      max: nightly.recoveryMs?.max ?? null,
+    })),
+    kinds: faultKinds(nightlyRuns).map((kind) =>
+      nightlyRuns.map(({ duringFaults }) => successPercent(ownValue(duringFaults, kind))),
+    ),
+  };
+}
+
+function faultKinds(nightlyRuns: readonly PastNightly[]): readonly string[] {
+  return [...new Set(nightlyRuns.flatMap(({ duringFaults }) => Object.keys(duringFaults)))].sort();
+}
+
+/** Returns the percentage of operations that succeeded, or null if there were no operations. */
+function successPercent(counts: SuccessTally | undefined): number | null {
+  return counts === undefined || counts.all === 0 ? null : Math.round((1000 * counts.ok) / counts.all) / 10;
+}

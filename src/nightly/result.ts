@@ -1,0 +1,87 @@
+import { join } from 'node:path';
+import { UsageError } from '../base/errors.ts';
+import type { WithDefaults } from '../base/options.ts';
+import {
+  copyShards,
+  createNightly,
+  dedupeBatches,
+  nightlyFiles,
+  type StoredNightly,
+} from './folder.ts';
+import {
+  readKnownFailures,
+  readPastNightlies,
+  saveToHistory,
+  updateKnownFailures,
+  writeKnownFailures,
+} from './past-results.ts';
+import type { NightlyRecord } from './record.ts';
+import { triage } from './triage.ts';
+import { writeNightlyReport } from './report/write-report.ts';
+import type { nightlyOutputOptions } from '../api/options.ts';
+import type { Context } from '../api/progress.ts';
+import { exitStatusOf } from '../api/status.ts';
+
+export interface NightlyResult {
+  readonly status: number;
+  /** The path of the HTML report. */
+  readonly report: string;
+  /** The contents of `nightly.json`. */
+  readonly record: NightlyRecord;
+}
+
+type NightlyOutput = WithDefaults<typeof nightlyOutputOptions>;
+
+/** Summarizes a nightly run, writes its report, and records its failures for later ones. `isComplete` means that all its shards have finished. */
+export function finalizeNightly(
+  { folder, manifest, batches }: StoredNightly,
+  { isComplete, wasInterrupted }: { readonly isComplete: boolean; readonly wasInterrupted: boolean },
+  { nightlyDir, knownFailures }: NightlyOutput,
+  { emit }: Context,
+): NightlyResult {
+  const pastNightlies = readPastNightlies(nightlyDir).filter(({ id }) => id !== manifest.id);
+  const endTimesMs = batches.map(({ startedAt, seconds }) => Date.parse(startedAt) + seconds * 1000);
+  const endedAt = new Date(endTimesMs.reduce((a, b) => Math.max(a, b), Date.parse(manifest.startedAt))).toISOString();
+  const record = triage({ ...manifest, endedAt, wasInterrupted }, manifest.tests, batches, pastNightlies);
+  writeNightlyReport(folder, record, pastNightlies);
+  saveToHistory(nightlyDir, record);
+  const { failures, fixed } = updateKnownFailures(readKnownFailures(knownFailures), record, isComplete);
+  writeKnownFailures(knownFailures, failures);
+  for (const { fingerprint, cleanRuns } of fixed)
+    emit({ type: 'log', message: `fixed: ${fingerprint}, after ${cleanRuns} passing runs` });
+  return { status: exitStatusOf(record.valid), report: join(folder, nightlyFiles.page), record };
+}
+
+/** Merges the shards of a nightly run into a new folder. Throws a UsageError if they do not belong together. */
+export function mergeShards(
+  unsorted: readonly StoredNightly[],
+  output: NightlyOutput,
+  context: Context,
+): NightlyResult {
+  const shards = unsorted.toSorted((a, b) => a.manifest.shard.number - b.manifest.shard.number);
+  const [first] = shards;
+  const manifests = shards.map(({ manifest }) => manifest);
+  const numbers = new Set(manifests.map(({ shard }) => shard.number));
+  const seedsAndCounts = new Set(manifests.map(({ seed, shard }) => `${seed} ${shard.count}`));
+  if (first === undefined || seedsAndCounts.size > 1 || numbers.size < shards.length) {
+    const folders = unsorted.map(({ folder }) => folder);
+    throw new UsageError('bad-shards', `${folders.join(', ')} are not the shards of one nightly run`, {
+      remedy: 'Pass one folder for each --shard, such as 1/2 and 2/2. All shards must have the same --seed.',
+    });
+  }
+  const { count } = first.manifest.shard;
+  const missing = Array.from({ length: count }, (_, index) => index + 1).filter((number) => !numbers.has(number));
+  const nightly = createNightly(output.nightlyDir, {
+    ...first.manifest,
+    id: `${first.manifest.id}-merged`,
+    startedAt: manifests.map(({ startedAt }) => startedAt).sort()[0] ?? first.manifest.startedAt,
+    machines: manifests.flatMap(({ machines }) => machines),
+    shard: { number: 1, count: 1 },
+    missingShards: missing.map((number) => `${number}/${count}`),
+    isFinished: true,
+    tests: [...new Map(manifests.flatMap(({ tests }) => tests).map((test) => [test.name, test])).values()],
+  });
+  const batches = dedupeBatches(copyShards(shards, nightly.folder));
+  const completion = { isComplete: true, wasInterrupted: manifests.some(({ isFinished }) => !isFinished) };
+  return finalizeNightly({ ...nightly, batches }, completion, output, context);
+}

@@ -1,0 +1,149 @@
+import { present } from '../base/assert.ts';
+import { seededRandom } from '../base/random.ts';
+import type { RunOptions } from '../controller/spec/run-options.ts';
+import type { BatchRecord } from './outcome.ts';
+import type { NightlyTest } from './record.ts';
+
+/** One combination of workload, faults and nodes, with the options of its runs. */
+export interface TestCase extends Omit<NightlyTest, 'counts' | 'recoveryMs' | 'duringFaults' | 'reports'> {
+  readonly options: RunOptions;
+  /** How long each run applies load. */
+  readonly timeLimitMs: number;
+  /** The seed that triggered a known failure, if this test replays one. Such a test has only one run. */
+  readonly seed?: number;
+  /** Set if the test is a swarm of exactly this many consecutive seeds, which begin with the nightly run's. */
+  readonly swarmSize?: number;
+}
+
+/** A group of runs of the same test, executed in one process. */
+export interface Batch {
+  readonly test: TestCase;
+  /** The batch's zero-based index within its test. */
+  readonly index: number;
+  readonly firstSeed: number;
+  readonly runs: number;
+}
+
+export interface Shard {
+  /** This shard's number, from 1 to `count`. */
+  readonly number: number;
+  readonly count: number;
+}
+
+/** The most simulated runs per batch. A batch is a swarm, which steers by coverage only after its first 50 runs, so it must be much longer. */
+const simBatchSize = 200;
+/** The size of a simulated test's first batch if only time limits its runs. It is small, so that every test runs even on a short budget. */
+const firstSimBatchSize = 20;
+/**
+ * A test that has failed is repeated until it has this many checked runs. That is enough for a rough failure rate, for example to tell 50% from 20%.
+ */
+const rateSampleSize = 20;
+/** A test is abandoned after this many consecutive runs that had no verdict, for example because the machine was overloaded. */
+const maxInconclusiveStreak = 3;
+
+interface TestProgress {
+  /** The indexes of this test's batches that have been started. */
+  readonly started: Set<number>;
+  checked: number;
+  invalid: number;
+  inconclusiveStreak: number;
+}
+
+/**
+ * Decides which runs a nightly run executes next. The order is determined by the nightly run's seed and the results so far, so a nightly run can be
+ * resumed or split across several machines.
+ */
+export class BatchScheduler {
+  readonly #tests: readonly TestCase[];
+  readonly #order: readonly TestCase[];
+  readonly #progress: ReadonlyMap<string, TestProgress>;
+  readonly #seed: number;
+  readonly #runsPerTest: number;
+  readonly #shard: Shard;
+  #picks = 0;
+
+  /** `runsPerTest` is the number of runs for each test. Infinity means as many as time allows. */
+  constructor(tests: readonly TestCase[], seed: number, runsPerTest: number, shard: Shard) {
+    this.#tests = tests;
+    const isKnownFailure = ({ seed }: TestCase): boolean => seed !== undefined;
+    const others = tests.filter((test) => !isKnownFailure(test));
+    this.#order = [...tests.filter(isKnownFailure), ...seededRandom(seed).fork('order of tests').shuffle(others)];
+    this.#progress = new Map(
+      tests.map(({ name }) => [name, { started: new Set(), checked: 0, invalid: 0, inconclusiveStreak: 0 }]),
+    );
+    this.#seed = seed;
+    this.#runsPerTest = runsPerTest;
+    this.#shard = shard;
+  }
+
+  /**
+   * Picks the next batch and marks it as started. Returns null if there is nothing to do. `fits` reports whether a test can finish in the remaining
+   * time.
+   */
+  next(backend: TestCase['backend'], fits: (test: TestCase) => boolean): Batch | null {
+    const eligible = this.#order.filter(
+      (test) => test.backend === backend && fits(test) && this.#nextBatchIndex(test) !== null,
+    );
+    // If some tests have failed but have too few runs to estimate their failure rate, give every second batch to one of them.
+    const failing = eligible.filter((test) => this.#needsMoreSamples(test));
+    const candidates = failing.length > 0 && this.#picks++ % 2 === 1 ? failing : eligible;
+    const indexOf = (test: TestCase): number => present(this.#nextBatchIndex(test), 'the test has no runs left');
+    const [test] = candidates.toSorted((a, b) => indexOf(a) - indexOf(b));
+    if (test === undefined) return null;
+    const batch = this.#batchAt(test, indexOf(test));
+    this.#progressOf(test).started.add(batch.index);
+    return batch;
+  }
+
+  /** Records a batch's results. The batch may have been executed by this process or by an earlier one. */
+  recordResult({ test, index, valid, invalid }: BatchRecord): void {
+    const progress = present(this.#progress.get(test), 'the batch belongs to an unknown test');
+    progress.started.add(index);
+    progress.checked += valid + invalid;
+    progress.invalid += invalid;
+    progress.inconclusiveStreak = valid + invalid === 0 ? progress.inconclusiveStreak + 1 : 0;
+  }
+
+  #progressOf({ name }: TestCase): TestProgress {
+    return present(this.#progress.get(name), 'a nightly test has no progress record');
+  }
+
+  #needsMoreSamples(test: TestCase): boolean {
+    const { checked, invalid } = this.#progressOf(test);
+    return test.seed === undefined && invalid > 0 && checked < rateSampleSize;
+  }
+
+  /**
+   * Returns the index of the test's next batch on this machine. Returns null if the test has had all its runs, or was abandoned because several
+   * batches in a row had no verdict.
+   */
+  #nextBatchIndex(test: TestCase): number | null {
+    const { started, inconclusiveStreak } = this.#progressOf(test);
+    if (inconclusiveStreak >= maxInconclusiveStreak) return null;
+    const { number, count } = this.#shard;
+    // A test's batches are assigned to machines round-robin, starting with a different machine for each test.
+    let index = (number - 1 - (this.#tests.indexOf(test) % count) + count) % count;
+    while (started.has(index)) index += count;
+    if (test.swarmSize !== undefined) return index < Math.ceil(test.swarmSize / simBatchSize) ? index : null;
+    const limit = test.seed === undefined ? this.#runsPerTest : 1;
+    return index * batchSizeOf(test, index, limit) < limit || this.#needsMoreSamples(test) ? index : null;
+  }
+
+  #batchAt(test: TestCase, index: number): Batch {
+    const { swarmSize } = test;
+    if (swarmSize !== undefined) {
+      const offsetOf = (batch: number): number => Math.floor((batch * swarmSize) / Math.ceil(swarmSize / simBatchSize));
+      const offset = offsetOf(index);
+      return { test, index, runs: offsetOf(index + 1) - offset, firstSeed: (this.#seed + offset) % 2 ** 32 };
+    }
+    const runs = batchSizeOf(test, index, this.#runsPerTest);
+    const baseSeed = seededRandom(this.#seed).fork(test.name).integer(0, 0x7fffffff);
+    return { test, index, runs, firstSeed: test.seed ?? (baseSeed + index * runs) % 2 ** 32 };
+  }
+}
+
+function batchSizeOf({ backend, seed }: TestCase, index: number, runsPerTest: number): number {
+  if (backend === 'docker' || seed !== undefined) return 1;
+  if (runsPerTest === Number.POSITIVE_INFINITY) return index === 0 ? firstSimBatchSize : simBatchSize;
+  return Math.ceil(runsPerTest / Math.ceil(runsPerTest / simBatchSize));
+}

@@ -1,0 +1,344 @@
+import { present } from '../base/assert.ts';
+import { formatCount, plural } from '../base/format.ts';
+import { quantile } from '../base/quantile.ts';
+import { isProtocolRule, nodeRules } from '../checker/protocol.ts';
+import { formatList, pluralize, type Validity } from '../checker/verdict.ts';
+import { wilsonInterval } from '../controller/store/replay.ts';
+import { maxUnknownRatio } from '../controller/swarm/swarm.ts';
+import type { BatchRecord } from './outcome.ts';
+import type {
+  FailureGroup,
+  FailureRate,
+  InconclusiveReason,
+  NightlyRecord,
+  NightlyRef,
+  NightlyTest,
+  PastNightly,
+  RunCounts,
+  RunSummary,
+  SuccessTally,
+} from './record.ts';
+import type { TestCase } from './scheduler.ts';
+
+/** The properties of a nightly run that do not depend on its runs. */
+export interface NightlyMetadata
+  extends Pick<
+    NightlyRecord,
+    'id' | 'startedAt' | 'endedAt' | 'commit' | 'versions' | 'machines' | 'command' | 'missingShards'
+  > {
+  /** Whether the nightly run, or any of its shards on other machines, was interrupted or killed. */
+  readonly wasInterrupted: boolean;
+}
+
+const maxExamples = 10;
+
+/**
+ * Summarizes a nightly run's results and groups its failures. The result depends only on the arguments, so merging the shards from several machines
+ * gives the same result as running on one. `pastRuns` lists earlier nightly runs, oldest first.
+ */
+export function triage(
+  metadata: NightlyMetadata,
+  testCases: readonly TestCase[],
+  batches: readonly BatchRecord[],
+  pastRuns: readonly PastNightly[],
+): NightlyRecord {
+  const tests = testCases
+    .map((test) => summarizeTest(test, batches))
+    .filter(({ counts }) => counts.valid + counts.invalid + counts.inconclusive > 0);
+  const listedRuns = batches.flatMap(({ runs }) => runs);
+  // The names of the tests that rerun known failures. These tests reuse the failing seed, so they say nothing about the failure rate.
+  const regressionTests = new Set(testCases.filter(({ seed }) => seed !== undefined).map(({ name }) => name));
+  const groups = groupByCause(listedRuns, testCases)
+    .map((runs) => toFailureGroup(runs, tests, regressionTests, metadata, pastRuns))
+    .sort((a, b) => b.failedRuns - a.failedRuns);
+  const names = new Set(tests.map(({ name }) => name));
+  const skippedTests = testCases.map(({ name }) => name).filter((name) => !names.has(name));
+  const inconclusive = groupInconclusive(batches);
+  const unknownTests = tests.filter((test) => isUnknownTest(test, inconclusive));
+  const valid = groups.length > 0 ? false : tests.length === 0 || unknownTests.length > 0 ? 'unknown' : true;
+  const { id, startedAt, endedAt, commit, versions, machines, command, missingShards } = metadata;
+  const swarmGaps = testCases.flatMap((test) => describeSwarmGap(test, tests));
+  const isUnknownSwarm =
+    testCases.some(({ swarmSize }) => swarmSize) && batches.every(({ unknownReason }) => unknownReason);
+  const isIncomplete = metadata.wasInterrupted || missingShards.length > 0 || swarmGaps.length > 0 || isUnknownSwarm;
+  return {
+    format: 1,
+    id,
+    startedAt,
+    endedAt,
+    commit,
+    versions,
+    machines,
+    command,
+    valid: valid === true && isIncomplete ? 'unknown' : valid,
+    summary: [
+      summaryOf(valid, tests, groups, unknownTests.length, [...inconclusive.filter(isAbort), ...inconclusive]),
+      ...describeGaps(tests.length === 0 ? [] : skippedTests, metadata),
+      ...swarmGaps,
+      ...tests.flatMap((test) => describeUnchecked(test, batches)),
+      ...new Set(batches.flatMap(({ warnings = [] }) => warnings.map((warning) => `Warning: ${warning}.`))),
+    ].join(' '),
+    tests,
+    skippedTests,
+    missingShards,
+    groups,
+    inconclusive,
+  };
+}
+
+function summarizeTest(test: TestCase, allBatches: readonly BatchRecord[]): NightlyTest {
+  const batches = allBatches.filter((batch) => batch.test === test.name);
+  const { name, backend, system, workload, nemesis, nodes, bug } = test;
+  const sum = (select: (batch: BatchRecord) => number): number =>
+    batches.reduce((total, batch) => total + select(batch), 0);
+  const reports = batches
+    .flatMap(({ runs }) => runs)
+    .flatMap(({ seed, valid, folder }) => (folder === null ? [] : [{ seed, valid, path: `${folder}/report.html` }]));
+  return {
+    name,
+    backend,
+    system,
+    workload,
+    nemesis,
+    nodes,
+    bug,
+    counts: {
+      valid: sum(({ valid }) => valid),
+      invalid: sum(({ invalid }) => invalid),
+      inconclusive: sum(({ inconclusive }) => inconclusive.reduce((total, { runs }) => total + runs, 0)),
+    },
+    recoveryMs: batches.flatMap(({ recoveryMs }) => recoveryMs),
+    duringFaults: sumTallies(batches),
+    reports: [...reports.filter(({ valid }) => valid !== true), ...reports.filter(({ valid }) => valid === true)],
+  };
+}
+
+/**
+ * Groups the failed runs by probable cause, across the workloads and faults of a system. Runs with a planted bug (`--bug`) are grouped by that bug.
+ * Other runs are grouped if they share a finding, even indirectly: runs with the findings {A}, {A, B} and {B} form one group.
+ */
+export function groupByCause(
+  allRuns: readonly RunSummary[],
+  testCases: readonly TestCase[],
+): readonly (readonly RunSummary[])[] {
+  const groups: { readonly causes: readonly string[]; readonly runs: RunSummary[] }[] = [];
+  for (const run of allRuns.filter(({ valid }) => valid === false)) {
+    const { system = '', bug = null } = testCases.find(({ name }) => name === run.test) ?? {};
+    const causes = (bug === null ? rootCauseKinds(run) : [bug]).map((kind) => JSON.stringify([system, bug, kind]));
+    const overlapping = groups.filter((group) => causes.some((cause) => group.causes.includes(cause)));
+    for (const group of overlapping) groups.splice(groups.indexOf(group), 1);
+    // The array is reused, because copying it for each run would take quadratic time.
+    const runs = overlapping.length > 1 ? overlapping.flatMap((group) => group.runs) : (overlapping[0]?.runs ?? []);
+    runs.push(run);
+    groups.push({ causes: [...new Set([...overlapping.flatMap((group) => group.causes), ...causes])], runs });
+  }
+  return groups.map(({ runs }) => runs);
+}
+
+/**
+ * The names that identify why a run failed. Violations of Raft's invariants explain all findings, and one inside a node also explains later
+ * violations. A lack of progress is a symptom of many bugs, so it counts only if there is nothing else.
+ */
+function rootCauseKinds({ anomalies, findings }: RunSummary): readonly string[] {
+  const rules = anomalies.map(({ kind }) => kind).filter(isProtocolRule);
+  const nodeRule = rules.find((rule) => (nodeRules as readonly string[]).includes(rule));
+  if (rules.length > 0) return nodeRule === undefined ? rules : [nodeRule];
+  const names = findings.map(({ name }) => name);
+  const causes = names.filter((name) => name !== 'liveness');
+  return causes.length > 0 ? causes : names;
+}
+
+/** How well a run shows its failure. Lower is better. */
+export function exampleRank({ shrunk, cause, folder }: RunSummary): number {
+  return [shrunk, cause, folder, true].findIndex(Boolean);
+}
+
+function toFailureGroup(
+  runs: readonly RunSummary[],
+  tests: readonly NightlyTest[],
+  regressionTests: ReadonlySet<string>,
+  current: NightlyRef,
+  pastRuns: readonly PastNightly[],
+): FailureGroup {
+  const names = [...new Set(runs.map(({ test }) => test))];
+  const affected = tests.filter(({ name }) => names.includes(name));
+  const { system = '', bug = null } = affected[0] ?? {};
+  const causes = byFrequency(runs.flatMap(rootCauseKinds));
+  const prefix = `${system}: `;
+  // One bug may show different anomaly kinds from run to run. So build a candidate fingerprint from each kind that may be the cause, and prefer
+  // one that an earlier nightly run has used. This keeps the failure from being reported as new.
+  const candidates = (bug === null ? causes : [bug]).map((name) => prefix + name);
+  const known = pastRuns
+    .flatMap(({ groups }) => groups)
+    .findLast(({ fingerprint }) => candidates.includes(fingerprint));
+  const fingerprint = known?.fingerprint ?? candidates[0] ?? prefix;
+  const earlier = pastRuns.filter(({ id }) => id !== current.id);
+  const firstIndex = earlier.findIndex(({ groups }) => groups.some((group) => group.fingerprint === fingerprint));
+  const lastGood = firstIndex < 0 ? earlier.at(-1) : earlier[firstIndex - 1];
+  const randomized = affected.filter(({ name }) => !regressionTests.has(name));
+  const rate = highestRate(runs, randomized.length > 0 ? randomized : affected);
+  const sampled = runs.filter(({ test }) => test === rate.test);
+  const examples = [...sampled, ...runs.filter((run) => run.test !== rate.test)].sort(
+    (a, b) => exampleRank(a) - exampleRank(b),
+  );
+  const { findings, anomalies, summary, cause = null } = present(examples[0], 'a failure has no runs');
+  return {
+    fingerprint,
+    title: `${prefix}${findings[0]?.title ?? summary}${bug === null ? '' : ` (planted bug ${bug})`}`,
+    cause,
+    failedRuns: runs.length,
+    system,
+    bug,
+    kinds: byFrequency(runs.flatMap((run) => run.anomalies.map(({ kind }) => kind))),
+    rate,
+    tests: names,
+    kind: anomalies[0]?.kind ?? '',
+    sentence: anomalies[0]?.sentence ?? '',
+    firstSeen: refOf(earlier[firstIndex] ?? current),
+    lastGood: lastGood === undefined ? null : refOf(lastGood),
+    runs: examples.slice(0, maxExamples),
+  };
+}
+
+/** The distinct names, the most frequent first. */
+function byFrequency(names: readonly string[]): readonly string[] {
+  const counts = new Map<string, number>();
+  for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1);
+  return [...counts].sort(([a, countA], [b, countB]) => countB - countA || (a < b ? -1 : 1)).map(([name]) => name);
+}
+
+function highestRate(runs: readonly RunSummary[], tests: readonly NightlyTest[]): FailureRate {
+  const rates = tests.map(({ name, counts }): FailureRate => {
+    const failed = runs.filter(({ test }) => test === name).length;
+    const checked = counts.valid + counts.invalid;
+    const interval = wilsonInterval(failed, checked);
+    return { test: name, failed, runs: checked, interval, cleanRunsNeeded: cleanRunsNeeded(interval) };
+  });
+  const [highest] = rates.sort((a, b) => b.interval[0] - a.interval[0]);
+  return present(highest, 'a failure belongs to no test');
+}
+
+/**
+ * The number of consecutive valid runs required to consider a failure fixed. If the failure were still present, such a streak would have a
+ * probability of at most 1%. `low` is the lower bound on the failure rate.
+ */
+export function cleanRunsNeeded([low]: readonly [low: number, high: number]): number {
+  return Math.ceil(Math.log(0.01) / Math.log(1 - low));
+}
+
+function refOf({ id, startedAt, commit }: NightlyRef): NightlyRef {
+  return { id, startedAt, commit };
+}
+
+/** Whether a test lacks a verdict: most of its runs have none, or one of them was aborted. */
+export function isUnknownTest({ name, counts }: NightlyTest, inconclusive: readonly InconclusiveReason[]): boolean {
+  const wasAborted = inconclusive.filter(isAbort).some(({ tests }) => tests.includes(name));
+  return wasAborted || counts.inconclusive > counts.valid + counts.invalid;
+}
+
+/** Whether runs were aborted, possibly because of a bug in the tested code, such as an endless loop. Other runs do not make up for them. */
+function isAbort({ code }: InconclusiveReason): boolean {
+  return [
+    'simulation-failed',
+    'internal',
+    'did-not-yield',
+    'too-slow',
+    'out-of-memory',
+    'exited',
+    'client-bug',
+    'wrong-result',
+  ].includes(code);
+}
+
+function groupInconclusive(batches: readonly BatchRecord[]): readonly InconclusiveReason[] {
+  const byCode = new Map<string, InconclusiveReason>();
+  for (const { test, inconclusive } of batches) {
+    for (const reason of inconclusive) {
+      const { runs, tests, ...first } = byCode.get(reason.code) ?? { ...reason, runs: 0, tests: [] };
+      byCode.set(reason.code, { ...first, runs: runs + reason.runs, tests: [...new Set([...tests, test])] });
+    }
+  }
+  return [...byCode.values()].sort((a, b) => b.runs - a.runs);
+}
+
+function summaryOf(
+  valid: Validity,
+  tests: readonly NightlyTest[],
+  groups: readonly FailureGroup[],
+  unknownCount: number,
+  [reason]: readonly InconclusiveReason[],
+): string {
+  const counts = sumCounts(tests);
+  const checked = counts.valid + counts.invalid;
+  if (valid === true && checked === 1 && reason === undefined) return 'The only run passed.';
+  const unknown = counts.inconclusive;
+  const others = unknown === 0 ? '' : ` ${pluralize(unknown, 'other run has', 'other runs have')} no verdict.`;
+  if (valid === true) return `All ${checked} runs of ${pluralize(tests.length, 'test')} passed.${others}`;
+  if (tests.length === 0) return 'No runs were executed.';
+  if (valid === 'unknown') {
+    return `${pluralize(unknownCount, 'test')} had no verdict. ${reason?.sentence ?? ''}`.trim();
+  }
+  const failed = groups.reduce((sum, { failedRuns }) => sum + failedRuns, 0);
+  return `${pluralize(groups.length, 'failure')} in ${formatCount(failed)} of ${plural(checked, 'run')}.${others}`;
+}
+
+/** Lists everything that was planned but not done, so that an incomplete nightly run is not mistaken for a complete one. */
+function describeGaps(
+  skippedTests: readonly string[],
+  { missingShards, wasInterrupted }: NightlyMetadata,
+): readonly string[] {
+  return [
+    ...(wasInterrupted ? ['The nightly run was interrupted.'] : []),
+    ...(skippedTests.length === 0 ? [] : [`${pluralize(skippedTests.length, 'test')} did not run.`]),
+    ...(missingShards.length > 0 ? [`Missing shards: ${formatList(missingShards)}.`] : []),
+  ];
+}
+
+/** A swarm must run all its seeds, and check nearly all of them. */
+function describeSwarmGap({ name, swarmSize }: TestCase, tests: readonly NightlyTest[]): readonly string[] {
+  if (swarmSize === undefined) return [];
+  const { valid, invalid, inconclusive } = sumCounts(tests.filter((test) => test.name === name));
+  const isChecked = valid + invalid + inconclusive >= swarmSize && inconclusive <= maxUnknownRatio * swarmSize;
+  return isChecked ? [] : [`Only ${formatCount(valid + invalid)} of ${plural(swarmSize, 'seed')} were checked.`];
+}
+
+/** Lists what none of a test's batches has checked. */
+function describeUnchecked({ name }: NightlyTest, allBatches: readonly BatchRecord[]): readonly string[] {
+  const [first, ...others] = allBatches.filter(({ test }) => test === name);
+  const gaps = (first?.ineffectiveFaults ?? [])
+    .filter((kind) => others.every(({ ineffectiveFaults }) => ineffectiveFaults?.includes(kind)))
+    .map((kind) => `no ${kind} fault took effect`);
+  if (first?.unknownReason && others.every(({ unknownReason }) => unknownReason)) gaps.push(first.unknownReason);
+  return gaps.map((gap) => `Warning: ${gap} (${name}).`);
+}
+
+/** Extracts the results that later nightly runs need from this nightly run. */
+export function toPastNightly(nightly: NightlyRecord): PastNightly {
+  const { valid, tests, groups } = nightly;
+  const recoveryMs = tests.flatMap((test) => test.recoveryMs).toSorted((a, b) => a - b);
+  const [median, max] = [quantile(recoveryMs, 0.5), recoveryMs.at(-1)];
+  const counts = sumCounts(tests);
+  const runs = counts.valid + counts.invalid;
+  return {
+    ...refOf(nightly),
+    valid,
+    counts,
+    groups: groups.map(({ fingerprint, failedRuns }) => ({ fingerprint, failed: failedRuns, runs })),
+    recoveryMs: median === null || max === undefined ? null : { median, max },
+    duringFaults: sumTallies(tests),
+  };
+}
+
+export function sumCounts(tests: readonly NightlyTest[]): RunCounts {
+  const sum = (select: keyof RunCounts): number => tests.reduce((total, { counts }) => total + counts[select], 0);
+  return { valid: sum('valid'), invalid: sum('invalid'), inconclusive: sum('inconclusive') };
+}
+
+function sumTallies(parts: readonly Pick<NightlyTest, 'duringFaults'>[]): Readonly<Record<string, SuccessTally>> {
+  const sum = new Map<string, SuccessTally>();
+  for (const [kind, { ok, all }] of parts.flatMap(({ duringFaults }) => Object.entries(duringFaults))) {
+    const previous = sum.get(kind) ?? { ok: 0, all: 0 };
+    sum.set(kind, { ok: previous.ok + ok, all: previous.all + all });
+  }
+  return Object.fromEntries(sum);
+}

@@ -1,0 +1,404 @@
+import { appendFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { buildOverview } from '../../src/checker/overview.ts';
+import {
+  appendBatch,
+  createNightly,
+  lockNightly,
+  readNightly,
+  writeBatches,
+} from '../../src/nightly/folder.ts';
+import { type BatchRecord, summarizeBatch } from '../../src/nightly/outcome.ts';
+import {
+  checkWritable,
+  readKnownFailures,
+  readPastNightlies,
+  saveToHistory,
+  updateKnownFailures,
+  writeKnownFailures,
+} from '../../src/nightly/past-results.ts';
+import type { NightlyRecord, PastNightly, RunSummary } from '../../src/nightly/record.ts';
+import { type Batch, BatchScheduler, type Shard, type TestCase } from '../../src/nightly/scheduler.ts';
+import { toPastNightly, triage } from '../../src/nightly/triage.ts';
+import { summarizeFindings } from '../../src/controller/shrink/trial.ts';
+
+const singleShard: Shard = { number: 1, count: 1 };
+
+function test(name: string, change: Partial<TestCase> = {}): TestCase {
+  const defaults = { system: 'redis', workload: 'register', nemesis: 'partition', nodes: 3, bug: null } as const;
+  return { ...defaults, name, backend: 'docker', timeLimitMs: 30_000, options: {}, ...change };
+}
+
+function recordOf({ test: { name }, index, runs }: Batch, invalid = 0): BatchRecord {
+  return {
+    test: name,
+    index,
+    startedAt: '2026-12-18T23:00:00.000Z',
+    seconds: 40,
+    invalid,
+    valid: runs - invalid,
+    runs: [],
+    inconclusive: [],
+    recoveryMs: [],
+    duringFaults: {},
+    wasOverloaded: false,
+    wasInterrupted: false,
+  };
+}
+
+/** Drains a scheduler. `invalidIn` returns the number of invalid runs in a batch. */
+function allBatches(scheduler: BatchScheduler, invalidIn: (batch: Batch) => number = () => 0): string[] {
+  const batches: string[] = [];
+  for (const backend of ['docker', 'sim'] as const) {
+    for (let batch = scheduler.next(backend, () => true); batch !== null; batch = scheduler.next(backend, () => true)) {
+      batches.push(`${batch.test.name} ${batch.index}: ${batch.runs} from ${batch.firstSeed}`);
+      scheduler.recordResult(recordOf(batch, invalidIn(batch)));
+    }
+  }
+  return batches;
+}
+
+describe('the batch scheduler', () => {
+  const tests = [test('a'), test('b'), test('c'), test('swarm', { backend: 'sim' })];
+
+  it('gives each test its runs, and distributes the same runs over several machines', () => {
+    const alone = allBatches(new BatchScheduler(tests, 7, 60, singleShard));
+    expect(alone.length).toBe(3 * 60 + 1);
+    const shards = [1, 2, 3, 4].map((number) => allBatches(new BatchScheduler(tests, 7, 60, { number, count: 4 })));
+    expect(shards.flat().toSorted()).toEqual(alone.toSorted());
+    expect(Math.min(...shards.map(({ length }) => length))).toBeGreaterThan(40);
+  });
+
+  it('gives every simulated test a short batch before any gets a long one, also on several machines', () => {
+    const swarms = ['a', 'b', 'c', 'd'].map((name) => test(name, { backend: 'sim' }));
+    for (const number of [1, 2]) {
+      const scheduler = new BatchScheduler(swarms, 7, Number.POSITIVE_INFINITY, { number, count: 2 });
+      expect(swarms.map(() => scheduler.next('sim', () => true)?.runs)).toEqual([20, 20, 200, 200]);
+    }
+  });
+
+  it('continues as planned after a crash', () => {
+    const scheduler = new BatchScheduler(tests, 7, 4, singleShard);
+    const first = [1, 2, 3, 4, 5].flatMap(() => scheduler.next('docker', () => true) ?? []);
+    const resumed = new BatchScheduler(tests, 7, 4, singleShard);
+    // The last batch had not ended when the machine stopped.
+    for (const batch of first.slice(0, 4)) resumed.recordResult(recordOf(batch));
+    const rest = allBatches(resumed);
+    expect(rest.length).toBe(12 - 4 + 1);
+    expect(rest[0]).toContain(`${first[4]?.test.name} ${first[4]?.index}:`);
+  });
+
+  it('repeats a failing test to find its rate, and abandons tests that cannot run', () => {
+    const failing = allBatches(new BatchScheduler(tests, 7, 1, singleShard), ({ test: { name } }) =>
+      name === 'b' ? 1 : 0,
+    );
+    expect(failing.filter((batch) => batch.startsWith('b '))).toHaveLength(20);
+    expect(failing.filter((batch) => batch.startsWith('a '))).toHaveLength(1);
+    const broken = new BatchScheduler([test('a')], 7, 100, singleShard);
+    const batches: Batch[] = [];
+    for (let batch = broken.next('docker', () => true); batch !== null; batch = broken.next('docker', () => true)) {
+      batches.push(batch);
+      broken.recordResult({ ...recordOf(batch), valid: 0 });
+    }
+    expect(batches).toHaveLength(3);
+  });
+});
+
+const metadata = {
+  id: '3',
+  startedAt: '2026-12-18T23:00:00.000Z',
+  endedAt: '2026-12-18T23:30:00.000Z',
+  commit: 'c3',
+  versions: {},
+  machines: [],
+  missingShards: [],
+  wasInterrupted: false,
+  command: 'raft-chaos nightly',
+};
+
+function failure(name: string, seed: number, ...kinds: string[]): RunSummary {
+  const anomalies = kinds.map((kind) => ({ kind, sentence: `${kind} in ${seed}` }));
+  const findings = kinds.map((kind) => ({
+    name: kind === 'no-recovery' ? 'liveness' : kind,
+    title: `${kind} in ${seed}`,
+  }));
+  const common = { workload: 'register', summary: '', command: `raft-chaos run --seed ${seed}`, folder: null };
+  return { ...common, test: name, seed, valid: false, anomalies, findings };
+}
+
+function batch(
+  name: string,
+  valid: number,
+  runs: readonly RunSummary[],
+  change: Partial<BatchRecord> = {},
+): BatchRecord {
+  const [index, startedAt, seconds] = [0, metadata.startedAt, 40];
+  const others = { inconclusive: [], recoveryMs: [], duringFaults: {}, wasOverloaded: false, wasInterrupted: false };
+  return { test: name, index, startedAt, seconds, valid, invalid: runs.length, runs, ...others, ...change };
+}
+
+function nightlyWith(batches: readonly BatchRecord[], past: readonly PastNightly[] = []): NightlyRecord {
+  return triage(metadata, [test('a'), test('b'), test('planted', { bug: 'lost-ack' })], batches, past);
+}
+
+describe('a run on a machine that was too busy', () => {
+  it('is listed separately with a short reason and its report', () => {
+    const summary = 'Progress: No read succeeded for 3.7 s, but an overloaded host may be the cause.';
+    const document = {
+      valid: 'unknown',
+      summary,
+      stats: { ...buildOverview([]).stats(), machineTooBusyNs: 31.2e9 },
+      folder: 'nightly-runs/3/runs/a',
+    } as const;
+    expect(summarizeBatch(document, test('a'), 'nightly-runs/3')).toMatchObject({
+      valid: 0,
+      invalid: 0,
+      wasOverloaded: true,
+      inconclusive: [{ code: 'busy-machine', sentence: 'The machine was overloaded for 32 s during a run.' }],
+      runs: [{ valid: 'unknown', summary, folder: 'runs/a' }],
+    });
+  });
+});
+
+it('warns of what no batch of a test has checked', () => {
+  const batches = [['disk', 'clock'], ['disk']].map((kinds) => {
+    const warnings = kinds.map((ineffectiveFault) => ({ sentence: '', ineffectiveFault }));
+    const swarm = { completed: 200, interrupted: false, notValid: [], unknownReason: 'no set was checked', warnings };
+    return { ...batch('a', 200, []), ...summarizeBatch(swarm, test('a'), '') };
+  });
+  expect(nightlyWith(batches).summary.match(/Warning: [^.]*/g)).toEqual([
+    'Warning: no disk fault took effect (a)',
+    'Warning: no set was checked (a)',
+  ]);
+});
+
+describe('a run that failed to start', () => {
+  it('is listed separately with the reason', () => {
+    const error = { code: 'no-engine', message: 'no Docker engine answers', remedy: 'start one' };
+    expect(summarizeBatch({ error }, test('a'), 'nightly-runs/3').inconclusive).toEqual([
+      { code: 'no-engine', sentence: 'No Docker engine answers.', remedy: 'start one', runs: 1 },
+    ]);
+  });
+});
+
+describe('past nightly runs', () => {
+  it('are read without damaged entries', () => {
+    const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
+    try {
+      saveToHistory(directory, nightlyWith([batch('a', 3, [])]));
+      appendFileSync(join(directory, 'history.jsonl'), '{"id":"4"}\nnull\n{"id":');
+      expect(readPastNightlies(directory).map(({ id }) => id)).toEqual(['3']);
+    } finally {
+      rmSync(directory, { recursive: true, force: true });
+    }
+  });
+});
+
+describe('the folder of a nightly run', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
+  const manifest = {
+    ...metadata,
+    id: `test-${process.pid}`,
+    seed: 7,
+    runsPerTest: 4,
+    shard: singleShard,
+    budgetMs: 60_000,
+    tests: [test('a')],
+    options: {},
+  };
+  const { folder } = createNightly(directory, manifest);
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+  it('accepts more runs after a crash left an incomplete line', () => {
+    appendBatch(folder, batch('a', 1, []));
+    appendFileSync(join(folder, 'batches.jsonl'), '{"test":"a","pla');
+    writeBatches(readNightly(folder));
+    appendBatch(folder, batch('a', 1, [], { index: 1 }));
+    expect(readNightly(folder).batches.map(({ index }) => index)).toEqual([0, 1]);
+  });
+
+  it('can only be used by one process at a time', async () => {
+    const unlock = await lockNightly({ folder, manifest });
+    await expect(lockNightly({ folder, manifest })).rejects.toThrow('is in use by another process');
+    unlock();
+    (await lockNightly({ folder, manifest }))();
+  });
+});
+
+describe('the list of known failures', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+  it('round-trips, and malformed files are rejected', () => {
+    const path = join(directory, 'failures.json');
+    const nightly = nightlyWith([batch('a', 7, [failure('a', 1, 'lost')])]);
+    const { failures } = updateKnownFailures([], nightly, true);
+    writeKnownFailures(path, failures);
+    expect(readKnownFailures(path)).toEqual(failures);
+    const malformed = 'is not a valid known-failures file';
+    for (const text of ['', '<<<<<<< HEAD', '{"format":1,"failures":[{"command":"raft-chaos run"}]}']) {
+      writeFileSync(path, text);
+      expect(() => readKnownFailures(path)).toThrow(malformed);
+    }
+    expect(() => readKnownFailures(directory)).toThrow('cannot read');
+  });
+
+  it('and the history are checked for write access before a nightly run starts', () => {
+    const nightlyDir = join(directory, 'nightly-runs');
+    checkWritable(nightlyDir, join(nightlyDir, 'failures.json'));
+    expect(readdirSync(nightlyDir)).toEqual([]);
+    expect(() => checkWritable(nightlyDir, join(directory, 'missing', 'failures.json'))).toThrow('cannot write');
+    mkdirSync(join(nightlyDir, 'history.jsonl'));
+    expect(() => checkWritable(nightlyDir, join(directory, 'failures.json'))).toThrow('is a directory');
+  });
+});
+
+describe('triage', () => {
+  it('groups runs with the same cause, whatever the consequences', () => {
+    const { groups, valid, summary } = nightlyWith([
+      batch('a', 7, [failure('a', 1, 'lost', 'no-recovery'), failure('a', 2, 'lost', 'stale-read')]),
+      batch('b', 19, [failure('b', 3, 'stale-read')]),
+      batch('b', 0, [failure('b', 4, 'node-crash', 'no-recovery')]),
+    ]);
+    expect(valid).toBe(false);
+    expect(groups.map(({ fingerprint, tests, runs }) => [fingerprint, tests, runs.length])).toEqual([
+      ['redis: lost', ['a', 'b'], 3],
+      ['redis: node-crash', ['b'], 1],
+    ]);
+    expect(groups[0]?.rate).toMatchObject({ test: 'a', failed: 2, runs: 9 });
+    expect(groups.map(({ failedRuns }) => failedRuns)).toEqual([3, 1]);
+    expect(summary).toBe('2 failures in 4 of 30 runs. 1 test did not run.');
+  });
+
+  it('groups across workloads, and describes a group by its shrunk run', () => {
+    const shrunk = { ...failure('b', 2, 'lost'), workload: 'set', folder: 'a', shrunk: 'b', cause: 'n1 acknowledges' };
+    const { groups } = nightlyWith([batch('a', 0, [failure('a', 1, 'lost')]), batch('b', 9, [shrunk])]);
+    expect(groups).toMatchObject([
+      { title: 'redis: lost in 2', cause: 'n1 acknowledges', runs: [shrunk, { seed: 1 }] },
+    ]);
+  });
+
+  it('names a group after the violated Raft invariant, even if consequences are more frequent', () => {
+    const runs = [failure('a', 1, 'lost', 'log-matching'), failure('a', 2, 'lost', 'log-matching', 'commit-majority')];
+    const { groups } = nightlyWith([batch('a', 6, runs)]);
+    expect(groups.map(({ fingerprint, runs }) => [fingerprint, runs.length])).toEqual([['redis: log-matching', 2]]);
+  });
+
+  it('separates two violated Raft invariants with the same consequences', () => {
+    const runs = [
+      failure('a', 1, 'commit-majority', 'nonlinearizable'),
+      failure('a', 2, 'log-matching', 'commit-majority', 'nonlinearizable'),
+      failure('a', 3, 'nonlinearizable'),
+    ];
+    const { groups } = nightlyWith([batch('a', 7, runs)]);
+    expect(groups.map(({ fingerprint, kind, runs }) => [fingerprint, kind, runs.length])).toEqual([
+      ['redis: commit-majority', 'commit-majority', 1],
+      ['redis: log-matching', 'log-matching', 1],
+      ['redis: nonlinearizable', 'nonlinearizable', 1],
+    ]);
+  });
+
+  it('takes the kinds of one family, and crashes with one error, for the same finding', () => {
+    const nameOf = (kind: string, output = ''): string | undefined => {
+      const findings = [{ kind, title: '', count: 1, anomalies: [0], operations: [], faults: [] }];
+      return summarizeFindings({
+        findings,
+        anomalies: [{ kind, sentence: '', operations: [], details: { output } }],
+      })[0]?.name;
+    };
+    expect(nameOf('G-single-realtime')).toBe(nameOf('incompatible-order'));
+    expect(nameOf('G-single-realtime')).not.toBe(nameOf('lost'));
+    expect(nameOf('node-crash', 'bad entry 7: {"a":[1]}')).toBe(nameOf('node-crash', 'bad entry 12: {"b":[]}'));
+    expect(nameOf('node-crash', 'bad entry 7')).not.toBe(nameOf('node-crash', 'disk is full'));
+  });
+
+  it('creates a single group for a planted bug', () => {
+    const runs = [failure('planted', 1, 'lost'), failure('planted', 2, 'no-recovery')];
+    expect(nightlyWith([batch('planted', 0, runs)]).groups.map(({ fingerprint }) => fingerprint)).toEqual([
+      'redis: lost-ack',
+    ]);
+  });
+
+  it('finds the first nightly run with a failure, even if its kind has changed', () => {
+    const earlier = (id: string, fingerprints: readonly string[]): PastNightly => ({
+      ...toPastNightly(nightlyWith([])),
+      id,
+      commit: `c${id}`,
+      groups: fingerprints.map((fingerprint) => ({ fingerprint, failed: 1, runs: 9 })),
+    });
+    const past = [earlier('0', []), earlier('1', []), earlier('2', ['redis: stale-read'])];
+    const { groups } = nightlyWith([batch('a', 7, [failure('a', 1, 'lost', 'stale-read')])], past);
+    expect(groups[0]).toMatchObject({
+      fingerprint: 'redis: stale-read',
+      firstSeen: { commit: 'c2' },
+      lastGood: { commit: 'c1' },
+    });
+  });
+
+  it('separates inconclusive runs from failures, and never passes a test without a verdict', () => {
+    const busy = { code: 'busy-machine', sentence: 'Timers were late.', remedy: null, runs: 1 };
+    const inconclusive = batch('b', 0, [], { inconclusive: [busy] });
+    const nightly = nightlyWith([batch('a', 3, []), inconclusive, inconclusive]);
+    expect(nightly).toMatchObject({
+      valid: 'unknown',
+      groups: [],
+      summary: '1 test had no verdict. Timers were late. 1 test did not run.',
+    });
+    expect(nightly.inconclusive).toEqual([{ ...busy, runs: 2, tests: ['b'] }]);
+    expect(nightlyWith([batch('a', 3, []), inconclusive, batch('b', 1, [])]).valid).toBe(true);
+    expect(nightlyWith([]).valid).toBe('unknown');
+  });
+
+  it('reports the number of tests without a run', () => {
+    const { valid, summary, skippedTests } = nightlyWith([batch('a', 1, [])]);
+    expect({ valid, summary }).toEqual({
+      valid: true,
+      summary: 'The only run passed. 2 tests did not run.',
+    });
+    expect(skippedTests).toEqual(['b', 'planted']);
+  });
+
+  it('reports an interruption', () => {
+    const summaryOf = (batches: readonly BatchRecord[]): string =>
+      triage({ ...metadata, wasInterrupted: true }, [test('a')], batches, []).summary;
+    expect(summaryOf([batch('a', 3, [])])).toBe('All 3 runs of 1 test passed. The nightly run was interrupted.');
+    expect(summaryOf([])).toBe('No runs were executed. The nightly run was interrupted.');
+    expect(triage({ ...metadata, wasInterrupted: true }, [test('a')], [batch('a', 3, [])], []).valid).toBe('unknown');
+  });
+
+  it('lists missing shards', () => {
+    const merged = (missingShards: readonly string[]) =>
+      triage({ ...metadata, missingShards }, [test('a')], [batch('a', 3, [])], []).summary;
+    expect(merged(['2/4'])).toMatch(/Missing shards: 2\/4\.$/);
+    expect(merged(['2/4', '3/4'])).toMatch(/Missing shards: 2\/4 and 3\/4\.$/);
+    expect(triage({ ...metadata, missingShards: ['2/4'] }, [test('a')], [batch('a', 3, [])], []).valid).toBe('unknown');
+  });
+
+  it('retests a known failure, and keeps its earlier rate', () => {
+    const { failures } = updateKnownFailures([], nightlyWith([batch('a', 10, [failure('a', 1, 'lost')])]), true);
+    const regression = test('known failure redis: lost, seed 1', { seed: 1 });
+    const runs = [failure(regression.name, 1, 'lost')];
+    const nightly = triage(metadata, [regression, test('a')], [batch(regression.name, 0, runs), batch('a', 9, [])], []);
+    expect(nightly.groups).toHaveLength(1);
+    expect(updateKnownFailures(failures, nightly, true).failures).toEqual(failures);
+  });
+
+  it('counts a failure as fixed after enough valid runs', () => {
+    const nightly = nightlyWith([batch('a', 10, [failure('a', 1, 'lost'), failure('a', 2, 'lost')])]);
+    const { failures } = updateKnownFailures([], nightly, true);
+    expect(failures).toMatchObject([{ test: 'a', command: 'raft-chaos run --seed 1', cleanRuns: 0 }]);
+    const needed = failures[0]?.cleanRunsNeeded ?? 0;
+    // The lowest likely rate for 2 failures in 12 runs is 4.7 %.
+    expect(needed).toBe(96);
+    // An interrupted nightly run does not count its runs, because they are counted when it is resumed.
+    expect(updateKnownFailures(failures, nightlyWith([batch('a', needed, [])]), false).failures).toEqual(failures);
+    const better = updateKnownFailures(failures, nightlyWith([batch('a', needed - 1, [])]), true);
+    expect(better).toMatchObject({ failures: [{ cleanRuns: needed - 1 }], fixed: [] });
+    expect(updateKnownFailures(better.failures, nightlyWith([batch('a', 1, [])]), true)).toMatchObject({
+      failures: [],
+      fixed: [{ cleanRuns: needed }],
+    });
+  });
+});

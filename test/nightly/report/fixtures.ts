@@ -1,0 +1,278 @@
+import { present } from '../../../src/base/assert.ts';
+import type {
+  FailureGroup,
+  NightlyRecord,
+  NightlyRef,
+  NightlyTest,
+  PastNightly,
+  SuccessTally,
+} from '../../../src/nightly/record.ts';
+import { toPastNightly } from '../../../src/nightly/triage.ts';
+import { wilsonInterval } from '../../../src/controller/store/replay.ts';
+
+const nemeses = ['partition', 'kill', 'pause', 'partition,kill'];
+const commits = ['9be1f04c7d2a6b5e8f3c1d0a4b7e6f5c2d1a0b9e', '3f2a9c01be47d5e6f8a9b0c1d2e3f4a5b6c7d8e9'] as const;
+
+const latestRun: NightlyRef = { id: '20261218T230000.000Z', startedAt: '2026-12-18T23:00:00.000Z', commit: commits[1] };
+
+/** A nightly run with 24 tests in Docker and one simulation, all valid. */
+export function passingNightly(): NightlyRecord {
+  const systems = [
+    { system: 'raft', workload: 'broadcast' },
+    { system: 'raft', workload: 'register' },
+    { system: 'redis', workload: 'register' },
+  ];
+  const tests = systems.flatMap(({ system, workload }) =>
+    [3, 5].flatMap((nodes) => nemeses.map((nemesis) => testOf({ system, workload, nodes, nemesis }))),
+  );
+  const simulated = testOf({ backend: 'sim', workload: null, nemesis: null, nodes: null }, 1450);
+  return {
+    format: 1,
+    ...latestRun,
+    endedAt: '2026-12-18T23:29:12.000Z',
+    valid: true,
+    summary: 'All 1,570 runs of 25 tests passed.',
+    versions: { 'raft-chaos': '0.1.0', node: '20.20.0' },
+    machines: ['2 cores, 24 GB'],
+    command: 'raft-chaos nightly --budget 30m',
+    tests: [...tests, simulated],
+    ...{ skippedTests: [], missingShards: [] },
+    groups: [],
+    inconclusive: [],
+  };
+}
+
+const noVerdict = { counts: { valid: 0, invalid: 0, inconclusive: 3 }, recoveryMs: [], duringFaults: {}, reports: [] };
+
+/** A nightly run in which Redis lost writes, as on earlier runs, and a planted bug was found for the first time. */
+export function failingNightly(): NightlyRecord {
+  const nightly = passingNightly();
+  const lossy = testOf({ system: 'redis', workload: 'register', nodes: 3, nemesis: 'partition' }, 13, 7);
+  const alsoLossy = testOf({ system: 'redis', workload: 'register', nodes: 5, nemesis: 'partition' }, 9, 2);
+  const planted = testOf(
+    { backend: 'sim', workload: 'broadcast', nodes: 5, nemesis: 'kill', bug: 'ack-early' },
+    398,
+    2,
+  );
+  const replaced = [lossy.name, alsoLossy.name];
+  const [first, ...others] = nightly.tests.filter(({ name }) => !replaced.includes(name));
+  const overloaded = { ...present(first, 'a test'), ...noVerdict };
+  return {
+    ...nightly,
+    valid: false,
+    summary:
+      '2 failures in 1,986 runs: redis register: stale-read in 7 of 20 runs and raft broadcast: ack-early in 2 of 400 runs.',
+    tests: [overloaded, ...others, lossy, alsoLossy, planted],
+    groups: [
+      groupOf(
+        [lossy, alsoLossy],
+        'stale-read',
+        'Process 4 read 17 from the key "x", which 23 had replaced 1.2 s before.',
+        {
+          kinds: ['stale-read', 'nonlinearizable', 'no-recovery'],
+          firstSeen: { id: '20261216T230000.000Z', startedAt: '2026-12-16T23:00:00.000Z', commit: commits[1] },
+          lastGood: { id: '20261215T230000.000Z', startedAt: '2026-12-15T23:00:00.000Z', commit: commits[0] },
+        },
+      ),
+      groupOf([planted], 'lost', 'The broadcast of "m-812" was acknowledged, and no node delivered it.'),
+    ],
+    inconclusive: [busyMachine([overloaded.name], 3)],
+  };
+}
+
+/** A nightly run in which every run was inconclusive, for reasons outside the tested systems. */
+export function inconclusiveNightly(): NightlyRecord {
+  const nightly = passingNightly();
+  const tests = nightly.tests.filter(({ backend }) => backend === 'docker').map((test) => ({ ...test, ...noVerdict }));
+  const names = tests.map(({ name }) => name);
+  return {
+    ...nightly,
+    valid: 'unknown',
+    summary: `24 tests had no verdict: ${names.slice(0, 5).join(', ')}.`,
+    tests,
+    inconclusive: [
+      busyMachine(names.slice(0, 16), 48),
+      {
+        code: 'no-image',
+        sentence: 'The image redis:8.4 could not be pulled: registry-1.example did not answer.',
+        remedy: 'Check the network, or pull the image by hand: docker pull redis:8.4',
+        runs: 12,
+        tests: names.slice(16, 20),
+      },
+      {
+        code: 'ENOSPC',
+        sentence: 'The history of a run could not be written: no space left on the device.',
+        remedy: 'Free some space, for example with `raft-chaos doctor clean`.',
+        runs: 12,
+        tests: names.slice(20),
+      },
+    ],
+  };
+}
+
+/** A nightly run with 300 tests, one of which fails. */
+export function largeNightly(): NightlyRecord {
+  const nightly = failingNightly();
+  const faults = [...nemeses, 'clock', 'slow-network', 'membership', 'transfer', 'upgrade', 'kill:at=12:for=2'];
+  const systems = ['raft', 'redis', 'etcd', 'postgres', 'mariadb'];
+  const workloads = ['register', 'broadcast'];
+  const tests = systems.flatMap((system) =>
+    workloads.flatMap((workload) =>
+      [3, 5, 7].flatMap((nodes) => faults.map((nemesis) => testOf({ system, workload, nodes, nemesis }))),
+    ),
+  );
+  const names = nightly.groups[0]?.tests ?? [];
+  const failing = nightly.tests.filter(({ name }) => names.includes(name));
+  return {
+    ...nightly,
+    tests: [...tests.filter(({ name }) => !names.includes(name)), ...failing],
+    groups: nightly.groups.slice(0, 1),
+  };
+}
+
+/** A nightly run in which every text from a run, a user's file or a machine is `text`. */
+export function hostileNightly(text: string): NightlyRecord {
+  const nightly = failingNightly();
+  const rename = (name: string): string => `${name}${text}`;
+  return {
+    ...nightly,
+    id: text,
+    summary: text,
+    commit: text,
+    versions: { [text]: text },
+    machines: [text],
+    command: text,
+    tests: nightly.tests.map((test) => ({
+      ...test,
+      ...{ name: rename(test.name), system: text, nemesis: text, workload: text, bug: text },
+      duringFaults: { [text]: { ok: 1, all: 2 } },
+      reports: test.reports.map((report) => ({ ...report, path: `${text}/report.html` })),
+    })),
+    groups: nightly.groups.map((group) => ({
+      ...group,
+      ...{
+        fingerprint: text,
+        title: text,
+        cause: text,
+        system: text,
+        bug: text,
+        kind: text,
+        kinds: [text, `${text}2`],
+        sentence: text,
+      },
+      first: { ...group.firstSeen, commit: text },
+      tests: group.tests.map(rename),
+      runs: group.runs.map((run) => ({
+        ...run,
+        ...{ test: rename(run.test), workload: text, summary: text, command: text, folder: text, shrunk: text },
+        anomalies: [{ kind: text, sentence: text }],
+      })),
+    })),
+    inconclusive: [{ code: text, sentence: text, remedy: text, runs: 1, tests: [text] }],
+  };
+}
+
+/** The nightly runs of the previous month, with an occasional failure. */
+export function pastNightlyRuns(nightly = failingNightly()): readonly PastNightly[] {
+  const { duringFaults, ...clean } = toPastNightly(passingNightly());
+  const [failure] = toPastNightly(nightly).groups;
+  return Array.from({ length: 30 }, (_, at) => {
+    const startedAt = new Date(Date.UTC(2026, 10, 18 + at, 23)).toISOString();
+    const failed = at >= 28 || at === 11 ? 1 + (at % 4) : 0;
+    const inconclusive = at % 9 === 4 ? 6 : 0;
+    return {
+      ...clean,
+      ...{ id: startedAt.replaceAll(/[-:]/g, ''), startedAt, commit: commits[at < 28 ? 0 : 1] },
+      valid: failed > 0 ? false : at === 13 ? 'unknown' : true,
+      counts: { valid: 1500 + 7 * at - failed, invalid: failed, inconclusive },
+      groups: failed > 0 && failure !== undefined ? [{ ...failure, failed }] : [],
+      recoveryMs: at === 13 ? null : { median: 700 + 40 * ((at * 7) % 11), max: 2100 + 300 * ((at * 5) % 13) },
+      duringFaults: Object.fromEntries(
+        Object.entries(duringFaults).map(([kind, tally], index) => [kind, less(tally, ((at * (index + 3)) % 7) / 100)]),
+      ),
+    };
+  });
+}
+
+function less({ ok, all }: SuccessTally, share: number): SuccessTally {
+  return { ok: Math.round(ok - all * share), all };
+}
+
+function testOf(of: Partial<NightlyTest>, valid = 5, invalid = 0): NightlyTest {
+  const test = {
+    backend: 'docker',
+    system: 'raft',
+    workload: null,
+    nemesis: null,
+    nodes: null,
+    bug: null,
+    ...of,
+  } as const;
+  const { backend, system, workload, nemesis, nodes, bug } = test;
+  const words = [`${system} ${workload ?? 'any workload'}`, `${nodes ?? 'any'} nodes`, nemesis ?? 'any fault', backend];
+  const name = [...words, ...(bug === null ? [] : [bug])].join(', ');
+  const kept = backend === 'docker' ? invalid + valid : invalid;
+  const kinds = (nemesis ?? 'partition,kill,pause,clock').split(',');
+  return {
+    ...test,
+    name,
+    counts: { valid, invalid, inconclusive: 0 },
+    recoveryMs: Array.from({ length: Math.min(valid, 40) }, (_, at) => 400 + 60 * at + 7 * (nodes ?? 4)),
+    duringFaults: Object.fromEntries(
+      kinds.map((kind) => [kind.replace(/:.*/, ''), { ok: 930 - kind.length * 9, all: 1000 }]),
+    ),
+    reports: Array.from({ length: kept }, (_, at) => {
+      return { seed: 1000 + at, valid: at >= invalid, path: `${folderOf(name, at)}/report.html` };
+    }),
+  };
+}
+
+function folderOf(test: string, at: number): string {
+  return `runs/${test.replaceAll(/[^a-z0-9]+/g, '-')}/20261218T2301${String(at).padStart(2, '0')}.123Z`;
+}
+
+function groupOf(
+  tests: readonly [NightlyTest, ...NightlyTest[]],
+  kind: string,
+  sentence: string,
+  more: Partial<FailureGroup> = {},
+): FailureGroup {
+  const [{ name, system, bug, counts }] = tests;
+  const workload = tests[0].workload ?? '';
+  const runs = counts.valid + counts.invalid;
+  const interval = wilsonInterval(counts.invalid, runs);
+  return {
+    ...{ fingerprint: `${system}: ${bug ?? kind}`, system, bug, kind, kinds: [kind], sentence },
+    title: `${system}: 3 ${kind} anomalies`,
+    cause: 'n1 responds without a majority',
+    failedRuns: tests.reduce((sum, test) => sum + test.counts.invalid, 0),
+    rate: {
+      ...{ test: name, failed: counts.invalid, runs, interval },
+      cleanRunsNeeded: Math.ceil(Math.log(0.01) / Math.log(1 - interval[0])),
+    },
+    tests: tests.map((test) => test.name),
+    firstSeen: latestRun,
+    lastGood: { id: '20261217T230000.000Z', startedAt: '2026-12-17T23:00:00.000Z', commit: commits[0] },
+    runs: tests.flatMap((test) =>
+      Array.from({ length: test.counts.invalid }, (_, at) => ({
+        ...{ test: test.name, workload, seed: 1000 + at, valid: false as const, summary: sentence },
+        anomalies: [{ kind, sentence }],
+        findings: [{ name: kind, title: `3 ${kind} anomalies` }],
+        ...(test.backend === 'sim' && { shrunk: folderOf('shrunk', at) }),
+        command: `raft-chaos run --system ${system} --workload ${workload} --nodes ${test.nodes} --nemesis ${test.nemesis} --backend ${test.backend} --time-limit 20s --seed ${1000 + at}`,
+        folder: folderOf(test.name, at),
+      })),
+    ),
+    ...more,
+  };
+}
+
+function busyMachine(tests: readonly string[], runs: number): NightlyRecord['inconclusive'][number] {
+  return {
+    code: 'busy-machine',
+    sentence: 'The machine was too busy: for 14 s of the run, timers came more than 500 ms late.',
+    remedy: 'Run fewer clusters at the same time: --parallel 1',
+    runs,
+    tests,
+  };
+}

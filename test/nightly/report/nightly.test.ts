@@ -1,0 +1,110 @@
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import type { NightlyRecord, PastNightly } from '../../../src/nightly/record.ts';
+import { renderNightlyJunit } from '../../../src/nightly/report/junit.ts';
+import { renderNightlyReport } from '../../../src/nightly/report/page.ts';
+import { renderNightlySummary } from '../../../src/nightly/report/summary.ts';
+import { writeNightlyReport } from '../../../src/nightly/report/write-report.ts';
+import {
+  failingNightly,
+  hostileNightly,
+  inconclusiveNightly,
+  largeNightly,
+  passingNightly,
+  pastNightlyRuns,
+} from './fixtures.ts';
+
+/** The text of the page without scripts, styles and tags. */
+function textOf(nightly: NightlyRecord, past: readonly PastNightly[] = pastNightlyRuns()): string {
+  return renderNightlyReport(nightly, past, '../robust/20261218')
+    .replaceAll(/<(script|style)[\s\S]*?<\/\1>|<title>.*<\/title>/g, '')
+    .replaceAll(/<[^>]*>/g, ' ')
+    .replaceAll(/\s+/g, ' ');
+}
+
+describe('a nightly run with failures', () => {
+  const text = textOf(failingNightly());
+
+  it('starts with the verdict, then describes each failure and how to reproduce it', () => {
+    const inOrder = [
+      'INVALID 2 failures in 1,986 runs',
+      'redis: 3 stale-read anomalies',
+      'had replaced 1.2 s before.',
+      'Cause: n1 responds without a majority Open the report Commands',
+      '7 of 20 runs (95 % confidence interval 18 to 57 %)',
+      '2026-12-16 at commit 3f2a9c01be in 3 of 3 nightly runs since then',
+      'Last nightly run without it 2026-12-15 at commit 9be1f04c7d',
+      'A fix is 99 % certain after 24 clean runs in a row',
+      'raft-chaos run --system redis',
+      'raft-chaos nightly bisect ../robust/20261218/runs/redis-register-3-nodes-partition-docker/',
+      'raft: 3 lost anomalies 2 runs in 1 test new',
+      'Open the shrunk report Original report',
+      'Runs without a verdict',
+      'All 26 tests',
+      'The last 31 nightly runs',
+    ];
+    const positions = inOrder.map((part) => text.indexOf(part));
+    expect(positions).not.toContain(-1);
+    expect(positions).toEqual(positions.toSorted((a, b) => a - b));
+  });
+
+  it('does not offer to find the commit of a planted bug', () => {
+    expect(text.match(/raft-chaos nightly bisect/g)).toHaveLength(1);
+  });
+
+  it('has the same results in junit.xml: failures, and errors for inconclusive tests', () => {
+    const xml = renderNightlyJunit(failingNightly());
+    expect(xml).toContain('tests="26" failures="3" errors="1"');
+    expect(xml).toContain('message="redis: 3 stale-read anomalies (13 valid, 7 INVALID)"');
+    const summary = renderNightlySummary(failingNightly());
+    expect(summary).toMatch(/^## ❌ INVALID: 2 failures/);
+    expect(summary).toContain('- Highest rate: 7 of 20 runs');
+    expect(summary).toContain(`\`\`\`sh\n${failingNightly().groups[0]?.runs[0]?.command}\n\`\`\``);
+  });
+});
+
+describe('a nightly run without failures', () => {
+  it('is short, with collapsed tests and no section about failures', () => {
+    const page = renderNightlyReport(passingNightly(), [], 'nightly-runs/1');
+    expect(page).toContain('✓ valid');
+    expect(page).not.toMatch(/<details[^>]* open|What broke|Runs without a verdict|The last \d+ nightly-runs/);
+    expect(renderNightlySummary(passingNightly()).length).toBeLessThan(400);
+    expect(renderNightlyJunit(passingNightly())).toContain('tests="25" failures="0" errors="0"');
+  });
+});
+
+describe('a nightly run with only inconclusive tests', () => {
+  it('blames no system, and suggests remedies', () => {
+    const text = textOf(inconclusiveNightly());
+    expect(text).toContain('72 runs could not be checked.');
+    expect(text).toContain('Free some space, for example with `raft-chaos doctor clean`.');
+    expect(text).not.toContain('What broke');
+    expect(renderNightlyJunit(inconclusiveNightly())).toContain('tests="24" failures="0" errors="24"');
+    expect(renderNightlySummary(inconclusiveNightly())).toContain('- 12 runs: The image redis:8.4 could not be pulled');
+  });
+});
+
+describe('the files of a nightly run', () => {
+  it('stay small with 300 tests', () => {
+    expect(textOf(largeNightly())).toContain('✗ 7 of 20');
+    expect(renderNightlyReport(largeNightly(), pastNightlyRuns(), 'nightly-runs/1').length).toBeLessThan(1_000_000);
+    expect(renderNightlySummary(largeNightly()).length).toBeLessThan(3000);
+  });
+
+  it('are four', () => {
+    const folder = mkdtempSync(join(tmpdir(), 'nightly-'));
+    writeNightlyReport(folder, failingNightly(), pastNightlyRuns());
+    expect(readdirSync(folder).sort()).toEqual(['index.html', 'junit.xml', 'nightly.json', 'summary.md']);
+    rmSync(folder, { recursive: true });
+  });
+
+  it('escape all strings from runs', () => {
+    const text = '</script></summary>\n# x\n```\n<img src=x> [a](b) **c** ]]>&"\'';
+    const nightly = hostileNightly(text);
+    expect(renderNightlyReport(nightly, pastNightlyRuns(nightly), 'nightly-runs/1')).not.toContain('<img');
+    const summary = renderNightlySummary(nightly).replaceAll(/^(`{3,})sh\n[\s\S]*?\n\1$/gm, '');
+    expect(summary).not.toMatch(/<img|\]\(b|[^\\]\*\*c|^# x/m);
+  });
+});

@@ -1,0 +1,51 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Ajv2020 } from 'ajv/dist/2020.js';
+import { createGenerator } from 'ts-json-schema-generator';
+import { describe, expect, it } from 'vitest';
+import type { NightlyRecord } from '../../../src/nightly/record.ts';
+import { writeNightlyReport } from '../../../src/nightly/report/write-report.ts';
+import { failingNightly, inconclusiveNightly, largeNightly, passingNightly } from './fixtures.ts';
+
+const published = join(import.meta.dirname, '../../../docs/nightly.schema.json');
+
+/**
+ * Generates the schema from the TypeScript types. The generator writes JSON Schema draft 7, in which definitions and tuples have
+ * different names.
+ */
+function schemaOfTypes(): string {
+  const tsconfig = join(import.meta.dirname, 'tsconfig.schema.json');
+  const schema = createGenerator({ tsconfig, type: 'NightlyRecord', topRef: false, skipTypeCheck: true }).createSchema(
+    'NightlyRecord',
+  );
+  const { $schema: _, definitions: $defs, ...root } = schema;
+  const draft = { $schema: 'https://json-schema.org/draft/2020-12/schema', title: 'nightly.json', ...root, $defs };
+  const text = JSON.stringify(
+    draft,
+    (_key, value) => (Array.isArray(value?.items) ? { ...value, items: false, prefixItems: value.items } : value),
+    2,
+  );
+  return `${text.replaceAll('#/definitions/', '#/$defs/')}\n`;
+}
+
+describe('docs/nightly.schema.json', () => {
+  it('matches the types (`npx vitest run test/nightly/report/schema.test.ts -u` writes it again)', async () => {
+    await expect(schemaOfTypes()).toMatchFileSnapshot(published);
+  });
+
+  it('accepts generated files, and rejects others', () => {
+    const conforms = new Ajv2020({ allErrors: true, allowUnionTypes: true }).compile<NightlyRecord>(
+      JSON.parse(readFileSync(published, 'utf8')),
+    );
+    const folder = mkdtempSync(join(tmpdir(), 'nightly-'));
+    for (const nightly of [failingNightly(), passingNightly(), inconclusiveNightly(), largeNightly()]) {
+      writeNightlyReport(folder, nightly, []);
+      const written = JSON.parse(readFileSync(join(folder, 'nightly.json'), 'utf8'));
+      expect(conforms(written), JSON.stringify(conforms.errors)).toBe(true);
+      expect(conforms({ ...written, valid: 'yes' })).toBe(false);
+      expect(conforms({ ...written, groups: [{}] })).toBe(false);
+    }
+    rmSync(folder, { recursive: true });
+  });
+});
