@@ -1,8 +1,8 @@
 import { asChaosError, ChaosError } from '../base/errors.ts';
-import type { SimulationPool } from '../controller/simulation-pool.ts';
+import type { SimulationPool } from '../search/pool.ts';
 import type { Definitions } from '../controller/spec/definitions.ts';
 import type { StoredRun } from '../controller/store/stored-run.ts';
-import type { SwarmRun } from '../controller/swarm/worker.ts';
+import type { SwarmRun } from '../search/swarm/worker.ts';
 import type { Context } from './progress.ts';
 import { failedResult, type ReportedRunRequest, runAndReport } from './reported-run.ts';
 import type { RunResult } from './run-result.ts';

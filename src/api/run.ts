@@ -1,13 +1,13 @@
 import { UsageError } from '../base/errors.ts';
 import { parseOptions, type ValuesOf, withDefaults } from '../base/options.ts';
 import { detectBackend } from '../controller/backend.ts';
-import { withPool } from '../controller/simulation-pool.ts';
+import { withPool } from '../search/pool.ts';
 import { describeProfile, profileCount } from '../controller/spec/profiles.ts';
 import { type RunRequest, randomSeed, requireBackend, resolveSpec } from '../controller/spec/resolve.ts';
 import type { runOptions } from '../controller/spec/run-options.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
-import { drawSpec } from '../controller/swarm/draw.ts';
+import { drawSpec } from '../search/swarm/draw.ts';
 import { type ChaosOptions, runCommandOptions, seriesOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';
 import { type ReportedRunRequest, runAndReport } from './reported-run.ts';

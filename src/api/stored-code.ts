@@ -2,7 +2,7 @@ import { existsSync, realpathSync } from 'node:fs';
 import { relative } from 'node:path';
 import { UsageError } from '../base/errors.ts';
 import type { ValuesOf } from '../base/options.ts';
-import type { PoolCode } from '../controller/simulation-pool.ts';
+import type { PoolCode } from '../search/pool.ts';
 import { systemOf } from '../controller/spec/definitions.ts';
 import { validateSpec } from '../controller/spec/resolve.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';

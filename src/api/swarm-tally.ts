@@ -1,6 +1,6 @@
 import { describeServers } from '../controller/spec/servers.ts';
-import { maxUnknownRatio } from '../controller/swarm/swarm.ts';
-import type { SwarmRun } from '../controller/swarm/worker.ts';
+import { maxUnknownRatio } from '../search/swarm/swarm.ts';
+import type { SwarmRun } from '../search/swarm/worker.ts';
 import { exitStatus, exitStatusOf, mergeStatuses } from './status.ts';
 
 /** A caveat on a swarm's verdict, with the number of runs that it applies to and the seed of one. */

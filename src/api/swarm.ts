@@ -1,13 +1,13 @@
 import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
-import type { SimulationPool } from '../controller/simulation-pool.ts';
+import type { SimulationPool } from '../search/pool.ts';
 import type { RunRequest } from '../controller/spec/resolve.ts';
 import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
 import { readOriginal } from '../controller/store/replay.ts';
 import { readRunHistory } from '../controller/store/run-folder.ts';
-import { isFailure, swarm } from '../controller/swarm/swarm.ts';
-import type { SwarmRun } from '../controller/swarm/worker.ts';
+import { isFailure, swarm } from '../search/swarm/swarm.ts';
+import type { SwarmRun } from '../search/swarm/worker.ts';
 import type { Context } from './progress.ts';
 import { repeatRunIn } from './repeat-run.ts';
 import type { ReportedRunRequest } from './reported-run.ts';

@@ -5,7 +5,7 @@ import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { shellQuote } from '../base/escape.ts';
 import { describeOutcomes } from '../checker/figures.ts';
 import type { BatchRecord } from '../nightly/outcome.ts';
-import { describeSize } from '../controller/shrink/trial.ts';
+import { describeSize } from '../search/shrink/trial.ts';
 import { printRun } from './print-run.ts';
 import { defaultServePort, type Terminal } from './terminal.ts';
 

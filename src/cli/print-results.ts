@@ -5,7 +5,7 @@ import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { exitStatus } from '../api/status.ts';
 import type { SwarmResult } from '../api/swarm.ts';
 import { abbreviate, pluralize } from '../checker/verdict.ts';
-import { describeSize } from '../controller/shrink/trial.ts';
+import { describeSize } from '../search/shrink/trial.ts';
 import { formatFailedRuns, formatRate } from '../nightly/report/format.ts';
 import { describeCounts } from './print-progress.ts';
 import { printRun } from './print-run.ts';

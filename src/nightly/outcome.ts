@@ -2,7 +2,7 @@ import { relative, sep } from 'node:path';
 import { hasRestarts, restartsWarning } from '../checker/health/crashes.ts';
 import { recoveredAfterMs } from '../checker/health/recovery.ts';
 import { asSentence, firstOfEachKind, type Results, type Validity } from '../checker/verdict.ts';
-import { summarizeFindings } from '../controller/shrink/trial.ts';
+import { summarizeFindings } from '../search/shrink/trial.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
 import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally } from './record.ts';
 

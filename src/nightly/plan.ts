@@ -7,7 +7,7 @@ import { nightlyFaults } from '../controller/spec/default-faults.ts';
 import { profileCount } from '../controller/spec/profiles.ts';
 import { resolveSpec, resolveSystemOptions, systemOverrides, usesProfile } from '../controller/spec/resolve.ts';
 import { type RunOptions, runOptions, systemOptionsType } from '../controller/spec/run-options.ts';
-import { drawSpec } from '../controller/swarm/draw.ts';
+import { drawSpec } from '../search/swarm/draw.ts';
 import { formatNemeses, formatNemesis } from '../nemesis/spec.ts';
 import { canBeSimulated } from '../system/definition.ts';
 import { supportedWorkloads } from '../workload/workloads.ts';

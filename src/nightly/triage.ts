@@ -4,7 +4,7 @@ import { quantile } from '../base/quantile.ts';
 import { isProtocolRule, nodeRules } from '../checker/protocol.ts';
 import { formatList, pluralize, type Validity } from '../checker/verdict.ts';
 import { wilsonInterval } from '../controller/store/replay.ts';
-import { maxUnknownRatio } from '../controller/swarm/swarm.ts';
+import { maxUnknownRatio } from '../search/swarm/swarm.ts';
 import type { BatchRecord } from './outcome.ts';
 import type {
   FailureGroup,

@@ -1,6 +1,6 @@
 import { UsageError } from '../base/errors.ts';
 import { shellQuote } from '../base/escape.ts';
-import { describeSize } from '../controller/shrink/trial.ts';
+import { describeSize } from '../search/shrink/trial.ts';
 import { type EmbeddedRun, embeddedRunTag } from '../controller/store/report-data.ts';
 import { runFiles, withSafeCommand } from '../controller/store/run-folder.ts';
 import { bigintReplacer } from '../history/formats/json.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { runChaos } from '../../src/api/index.ts';
 import { SwarmTally } from '../../src/api/swarm-tally.ts';
-import type { SwarmRun } from '../../src/controller/swarm/worker.ts';
+import type { SwarmRun } from '../../src/search/swarm/worker.ts';
 import { getWorkload } from '../../src/workload/workloads.ts';
 import { probeProgram } from '../settings/scenario.ts';
 import { isLong } from '../support/long.ts';

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { Results } from '../../src/checker/verdict.ts';
 import { describeCounts } from '../../src/cli/print-progress.ts';
-import type { RunSize } from '../../src/controller/shrink/trial.ts';
+import type { RunSize } from '../../src/search/shrink/trial.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';

@@ -10,7 +10,7 @@ import { type RunOptions, runOptions } from '../../src/controller/spec/run-optio
 import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import { shortCommandOf } from '../../src/controller/spec/short-command.ts';
 import { definitionsOf } from '../../src/controller/spec/user-module.ts';
-import { drawSpec } from '../../src/controller/swarm/draw.ts';
+import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { run, withDirectory } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';
 

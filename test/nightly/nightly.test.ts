@@ -22,7 +22,7 @@ import {
 import type { NightlyRecord, PastNightly, RunSummary } from '../../src/nightly/record.ts';
 import { type Batch, BatchScheduler, type Shard, type TestCase } from '../../src/nightly/scheduler.ts';
 import { toPastNightly, triage } from '../../src/nightly/triage.ts';
-import { summarizeFindings } from '../../src/controller/shrink/trial.ts';
+import { summarizeFindings } from '../../src/search/shrink/trial.ts';
 
 const singleShard: Shard = { number: 1, count: 1 };
 

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { stubCertificate } from '../../src/base/real/stub-certificate.ts';
-import { drawSpec } from '../../src/controller/swarm/draw.ts';
+import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { nemesesIn, requestOf, specOf, type TestRequest } from '../support/spec.ts';
 import { testStubs } from './stub-cases.ts';

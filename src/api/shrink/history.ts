@@ -2,7 +2,7 @@ import { basename, join } from 'node:path';
 import { writeError } from '../../base/errors.ts';
 import { listDirectory, writeOutput } from '../../base/real/folder-files.ts';
 import { pluralize, type Results } from '../../checker/verdict.ts';
-import { minimizeHistory, type ShrunkHistory } from '../../controller/shrink/minimize-history.ts';
+import { minimizeHistory, type ShrunkHistory } from '../../search/shrink/minimize-history.ts';
 import {
   makeDirectories,
   runFiles,

@@ -8,7 +8,7 @@ import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { formatSemantics, semanticsOf } from '../../controller/check/named-checkers.ts';
 import { simulateRun } from '../../controller/simulation.ts';
-import { withPool } from '../../controller/simulation-pool.ts';
+import { withPool } from '../../search/pool.ts';
 import { workloadOf } from '../../controller/spec/definitions.ts';
 import { definitionsOf, loadWorkload } from '../../controller/spec/user-module.ts';
 import { readOriginal } from '../../controller/store/replay.ts';

@@ -6,7 +6,7 @@ import { resolveFile } from '../../base/real/folder-files.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { extractFaultPlan, type PlannedFault } from '../../nemesis/plan.ts';
 import { checkRun } from '../check/check-run.ts';
-import { failureName, failureOf } from '../shrink/trial.ts';
+import { failureName, failureOf } from '../../search/shrink/trial.ts';
 import type { Definitions } from '../spec/definitions.ts';
 import { type EmbeddedRun, isReportPath, readEmbeddedRun } from './report-data.ts';
 import { readResults, readRunHistory, readTestRecord, runFiles, type TestRecord } from './run-folder.ts';

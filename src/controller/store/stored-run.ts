@@ -23,7 +23,7 @@ import { driveRun } from '../drive.ts';
 import { interruptedError, withHarnessFailure } from '../harness-failure.ts';
 import { executeRun, type Phase, type RunStart } from '../run.ts';
 import { type OperationCounts, RunCounters } from '../run-counters.ts';
-import type { PointOfNoReturn } from '../shrink/no-return.ts';
+import type { PointOfNoReturn } from '../../search/shrink/no-return.ts';
 import { type Definitions, systemOf } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { versions } from '../versions.ts';

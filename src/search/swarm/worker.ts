@@ -4,9 +4,9 @@ import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FindingSummary } from '../../nightly/record.ts';
 import { summarizeFindings } from '../shrink/trial.ts';
-import { simulateRun } from '../simulation.ts';
-import type { Definitions } from '../spec/definitions.ts';
-import type { RunSpec } from '../spec/run-spec.ts';
+import { simulateRun } from '../../controller/simulation.ts';
+import type { Definitions } from '../../controller/spec/definitions.ts';
+import type { RunSpec } from '../../controller/spec/run-spec.ts';
 
 export interface SwarmTask {
   readonly options: RunSpec;

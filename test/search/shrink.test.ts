@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { checkHistory } from '../../src/controller/check/check-history.ts';
 import { checkRun } from '../../src/controller/check/check-run.ts';
 import { fullEnding, type ScriptedOperation } from '../../src/controller/script.ts';
-import { minimizeHistory } from '../../src/controller/shrink/minimize-history.ts';
-import recordScript from '../../src/controller/shrink/record-script.ts';
+import { minimizeHistory } from '../../src/search/shrink/minimize-history.ts';
+import recordScript from '../../src/search/shrink/record-script.ts';
 import {
   removeInterval,
   toScriptedRun,
@@ -12,10 +12,10 @@ import {
   withNodes,
   withScript,
   withSmallerTargets,
-} from '../../src/controller/shrink/reductions.ts';
-import { shrinkScript } from '../../src/controller/shrink/shrink.ts';
+} from '../../src/search/shrink/reductions.ts';
+import { shrinkScript } from '../../src/search/shrink/shrink.ts';
 import { type SimulationOutput, simulateRun, simulateUnchecked } from '../../src/controller/simulation.ts';
-import { withPool } from '../../src/controller/simulation-pool.ts';
+import { withPool } from '../../src/search/pool.ts';
 import { readOriginal } from '../../src/controller/store/replay.ts';
 import { readRunHistory } from '../../src/controller/store/run-folder.ts';
 import type { Operation } from '../../src/history/operation.ts';

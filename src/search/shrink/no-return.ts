@@ -1,9 +1,9 @@
 import { type SeekableRandom, seekableRandom } from '../../base/random.ts';
 import { defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
-import { fullEnding, type ScriptedOperation } from '../script.ts';
-import type { Reseed } from '../simulation.ts';
-import type { SimulationPool } from '../simulation-pool.ts';
+import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
+import type { Reseed } from '../../controller/simulation.ts';
+import type { SimulationPool } from '../pool.ts';
 import { renameFaultNodes, type ScriptedRun, withScript } from './reductions.ts';
 import { runTrialIn } from './trial.ts';
 

@@ -5,10 +5,10 @@ import { integerType, parseOption } from '../base/options.ts';
 import { loadScaledTimeout } from '../base/real/load-scaling.ts';
 import { Subprocess, type TaskContext } from '../base/subprocess/subprocess.ts';
 import type { StoredEnvironment } from '../system/module-environment.ts';
-import { interruptedError } from './harness-failure.ts';
-import type { WorkerTask } from './simulation-worker.ts';
-import { isInline } from './spec/command.ts';
-import { definitionsOf, type LoadedCode } from './spec/user-module.ts';
+import { interruptedError } from '../controller/harness-failure.ts';
+import type { WorkerTask } from './pool-worker.ts';
+import { isInline } from '../controller/spec/command.ts';
+import { definitionsOf, type LoadedCode } from '../controller/spec/user-module.ts';
 
 /** The system, workload and nemeses that the pool's workers load, plus the environment variables of the stored run being repeated, if any. */
 export interface PoolCode extends LoadedCode {
@@ -119,7 +119,7 @@ export class SimulationPool {
         resolve(result);
       };
       void subprocess
-        .call<Result, Event>(new URL('./simulation-worker.js', import.meta.url), request, context)
+        .call<Result, Event>(new URL('./pool-worker.js', import.meta.url), request, context)
         .then(succeed, fail)
         .finally(cancel);
     });

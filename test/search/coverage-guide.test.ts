@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { CoverageGuide } from '../../src/controller/swarm/coverage-guide.ts';
+import { CoverageGuide } from '../../src/search/swarm/coverage-guide.ts';
 
 it('gives new options to half of the seeds of every remainder, because node counts and kinds of faults follow the remainder', () => {
   const guide = new CoverageGuide();

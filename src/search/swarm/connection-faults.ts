@@ -5,8 +5,8 @@ import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import { dependenciesOf, survives } from '../../system/definition.ts';
 import { stubsOf } from '../../system/stubs.ts';
-import { type SystemConfig, swarmFaults } from '../spec/default-faults.ts';
-import type { RunRequest } from '../spec/resolve.ts';
+import { type SystemConfig, swarmFaults } from '../../controller/spec/default-faults.ts';
+import type { RunRequest } from '../../controller/spec/resolve.ts';
 
 /* Chooses the runs of a swarm that aim at drivers and pools. One run with the right fault shows most of their bugs, so the faults take turns. */
 

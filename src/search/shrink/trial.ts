@@ -3,12 +3,12 @@ import { familyOf } from '../../checker/findings.ts';
 import { convergenceOpName } from '../../checker/invariants/convergence.ts';
 import { type Anomaly, lastOutputLine, type Results } from '../../checker/verdict.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
-import { convergenceTimeoutMsOf } from '../convergence.ts';
+import { convergenceTimeoutMsOf } from '../../controller/convergence.ts';
 import type { FindingSummary } from '../../nightly/record.ts';
-import { type Reseed, simulateRun } from '../simulation.ts';
-import type { SimulationPool } from '../simulation-pool.ts';
-import type { Definitions } from '../spec/definitions.ts';
-import type { RunSpec } from '../spec/run-spec.ts';
+import { type Reseed, simulateRun } from '../../controller/simulation.ts';
+import type { SimulationPool } from '../pool.ts';
+import type { Definitions } from '../../controller/spec/definitions.ts';
+import type { RunSpec } from '../../controller/spec/run-spec.ts';
 
 export interface TrialTask {
   readonly options: RunSpec;

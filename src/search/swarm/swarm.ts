@@ -1,10 +1,10 @@
 import { AbortedError, asChaosError, UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import { dependenciesOf } from '../../system/definition.ts';
-import { simulationCost } from '../simulation.ts';
-import type { SimulationPool } from '../simulation-pool.ts';
-import type { RunRequest } from '../spec/resolve.ts';
-import type { RunSpec } from '../spec/run-spec.ts';
+import { simulationCost } from '../../controller/simulation.ts';
+import type { SimulationPool } from '../pool.ts';
+import type { RunRequest } from '../../controller/spec/resolve.ts';
+import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { CoverageGuide, type OptionSeeds } from './coverage-guide.ts';
 import { drawSpec } from './draw.ts';
 import { firstAimedRuns, withRaceSearch } from './race-runs.ts';

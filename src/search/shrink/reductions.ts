@@ -4,8 +4,8 @@ import { cutLinks, type PartitionShape } from '../../nemesis/faults/partition-sh
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
-import type { Script, ScriptedOperation } from '../script.ts';
-import type { RunSpec } from '../spec/run-spec.ts';
+import type { Script, ScriptedOperation } from '../../controller/script.ts';
+import type { RunSpec } from '../../controller/spec/run-spec.ts';
 
 export interface ScriptedRun extends RunSpec {
   readonly script: Script;

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { present } from '../../base/assert.ts';
 import { getOrCreate } from '../../base/multimap.ts';
-import type { ScriptEnding } from '../script.ts';
-import { simulationCost } from '../simulation.ts';
-import type { SimulationPool } from '../simulation-pool.ts';
+import type { ScriptEnding } from '../../controller/script.ts';
+import { simulationCost } from '../../controller/simulation.ts';
+import type { SimulationPool } from '../pool.ts';
 import {
   focusedRuns,
   idleIntervals,

@@ -2,10 +2,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { BatchScheduler, type TestCase } from '../../src/nightly/scheduler.ts';
-import { withPool } from '../../src/controller/simulation-pool.ts';
-import { drawSpec } from '../../src/controller/swarm/draw.ts';
-import { swarm } from '../../src/controller/swarm/swarm.ts';
-import type { SwarmRun } from '../../src/controller/swarm/worker.ts';
+import { withPool } from '../../src/search/pool.ts';
+import { drawSpec } from '../../src/search/swarm/draw.ts';
+import { swarm } from '../../src/search/swarm/swarm.ts';
+import type { SwarmRun } from '../../src/search/swarm/worker.ts';
 import { isLong } from '../support/long.ts';
 import { requestOf } from '../support/spec.ts';
 

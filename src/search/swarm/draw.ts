@@ -20,10 +20,10 @@ import { stepKinds } from '../../system/observer.ts';
 import { broadcast } from '../../workload/catalog/broadcast.ts';
 import { sessions } from '../../workload/catalog/sessions.ts';
 import { defaultWorkload, getWorkload, supportedWorkloads } from '../../workload/workloads.ts';
-import { isAllowedInProfile, type SystemConfig, swarmFaults, withNemesisOptions } from '../spec/default-faults.ts';
-import { type RunRequest, resolveSpec, resolveSystemOptions, systemOverrides } from '../spec/resolve.ts';
-import { plainOptions } from '../spec/run-options.ts';
-import type { RunSpec } from '../spec/run-spec.ts';
+import { isAllowedInProfile, type SystemConfig, swarmFaults, withNemesisOptions } from '../../controller/spec/default-faults.ts';
+import { type RunRequest, resolveSpec, resolveSystemOptions, systemOverrides } from '../../controller/spec/resolve.ts';
+import { plainOptions } from '../../controller/spec/run-options.ts';
+import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { drawConnectionRun } from './connection-faults.ts';
 import type { OptionSeeds } from './coverage-guide.ts';
 

@@ -2,7 +2,7 @@ import { seededRandom } from '../../base/random.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
 import { dependenciesOf } from '../../system/definition.ts';
-import type { RunRequest } from '../spec/resolve.ts';
+import type { RunRequest } from '../../controller/spec/resolve.ts';
 import { dependencyTurns } from './connection-faults.ts';
 
 /** The number of race runs with which a swarm begins. Races are the most common bugs of services, and the cheapest to find. */

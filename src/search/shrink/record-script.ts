@@ -3,11 +3,11 @@ import type { Results } from '../../checker/verdict.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { extractFaultPlan } from '../../nemesis/plan.ts';
-import { fullEnding, type ScriptedOperation } from '../script.ts';
-import { simulateUnchecked } from '../simulation.ts';
-import type { SimulationPool } from '../simulation-pool.ts';
-import type { Definitions } from '../spec/definitions.ts';
-import type { RunSpec } from '../spec/run-spec.ts';
+import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
+import { simulateUnchecked } from '../../controller/simulation.ts';
+import type { SimulationPool } from '../pool.ts';
+import type { Definitions } from '../../controller/spec/definitions.ts';
+import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { type ScriptedRun, toScriptedRun, withScript } from './reductions.ts';
 import { detectionTimeMs, failureName, failureOf } from './trial.ts';
 
